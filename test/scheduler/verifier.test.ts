@@ -97,8 +97,10 @@ describe("a task whose home is asked", () => {
     w.away.add("n2");
     await w.write((tx) => tx.put("volume", { ...w.row(), stale: ["n2"] }));
     await w.add("db2");
+    const asked = () => w.questions.filter(({ nodeIds }) => nodeIds?.includes("n2")).length;
+    const atFirst = asked();
     await w.clock.advance(1_000);
-    expect(w.questions.filter(({ nodeIds }) => nodeIds?.includes("n2"))).toHaveLength(1);
+    expect([atFirst > 0, asked()]).toEqual([true, atFirst]);
   });
 
   test("still says that its data is missing while the home is silent", async () => {
