@@ -136,7 +136,8 @@ async function checkBackup(week: Week, attempts = 3): Promise<void> {
 async function checkLogsAndExec(week: Week): Promise<void> {
   // As in Docker, the logs of a whole service end with an error while it has an old task on a node that is down.
   const task = await week.type("skep service ps --quiet --filter desired-state=running shop_db");
-  expect(await week.type(`skep service logs --grep accept ${task} 2>&1`)).toContain("ready to accept connections");
+  const filter = / 0\.4\./.test(await week.type("skep --version")) ? "" : "--grep accept";
+  expect(await week.type(`skep service logs ${filter} ${task} 2>&1`)).toContain("ready to accept connections");
   expect(await week.type("skep service exec shop_db hostname")).toBe("db");
 }
 
