@@ -154,3 +154,31 @@ test("an update keeps its parallelism after the wall clock was set back", async 
   });
   expect(failure).toBeUndefined();
 });
+
+test("a task gets no node in the entry that removes the service that it must run with", async () => {
+  const { failure } = await runPlan({
+    ...usual,
+    seed: 476,
+    managers: 3,
+    hosts: 0,
+    linkDelayMs: 2,
+    hasSlowEngines: true,
+    mix: { loss: 0, repeat: 0, delayMsMax: 200, isUnordered: true, lies: 0 },
+    steps: [
+      { afterMs: 390, kind: "user", what: "create", detail: 922826656, lastsMs: 2373 },
+      { afterMs: 1345, kind: "user", what: "create", detail: 3953663458, lastsMs: 7313 },
+      { afterMs: 451, kind: "user", what: "publish", detail: 2945033566, lastsMs: 1517 },
+      { afterMs: 1206, kind: "fault", what: "leader alone", detail: 512132572, lastsMs: 1176 },
+      { afterMs: 1248, kind: "fault", what: "crash engine", detail: 943590456, lastsMs: 7976 },
+      { afterMs: 1686, kind: "user", what: "bad release", detail: 53442517, lastsMs: 8836 },
+      { afterMs: 633, kind: "fault", what: "manager loses power", detail: 874062404, lastsMs: 1716 },
+      { afterMs: 1424, kind: "user", what: "resume update", detail: 2786573744, lastsMs: 2363 },
+      { afterMs: 1397, kind: "fault", what: "partition", detail: 939113165, lastsMs: 363 },
+      { afterMs: 945, kind: "fault", what: "manager loses power", detail: 1060694379, lastsMs: 900 },
+      { afterMs: 1079, kind: "fault", what: "manager loses power", detail: 2805291879, lastsMs: 2093 },
+      { afterMs: 1322, kind: "user", what: "remove", detail: 429966252, lastsMs: 8123 },
+    ],
+    hasPolicies: true,
+  });
+  expect(failure).toBeUndefined();
+});

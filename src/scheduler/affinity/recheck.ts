@@ -4,9 +4,9 @@
 import type { Node, Task } from "../../gen/skep/v1/objects.js";
 import type { View } from "../../store/index.js";
 import type { Needs } from "../decide/needs.js";
-import { Affinity } from "./affinity.js";
+import { Affinity, type Rule } from "./affinity.js";
 import { type Census, censusOf } from "./census.js";
-import { withCurrentCycle } from "./rule-index.js";
+import { isRequirement, withCurrentCycle } from "./rule-index.js";
 import { nodesOfSlot } from "./slot.js";
 
 export class Recheck {
@@ -22,6 +22,7 @@ export class Recheck {
     if (affinity === undefined) return true;
     const node = this.#node(nodeId);
     const { serviceId, list } = affinity.rules;
+    if (list.some((rule) => this.#requiresRemoved(rule))) return false;
     const rules = { ...affinity.rules, list: list.map((rule) => withCurrentCycle(this.#tx, serviceId, rule)) };
     const current = new Affinity(rules, this.#census, nodesOfSlot(this.#tx, task));
     return node !== undefined && current.brokenRule(node) === undefined;
@@ -31,6 +32,11 @@ export class Recheck {
   placed({ serviceId }: Task, nodeId: string): void {
     const node = this.#node(nodeId);
     if (node !== undefined) this.#census.add(serviceId, node, 1);
+  }
+
+  /** Whether the rule requires a service that is gone. Its tasks look wanted until the orchestrator's next write. */
+  #requiresRemoved(rule: Rule): boolean {
+    return isRequirement(rule) && !rule.isTheirs && this.#tx.table("service").get(rule.serviceId) === undefined;
   }
 
   #node(id: string): Node | undefined {

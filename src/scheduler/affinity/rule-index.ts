@@ -115,7 +115,7 @@ export class RuleIndex {
   }
 }
 
-function isRequirement({ kind, isRequired }: DeclaredRule): boolean {
+export function isRequirement({ kind, isRequired }: DeclaredRule): boolean {
   return kind === "with" && isRequired;
 }
 
