@@ -22,8 +22,10 @@ import {
   convergenceProblem,
   eligible,
   laggingManagers,
+  pausedBy,
   resolveCandidate,
   statusSummary,
+  unreportedStops,
   unsettledNetworks,
 } from "./settled.js";
 import { workNamed } from "./workload.js";
@@ -124,6 +126,8 @@ class Run {
   #requests = 0;
   #forced = 0;
   #endedMs = 0;
+  /** The tasks that had stopped when the faults ended, without the managers knowing. */
+  #unreportedIds: readonly string[] = [];
   #mismatchSinceMs: number | undefined;
   #lastObservation: Observation = { changeCount: Number.NaN, atMs: 0, problem: undefined, mismatch: undefined };
   #faultEnds: { readonly atMs: number; readonly what: string; readonly end: EndFault }[] = [];
@@ -167,6 +171,7 @@ class Run {
     cluster.disturb();
     cluster.trace.say("simulation", "all faults are over");
     this.#endedMs = cluster.clock.monotonic();
+    this.#unreportedIds = unreportedStops(cluster.containers(), cluster.managers.store);
     const withStatus = (error: unknown): never => {
       throw new Error(`${messageOf(error)}: ${statusSummary(cluster).join("; ")}`, { cause: error });
     };
@@ -193,7 +198,8 @@ class Run {
     const untilFinal = () => cluster.eventually("every service is what its user wants", isFinal, convergeMaxMs);
     await untilFinal()
       .catch(async (error: unknown) => {
-        if (!(await this.#forceCrashers())) throw error;
+        const [hasForced, hasResumed] = [await this.#forceCrashers(), await this.#resumeLatePauses()];
+        if (!hasForced && !hasResumed) throw error;
         return untilFinal();
       })
       .catch((error: unknown) => {
@@ -344,6 +350,15 @@ class Run {
     for (const { name } of crashers) await cluster.do(cluster.user.force(name));
     if (crashers.length > 0) await cluster.advance(leaderReactionMs);
     return crashers.length > 0;
+  }
+
+  /** Resumes the updates that a fault paused only after the user's last request. False: there is none. */
+  async #resumeLatePauses(): Promise<boolean> {
+    const { cluster } = this;
+    const paused = pausedBy(this.#unreportedIds, cluster);
+    for (const name of paused) await cluster.do(cluster.user.steer("resume", name));
+    if (paused.length > 0) await cluster.advance(leaderReactionMs);
+    return paused.length > 0;
   }
 
   /** Removes services from networks that are too small for all of them. */

@@ -4,7 +4,7 @@
 import { type Service, type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { replicasOf } from "../../model/index.js";
-import { specOf } from "../../store/index.js";
+import { specOf, type View } from "../../store/index.js";
 import { leakedAddress } from "./checks/network.js";
 import { tableMismatch } from "./checks/network-tables.js";
 import { satisfiesAll } from "./checks/placement.js";
@@ -73,6 +73,19 @@ export function statusSummary({ members, managers }: SimCluster): readonly strin
     const session = isConnected ? "has a session" : `has no session, knows ${knownManagers.join(" ")}`;
     return `${name} ${isDaemonUp ? session : "is down"}${part ?? ""}`;
   });
+}
+
+/** The ids of the tasks whose containers do not run, and whose end the store does not have. */
+export function unreportedStops(containers: readonly SimContainer[], view: View | undefined): readonly string[] {
+  const ids = containers.filter(({ isRunning }) => !isRunning).map(({ taskId }) => taskId);
+  return ids.filter((id) => (view?.table("task").get(id)?.status?.state ?? TaskState.NEW) <= TaskState.RUNNING);
+}
+
+/** The names of the services whose update is paused because one of these tasks failed. */
+export function pausedBy(taskIds: readonly string[], { store }: SimCluster): readonly string[] {
+  const isHit = ({ updateStatus: status }: Service): boolean =>
+    status?.state === UpdateState.PAUSED && taskIds.some((id) => status.message.endsWith(`of task ${id}`));
+  return [...store.table("service").all()].filter(isHit).map(({ name }) => name);
 }
 
 /** Managers that have not applied everything. */

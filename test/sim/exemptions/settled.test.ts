@@ -1,14 +1,14 @@
 // The exemptions of the checks on the final state, each with a bug just outside it.
 
 import { messageOf } from "../../../src/base/index.js";
-import { TaskState } from "../../../src/gen/skep/v1/objects.js";
+import { TaskState, UpdateState } from "../../../src/gen/skep/v1/objects.js";
 import { NodeRole } from "../../../src/gen/skep/v1/specs.js";
 import { misroutedPacket } from "../../../src/sim/cluster/checks/packets.js";
 import { containersOf } from "../../../src/sim/cluster/containers.js";
 import { SimCluster, type SimServiceOptions } from "../../../src/sim/cluster/index.js";
 import { Model } from "../../../src/sim/cluster/model.js";
 import { toDesiredService } from "../../../src/sim/cluster/service-options.js";
-import { convergenceProblem, resolveCandidate } from "../../../src/sim/cluster/settled.js";
+import { convergenceProblem, pausedBy, resolveCandidate, unreportedStops } from "../../../src/sim/cluster/settled.js";
 import { serviceSpec } from "../../../src/sim/cluster/spec.js";
 import type { View } from "../../../src/store/index.js";
 import { aHost, edges, state, stopped, type World } from "./rows.js";
@@ -288,5 +288,27 @@ edges("packets arrive", {
       const view = { table: (name: "task") => (name === "task" ? newer : store.table(name)) } as unknown as View;
       return misroutedPacket(cluster.hosts, bug ? view : store);
     },
+  ],
+});
+
+/** The faults end while the container of web1 is dead, and that of web2 runs. Then `failed` pauses the update. */
+async function latePause(w: World, failed: string, known: keyof typeof TaskState = "RUNNING") {
+  const message = `update paused due to failure or early termination of task ${failed}`;
+  await w.service("web");
+  await w.task("web1", state(known));
+  await w.task("web2", { slot: 2 });
+  const stops = unreportedStops(containersOf([aHost("n1", { web1: { phase: "exited" }, web2: {} })]), w.store);
+  await w.service("web", {}, { updateStatus: { state: UpdateState.PAUSED, message } });
+  return pausedBy(stops, clusterOf(w).cluster).includes("web") ? undefined : "web stays paused";
+}
+
+edges("the user resumes an update once more", {
+  "for a task that a fault ended, but not for a task that fails after the faults": [
+    /web stays paused/,
+    (w, bug) => latePause(w, bug ? "web2" : "web1"),
+  ],
+  "for a failure that was reported late, but not for one that the last request should have cleared": [
+    /web stays paused/,
+    (w, bug) => latePause(w, "web1", bug ? "FAILED" : "RUNNING"),
   ],
 });
