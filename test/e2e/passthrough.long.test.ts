@@ -132,7 +132,7 @@ onRealHosts("through Skep's socket to the engine", () => {
     test("events of the swarm and of the engine come in one stream", async () => {
       const format = "{{.Scope}} {{.Type}} {{.Action}}";
       const nowS = Math.floor(Date.now() / 1000);
-      const followed = docker(["events", "--since", `${nowS}`, "--until", `${nowS + 4}`, "--format", format]);
+      const followed = docker(["events", "--since", `${nowS}`, "--until", `${nowS + 15}`, "--format", format]);
       await docker(["run", "--rm", "busybox", "true"]);
       await docker(["service", "create", "-d", "--replicas", "0", "--name", "seen", "busybox"]);
       await docker(["service", "rm", "seen"]);
