@@ -49,7 +49,8 @@ export async function boot(host: Host): Promise<void> {
 
 /** Wakes Patroni last. Meanwhile a former primary takes writes, and knows nothing of its successor. */
 export async function thaw(host: Host, meanwhile: () => Promise<void>): Promise<void> {
-  await signalProcesses(host, "CONT", "patroni");
+  // The container's init would pass the signal on to Patroni.
+  await signalProcesses(host, "CONT", ["patroni", "docker-init"]);
   try {
     await meanwhile();
   } finally {
@@ -58,10 +59,10 @@ export async function thaw(host: Host, meanwhile: () => Promise<void>): Promise<
 }
 
 /** Signals the processes in the host's own namespace. Its kernel still answers, so no peer sees a connection break. */
-async function signalProcesses(host: Host, signal: "STOP" | "CONT", except = ""): Promise<void> {
+async function signalProcesses(host: Host, signal: "STOP" | "CONT", except: readonly string[] = []): Promise<void> {
   const { stdout } = await host.exec(["ps", "-eo", "pid=,comm="]);
-  const ids = [...stdout.matchAll(/(\d+) (.+)/g)].flatMap(([, id = "", name]) =>
-    id === "1" || name === except ? [] : id,
+  const ids = [...stdout.matchAll(/(\d+) (.+)/g)].flatMap(([, id = "", name = ""]) =>
+    id === "1" || except.includes(name) ? [] : id,
   );
   // Some of them have ended meanwhile.
   await host.exec(["kill", `-${signal}`, ...ids], { mayFail: true });
