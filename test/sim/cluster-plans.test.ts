@@ -182,3 +182,22 @@ test("a task gets no node in the entry that removes the service that it must run
   });
   expect(failure).toBeUndefined();
 });
+
+test("a paused update keeps the last good task, and not the candidate of an update that never ended", async () => {
+  const { failure } = await runPlan({
+    ...usual,
+    seed: 1253,
+    managers: 1,
+    hosts: 1,
+    hasSlowEngines: true,
+    steps: [
+      { afterMs: 55343, kind: "user", what: "bad release", detail: 2139240416, lastsMs: 8597 },
+      { afterMs: 7214, kind: "fault", what: "crash engine", detail: 2162482231, lastsMs: 9730 },
+      { afterMs: 1476, kind: "user", what: "good release", detail: 3995589062, lastsMs: 2577 },
+      { afterMs: 7550, kind: "user", what: "bad release", detail: 2600961492, lastsMs: 519 },
+      { afterMs: 11773, kind: "fault", what: "tick skew", detail: 4053243041, lastsMs: 8871 },
+    ],
+    hasPolicies: true,
+  });
+  expect(failure).toBeUndefined();
+});

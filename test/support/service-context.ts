@@ -37,6 +37,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     nowMs: atMs,
     storesOutages: true,
     storesLastGood: false,
+    isLastGood: (task) => task.revision === service.lastGoodRevision,
     canRun: () => true,
     isDown: () => false,
     needsRoomOf: () => false,

@@ -28,6 +28,7 @@ import {
   isWanted,
   placementConstraints,
   replacedIdOf,
+  replacesAllTasks,
   replicasOf,
   roleOf,
   runsEachReplica,
@@ -71,6 +72,8 @@ export interface ServiceContext {
   readonly storesLastGood: boolean;
   /** Whether an earlier revision could start in the slot: it has its networks, secrets and configs, and its data. */
   canRun(revision: number, slot: number): boolean;
+  /** Whether the task runs what the last good revision asks for. */
+  isLastGood(task: Task): boolean;
   /** Whether no task of the service runs, also none that is stopping. */
   isDown(): boolean;
   /** Whether the candidate fits on the old task's node only without that task, and no task is about to free its room. */
@@ -155,6 +158,9 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
     storesOutages: mayWrite(view, "task.outage"),
     storesLastGood: mayWrite(view, "service.lastGoodRevision"),
     canRun: (revision, slot) => canRun(view, service, revision, slot),
+    isLastGood: (task) =>
+      service.lastGoodRevision !== undefined &&
+      !replacesAllTasks(taskSpecOf(view, task), revisionOf(view, service.id, service.lastGoodRevision).spec),
     isDown: () => {
       for (const task of view.table("task").by("service", service.id)) if (isRunning(task)) return false;
       return true;

@@ -77,11 +77,13 @@ export function rivalsIn(context: ServiceContext, slot: readonly Task[]): readon
   return isJob(context.spec) ? [] : readSlot(slot).replicas.filter((task) => !isUnreachable(context, task));
 }
 
-/** The task that stays: the one that got further, then the one of the current spec, then the younger. */
+/** The task that stays: the one that got further, then that of the current spec, of the last good one, or the younger. */
 function preferredTask(context: ServiceContext, a: Task, b: Task): Task {
   const byState = stateOf(a) - stateOf(b);
   const byCurrency = Number(isCurrentAndMayStay(context, a)) - Number(isCurrentAndMayStay(context, b));
-  return (byState || byCurrency || (isYounger(a, b) ? 1 : -1)) > 0 ? a : b;
+  const isProven = (task: Task): boolean => context.isLastGood(task) && mayStay(context, task);
+  const byProof = Number(isProven(a)) - Number(isProven(b));
+  return (byState || byCurrency || byProof || (isYounger(a, b) ? 1 : -1)) > 0 ? a : b;
 }
 
 function isCurrentAndMayStay(context: ServiceContext, task: Task): boolean {
