@@ -201,3 +201,20 @@ test("a paused update keeps the last good task, and not the candidate of an upda
   });
   expect(failure).toBeUndefined();
 });
+
+test("a mass failure is paced also for a job whose slots have completed earlier runs", async () => {
+  const { failure } = await runPlan({
+    ...usual,
+    seed: 1738,
+    managers: 1,
+    hosts: 3,
+    hasSlowEngines: true,
+    steps: [
+      { afterMs: 14301, kind: "user", what: "create", detail: 648271767, lastsMs: 992 },
+      { afterMs: 41393, kind: "fault", what: "managers alone", detail: 2254102296, lastsMs: 11432 },
+      { afterMs: 17525, kind: "user", what: "bad release", detail: 83831881, lastsMs: 11995 },
+    ],
+    hasPolicies: true,
+  });
+  expect(failure).toBeUndefined();
+});

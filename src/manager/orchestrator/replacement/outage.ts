@@ -32,7 +32,7 @@ import { stop, type Verdict, wait } from "./verdict.js";
 
 /** For a wanted task that is cut off and has not ended. `slot`: all tasks of its slot. */
 export function judgeOutage(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
-  const others = slot.filter((other) => other.id !== task.id && isWanted(other));
+  const others = otherWanted(context, task, slot);
   const isStranded = roleOf(task) === "stranded";
   const replace = { kind: "replace" } as const;
   if (others.some((other) => hasStarted(context, other))) return isStranded ? stop(task) : replace;
@@ -62,9 +62,7 @@ export function endOutage(context: ServiceContext, slot: readonly Task[]): Step 
   // Such a task gets its replacement first, and stops in the next reconcile.
   if (isDeferred(task) && hasLostHome(context, task)) return [];
   const end: Step = [{ kind: "outage", taskId: task.id, outage: { ...task.outage, endedAt: context.now } }];
-  const others = slot.filter(
-    (other) => other.id !== task.id && isWanted(other) && !isFromEarlierIteration(context, other),
-  );
+  const others = otherWanted(context, task, slot);
   const isComplete = stateOf(task) === TaskState.COMPLETE;
   const isReplaced = others.some((other) => hasStarted(context, other) || hasLostHome(context, task));
   if (!isComplete && isReplaced) return [...end, ...stopStep(task)];
@@ -76,6 +74,11 @@ export function endOutage(context: ServiceContext, slot: readonly Task[]): Step 
   return [...end, ...others.filter((other) => !isDue || isTaskDirty(context, other)).flatMap(dismiss)];
 }
 
+/** The slot's other wanted tasks. The completed tasks of a job's earlier runs stay wanted, and do not count. */
+function otherWanted(context: ServiceContext, task: Task, slot: readonly Task[]): readonly Task[] {
+  return slot.filter((other) => other.id !== task.id && isWanted(other) && !isFromEarlierIteration(context, other));
+}
+
 /** Compares two stranded tasks. A slot keeps one stranded task: the one that got further, then the older. */
 function isFurther(a: Task, b: Task): boolean {
   return stateOf(a) === stateOf(b) ? isYounger(b, a) : stateOf(a) > stateOf(b);
@@ -83,7 +86,6 @@ function isFurther(a: Task, b: Task): boolean {
 
 /** Whether a task has started. A short task of a job may be seen only when it has completed. */
 function hasStarted(context: ServiceContext, task: Task): boolean {
-  if (isFromEarlierIteration(context, task)) return false;
   return isCompletion(context, task) || (stateOf(task) === TaskState.RUNNING && !isUnreachable(context, task));
 }
 
