@@ -218,3 +218,20 @@ test("a mass failure is paced also for a job whose slots have completed earlier 
   });
   expect(failure).toBeUndefined();
 });
+
+test("a run that has started does not count as missed after the clock went back and forward again", async () => {
+  const { failure } = await runPlan({
+    ...usual,
+    seed: 2242,
+    managers: 1,
+    hosts: 0,
+    hasSlowEngines: true,
+    steps: [
+      { afterMs: 4621, kind: "user", what: "create", detail: 1279982866, lastsMs: 780 },
+      { afterMs: 2274, kind: "fault", what: "jump clocks", detail: 2681699152, lastsMs: 4600 },
+      { afterMs: 23756, kind: "fault", what: "jump clocks", detail: 1846951660, lastsMs: 8526 },
+    ],
+    hasPolicies: true,
+  });
+  expect(failure).toBeUndefined();
+});

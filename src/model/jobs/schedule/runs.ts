@@ -46,6 +46,12 @@ export function isBetweenRuns(service: Service): boolean {
   return isScheduled(service) && runIn(service, "running") === undefined;
 }
 
+/** The first due time from `fromMs` on that has started a run. Infinity: there is none. */
+export function firstStartedFrom({ schedule }: ScheduledJob, fromMs: number): number {
+  const started = schedule.runs.filter(({ number, wasEarly }) => number !== undefined && !wasEarly);
+  return Math.min(...started.map(({ dueAt }) => millis(dueAt)).filter((dueMs) => dueMs >= fromMs));
+}
+
 /** Starts the job's next iteration. `dueMs` is undefined if a user starts it. */
 export function startRun(job: ScheduledJob, dueMs: number | undefined, inputs: RunInputs): ScheduledJob {
   const [number, startedAt] = [(job.jobStatus?.iteration ?? 0) + 1, wallTime(inputs.nowMs)];
@@ -129,12 +135,13 @@ function withResult(
   return withCronNote(ended, { kind: "warning", reason: state, message: text }, inputs.nowMs);
 }
 
-/** Records due times that start no run. They join the last entry if it has the same cause. */
+/** Records due times that start no run. They join the last entry if it has the same cause, and no run is between. */
 export function omitRuns(job: ScheduledJob, omission: Omission, inputs: RunInputs): ScheduledJob {
   const { state, firstMs, lastMs, message } = omission;
   const others = job.schedule.runs.filter((run) => run.state !== "queued" || millis(run.dueAt) !== firstMs);
   const last = others.at(-1);
-  const isSameRow = last?.state === state && last.message === message && millis(last.dueAt) < firstMs;
+  const isSameCause = last?.state === state && last.message === message;
+  const isSameRow = isSameCause && millis(last.dueAt) < firstMs && firstStartedFrom(job, millis(last.dueAt)) > firstMs;
   const fromMs = isSameRow ? millis(last.dueAt) : firstMs;
   const lastDue = lastMs > fromMs && { lastDueAt: wallTime(lastMs) };
   const entry = JobRun.fromPartial({ state, message, dueAt: wallTime(fromMs), ...lastDue });

@@ -5,6 +5,7 @@ import { humanDuration, millis } from "../../../../base/index.js";
 import {
   dueAfter,
   endRun,
+  firstStartedFrom,
   handledUntil,
   lastDueUntil,
   markRunLost,
@@ -65,17 +66,19 @@ export function nextStepInMs({ schedule }: ScheduledJob, { run, settings, nowMs 
 /** Of several due times only the last may start a run. */
 function handleDue(job: ScheduledJob, dueMs: number, inputs: StepInputs): ScheduledJob {
   const { run, settings, nowMs } = inputs;
-  const omit = (state: "missed" | "skipped", lastMs: number, message: string): ScheduledJob =>
-    omitRuns(handledUntil(job, inputs, lastMs), { state, firstMs: dueMs, lastMs, message }, inputs);
+  const handled = handledUntil(job, inputs, dueMs);
+  // Only a correction of the clock brings back a time that has had its run. It neither runs again nor counts as omitted.
+  const startedMs = firstStartedFrom(job, dueMs);
+  if (startedMs === dueMs) return handled;
+  const omit = (state: "missed" | "skipped", untilMs: number, message: string): ScheduledJob => {
+    const lastMs = untilMs < startedMs ? untilMs : lastDueUntil(settings, dueMs, startedMs - 1);
+    return omitRuns(handledUntil(job, inputs, lastMs), { state, firstMs: dueMs, lastMs, message }, inputs);
+  };
   const latestMs = lastDueUntil(settings, dueMs, nowMs);
   if (inputs.isDrill) return omit("skipped", latestMs, drillText);
   const cause = "the swarm had no leader, or the clock was set forward";
   if (nowMs - latestMs > settings.deadlineMs) return omit("missed", latestMs, cause);
   if (latestMs > dueMs) return omit("missed", lastDueUntil(settings, dueMs, latestMs - 1), cause);
-  const handled = handledUntil(job, inputs, dueMs);
-  // Only a correction of the clock brings a time back.
-  const runs = job.schedule.runs.filter(({ number, wasEarly }) => number !== undefined && !wasEarly);
-  if (runs.some(({ dueAt }) => millis(dueAt) === dueMs)) return handled;
   if (run === undefined) return startRun(handled, dueMs, inputs);
   if (run.progress.kind === "stalled") return endRun(job, run.progress.result, inputs);
   if (settings.overlap === "replace")
