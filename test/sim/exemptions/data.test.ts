@@ -205,14 +205,35 @@ edges("no task starts on fewer writes than were confirmed", {
   ],
 });
 
+/** A second task starts in the first slot of pinned start-first replicas, unless `options` say otherwise. */
+async function overlap(w: World, options: object) {
+  const shared = { replicas: 2, dataPolicy: "pin", order: "START_FIRST" };
+  const { check, home, mounted, starts } = await database(w, { ...shared, ...options });
+  await w.task("db2");
+  starts("db2", home);
+  return check.secondWriter(mounted("db2", home), [mounted("db1", home), mounted("db2", home)], w.store);
+}
+
 edges("a copy never has two writers", {
+  "pinned replicas may start first, but not a single pinned task": [
+    /db1/,
+    (w, bug) => overlap(w, bug ? { replicas: 1 } : {}),
+  ],
+  "pinned replicas may start first, but not replicas whose data follows": [
+    /db1/,
+    (w, bug) => overlap(w, bug ? { dataPolicy: "follow" } : {}),
+  ],
+  "pinned replicas may overlap under start-first, but not under stop-first": [
+    /db1/,
+    (w, bug) => overlap(w, bug ? { order: "STOP_FIRST" } : {}),
+  ],
   "a further replica may share the home's copy, but not a second task of the first slot": [
     /db1/,
     async (w, bug) => {
       const { check, home, mounted, starts } = await database(w, { replicas: 2 });
       await w.task("db2", { slot: bug ? 1 : 2 });
       starts("db2", home);
-      return check.secondWriter(mounted("db2", home), [mounted("db1", home), mounted("db2", home)]);
+      return check.secondWriter(mounted("db2", home), [mounted("db1", home), mounted("db2", home)], w.store);
     },
   ],
 });

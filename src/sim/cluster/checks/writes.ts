@@ -2,7 +2,7 @@
 // the plans with data. A write counts as confirmed when it is made on the copy on which the volume's writer last started.
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { type ServiceSpec, UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { type Content, type Folder, isSameContent, type Mounted, noWrites } from "../data/disk.js";
 
@@ -69,10 +69,10 @@ export class WritesCheck {
   }
 
   /** The other task that writes the data on the container's copy. */
-  secondWriter({ folder, taskId }: Mounted, all: readonly Mounted[]): string | undefined {
+  secondWriter({ folder, taskId }: Mounted, all: readonly Mounted[], view: View): string | undefined {
     if (!this.#owners.has(taskId)) return undefined;
-    return all.find((each) => each.folder === folder && each.taskId !== taskId && this.#owners.has(each.taskId))
-      ?.taskId;
+    const others = all.filter((each) => each.folder === folder && each.taskId !== taskId).map((each) => each.taskId);
+    return others.find((id) => this.#owners.has(id) && !mayOverlap(taskId, id, view));
   }
 
   /** `others`: the containers that run on any copy of the volume. */
@@ -119,6 +119,19 @@ export function ownsData(task: Task, { volume, isWriter }: Mounted, view: View):
   const isScaledUp = [taskSpecOf(view, task), service && specOf(view, service)].some(hasSeveralReplicas);
   if (isWriter && !isScaledUp) return true;
   return Boolean(row?.home) && (!isWriter || task.slot === Math.max(1, row?.slot ?? 1));
+}
+
+/** Pinned replicas share their files, so start-first holds for their first slot too. */
+function mayOverlap(taskId: string, otherId: string, view: View): boolean {
+  const task = view.table("task").get(taskId);
+  if (task === undefined || task.serviceId !== view.table("task").get(otherId)?.serviceId) return false;
+  const service = view.table("service").get(task.serviceId);
+  return [taskSpecOf(view, task), service && specOf(view, service)].some(
+    (spec) =>
+      hasSeveralReplicas(spec) &&
+      spec?.annotations?.labels["skep.data"] === "pin" &&
+      spec.update?.order === UpdateOrder.START_FIRST,
+  );
 }
 
 /** Whether the user accepts an empty start. */

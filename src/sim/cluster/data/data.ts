@@ -108,7 +108,7 @@ export class SimData {
     trace.say(`${container.host} disk`, `task ${container.taskId} starts on ${container.folder.content.count} writes`);
     const wrong = this.writes.started(container, this.#mounted(), view);
     if (wrong !== undefined) checks.add("no task starts on fewer writes than were confirmed", wrong);
-    const second = this.writes.secondWriter(container, this.#mounted());
+    const second = this.writes.secondWriter(container, this.#mounted(), view);
     if (second) checks.add("a copy never has two writers", `${second} and ${container.taskId} on ${container.host}`);
   }
 
