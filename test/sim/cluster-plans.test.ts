@@ -235,3 +235,23 @@ test("a run that has started does not count as missed after the clock went back 
   });
   expect(failure).toBeUndefined();
 });
+
+test("a replica that gets its node right after a scale-down does not take the data from the running slot", async () => {
+  const { failure } = await runPlan({
+    ...usual,
+    seed: 2532,
+    managers: 3,
+    hosts: 0,
+    linkDelayMs: 20,
+    mix: { loss: 0.2, repeat: 0, delayMsMax: 0, isUnordered: true, lies: 0.3 },
+    steps: [
+      { afterMs: 25, kind: "user", what: "create database", detail: 2547224399, lastsMs: 4136 },
+      { afterMs: 4000, kind: "user", what: "back up", detail: 1127909334, lastsMs: 5179 },
+      { afterMs: 7, kind: "user", what: "scale database", detail: 869701944, lastsMs: 6153 },
+      { afterMs: 279, kind: "user", what: "create rival", detail: 763321798, lastsMs: 1119 },
+      { afterMs: 337, kind: "user", what: "scale database", detail: 60713500, lastsMs: 2169 },
+    ],
+    hasData: true,
+  });
+  expect(failure).toBeUndefined();
+});

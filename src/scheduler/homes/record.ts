@@ -188,8 +188,16 @@ function withOwner({ view, user, data }: Start, row: Volume): Volume {
   const owner = ownerSpec(view, row);
   const isOwner = row.service === user.serviceName;
   if (isOwner && data.isOnlyCopy && !data.isOwn) return row;
+  // Right after a scale-down, a surplus slot may still get a node. The slot that has the data must be the one that stays.
+  if (isOwner && hasTaskAtHome(view, user, row)) return row;
   const succeeds = data.isOnlyCopy && !isJob(user.spec) && (owner === undefined || isJob(owner));
   return isOwner || succeeds ? { ...row, service: user.serviceName, slot: user.slot } : row;
+}
+
+/** Whether the row's slot has a wanted task on the home. */
+function hasTaskAtHome(view: View, { serviceId }: DataUser, { slot, home }: Volume): boolean {
+  const tasks = [...view.table("task").by("slot", slotKey(serviceId, slot, ""))];
+  return tasks.some((task) => task.nodeId === home && isWanted(task) && isOnNode(task));
 }
 
 /** Whether the home moves. A second service never takes the home from a service that can stay there, or that must. */
