@@ -255,3 +255,20 @@ test("a replica that gets its node right after a scale-down does not take the da
   });
   expect(failure).toBeUndefined();
 });
+
+test("a volume that is first used during a move, and then wiped, does not start empty", async () => {
+  const { failure } = await runPlan({
+    ...usual,
+    seed: 2951,
+    managers: 1,
+    hosts: 1,
+    hasSlowEngines: true,
+    steps: [
+      { afterMs: 1369, kind: "user", what: "create database", detail: 2116785406, lastsMs: 1778 },
+      { afterMs: 1036, kind: "user", what: "move data", detail: 1911761182, lastsMs: 1097 },
+      { afterMs: 289, kind: "user", what: "wipe", detail: 3657534394, lastsMs: 1271 },
+    ],
+    hasData: true,
+  });
+  expect(failure).toBeUndefined();
+});

@@ -3,7 +3,7 @@
 
 import { groupBy, type Timer, wallTime } from "../../base/index.js";
 import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import type { Volume } from "../../gen/skep/v1/volume.js";
+import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
 import {
   deepEqual,
   isBindFolder,
@@ -88,7 +88,7 @@ export class Verifier {
 
   /** Whether a task may rely on the row now. Otherwise the home is asked, and `onUpdate` follows. */
   isCurrent(row: Volume): boolean {
-    if (!this.#canAsk(row, row.home) || row.move !== undefined) return true;
+    if (!this.#canAsk(row, row.home) || this.#isLeftToMover(row)) return true;
     const confirmed = this.#confirmed.get(row.id);
     if (confirmed?.row === row && this.#modules.clock.monotonic() - confirmed.atMs < freshMs)
       // The node does not check a row that allows an empty start. So its silence is not enough.
@@ -164,6 +164,11 @@ export class Verifier {
     for (const timer of this.#retries.values()) timer.cancel();
   }
 
+  /** Whether a move suspends the questions. A first use cannot wait, because its row still allows an empty start. */
+  #isLeftToMover(row: Volume): boolean {
+    return row.move !== undefined && (row.move.phase === MovePhase.SWITCHING || this.#used.get(row.id) !== row.home);
+  }
+
   #isFromBeforeUse({ row, nodeId, wasUsed }: Question): boolean {
     return !wasUsed && this.#used.get(row.id) === nodeId;
   }
@@ -211,7 +216,7 @@ export class Verifier {
     this.#due.clear();
     if (rows.length > 0) this.#timer ??= clock.after(tickMs, () => this.#tick());
     const questions = rows
-      .filter(({ move }) => move === undefined)
+      .filter((row) => !this.#isLeftToMover(row))
       .flatMap((row) =>
         this.#nodesToAsk(row).map((nodeId) => ({ row, nodeId, wasUsed: this.#used.get(row.id) === nodeId })),
       )
@@ -221,6 +226,7 @@ export class Verifier {
   }
 
   #nodesToAsk(row: Volume): readonly string[] {
+    if (row.move) return [row.home];
     const isDated = (id: string): boolean => row.staleWrites.some(({ nodeId }) => nodeId === id);
     const undated = isOutOfReach(this.#modules.store, row) ? row.stale.filter((id) => !isDated(id)) : [];
     return [...new Set([row.home, ...undated, ...row.abandoned.map(({ nodeId }) => nodeId)])];
