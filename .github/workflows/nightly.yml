@@ -25,4 +25,11 @@ jobs:
       - run: npm run test:long
       - if: failure()
         uses: actions/upload-artifact@v4
-        with: { name: logs, path: .cache/week, include-hidden-files: true, if-no-files-found: ignore }
+        with:
+          name: logs
+          path: |
+            .cache/logs
+            .cache/postgres
+            .cache/week
+          include-hidden-files: true
+          if-no-files-found: ignore
