@@ -27,7 +27,7 @@ import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
-import { checkGuardsKept } from "./sites/guards.js";
+import { checkGuardsKept, checkRollbackGuards } from "./sites/guards.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
 import { checkVersion } from "./version.js";
 import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
@@ -114,6 +114,7 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
   if (previousRevision === undefined) {
     throw rpcError("FailedPrecondition", `service ${service.id} does not have a previous spec`);
   }
+  checkRollbackGuards(tx, service, revisionOf(tx, service.id, previousRevision).spec);
   returnToRevision(tx, service, previousRevision, now);
 }
 

@@ -93,6 +93,22 @@ test.each([
   expect(await guards()).toBe("");
 });
 
+test.each([
+  [{}, guarded, "password"],
+  [opened, { "skep.http.allow": "10.0.0.0/8" }, "addresses"],
+])("the rollback of one service to the labels %j is refused", async (old, labels, guard) => {
+  const { skep, deploy } = await start();
+  await deploy(old);
+  await deploy(labels, { web: { image: "b" } });
+  expect(await skep("service rollback shop_web")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("a rollback would open the site"),
+  });
+  expect(await skep("service update --no-resolve-image --image a shop_web")).toMatchObject({ exit: 0 });
+  expect(await skep("service rollback shop_web")).toMatchObject({ exit: 0 });
+  expect((await skep("site ls --format {{.Guards}}")).out.trim()).toBe(guard);
+});
+
 test("the rollback of a failed deploy keeps a password", async () => {
   const { skep, deploy } = await start();
   await deploy({});

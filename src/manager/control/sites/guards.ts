@@ -1,6 +1,7 @@
 // Keeps a site from losing its password or its address list by accident. Pure.
 
 import { rpcError } from "../../../base/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { claimsCollide, siteClaimsOf, siteGuards } from "../../../model/index.js";
 import { specOf, type View } from "../../../store/index.js";
@@ -13,6 +14,16 @@ export function checkGuardsKept(view: View, serviceId: string, spec: ServiceSpec
   throw rpcError(
     "FailedPrecondition",
     `the label ${lost.label.name} is missing, but protects ${lost.holder} now: keep it, or set it to ${lost.open} to open the site`,
+  );
+}
+
+/** Refuses the rollback of one service to a spec without a guard. Docker's request has no field that could force it. */
+export function checkRollbackGuards(view: View, service: Service, previous: ServiceSpec): void {
+  const [lost] = lostGuards(view, service.id, previous, specOf(view, service));
+  if (lost === undefined) return;
+  throw rpcError(
+    "FailedPrecondition",
+    `a rollback would open the site that ${lost.label.name} protects: update ${service.name} to its earlier image and settings instead, or set the label to ${lost.open}`,
   );
 }
 
