@@ -17,6 +17,8 @@ onRealHosts(...needs(["systemd", "dpkg-deb", "tar"], "a host without Node"), () 
   const files = String.raw`find /opt/skep* /usr/lib/skep /usr/bin/skep /usr/local/bin/skep /usr/share/doc/skep /etc/systemd/system \
     /usr/lib/systemd/system /usr/local/lib/systemd /usr/share/*sh*/*completions* /usr/local/share/*sh* /var/lib/misc \
     -path '*skep*' 2>/dev/null | sort`;
+  /** This file stays, because a firewall ruleset that was saved with Skep's tables would not load without it. */
+  const dropIn = "/etc/systemd/system/nftables.service.d/skep.conf\n";
 
   beforeAll(async () => {
     const made = [(await testDeb()).deb, (await testRelease()).tarball];
@@ -99,7 +101,7 @@ onRealHosts(...needs(["systemd", "dpkg-deb", "tar"], "a host without Node"), () 
       test("keeps containers and data when it is removed, and goes on when it is installed again", async () => {
         expect(await type(files)).toContain(`${home}/bin/node`);
         expect(await type(remove)).toContain("This node is still in a swarm");
-        expect(await type(files)).toBe("");
+        expect(await type(files)).toBe(dropIn);
         expect(await type("systemctl is-active skep.socket skep || true")).toBe("inactive\ninactive\n");
         expect(await answer()).toContain("web 1 on");
         await type(install());
@@ -113,13 +115,13 @@ onRealHosts(...needs(["systemd", "dpkg-deb", "tar"], "a host without Node"), () 
         await type("systemctl start skep.socket skep");
       });
 
-      test("leaves only the data folder after the node has left its swarm", async () => {
+      test("leaves only the data folder and the drop-in after the node has left its swarm", async () => {
         await expect.poll(replicas, patiently).toBe("2/2\n");
         await type("skep swarm leave --force");
         expect(await type(`${remove}; dpkg --purge skep`)).not.toContain("still in a swarm");
         const rest =
           "docker ps -aq; ip netns; (iptables -S; nft list tables; ip -br link) | grep -i 'skep\\|skn' || true";
-        expect(await type(`${files}; ${rest}; ls -d /var/lib/skep`)).toBe("/var/lib/skep\n");
+        expect(await type(`${files}; ${rest}; ls -d /var/lib/skep`)).toBe(`${dropIn}/var/lib/skep\n`);
         await expect.poll(() => type("pgrep -l skep || true"), patiently).toBe("");
       });
     },
@@ -131,7 +133,7 @@ onRealHosts(...needs(["systemd", "dpkg-deb", "tar"], "a host without Node"), () 
       `${unpack()}; printf '\\002' | dd of=skep/bin/node bs=1 seek=18 conv=notrunc; skep/install.sh`,
     );
     expect(broken.stderr).toContain("this release does not run on this");
-    expect(await host.type(files)).toBe("");
+    expect(await host.type(files)).toBe(dropIn);
     const foreign = await host.attempt("mkdir /opt/skep; touch /opt/skep/mine; skep/install.sh");
     expect(foreign.stderr).toContain("is no release of Skep");
     expect(await host.type("ls /opt/skep")).toBe("mine\n");
