@@ -100,10 +100,9 @@ test.each([
   const { skep, deploy } = await start();
   await deploy(old);
   await deploy(labels, { web: { image: "b" } });
-  expect(await skep("service rollback shop_web")).toMatchObject({
-    exit: 1,
-    err: expect.stringContaining("a rollback would open the site"),
-  });
+  const refused = { exit: 1, err: expect.stringContaining("a rollback would open the site") };
+  expect(await skep("service rollback shop_web")).toMatchObject(refused);
+  expect(await skep("service rollback --to 1 shop_web")).toMatchObject(refused);
   expect(await skep("service update --no-resolve-image --image a shop_web")).toMatchObject({ exit: 0 });
   expect(await skep("service rollback shop_web")).toMatchObject({ exit: 0 });
   expect((await skep("site ls --format {{.Guards}}")).out.trim()).toBe(guard);
