@@ -64,7 +64,9 @@ if (why) {
 
     test("a process that is killed for lack of memory is reported as such", async () => {
       const limit = { Memory: 8 * 1024 * 1024, MemorySwap: 8 * 1024 * 1024 };
-      const id = await start("hungry", ["sh", "-c", "x=a; while true; do x=$x$x; done"], { HostConfig: limit });
+      // An engine drops the flag if it hears of the exit first, so the container outlives the process.
+      const script = "(x=a; while true; do x=$x$x; done); code=$?; sleep 2; exit $code";
+      const id = await start("hungry", ["sh", "-c", script], { HostConfig: limit });
       for await (const _ of engine.logs(id, { follow: true }, signal));
       const container = await engine.inspect(id, signal);
       expect(container?.state).toMatchObject({ kind: "exited", exitCode: 137, oomKilled: true });
