@@ -61,8 +61,7 @@ onRealHosts(...needs(["chromium"], "skep ui"), () => {
     await shows("1 problem needs attention", "skep node update --label-add disk=ssd");
     await open("db");
     await shows('wanted "ssd"');
-    await skep("service rm db");
-    await shows("Not found");
+    await removeShown("db");
   });
 
   test("a rollout and a rollback appear within a second, and the history has their differences", async () => {
@@ -127,7 +126,7 @@ onRealHosts(...needs(["chromium"], "skep ui"), () => {
     await shows("Log (paused)");
     await page.keyboard.type("/100");
     await expect.poll(() => page.getByRole("log").innerText(), { timeout: withinMs }).toMatch(/^\S+\s+talker\.1\s+100/);
-    await skep("service rm talker");
+    await removeShown("talker");
   });
 
   test("refuses a foreign Host or Origin, a missing or used token, and changes without the flag", async () => {
@@ -183,6 +182,14 @@ function socket(): string {
 
 async function skep(line: string, ...more: readonly string[]): Promise<string> {
   return (await hosts.host(3).skep([...line.split(" "), ...more])).stdout;
+}
+
+/** Removes the service of the open page. A request that was under way may get 404, which the browser logs. */
+async function removeShown(service: string): Promise<void> {
+  await skep(`service rm ${service}`);
+  await shows("Not found");
+  await open("Cluster");
+  expect(errors.splice(0).filter((text) => !text.includes("status of 404"))).toEqual([]);
 }
 
 async function open(...links: readonly string[]): Promise<void> {
