@@ -7,6 +7,7 @@ import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   canaryCount,
   deepEqual,
+  droppedGuard,
   ingressPortsOf,
   isStaged,
   isWanted,
@@ -140,6 +141,9 @@ function trafficChange(view: View, stable: ServiceSpec, spec: ServiceSpec): stri
   // The old tasks would get no request, so nothing could be compared with the canaries' answers.
   if (stable.sites === undefined && spec.sites !== undefined) return "adds the first route";
   if (routesOf(stable).some((route) => !routesOf(spec).includes(route))) return "removes or changes a route";
+  // A failed canary is always rolled back, and that would open the site.
+  const guard = droppedGuard(spec, stable);
+  if (guard !== undefined) return `adds the label ${guard}`;
   for (const { target, aliases } of stable.task?.networks ?? []) {
     const kept = spec.task?.networks.filter((each) => each.target === target) ?? [];
     if (kept.length === 0) return `leaves the network ${view.table("network").get(target)?.name ?? target}`;

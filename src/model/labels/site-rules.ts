@@ -107,6 +107,12 @@ export const siteGuards = [
   { label: httpAllow, open: allClients },
 ] as const;
 
+/** The name of a guard that the site of `from` has, and that the site of `to` lacks. */
+export function droppedGuard(from: ServiceSpec, to: ServiceSpec): string | undefined {
+  if (from.sites === undefined || to.sites === undefined) return undefined;
+  return siteGuards.find(({ label }) => label.of(from)?.length && !label.of(to)?.length)?.label.name;
+}
+
 /** Refuses a routed port that is also published, because its clients would pass no proxy. */
 export function openPortFault(routes: readonly Route[] = [], tcpTargets: readonly number[] = []): string | undefined {
   const open = routes.find(({ port }) => tcpTargets.includes(port));

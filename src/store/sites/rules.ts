@@ -3,6 +3,7 @@
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ProxyRules } from "../../gen/skep/v1/sites.js";
 import {
+  droppedGuard,
   httpAllow,
   httpCompress,
   httpHeaders,
@@ -17,7 +18,7 @@ import {
   payloadName,
   replicasOf,
 } from "../../model/index.js";
-import { specOf } from "../joins.js";
+import { revisionOf, specOf } from "../joins.js";
 import { nameKey } from "../schema.js";
 import type { View } from "../view.js";
 import type { Site } from "./sites.js";
@@ -37,6 +38,13 @@ export function siteRulesOf(view: View, service: Service): ProxyRules {
     stripsPath: httpStripPath.of(spec) === "true",
     isUnlogged: httpLog.of(spec) === "false",
   };
+}
+
+/** The name of a guard that the service's site would lose with its previous spec. */
+export function guardLostByRollback(view: View, service: Service): string | undefined {
+  const { id, previousRevision } = service;
+  if (previousRevision === undefined) return undefined;
+  return droppedGuard(specOf(view, service), revisionOf(view, id, previousRevision).spec);
 }
 
 /** The passwords in the current version of a secret, or the page in that of a config. */

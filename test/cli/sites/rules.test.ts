@@ -117,6 +117,50 @@ test("the rollback of a failed deploy keeps a password", async () => {
   expect((await skep("site ls --format {{.Guards}}")).out).toBe("password\n");
 });
 
+const crashing = { image: "b", labels: { "skep.sim": "exit=1@1s" } };
+
+test.each([
+  [{}, guarded, "password"],
+  [opened, { "skep.http.allow": "10.0.0.0/8" }, "addresses"],
+])(
+  "a failed update from the labels %j pauses, and its old tasks serve behind the new guard",
+  async (old, labels, guard) => {
+    const { cluster, skep, deploy } = await start();
+    await deploy(old);
+    const { exit, out, err } = await deploy(labels, { web: crashing });
+    expect([exit, out + err]).toEqual([1, expect.stringContaining("a rollback would open the site")]);
+    await cluster.advance(60_000);
+    expect((await skep("site ls --format {{.Guards}}")).out.trim()).toBe(guard);
+    expect((await skep("service ps -f desired-state=running --format {{.Image}} shop_web")).out).toBe(
+      "a:latest\na:latest\n",
+    );
+    expect(await deploy(labels)).toMatchObject({ exit: 0 });
+    expect((await deploy(labels, { web: crashing })).err).toContain("rolled back");
+    expect((await skep("site ls --format {{.Guards}}")).out.trim()).toBe(guard);
+  },
+);
+
+test("a plan says that an update with a new guard pauses when it fails", async () => {
+  const { skep, deploy } = await start();
+  await deploy({});
+  const plan = async (flags: string) => (await skep(`service plan --no-resolve-image --image b ${flags}shop_web`)).out;
+  expect(await plan("")).toContain("Rolls back automatically");
+  expect(await plan("--http-allow 10.0.0.0/8 ")).toContain("Pauses");
+});
+
+test("canaries cannot bring a password, and their rollback keeps one that came before", async () => {
+  const { skep, deploy } = await start();
+  const canary = { "skep.canary": "1" };
+  const refused = { exit: 1, err: expect.stringContaining("adds the label skep.http.password") };
+  await deploy(canary);
+  expect(await deploy({ ...canary, ...guarded }, { web: { image: "b" } })).toMatchObject(refused);
+  expect(await deploy(canary, { web: { image: "b" } })).toMatchObject({ exit: 0 });
+  expect(await deploy({ ...canary, ...guarded }, { web: { image: "b" } })).toMatchObject(refused);
+  expect(await deploy({ ...canary, ...guarded })).toMatchObject({ exit: 0 });
+  expect((await deploy({ ...canary, ...guarded }, { web: crashing })).err).toContain("rolled back");
+  expect((await skep("site ls --format {{.Guards}}")).out).toBe("password\n");
+});
+
 test("a rule that would not hold is refused before any change", async () => {
   const { cluster, deploy } = await start();
   const rows: readonly [Parameters<typeof deploy>, string][] = [

@@ -75,10 +75,10 @@ async function keepConnection({ address, folder }: Host) {
   };
 }
 
-function deploy(labels: object) {
+function deploy(labels: object, web: object = {}) {
   const app = (more: object) => ({ image: siteImage.name, user: "1000", deploy: { labels: more } });
   const services = {
-    web: app({ "skep.http": `${name}:80`, ...labels }),
+    web: { ...app({ "skep.http": `${name}:80`, ...labels }), ...web },
     open: app({ "skep.http": "http://open.test:80" }),
   };
   const file = join(first.folder, "compose.json");
@@ -227,6 +227,19 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
     expect((await skep("site logs")).stdout.match(/seen /g)).toHaveLength(2);
     expect(seen()).toHaveLength(2);
     await follower.end("SIGTERM");
+  });
+
+  test("no rollback opens the site, also if the release with the password fails", async () => {
+    const guarded = { "skep.http.password": "users" };
+    const opens = { code: 1, stderr: expect.stringContaining("a rollback would open the site") };
+    expect(await deploy({ "skep.http.password": "none", "skep.http.allow": "all" })).toMatchObject({ code: 0 });
+    expect(await statuses()).toBe("200 200");
+    expect(await deploy(guarded, { entrypoint: "false" })).toMatchObject(opens);
+    expect(await first.docker(["service", "rollback", "staging_web"], { mayFail: true })).toMatchObject(opens);
+    for (const line of ["service rollback staging_web", "service rollback --to 1 staging_web"])
+      expect(await first.skep(line.split(" "), { mayFail: true })).toMatchObject(opens);
+    expect([await statuses(), await statuses(ann)]).toEqual(["401 401", "200 200"]);
+    expect(await deploy({ ...guarded, "skep.http.allow": "192.0.2.0/24" })).toMatchObject({ code: 0 });
   });
 
   test("a certificate renews behind all rules, and a stopped stack shows the page", async () => {

@@ -12,7 +12,7 @@ import {
   rollsBackOnFailure,
 } from "../../../model/index.js";
 import { type NodeInfo, placementRequest } from "../../../scheduler/index.js";
-import { networkIdsOf, type View } from "../../../store/index.js";
+import { guardLostByRollback, networkIdsOf, type View } from "../../../store/index.js";
 import { isRollingBack } from "../../orchestrator/index.js";
 import { evaluateNodes } from "../explain/nodes.js";
 import type { TaskDiff } from "./tasks-between.js";
@@ -31,7 +31,7 @@ export function rolloutOf(view: View, service: Service, spec: ServiceSpec, diff:
     Delay: config.delayMs * 1e6,
     Monitor: config.monitorMs * 1e6,
     KeepsRunning: keepsRunning(config, diff),
-    FailureAction: actionOf(config, service, spec),
+    FailureAction: actionOf(view, config, service, spec),
     MaxFailureRatio: config.maxFailureRatio,
     ...(startFirst ? { Room: nodesWithCapacity(view, service, spec) } : {}),
   };
@@ -49,14 +49,15 @@ function keepsRunning({ order, parallelism }: EffectiveUpdate, { replaced, remov
   return running - (parallelism === 0 ? exchanged : Math.min(parallelism, exchanged));
 }
 
-/** An update without an earlier spec pauses instead of rolling back. So does a rollback that fails. */
+/** An update without an earlier spec pauses instead of rolling back. So does a rollback that fails or opens a site. */
 function actionOf(
+  view: View,
   { failureAction }: EffectiveUpdate,
   service: Service,
   spec: ServiceSpec,
 ): PlannedRollout["FailureAction"] {
   if (failureAction === UpdateFailureAction.CONTINUE) return "continue";
-  return rollsBackOnFailure(service, spec) ? "rollback" : "pause";
+  return rollsBackOnFailure(service, spec) && !guardLostByRollback(view, service) ? "rollback" : "pause";
 }
 
 function nodesWithCapacity(view: View, service: Service, spec: ServiceSpec): readonly NodeRoom[] {

@@ -33,10 +33,14 @@ export function failureStep(context: ServiceContext, slots: readonly SlotProgres
     // Docker's texts: "rollback paused" appears only if a failed rollback was told to roll back.
     return pause(context, UpdateState.ROLLBACK_PAUSED, `${rollsBack ? "rollback" : "update"} paused${why}`);
   }
+  const paused = `update paused${why}`;
+  if (!rollsBackOnFailure(context.service, context.spec)) return pause(context, UpdateState.PAUSED, paused);
+  const guard = context.guardLostByRollback();
+  if (guard)
+    return pause(context, UpdateState.PAUSED, `${paused}; a rollback would open the site that ${guard} protects`);
   // No task keeps the cause of a missed deadline, so the rollback keeps it.
   const cause = why.startsWith(": ") ? why.slice(2) : undefined;
-  if (rollsBackOnFailure(context.service, context.spec)) return rollBack(context, `update rolled back${why}`, cause);
-  return pause(context, UpdateState.PAUSED, `update paused${why}`);
+  return rollBack(context, `update rolled back${why}`, cause);
 }
 
 /** The text after "update paused": Docker's for a task that ended, Skep's own for one without progress. */
