@@ -1,8 +1,10 @@
 // Deploys examples/postgres on a cluster in memory. test/e2e/postgres.long.test.ts runs its programs.
 
-import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { blocksOf } from "../support/manual.js";
 import { commandLineOf } from "./support/cluster.js";
@@ -23,6 +25,20 @@ test("the example and the guide's application deploy without a warning, and one 
   expect(new Set(out.match(/(?<=postgres_pg-\d )\w+/g)).size).toBe(3);
   const schedules = await skep(["backup", "ls", "--format", "{{.Name}} {{.Schedule}}"]);
   expect(schedules.out.match(/^postgres\S+(?= @daily)/gm)).toEqual(["postgres_pg-1"]);
+});
+
+test.each([
+  ["a:b\\c'd\"e #$f\r\n", "a:b\\c'd\"e #$f"],
+  ["-n", "-n"],
+  ...["", "grün\n", "\ufeffmarked", "two\nlines\n"].map((saved) => [saved, "admin.password must be one line"]),
+])("the script reads the password file %j as %j", (saved, expected) => {
+  const secrets = mkdtempSync(join(tmpdir(), "skep-secrets-"));
+  onTestFinished(() => rmSync(secrets, { recursive: true }));
+  for (const name of ["admin", "app"]) writeFileSync(join(secrets, `${name}_password`), saved);
+  const script = readFileSync(`${folder}/cluster`, "utf8").replace("/run/secrets", secrets);
+  const withPsql = `psql() { printf %s "$PGPASSWORD"; }\n${script}`;
+  const { status, stdout, stderr } = spawnSync("bash", ["-c", withPsql, "cluster", "psql"], { encoding: "utf8" });
+  expect(status === 0 ? stdout : stderr.slice(0, expected.length)).toBe(expected);
 });
 
 test.each(["cluster", "start-etcd"])("bash reads the script %s", (name) => {
