@@ -89,9 +89,9 @@ export class StorageServer {
       ...["-master.electionTimeout=1s", "-volume.max=30", "-volume.minFreeSpace=1MiB"],
       ...["-s3", `-s3.config=${config}`, "-s3.port.iceberg=0"],
     ];
-    // Its sockets have fixed names in /tmp.
-    const ownTmp =
-      'cd "$0"; mount -t tmpfs tmpfs /tmp; mkdir -p "$0"; mount --no-canonicalize --rbind . "$0"; exec "$@"';
+    // Its sockets have fixed names in /tmp. The program is opened first, because the checkout may be there too.
+    const ownTmp = `exec 3<"$1"; shift; cd "$0"; mount -t tmpfs tmpfs /tmp; mkdir -p "$0"
+      mount --no-canonicalize --rbind . "$0"; exec /proc/self/fd/3 "$@"`;
     const weed = ["unshare", "--mount", "sh", "-ec", ownTmp, this.folder, programPath("weed"), "server", ...flags];
     this.#s3 = await this.#start("s3", weed);
     const bucket = `http://${address}:8333/backups`;
