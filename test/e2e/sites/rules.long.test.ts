@@ -235,7 +235,9 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
     expect(await deploy({ "skep.http.password": "none", "skep.http.allow": "all" })).toMatchObject({ code: 0 });
     expect(await statuses()).toBe("200 200");
     expect(await deploy(guarded, { entrypoint: "false" })).toMatchObject(opens);
-    expect(await first.docker(["service", "rollback", "staging_web"], { mayFail: true })).toMatchObject(opens);
+    expect(await first.docker(["service", "rollback", "staging_web"], { to: "skep", mayFail: true })).toMatchObject(
+      opens,
+    );
     for (const line of ["service rollback staging_web", "service rollback --to 1 staging_web"])
       expect(await first.skep(line.split(" "), { mayFail: true })).toMatchObject(opens);
     expect([await statuses(), await statuses(ann)]).toEqual(["401 401", "200 200"]);
