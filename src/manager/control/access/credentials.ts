@@ -10,7 +10,14 @@ import {
   type RightsChange,
   validateCredential,
 } from "../../../model/index.js";
-import { nameKey, requireWritable, serviceConfinement, type Transaction, type View } from "../../../store/index.js";
+import {
+  mayWrite,
+  nameKey,
+  requireWritable,
+  serviceConfinement,
+  type Transaction,
+  type View,
+} from "../../../store/index.js";
 import type { PartModules } from "../write.js";
 
 /** @limit Access: credentials of a swarm, including expired ones */
@@ -47,6 +54,7 @@ export class Credentials {
     if (accessPki === undefined) throw new SwarmError("Unimplemented", "this manager cannot sign credentials");
     const keyHash = accessPki.keyHash(request.publicKey);
     const fresh = store.table("credential").size === 0 ? await accessPki.createAuthority(clock.now()) : undefined;
+    await this.#markAllServices(request.name);
     const id = await writes.once(requestId, (tx) => {
       if (fresh) replaceUnusedAuthority(tx, fresh);
       return this.#insert(tx, request, keyHash);
@@ -71,11 +79,19 @@ export class Credentials {
   }
 
   async revoke(requestId: string, nameOrId: string): Promise<void> {
+    await this.#markAllServices(nameOrId);
     await this.#modules.writes.once(requestId, (tx) => {
       const { id } = findCredential(tx, nameOrId);
       removeCredential(tx, id);
       return id;
     });
+  }
+
+  /** Prepares the removal of a credential that has more services from before 0.4 than one write can mark. */
+  async #markAllServices(nameOrId: string): Promise<void> {
+    const { store, writes } = this.#modules;
+    const id = (store.table("credential").get(nameOrId) ?? named(store, nameOrId))?.id;
+    if (id !== undefined) while (await writes.step((tx) => markServices(tx, id)));
   }
 
   /** Replaces an expired credential with the same name. */
@@ -124,14 +140,21 @@ function named(view: View, name: string): Credential | undefined {
 
 /** Deletes a credential. Its services from before 0.4 get their mark first, because the mark follows from the credential. */
 function removeCredential(tx: Transaction, id: string): void {
+  markServices(tx, id);
+  tx.delete("credential", id);
+}
+
+/** Stores the marks that follow from the credential, and returns whether the write became too full for further marks. */
+function markServices(tx: Transaction, id: string): boolean {
+  if (!mayWrite(tx, "service.confinement")) return false;
   let bytes = 0;
   for (const service of [...tx.table("service").all()].filter(({ confinement }) => !confinement)) {
     const confinement = serviceConfinement(tx, service.id);
     if (confinement?.credentialId !== id) continue;
     const marked = { ...service, confinement };
-    bytes += new TextEncoder().encode(JSON.stringify(marked)).length;
-    if (bytes > markedBytesMax) break;
     tx.put("service", marked);
+    bytes += new TextEncoder().encode(JSON.stringify(marked)).length;
+    if (bytes > markedBytesMax) return true;
   }
-  tx.delete("credential", id);
+  return false;
 }

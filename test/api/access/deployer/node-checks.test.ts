@@ -5,7 +5,7 @@ import { AccessRole, Credential } from "../../../../src/gen/skep/v1/access.js";
 import { Node, Task, TaskState } from "../../../../src/gen/skep/v1/objects.js";
 import { findService } from "../../../../src/manager/control/index.js";
 import { taskAssignment } from "../../../../src/manager/dispatcher/task-assignment.js";
-import { revisionOf } from "../../../../src/store/index.js";
+import { revisionId, revisionOf, serviceConfinement } from "../../../../src/store/index.js";
 import { workerId } from "../../fixture.js";
 import { accepted, service, twoStacks, volume } from "./swarm.js";
 
@@ -99,6 +99,23 @@ test("a change from before 0.4 is checked if its author is a deployer", async ()
     tx.put("credential", Credential.fromPartial({ ...ci, rights: { role: AccessRole.ADMIN } })),
   );
   expect(await checkedFor(ci?.name)).toEqual([undefined, undefined]);
+});
+
+test("a revocation keeps the checks of more services from before 0.4 than one write can hold", async () => {
+  const { admin, store, writer, update } = await start();
+  await update(admin, web(volume("shop_data")));
+  const model = findService(store, "shop_web");
+  const ci = store.table("credential").oldest();
+  const ids = Array.from({ length: 3_000 }, (_, at) => `old${at}`);
+  for (const id of ids)
+    await writer.update((tx) => {
+      const revision = { ...revisionOf(tx, model.id, model.revision), serviceId: id, author: ci?.name };
+      tx.put("revision", { ...revision, id: revisionId(id, model.revision), meta: undefined });
+      tx.put("service", { ...model, id, name: `shop_${id}`, meta: undefined, previousRevision: undefined });
+    });
+  await admin(`DELETE /skep/v1/access/${ci?.id}`);
+  expect(store.table("credential").get(ci?.id ?? "")).toBeUndefined();
+  expect(ids.filter((id) => !serviceConfinement(store, id)?.volumes.includes("shop_data"))).toEqual([]);
 });
 
 test("a deployer's change from before 0.4 stays checked after its credential is revoked", async () => {
