@@ -47,6 +47,7 @@ import { refuseTopLevelChange } from "../top-level-networks.js";
 import { isDockerCli, lostDefaultsWarning, withBlankSettings, withoutBlankSettings } from "../update-defaults.js";
 import { boundFolderWarnings } from "../volumes/bound-folders.js";
 import { checkNewFolders } from "../volumes/folder-checks.js";
+import { removedVolumeWarnings } from "../volumes/removed-volumes.js";
 
 const filterKeys = ["id", "label", "mode", "name", "runtime"];
 
@@ -82,6 +83,7 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
   const { control, request, version } = call;
   const spec = withoutCleared(specOfRequest(request, version));
   await checkNewFolders(call, spec);
+  const removed = removedVolumeWarnings(control.view, spec);
   const id = await control.services.create(request.id, spec);
   const scheduled = scheduleNotice(control.view.table("service").get(id));
   const Warnings = collectWarnings(
@@ -90,6 +92,7 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
     undefined,
     scheduled,
     lostDefaultsWarning(request, spec),
+    ...removed,
     ...(await boundFolderWarnings(call, spec)),
   );
   return jsonText(JSON.stringify({ ID: id, Warnings }), 201);

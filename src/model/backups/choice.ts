@@ -36,16 +36,25 @@ const shortSnapshotIdLength = 8;
 
 /**
  * `snapshots` are in the order of `Restic.snapshots`. `subject`: `volume db`. `listCommand` lists the snapshots.
+ * `emptyHint` helps if there are none.
  * @throws SwarmError if none fits, or if the user must name the snapshot
  */
 export function chooseSnapshot(
   snapshots: readonly BackupSnapshot[],
   { id, atMs }: SnapshotChoice,
-  { subject, listCommand }: { readonly subject: string; readonly listCommand?: string },
+  {
+    subject,
+    listCommand,
+    emptyHint,
+  }: { readonly subject: string; readonly listCommand?: string; readonly emptyHint?: string },
 ): BackupSnapshot {
   const refusal = (kind: "NotFound" | "FailedPrecondition", text: string): SwarmError =>
     new SwarmError(kind, listCommand ? `${text} ('${listCommand}' lists its snapshots)` : text);
-  if (snapshots.length === 0) throw new SwarmError("NotFound", `the backup target has no snapshot of ${subject}`);
+  if (snapshots.length === 0)
+    throw new SwarmError(
+      "NotFound",
+      `the backup target has no snapshot of ${subject}${emptyHint ? `: ${emptyHint}` : ""}`,
+    );
   if (id !== undefined) {
     const [only, other] = snapshots.filter((each) => each.id.startsWith(id));
     if (only && !other) return only;

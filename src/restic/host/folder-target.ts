@@ -24,7 +24,7 @@ export async function requireMounted(
   const [path = "", found] = output.split("\n");
   if (path === "") refuse("does not exist on this host");
   if (!mountPoints(await readFile("/proc/self/mountinfo", "utf8")).some((each) => `${path}/`.startsWith(`${each}/`)))
-    refuse("is on this host's root disk");
+    refuse("is on this host's root disk, but needs another disk or a share");
   if (repository !== undefined && found !== "found") refuse("lacks the swarm's backups on this host");
 }
 

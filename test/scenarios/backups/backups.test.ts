@@ -581,7 +581,7 @@ shared web it has no home: each node has its own copy
 Target: ${url}
 `);
     const saves = /Backups save data on the schedule 0 \* \* \* \* \(UTC\), and are kept for\s+90\s+days/;
-    expect((await w.skep("service explain db")).out).toMatch(saves);
+    expect((await w.skep("service explain db")).out).toMatch(new RegExp(`^backup: ${saves.source}`, "m"));
     expect((await w.skep("service plan --no-resolve-image --backup off db")).out).toContain(
       "Its volumes are not backed up.",
     );
@@ -615,5 +615,41 @@ Target: ${url}
     await w.cluster.do(w.cluster.user.remove("db"));
     await w.jump(dayMs);
     expect([w.snapshots(), w.record().labels, w.snapshots("state").length]).toEqual([[], { "skep.backup": "off" }, 2]);
+  });
+});
+
+describe("a user is told", () => {
+  test("that the latest backup stays when an older snapshot is restored", async () => {
+    const w = await start({}, { hasData: false });
+    await w.init();
+    await expectSaved(w);
+    const [older, newer] = w.snapshots();
+    const restore = async (id = "") => (await w.skep(`backup restore --yes --snapshot ${id} data`)).err;
+    expect(await restore(newer?.id)).not.toContain("has a newer snapshot");
+    expect(await restore(older?.id)).toMatch(/has a newer snapshot.*'skep backup run data'/);
+    await expectSaved(w);
+    expect(latestSnapshot(w.snapshots())?.id).toBe(w.snapshots()[2]?.id);
+  });
+
+  test("where the names of the backups are", async () => {
+    const w = await start();
+    await w.init();
+    expect((await w.skep("backup restore db")).err).toContain("no snapshot of volume db: 'skep backup ls' shows");
+  });
+
+  test("that a new service mounts a removed volume with backups", async () => {
+    const w = await start({}, { hasData: false });
+    await w.init();
+    const recreate = async (...lines: readonly string[]) => {
+      for (const line of ["service rm db", ...lines]) {
+        expect(await w.skep(line)).toMatchObject({ exit: 0 });
+        await w.cluster.advance(10_000);
+      }
+      const { err } = await w.skep("service create -d --no-resolve-image --name db --mount src=data,dst=/data nginx");
+      await w.cluster.advance(10_000);
+      return err;
+    };
+    expect(await recreate()).not.toContain("was removed");
+    expect(await recreate("volume rm data")).toContain("db may start empty. 'skep backup restore data' brings");
   });
 });

@@ -25,7 +25,7 @@ export interface FollowOptions {
 
 export function printRollback(stack: string, { To, Release, Steps, Warnings }: StackRollback, world: World): void {
   const title = Release ? `Rolling ${stack} back to release ${To}:` : `A rollback of ${stack} to release ${To} would:`;
-  world.stdout.write(`${Steps.length > 0 ? title : `Stack ${stack} has nothing to roll back to release ${To}`}\n`);
+  world.stdout.write(`${Steps.length > 0 ? title : `A rollback of ${stack} to release ${To} changes nothing`}\n`);
   for (const { Action, Kind, Name, Changes } of Steps)
     world.stdout.write(`  ${Action} ${Kind} ${Name}${Changes.length > 0 ? ` (${Changes.join(", ")})` : ""}\n`);
   for (const warning of Warnings) world.stderr.write(`WARNING: ${escapeControls(warning)}\n`);

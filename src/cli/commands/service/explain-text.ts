@@ -35,7 +35,9 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...explanation.Waits.flatMap((wait) => waitLines(wait, nowMs, paint)),
     ...moreLine(LeftOut.Waits, "task is waiting", "tasks are waiting"),
     ...explanation.Failures.map((failure) => failureLine(failure, explanation, nowMs)),
-    ...(Update?.FailedTask && explanation.Failures.length === 0 ? [failedTaskLine(Update.FailedTask)] : []),
+    ...(Update?.FailedTask && explanation.Failures.length === 0
+      ? [`In the failed update, ${failedTaskLine(Update.FailedTask)}`]
+      : []),
     ...moreLine(LeftOut.Failures, "slot is failing", "slots are failing"),
     ...(explanation.Outputs ?? []).flatMap(outputLines),
     ...siteLines(explanation),
@@ -106,6 +108,8 @@ function escapeTexts(answer: Explanation): Explanation {
 
 /** `cron, at 03:00:00 UTC (2 hours ago): Started run 5.` */
 export function noteLine({ Feature, Kind, Message, At }: ExplainedNote, nowMs: number): string {
+  // The time of this note is that of the spec, and would pass for the time of a backup.
+  if (Feature === "backup" && Kind === "waiting") return `${Feature}: ${Message}`;
   const when = `${Kind === "action" ? "at" : "since"} ${timeText(At, nowMs)}`;
   return `${Kind === "warning" ? "WARNING: " : ""}${Feature}, ${when}: ${Message}`;
 }

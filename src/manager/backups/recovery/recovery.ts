@@ -239,9 +239,12 @@ export class Recovery {
     if (!request.wantsDump) requireUnconverted(store, volume, original);
     const snapshot = this.#choose(original, snapshots, choice);
     const Snapshot = encodeSnapshot(snapshot);
-    const skipped = snapshots.slice(snapshots.indexOf(snapshot) + 1).some(({ isUnconfirmed }) => isUnconfirmed);
+    const newer = snapshots.slice(snapshots.indexOf(snapshot) + 1);
+    const skipped = newer.some(({ isUnconfirmed }) => isUnconfirmed);
+    const isOlder = newer.some(({ isUnconfirmed }) => !isUnconfirmed);
     const warnings = [
       ...(skipped && choice.id === undefined && choice.atMs === undefined ? [skippedText(original)] : []),
+      ...(isOlder && volume === original && !request.wantsDump ? [olderText(original)] : []),
       ...(volume === original || request.isInto ? laterJobWarnings(store, volume, snapshot.timeMs) : []),
     ];
     if (snapshot.kind === "dump" && (request.wantsDump || !this.#loaderFor(request))) {
@@ -398,11 +401,19 @@ export class Recovery {
 function wordsFor(id: string): Parameters<typeof chooseSnapshot>[2] {
   return id === stateId
     ? { subject: "the swarm's state" }
-    : { subject: `volume ${id}`, listCommand: `skep backup snapshots ${shellQuote(id)}` };
+    : {
+        subject: `volume ${id}`,
+        emptyHint: "'skep backup ls' shows the volumes' names and their running backups",
+        listCommand: `skep backup snapshots ${shellQuote(id)}`,
+      };
 }
 
 function skippedText(volume: string): string {
   return `newer snapshots of ${volume} are unconfirmed, and were passed over: see 'skep backup snapshots ${shellQuote(volume)}'`;
+}
+
+function olderText(volume: string): string {
+  return `${volume} has a newer snapshot, which stays its latest backup: if the restored data is right, run 'skep backup run ${shellQuote(volume)}' afterwards`;
 }
 
 function dumpRefusal(volume: string): SwarmError {
