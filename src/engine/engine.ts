@@ -171,6 +171,8 @@ export interface Container {
   readonly endpoints: readonly ContainerEndpoint[];
   /** The last healthcheck, if it failed. The engine keeps it after the container has ended. */
   readonly failedCheck?: { readonly exitCode: number; readonly output: string };
+  /** The end of the last healthcheck by the engine's clock, and the time from then to the next. */
+  readonly lastCheck?: { readonly endMs: number; readonly intervalMs: number };
   /** Absent: the container can write no anonymous volume, or only a list has shown it. */
   readonly anonymous?: AnonymousMounts;
 }

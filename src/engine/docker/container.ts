@@ -25,6 +25,7 @@ export function parseContainer(value: unknown): Container {
     ports: parsePorts(network["Ports"]),
     endpoints: Object.values(object(network["Networks"])).flatMap(parseEndpoint),
     ...lastFailedCheck(object(json["State"])["Health"]),
+    ...lastCheck(object(json["State"])["Health"], config["Healthcheck"]),
     ...parseAnonymous(json),
   };
 }
@@ -68,6 +69,14 @@ function lastFailedCheck(health: unknown): Pick<Container, "failedCheck"> {
   const failed = checks.slice(checks.findLastIndex(({ exitCode }) => exitCode === 0) + 1);
   const failedCheck = failed.findLast(({ exitCode, output }) => exitCode !== sigkillExitCode || output !== "");
   return failedCheck === undefined ? {} : { failedCheck };
+}
+
+const intervalDefaultMs = 30_000;
+
+function lastCheck(health: unknown, healthcheck: unknown): Pick<Container, "lastCheck"> {
+  const endMs = Date.parse(text(object(items(object(health)["Log"]).at(-1))["End"]));
+  if (Number.isNaN(endMs)) return {};
+  return { lastCheck: { endMs, intervalMs: count(object(healthcheck)["Interval"]) / 1e6 || intervalDefaultMs } };
 }
 
 /** An element of `GET /containers/json`. */

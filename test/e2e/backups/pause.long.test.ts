@@ -139,6 +139,16 @@ onRealHosts(...needs(["postgres", "rsync"], "a backup"), () => {
     await until("the sick container is stopped", async () => (await stateOf(id)).Status === "exited");
   });
 
+  test("pauses a container only between its healthchecks", async () => {
+    const id = await serve("busy", "date > f; exec sleep 9999", "--health-cmd", "sleep 8", "--health-interval", "3s");
+    const check = () => home.exec(["pgrep", "-fx", "sleep 8"], { mayFail: true });
+    await until("a check runs", async () => (await check()).code === 0);
+    expect(await backUp("busy")).toMatchObject({ code: 0 });
+    const events = `events --since 1 --until ${Date.now() / 1000} --filter container=${id} --format {{.Action}}`;
+    expect((await home.docker(events.split(" "), { to: "engine" })).stdout).toMatch(/^exec_die\n(health.*\n)?pause$/m);
+    await skep("service rm busy");
+  });
+
   test("keeps the archive but fails if the task does not come back", async () => {
     await serve("once", "test -f was && exit 7; touch was; exec sleep 9999", "--restart-condition", "none");
     const { code, stderr } = await backUp("once", "--mode", "stop");

@@ -11,7 +11,7 @@ import {
   SwarmError,
   sleep,
 } from "../../../base/index.js";
-import type { ContainerSummary, EngineVolume } from "../../../engine/index.js";
+import type { Container, ContainerSummary, EngineVolume } from "../../../engine/index.js";
 import { Quiesce, type TransferResult } from "../../../gen/skep/v1/transfer.js";
 import { isWithin, pauseMsMax } from "../../../model/index.js";
 import { taskLabel } from "../../container/names.js";
@@ -29,9 +29,11 @@ const freezeTriesMax = 5;
 const guardMarginMs = 500;
 /**
  * The engine ends the start period of a container that it pauses, so a backup waits for the first healthy check.
- * @limit Volumes: a backup's wait for a starting container before the pause
+ * @limit Volumes: a backup's wait for a starting container, or for the end of a healthcheck, before the pause
  */
 const startingMsMax = 60_000;
+/** The time that a pause may need to begin. */
+const checkMarginMs = 2_000;
 /** @limit Volumes: a backup's wait for a stopped task to be running and healthy again */
 const comebackMsMax = 4 * 60_000;
 /** With less free space, the engine may be unable to start a container again. So a backup pauses it instead. */
@@ -136,12 +138,13 @@ export class Quiescer {
 
   async #settledWriters(volumes: Volumes, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const { engine, clock } = this.#modules;
-    for (const endMs = clock.monotonic() + startingMsMax; ; await sleep(clock, 5 * pollMs, signal)) {
+    for (const endMs = clock.monotonic() + startingMsMax; ; await sleep(clock, 2 * pollMs, signal)) {
       const writers = await this.#writers(volumes, signal);
       const found = await Promise.all(writers.map(({ id }) => engine.inspect(id, signal)));
       const starting = found.find((each) => each?.state.kind === "running" && each.state.health === "starting");
-      if (starting === undefined) return writers;
-      if (clock.monotonic() >= endMs)
+      const isLate = clock.monotonic() >= endMs;
+      if (starting === undefined && (isLate || !found.some((each) => isNearCheck(each, clock.now())))) return writers;
+      if (starting && isLate)
         throw new SwarmError("DeadlineExceeded", `container ${starting.name} is still starting, and cannot be paused`);
     }
   }
@@ -255,6 +258,16 @@ export class Quiescer {
     log.info("volume was quiesced for a backup", { volume: namesOf(volumes), how, durationMs });
     return durationMs;
   }
+}
+
+/**
+ * Whether a healthcheck runs, or is about to. If a pause meets the start or the end of a check, Engine 20.10 resumes the
+ * container only when that check has timed out.
+ */
+function isNearCheck(container: Container | undefined, nowMs: number): boolean {
+  if (container?.state.kind !== "running" || container.lastCheck === undefined) return false;
+  const { endMs, intervalMs } = container.lastCheck;
+  return nowMs >= endMs + intervalMs - Math.min(checkMarginMs, intervalMs / 2);
 }
 
 function namesOf(volumes: Volumes): string {
