@@ -29,6 +29,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   release: TableCode.RELEASE,
   stackLock: TableCode.STACK_LOCK,
   leftFolders: TableCode.LEFT_FOLDERS,
+  leftGuards: TableCode.LEFT_GUARDS,
   outbox: TableCode.OUTBOX,
   acmeAccount: TableCode.ACME_ACCOUNT,
   certificate: TableCode.CERTIFICATE,

@@ -119,6 +119,7 @@ export const additions = {
   release: 5,
   stackLock: 5,
   leftFolders: 5,
+  leftGuards: 5,
   outbox: 4,
   acmeAccount: 4,
   "acmeAccount.settings.eabSecret": 5,

@@ -21,7 +21,7 @@ import type {
   Service,
   Task,
 } from "../gen/skep/v1/objects.js";
-import type { Release, StackLock } from "../gen/skep/v1/releases.js";
+import type { LeftGuards, Release, StackLock } from "../gen/skep/v1/releases.js";
 
 import type { LeftFolders, Volume } from "../gen/skep/v1/volume.js";
 import { isOrBecomesManager, payloadName } from "../model/index.js";
@@ -44,6 +44,7 @@ export interface Rows {
   release: Release;
   stackLock: StackLock;
   leftFolders: LeftFolders;
+  leftGuards: LeftGuards;
   outbox: Outbox;
   acmeAccount: AcmeAccount;
   certificate: SiteCertificate;
@@ -79,6 +80,7 @@ export interface Indexes {
   release: "stack";
   stackLock: never;
   leftFolders: never;
+  leftGuards: never;
   outbox: never;
   acmeAccount: never;
   certificate: never;
@@ -144,6 +146,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   release: { stack: byField((release) => release.stack) },
   stackLock: {},
   leftFolders: {},
+  leftGuards: {},
   outbox: {},
   acmeAccount: {},
   certificate: {},

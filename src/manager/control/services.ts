@@ -21,12 +21,13 @@ import { withJobState } from "./jobs.js";
 import { withNetworkIds } from "./networks.js";
 import { specOfRun } from "./one-offs.js";
 import { checkPayloadsExist } from "./payloads/users.js";
+import { removeService } from "./remove.js";
 import { restartService } from "./restart.js";
 import { putRevision } from "./revisions.js";
 import { checkGuardsKept } from "./sites/guards.js";
+import { recordLeftGuards } from "./sites/left-guards.js";
 import { withCheckedEndpoint } from "./sites/sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
-import { removeService } from "./volumes/left-folders.js";
 import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
 import type { PartModules } from "./write.js";
 
@@ -101,7 +102,7 @@ export class Services {
   dryRunAll({ removals, changes }: StackRequest) {
     return this.#modules.store.dryRun((draft) => {
       const removedIds = [...new Set(removals.map((input) => findService(draft, input).id))];
-      for (const id of removedIds) this.#modules.writes.guard(draft).delete("service", id);
+      for (const id of removedIds) removeService(this.#modules.writes.guard(draft), findService(draft, id));
       const ids = changes.map((request) => this.#tryOn(draft, request));
       if (new Set(ids).size < ids.length) throw rpcError("InvalidArgument", "Services: a service is named twice");
       return { draft, ids, removedIds };
@@ -202,6 +203,7 @@ export function createService(
   if (!isRollback) checkGuardsKept(tx, id, spec);
   putRevision(tx, id, 1, spec);
   if (tx.table("leftFolders").get(name)) tx.delete("leftFolders", name);
+  recordLeftGuards(tx, id, { after: spec });
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
   tx.put("service", withJobState(tx, Service.fromPartial(row), spec, millis(now)));
   return id;

@@ -28,6 +28,7 @@ import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { checkGuardsKept, checkRollbackGuards } from "./sites/guards.js";
+import { recordLeftGuards } from "./sites/left-guards.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
 import { checkVersion } from "./version.js";
 import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
@@ -68,6 +69,7 @@ export function updateService(
   const completed = withRegistryAuth(tx, service, resolved, options);
   const spec = withCheckedEndpoint(tx, id, completed, options.nowMs, current);
   checkGuardsKept(tx, id, spec, current);
+  recordLeftGuards(tx, id, { before: current, after: spec });
   // Docker's `stack deploy` consists of updates, and a deploy starts a stopped stack.
   const started = withoutStop(service, current, options.nowMs);
   putSpec(tx, withJobState(tx, started, spec, options.nowMs), current, spec);
@@ -126,6 +128,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkNetworksExist(tx, spec);
   checkMountedData(tx, spec, specOf(tx, service));
   checkEndpoint(tx, service.id, spec);
+  recordLeftGuards(tx, service.id, { before: specOf(tx, service), after: spec });
   const returned = withLastGood(tx, service, {
     ...service,
     specVersion: tx.version + 1,

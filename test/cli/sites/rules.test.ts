@@ -74,6 +74,53 @@ test("a service with a new name does not take a route without its password", asy
   expect(await deploy(opened, { flags: "--prune " })).toMatchObject({ exit: 0 });
 });
 
+const createApp =
+  "service create -d --no-resolve-image --name shop_app -l com.docker.stack.namespace=shop -l skep.http=a.test:80";
+
+test.each(["service rm shop_web", "stack rm shop", "service update --label-add skep.http=b.test:80 shop_web"])(
+  "a route does not return without its protection after '%s'",
+  async (line) => {
+    const { cluster, skep, deploy } = await start();
+    const refusal = async (flags: string) => (await skep(`${createApp} ${flags}a`)).err;
+    await deploy({ ...guarded, "skep.http.allow": "10.0.0.0/8" });
+    expect(await skep(line)).toMatchObject({ exit: 0 });
+    expect(await refusal("")).toContain("skep.http.password is missing, but has protected this site in shop_web");
+    expect(await refusal("-l skep.http.password=none ")).toContain("skep.http.allow is missing");
+    expect(await skep(`${createApp} -l skep.http.password=none -l skep.http.allow=all a`)).toMatchObject({ exit: 0 });
+    expect(cluster.store.table("leftGuards").size).toBe(0);
+  },
+);
+
+test("a removed protected route binds no other route and no other stack", async () => {
+  const { skep, deploy } = await start();
+  await deploy(guarded);
+  await skep("service rm shop_web");
+  expect(await skep(`${createApp.replace("a.test", "b.test")} a`)).toMatchObject({ exit: 0 });
+  expect(await skep(`${createApp.replaceAll("shop", "blog")} a`)).toMatchObject({ exit: 0 });
+});
+
+test("a rollback brings a removed protected site back, but not its earlier open release", async () => {
+  const { skep, deploy } = await start();
+  await deploy({});
+  await deploy(guarded);
+  await deploy({ "skep.http": "b.test:80" }, { name: "app", flags: "--prune " });
+  expect((await skep("stack rollback --to 1 shop")).err).toContain("--except shop_web, or open the site with --force");
+  expect(await skep("stack rollback shop")).toMatchObject({ exit: 0 });
+  expect((await skep("site ls --format {{.Guards}}")).out).toBe("password\n");
+});
+
+test("a stack remembers its 200 last removed routes", async () => {
+  const { cluster, skep } = await start();
+  for (let round = 1; round <= 11; round++) {
+    const routes = Array.from({ length: 20 }, (_, n) => `http://r${round}.test/${n}:80`).join(",");
+    const line = `${createApp.replace("a.test:80", routes)} -l skep.http.allow=10.0.0.0/8 a`;
+    expect(await skep(line)).toMatchObject({ exit: 0 });
+    await skep("service rm shop_app");
+  }
+  const { routes } = cluster.store.table("leftGuards").get("shop") ?? expect.unreachable();
+  expect([routes.length, routes[0]?.route, routes.at(-1)?.route]).toEqual([200, "r11.test/0", "r2.test/19"]);
+});
+
 test.each([
   ["web", {}, guarded, "password"],
   ["app", {}, guarded, "password"],

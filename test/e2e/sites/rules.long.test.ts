@@ -244,6 +244,27 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
     expect(await deploy({ ...guarded, "skep.http.allow": "192.0.2.0/24" })).toMatchObject({ code: 0 });
   });
 
+  test("Docker's --prune does not open the site of a renamed service", async () => {
+    const file = join(first.folder, "renamed.json");
+    const deployAs = (service: string, more: object) => {
+      const labels = { "skep.http": "http://renamed.test:80", ...more };
+      const services = { [service]: { image: siteImage.name, user: "1000", deploy: { labels } } };
+      writeFileSync(file, JSON.stringify({ version: "3.8", services }));
+      return first.docker(["stack", "deploy", "--prune", "--resolve-image=never", "-c", file, "blog"], {
+        to: "skep",
+        mayFail: true,
+      });
+    };
+    const answers = () => expect.poll(() => statuses([], "http://renamed.test/"));
+    expect(await deployAs("web", { "skep.http.allow": "192.0.2.0/24" })).toMatchObject({ code: 0 });
+    await answers().toBe("403 403");
+    expect((await deployAs("app", {})).stderr).toContain("has protected this site in blog_web");
+    await answers().toBe("404 404");
+    expect(await deployAs("app", { "skep.http.allow": "all" })).toMatchObject({ code: 0 });
+    await answers().toBe("200 200");
+    await skep("stack rm blog");
+  });
+
   test("a certificate renews behind all rules, and a stopped stack shows the page", async () => {
     await skep(`site maintenance on ${name} open.test`);
     expect([await statuses(), await statuses([], "http://open.test/")]).toEqual(["403 403", "503 503"]);

@@ -128,6 +128,28 @@ export interface RollbackStep {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
+/** The protected routes that a stack has given up. The next service with such a route must not open it by accident. */
+export interface LeftGuards {
+  /** The stack's name. */
+  readonly id: string;
+  readonly meta:
+    | Meta
+    | undefined;
+  /** Newest first. */
+  readonly routes: readonly LeftGuard[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface LeftGuard {
+  /** The name and the path, as in "shop.example.com/admin". */
+  readonly route: string;
+  /** The name of the service that had the route. */
+  readonly service: string;
+  /** The names of the labels that protected the route. */
+  readonly labels: readonly string[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
 function createBaseRelease(): Release {
   return {
     id: "",
@@ -938,6 +960,144 @@ export const RollbackStep = {
     message.after = object.after?.map((e) => e) || [];
     message.isLast = object.isLast ?? false;
     message.keepsReplicas = object.keepsReplicas ?? false;
+    return message;
+  },
+};
+
+function createBaseLeftGuards(): LeftGuards {
+  return { id: "", meta: undefined, routes: [] };
+}
+
+export const LeftGuards = {
+  encode(message: LeftGuards, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.meta !== undefined) {
+      Meta.encode(message.meta, writer.uint32(18).fork()).ldelim();
+    }
+    for (const v of message.routes) {
+      LeftGuard.encode(v!, writer.uint32(26).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LeftGuards {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLeftGuards() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.meta = Meta.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.routes.push(LeftGuard.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<LeftGuards>, I>>(base?: I): LeftGuards {
+    return LeftGuards.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<LeftGuards>, I>>(object: I): LeftGuards {
+    const message = createBaseLeftGuards() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.meta = (object.meta !== undefined && object.meta !== null) ? Meta.fromPartial(object.meta) : undefined;
+    message.routes = object.routes?.map((e) => LeftGuard.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseLeftGuard(): LeftGuard {
+  return { route: "", service: "", labels: [] };
+}
+
+export const LeftGuard = {
+  encode(message: LeftGuard, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.route !== "") {
+      writer.uint32(10).string(message.route);
+    }
+    if (message.service !== "") {
+      writer.uint32(18).string(message.service);
+    }
+    for (const v of message.labels) {
+      writer.uint32(26).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LeftGuard {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLeftGuard() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.route = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.service = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.labels.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<LeftGuard>, I>>(base?: I): LeftGuard {
+    return LeftGuard.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<LeftGuard>, I>>(object: I): LeftGuard {
+    const message = createBaseLeftGuard() as any;
+    copyUnknown(object, message);
+    message.route = object.route ?? "";
+    message.service = object.service ?? "";
+    message.labels = object.labels?.map((e) => e) || [];
     return message;
   },
 };

@@ -28,7 +28,7 @@ import {
   Task,
   TaskStatus,
 } from "./objects.js";
-import { Release, StackLock } from "./releases.js";
+import { LeftGuards, Release, StackLock } from "./releases.js";
 import { LeftFolders, Volume } from "./volume.js";
 
 export const protobufPackage = "skep.v1";
@@ -58,6 +58,7 @@ export const Table = {
   RELEASE: 520,
   STACK_LOCK: 521,
   LEFT_FOLDERS: 530,
+  LEFT_GUARDS: 531,
   BACKUP: 200,
 } as const;
 
@@ -88,6 +89,7 @@ export namespace Table {
   export type RELEASE = typeof Table.RELEASE;
   export type STACK_LOCK = typeof Table.STACK_LOCK;
   export type LEFT_FOLDERS = typeof Table.LEFT_FOLDERS;
+  export type LEFT_GUARDS = typeof Table.LEFT_GUARDS;
   export type BACKUP = typeof Table.BACKUP;
 }
 
@@ -139,6 +141,7 @@ export interface Row {
     | { readonly $case: "release"; readonly value: Release }
     | { readonly $case: "stackLock"; readonly value: StackLock }
     | { readonly $case: "leftFolders"; readonly value: LeftFolders }
+    | { readonly $case: "leftGuards"; readonly value: LeftGuards }
     | { readonly $case: "backup"; readonly value: BackupRecord }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -445,6 +448,9 @@ export const Row = {
       case "leftFolders":
         LeftFolders.encode(message.row.value, writer.uint32(4242).fork()).ldelim();
         break;
+      case "leftGuards":
+        LeftGuards.encode(message.row.value, writer.uint32(4250).fork()).ldelim();
+        break;
       case "backup":
         BackupRecord.encode(message.row.value, writer.uint32(1602).fork()).ldelim();
         break;
@@ -621,6 +627,13 @@ export const Row = {
 
           message.row = { $case: "leftFolders", value: LeftFolders.decode(reader, reader.uint32()) };
           continue;
+        case 531:
+          if (tag !== 4250) {
+            break;
+          }
+
+          message.row = { $case: "leftGuards", value: LeftGuards.decode(reader, reader.uint32()) };
+          continue;
         case 200:
           if (tag !== 1602) {
             break;
@@ -711,6 +724,9 @@ export const Row = {
     }
     if (object.row?.$case === "leftFolders" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "leftFolders", value: LeftFolders.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "leftGuards" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "leftGuards", value: LeftGuards.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "backup" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "backup", value: BackupRecord.fromPartial(object.row.value) };

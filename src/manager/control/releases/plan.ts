@@ -238,7 +238,8 @@ function guardWarnings({ stack, target, isForced }: Inputs, { action, name }: Pl
   const labels = lost.map(({ label }) => label.name).join(" and ");
   const text = `${name} would serve its site without ${labels}, as in release ${target.number}`;
   if (isForced) return [`${text}.`];
-  const except = [...new Set([name, ...lost.map(({ holder }) => holder)])].map((each) => `--except ${each}`).join(" ");
+  const holders = lost.flatMap(({ holder, isLeft }) => (isLeft ? [] : holder));
+  const except = [...new Set([name, ...holders])].map((each) => `--except ${each}`).join(" ");
   throw new SwarmError("FailedPrecondition", `${text}: roll back with ${except}, or open the site with --force`);
 }
 

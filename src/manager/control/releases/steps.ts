@@ -10,10 +10,10 @@ import { checkTaskCapacity } from "../capacity.js";
 import { checkNetworksExist } from "../networks.js";
 import { outdatedServices, updateServices } from "../payloads/move.js";
 import { versionsOf } from "../payloads/versions.js";
+import { removeService } from "../remove.js";
 import { putRevision } from "../revisions.js";
 import { createService } from "../services.js";
 import { returnToRevision, updateService } from "../update.js";
-import { removeService } from "../volumes/left-folders.js";
 import { restoredSpec } from "./specs.js";
 import { Stack } from "./stack.js";
 

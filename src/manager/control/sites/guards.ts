@@ -5,15 +5,17 @@ import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { claimsCollide, siteClaimsOf, siteGuards } from "../../../model/index.js";
 import { specOf, type View } from "../../../store/index.js";
+import { leftGuardsOf } from "./left-guards.js";
 import { otherClaims } from "./sites.js";
 
 /** Refuses a spec that only leaves a guard out. A forgotten Compose file must not open a site. */
 export function checkGuardsKept(view: View, serviceId: string, spec: ServiceSpec, stored?: ServiceSpec): void {
   const lost = lostGuards(view, serviceId, spec, stored).find(({ label }) => label.textIn(spec) === undefined);
   if (lost === undefined) return;
+  const role = lost.isLeft ? `has protected this site in ${lost.holder}` : `protects ${lost.holder} now`;
   throw rpcError(
     "FailedPrecondition",
-    `the label ${lost.label.name} is missing, but protects ${lost.holder} now: keep it, or set it to ${lost.open} to open the site`,
+    `the label ${lost.label.name} is missing, but ${role}: keep it, or set it to ${lost.open} to open the site`,
   );
 }
 
@@ -36,8 +38,10 @@ export function lostGuards(view: View, serviceId: string, spec: ServiceSpec, sto
     .filter((other) => !other.redirectTo && gained.some((each) => claimsCollide(each, other)))
     .map(({ service }) => specOf(view, service));
   const before = stored?.sites ? [stored, ...givers] : givers;
+  const left = leftGuardsOf(view, spec, gained);
   return siteGuards.flatMap(({ label, open }) => {
-    const holder = before.find((each) => label.of(each)?.length);
-    return holder && !label.of(spec)?.length ? { label, open, holder: holder.annotations?.name } : [];
+    const present = before.find((each) => label.of(each)?.length)?.annotations?.name;
+    const holder = present ?? left.find(({ labels }) => labels.includes(label.name))?.service;
+    return holder && !label.of(spec)?.length ? { label, open, holder, isLeft: present === undefined } : [];
   });
 }

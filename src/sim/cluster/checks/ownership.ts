@@ -142,6 +142,7 @@ const owners: Readonly<
     fields: { result: ["control"], error: ["control"], services: ["control"], changed: ["control"] },
   },
   leftFolders: { creates: ["control"], deletes: ["control"], fields: {} },
+  leftGuards: { creates: ["control"], deletes: ["control"], fields: { routes: ["control"] } },
   // A failed deploy hands its lock over to a rollback.
   stackLock: {
     creates: ["control"],

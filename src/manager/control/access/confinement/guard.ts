@@ -17,8 +17,9 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
   service: checkService,
   // A revision takes effect through the row of its service, which follows in the same transaction.
   revision: () => undefined,
-  // The same transaction removes or creates the service.
+  // The same transaction writes the row of the service.
   leftFolders: () => undefined,
+  leftGuards: () => undefined,
   network(deployer, before, after) {
     const row = before ?? after;
     if (row) deployer.requireNetwork(row, before === undefined);

@@ -1,0 +1,13 @@
+// Removes a service, and keeps the facts that protect its successor.
+
+import type { Service } from "../../gen/skep/v1/objects.js";
+import { specOf, type Transaction } from "../../store/index.js";
+import { recordLeftGuards } from "./sites/left-guards.js";
+import { recordLeftFolders } from "./volumes/left-folders.js";
+
+export function removeService(tx: Transaction, service: Service): void {
+  const spec = specOf(tx, service);
+  tx.delete("service", service.id);
+  recordLeftFolders(tx, service.name, spec);
+  recordLeftGuards(tx, service.id, { before: spec });
+}
