@@ -273,6 +273,21 @@ describe("a site without update settings", () => {
     await web.reaches("COMPLETED");
   });
 
+  test("keeps a new address list, and gets its old release back after the hanging writer has ended", async () => {
+    const web = await serving({ ...site, volume: "uploads" });
+    const host = web.host();
+    const open = host.sockets;
+    host.sockets = { tcp: "", udp: "" };
+    const labels = { ...site.labels, "skep.http.allow": "10.0.0.0/8" };
+    await web.deploy({ image: "app:2", sim: "use=0.001,64m hang=stop", labels });
+    await web.reaches("PAUSED", 50_000);
+    await web.cluster.advance(500);
+    host.sockets = open;
+    await web.cluster.throughout("one writer at most", () => web.cluster.running("web").length <= 1, 20_000);
+    await web.settlesOn("app:1");
+    expect(web.service().updateStatus?.state).toBe(UpdateState.PAUSED);
+  });
+
   test("rolls back although it was scaled in the middle of the update", async () => {
     const web = await serving(site);
     const bad = { image: "app:2", sim: "exit=1@3s" };

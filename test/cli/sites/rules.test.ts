@@ -17,7 +17,11 @@ async function start() {
       ...others,
       [name]: { image: "a", deploy: { replicas: 2, labels: { "skep.http": "a.test:80", ...labels } }, ...web },
     };
-    const compose = JSON.stringify({ services, ...("skep.http.password" in labels && payloads) });
+    const compose = JSON.stringify({
+      services,
+      volumes: { data: {} },
+      ...("skep.http.password" in labels && payloads),
+    });
     return skep(`stack deploy --resolve-image=never ${flags}shop`, {
       files: { "compose.yaml": compose, users: users.ann, page: "<p>Soon", ...files },
     });
@@ -184,6 +188,28 @@ test.each([
     expect(await deploy(labels)).toMatchObject({ exit: 0 });
     expect((await deploy(labels, { web: crashing })).err).toContain("rolled back");
     expect((await skep("site ls --format {{.Guards}}")).out.trim()).toBe(guard);
+  },
+);
+
+test.each(["exit=1@1s", "health=bad@1s"])(
+  "a site with one writer returns behind its new password after a release with %s",
+  async (fault) => {
+    const { cluster, skep, deploy } = await start();
+    const release = (labels: object, more = {}) => {
+      const single = { labels: { "skep.http": "a.test:80", ...labels } };
+      return deploy(labels, { web: { volumes: ["data:/data"], deploy: single, ...more } });
+    };
+    const running = async () => (await skep("service ps -f desired-state=running --format {{.Image}} shop_web")).out;
+    expect(await release({})).toMatchObject({ exit: 0 });
+    expect(await release(guarded, { image: "b", labels: { "skep.sim": fault } })).toMatchObject({ exit: 1 });
+    await cluster.advance(15_000);
+    expect(await running()).toBe("a:latest\n");
+    expect((await skep("site ls --format {{.Guards}}")).out).toBe("password\n");
+    await cluster.advance(120_000);
+    const { out } = await skep("service explain shop_web");
+    expect(out).toMatch(/1 of 1 task running.*Update paused/s);
+    expect(await release(guarded, { image: "c" })).toMatchObject({ exit: 0 });
+    expect(await running()).toBe("c:latest\n");
   },
 );
 

@@ -244,6 +244,16 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
     expect(await deploy({ ...guarded, "skep.http.allow": "192.0.2.0/24" })).toMatchObject({ code: 0 });
   });
 
+  test("a stop-first site returns behind the password that its failed release brought", async () => {
+    const routed = "--label skep.http=http://solo.test:80 --mount src=solo,dst=/data";
+    await skep(`service create -q --no-resolve-image --name solo --user 1000 ${routed} ${siteImage.name}`);
+    const update = "service update -q --no-resolve-image --entrypoint false --http-password staging_users solo";
+    expect(await first.skep(update.split(" "), { mayFail: true, timeoutMs: 180_000 })).toMatchObject({ code: 1 });
+    await expect.poll(() => statuses(ann, "http://solo.test/")).toBe("200 200");
+    expect(await statuses([], "http://solo.test/")).toBe("401 401");
+    await skep("service rm solo");
+  });
+
   test("Docker's --prune does not open the site of a renamed service", async () => {
     const file = join(first.folder, "renamed.json");
     const deployAs = (service: string, more: object) => {

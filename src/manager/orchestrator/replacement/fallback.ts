@@ -1,8 +1,8 @@
 // While an update is paused, a slot keeps the revision that last served there, until the new revision has worked there.
 //
 // A slot that the update has not reached gets its old revision again after a crash, a reboot, a drain or an outage. A
-// start-first slot also gives up a new revision that has failed. A stop-first slot never does that by itself, because the
-// new task may have changed its data.
+// start-first slot also gives up a new revision that has failed. A stop-first slot does that only in place of a
+// rollback, because the new task may have changed its data.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
@@ -13,11 +13,13 @@ import {
   endedInOutage,
   fallbackRevisionOf,
   isLive,
+  isPausedByFailure,
   isReady,
   isStaged,
   neverRuns,
   readSlot,
   roleOf,
+  rollsBackOnFailure,
   serviceRestartPolicy,
   stateOf,
   statusAtMs,
@@ -78,7 +80,8 @@ export function isHalted(context: ServiceContext): boolean {
 
 function givesUp(context: ServiceContext, slot: readonly Task[]): boolean {
   const { state, isPausedByUser } = context.service.updateStatus ?? {};
-  if (!startsFirst(context, slot, isRollingBack(context.service) || state === UpdateState.ROLLBACK_PAUSED)) {
+  const isRollback = isRollingBack(context.service) || state === UpdateState.ROLLBACK_PAUSED;
+  if (!startsFirst(context, slot, isRollback) && !isPausedToKeepGuard(context)) {
     // The candidate waits for its addresses, and has not started.
     return (
       !isPausedByUser &&
@@ -92,6 +95,13 @@ function givesUp(context: ServiceContext, slot: readonly Task[]): boolean {
   }
   // A user's pause lets begun replacements finish.
   return !isPausedByUser;
+}
+
+/** Whether the update would have rolled back, if that did not open its site. */
+function isPausedToKeepGuard(context: ServiceContext): boolean {
+  const { service, spec } = context;
+  if (service.updateStatus?.state !== UpdateState.PAUSED || !isPausedByFailure(service)) return false;
+  return rollsBackOnFailure(service, spec) && context.guardLostByRollback() !== undefined;
 }
 
 /** Whether the task has outlived `monitor`, or has taken over its slot and still runs. Undefined: it shows nothing. */
