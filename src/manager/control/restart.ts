@@ -13,7 +13,7 @@ import {
   stagedText,
   stoppedText,
 } from "../../model/index.js";
-import { revisionOf, specOf, type Transaction, type View } from "../../store/index.js";
+import { canRollBack, revisionOf, specOf, type Transaction, type View } from "../../store/index.js";
 import { isMinor, releaseChanges } from "./releases/stack.js";
 import { putSpec } from "./update.js";
 
@@ -33,7 +33,8 @@ function refusalOf(view: View, service: Service): string | undefined {
   if (isJob(spec))
     return `service ${name} is a job: 'skep ${isScheduled(service) ? "job run" : "service update --force"} ${name}' runs it again`;
   if (!hasOpenChange(view, service)) return undefined;
-  return `service ${name} has an unfinished update, which a restart would bring to all tasks: finish it, or use 'skep service rollback ${name}'`;
+  const back = canRollBack(view, service) ? `, or use 'skep service rollback ${name}'` : "";
+  return `service ${name} has an unfinished update, which a restart would bring to all tasks: finish it${back}`;
 }
 
 /** Whether an update still keeps tasks of the spec before it. An earlier restart does not count. */

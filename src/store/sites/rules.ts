@@ -47,6 +47,11 @@ export function guardLostByRollback(view: View, service: Service): string | unde
   return droppedGuard(specOf(view, service), revisionOf(view, id, previousRevision).spec);
 }
 
+/** Whether the service has a previous spec, and that spec keeps the guards of its site. */
+export function canRollBack(view: View, service: Service): boolean {
+  return service.previousRevision !== undefined && guardLostByRollback(view, service) === undefined;
+}
+
 /** The passwords in the current version of a secret, or the page in that of a config. */
 export function sitePayloadOf(view: View, kind: PayloadKind, name: string): { text?: string; fault?: string } {
   const [current] = [...view.table(kind).by("name", nameKey(name))].sort((a, b) => b.number - a.number);

@@ -207,11 +207,22 @@ test.each(["exit=1@1s", "health=bad@1s"])(
     expect((await skep("site ls --format {{.Guards}}")).out).toBe("password\n");
     await cluster.advance(120_000);
     const { out } = await skep("service explain shop_web");
-    expect(out).toMatch(/1 of 1 task running.*Update paused/s);
+    expect(out).toMatch(/1 of 1 task running.*Update paused.*In the failed update, shop_web.1 failed/s);
+    expect(out + (await skep("service restart shop_web")).err).not.toContain("service rollback");
     expect(await release(guarded, { image: "c" })).toMatchObject({ exit: 0 });
     expect(await running()).toBe("c:latest\n");
   },
 );
+
+test("explain names the cause of a rollback once", async () => {
+  const { cluster, skep, deploy } = await start();
+  await deploy({});
+  await skep("service update -d --constraint-add node.labels.none==1 --update-order stop-first shop_web");
+  await cluster.advance(660_000);
+  const { out } = await skep("service explain shop_web");
+  expect(out).toContain("Rolled back: rollback completed");
+  expect(out.match(/made no progress/g)).toHaveLength(1);
+});
 
 test("a plan says that an update with a new guard pauses when it fails", async () => {
   const { skep, deploy } = await start();

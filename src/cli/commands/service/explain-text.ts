@@ -28,7 +28,7 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     headline(explanation),
     ...(explanation.Move?.Conflicts ?? []).map((conflict) => `WARNING: ${conflict}`),
     ...(explanation.Move?.Notes ?? []),
-    ...(Update === undefined ? [] : updateLines(Update)),
+    ...(Update === undefined ? [] : updateLines(withoutRepeatedCause(Update, isProblem))),
     ...Notes.filter(({ Kind, Message }) => Kind !== "warning" || !isProblem(Message)).map((note) =>
       noteLine(note, nowMs),
     ),
@@ -48,6 +48,12 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...Hints.filter((hint) => !isProblem(hint)).map((hint) => `Hint: ${hint}`),
   ];
   return `${[...lines, ...problemLines(explanation, lines, nowMs), ...helpLines(WouldHelp)].join("\n")}\n`;
+}
+
+/** Cuts the cause off the message of a rollback, if a problem names that cause too. */
+function withoutRepeatedCause(update: UpdateExplanation, isProblem: (text: string) => boolean): UpdateExplanation {
+  const [, Message, cause] = /^(rollback completed): (.+)$/.exec(update.Message) ?? [];
+  return Message && isProblem(`${cause}.`) ? { ...update, Message } : update;
 }
 
 /** Leaves out the problems that the `shown` lines have word for word. Their remedies are in `WouldHelp`. */

@@ -48,7 +48,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const data = explainData(view, service, tasks, nowMs);
   const dataHints = data?.Volumes.flatMap(({ Problems }) => Problems.flatMap(({ WouldHelp }) => WouldHelp)) ?? [];
   const clientAddress = explainClientAddress(view, spec, tasks);
-  const update = explainUpdate(service, spec, blocked ?? silenceBlocking(view, tasks, nowMs));
+  const update = explainUpdate(view, service, spec, blocked ?? silenceBlocking(view, tasks, nowMs));
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, groupBy(tasks, slotKeyOf).values(), nowMs);
   const { State, Reason } = convergenceOf(view, service, nowMs);
   const Move = explainMigration(view, service);

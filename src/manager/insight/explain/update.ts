@@ -5,10 +5,16 @@ import type { UpdateExplanation } from "../../../docker/index.js";
 import { type Service, UpdateState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { effectiveUpdateConfig, trafficNoteOf } from "../../../model/index.js";
+import { canRollBack, type View } from "../../../store/index.js";
 import { timeOf } from "../names.js";
 
 /** Undefined: there is no update to explain. `blocked`: what has to be done before it continues. */
-export function explainUpdate(service: Service, spec: ServiceSpec, blocked?: string): UpdateExplanation | undefined {
+export function explainUpdate(
+  view: View,
+  service: Service,
+  spec: ServiceSpec,
+  blocked?: string,
+): UpdateExplanation | undefined {
   const status = service.updateStatus;
   if (status === undefined || status.state === UpdateState.COMPLETED || status.state === UpdateState.UNKNOWN)
     return undefined;
@@ -20,7 +26,7 @@ export function explainUpdate(service: Service, spec: ServiceSpec, blocked?: str
     Done: status.done,
     Failed: status.failed,
     ...(status.canary && { Canaries: status.canary.wanted }),
-    Next: waitingText(service, blocked) ?? nextStepText(service, spec, { state: status.state, blocked }),
+    Next: waitingText(service, blocked) ?? nextStepText(view, service, spec, { state: status.state, blocked }),
   };
 }
 
@@ -47,14 +53,14 @@ function waitingText(service: Service, blocked: string | undefined): string | un
 }
 
 function nextStepText(
+  view: View,
   service: Service,
   spec: ServiceSpec,
   { state, blocked }: { readonly state: UpdateState; readonly blocked: string | undefined },
 ): string {
   switch (state) {
     case UpdateState.PAUSED: {
-      const back =
-        service.previousRevision === undefined ? "" : `; 'skep service rollback ${service.name}' rolls it back`;
+      const back = canRollBack(view, service) ? `; 'skep service rollback ${service.name}' rolls it back` : "";
       return `it stays paused until 'skep service update ${service.name}' resumes it, with or without changes${back}`;
     }
     case UpdateState.ROLLBACK_PAUSED:

@@ -28,7 +28,7 @@ import {
   stopTimeoutMs,
   trafficNoteOf,
 } from "../../../model/index.js";
-import { predecessorOf, taskSpecOf } from "../../../store/index.js";
+import { canRollBack, predecessorOf, taskSpecOf } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
 import { adminSocketOf } from "../access.js";
 import { certificateKinds } from "../certificates/problems.js";
@@ -173,7 +173,7 @@ export const serviceKinds = {
   },
   "update-paused": {
     about: "A failure has paused an update or a rollback.",
-    find(facts) {
+    find(facts, { view }) {
       const { name, updateStatus: update } = facts.service;
       const isPaused = update?.state === UpdateState.PAUSED || update?.state === UpdateState.ROLLBACK_PAUSED;
       if (!isPaused || update.isPausedByUser || update.canary) return undefined;
@@ -185,7 +185,7 @@ export const serviceKinds = {
         message: `The ${isRollback ? "rollback" : "update"} of ${name} is paused: ${update.message}.`,
         remedies: [
           `'skep service update ${name}' with a correction`,
-          ...(isRollback ? [] : [`'skep service rollback ${name}'`]),
+          ...(isRollback || !canRollBack(view, facts.service) ? [] : [`'skep service rollback ${name}'`]),
         ],
         sinceMs: millis(update.startedAt),
       };
