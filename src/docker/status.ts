@@ -86,6 +86,8 @@ export interface DataSummary {
   readonly Problems: number;
   /** The services with an only copy under the policy `prefer`. */
   readonly AtRisk: readonly string[];
+  /** Whether the swarm makes backups. Absent before 0.5. */
+  readonly BackupsOn?: boolean;
 }
 
 export interface LocalNodeStatus {

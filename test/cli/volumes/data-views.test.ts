@@ -254,6 +254,14 @@ describe("system status", () => {
       .filter((line) => /^(data|WARNING)/.test(line));
   };
 
+  test("says that backups are off, but not of a manager that does not tell", async () => {
+    const Data = summarizeData((await start("pin")).cluster.store)?.summary;
+    const text = (more: object) =>
+      statusText({ Data: { ...Data, ...more }, Warnings: [], Node: { Engine: {} } } as unknown as SystemStatus, 0);
+    expect(text({})).toContain("backups are off: 'skep backup init TARGET'");
+    expect(text({ BackupsOn: true }) + text({ BackupsOn: undefined })).not.toContain("backups");
+  });
+
   test("warns of a service that has only the swarm's policy prefer", async () => {
     const swarm = await start("");
     await swarm.out("swarm update --data-policy prefer");

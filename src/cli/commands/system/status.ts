@@ -44,6 +44,7 @@ export function statusText(status: SystemStatus, nowMs: number): string {
     ),
     ...(status.Tasks === undefined ? [] : [`tasks   ${tasksText(status.Tasks, nowMs)}${staleText(status)}`]),
     ...(status.Data === undefined ? [] : [`data    ${dataText(status.Data)}${staleText(status)}`]),
+    ...(status.Data?.BackupsOn === false ? ["        backups are off: 'skep backup init TARGET' turns them on"] : []),
     `this node   ${nodeText(status.Node)}`,
     ...problemsLine(status, own.length),
     ...own.map((warning) => `WARNING: ${warning}`),

@@ -24,6 +24,7 @@ import {
 } from "../../../model/index.js";
 import { anonymousVolumesOf, nestedVolumes, specOf, type View } from "../../../store/index.js";
 import { volumeUsers } from "../../control/index.js";
+import { areBackupsOn } from "../backups/backups.js";
 import { compareNatural } from "../names.js";
 import { countWriterProblems } from "./problems.js";
 
@@ -90,6 +91,7 @@ export function summarizeData(view: View): { summary: DataSummary; warnings: rea
       Moving: records.filter((record) => stateOfHome(record) === "moving").length,
       Problems: problems.length + countWriterProblems(view, records),
       AtRisk: atRisk.map(({ name }) => name),
+      BackupsOn: areBackupsOn(view),
     },
     warnings: [
       ...listed,
