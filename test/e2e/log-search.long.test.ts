@@ -33,7 +33,7 @@ onRealHosts("log search", () => {
       const last = await sh("skep service logs --raw --grep 777 --tail 2 count | sort");
       expect(last).toBe("18777\n18777\n19777\n19777\n");
       expect(await sh("skep service logs --raw --until 1h count")).toBe("");
-      expect(await sh("skep service logs --raw --until 0s --tail 1 count")).toBe("Done\nDone\n");
+      await expect.poll(() => sh("skep service logs --raw --until 0s --tail 1 count")).toBe("Done\nDone\n");
       expect(await sh("skep service logs --failed count")).toMatch(/keeps no lines of failed tasks.*exit 1/s);
       h2.daemon.program = skepProgram;
       await restart("SIGTERM");

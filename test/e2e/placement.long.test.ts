@@ -59,7 +59,9 @@ onRealHosts("placement", () => {
     });
     expect(await nodesOf("auto")).toBe("h1 h2");
     expect((await load.reportWithoutFailures("the automatic move")).failed).toBe(0);
-    expect(await docker("events --since 10m --until 0s --filter type=service")).toContain("rebalance.action=moved");
+    await expect
+      .poll(() => docker("events --since 10m --until 0s --filter type=service"))
+      .toContain("rebalance.action=moved");
   });
 
   test("a task runs with or away from another service, or names it", { timeout: waitMs }, async () => {

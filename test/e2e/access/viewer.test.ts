@@ -67,8 +67,10 @@ onRealHosts("a viewer", () => {
   afterAll(() => hosts?.end());
 
   test("an admin sees planted values in the engine's containers, volumes and events", async () => {
-    for (const line of ["ps --no-trunc", `inspect ${container}`, "volume inspect data", "events --since 0 --until 0s"])
+    for (const line of ["ps --no-trunc", `inspect ${container}`, "volume inspect data"])
       expect(await docker(line), line).toMatch(planted);
+    // Docker's CLI rounds `--until 0s` down to a whole second, which may be before the first healthcheck.
+    await expect.poll(() => docker("events --since 0 --until 0s")).toMatch(planted);
   });
 
   test.each([...ofBoth, ...ofDocker])("docker %s works, and shows no planted value", async (line) => {
