@@ -44,8 +44,10 @@ onRealHosts(...needs(["pebble", "haproxy"], `certificates of ${lifeSeconds} s`),
     for (let round = 1; round <= renewals; round++) {
       const leader = await leaderOf(hosts, h1);
       // The leader dies during the validation, or between the signature and the download.
-      const event = round % 2 === 1 ? /Pulled a task/g : /is fully authorized\. Processing finalization/g;
-      await until(`renewal ${round} is under way`, () => (pebble.log.match(event)?.length ?? 0) > round, 20);
+      // Pebble reuses one authorization in a hundred although reuse is off, and that order has no validation.
+      const event = round % 2 === 1 ? /Pulled a task|Processing finalization/ : /Processing finalization/;
+      const logOfOrder = () => pebble.log.split("Added order")[round + 1] ?? "";
+      await until(`renewal ${round} is under way`, () => event.test(logOfOrder()), 20);
       await leader.killDaemon();
       // It returns at once, as under systemd. A node without a daemon gets no new certificate.
       await leader.startDaemon();
