@@ -32,7 +32,7 @@ const alone = ["test/e2e/{demo,failover,hosts,pack,systemd}.test.ts"];
 const long = ["test/e2e/**/*.long.test.ts"];
 const longAlone = ["test/e2e/{compose,demo,machine,passthrough,ui}.long.test.ts"];
 
-const onHosts = { testTimeout: 180_000, hookTimeout: 180_000, expect: { poll: { timeout: 60_000 } } };
+const onHosts = { testTimeout: 180_000, hookTimeout: 180_000, expect: { poll: { timeout: 60_000, interval: 250 } } };
 const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };
 const oneByOne = { ...onHosts, maxWorkers: 1, sequence: { groupOrder: 2 } };
 /** Long tests import large images and start databases while another file runs. */
