@@ -76,6 +76,24 @@ export class StorageServer {
 
   /** A later call starts the server again with its objects and these keys. */
   async startS3(secretKey = "s3-secret-of-the-test"): Promise<Target> {
+    for (let attempt = 1; ; attempt++) {
+      const target = await this.#startS3Once(secretKey);
+      if (attempt === 4 || !this.#isS3Spinning()) return target;
+    }
+  }
+
+  /**
+   * Whether SeaweedFS has lost a race at its start. If a client connects again before the master has dropped its first
+   * connection, the master sends it empty messages for ever. The server still works, but takes a whole core.
+   */
+  #isS3Spinning(): boolean {
+    const log = readFileSync(join(this.folder, "s3.log"), "utf8");
+    return ["filer", "s3"].some(
+      (name) => log.lastIndexOf(`- client .${name}@`) > log.lastIndexOf(`+ client .${name}@`),
+    );
+  }
+
+  async #startS3Once(secretKey: string): Promise<Target> {
     await this.stopS3();
     const [config, accessKey] = [join(this.folder, "s3.json"), "SKEPTESTKEY"];
     const identity = {
