@@ -81,7 +81,9 @@ describe.skipIf(!hasRelease(thirdRelease))(...title, () => {
   /** The home keeps no staging copy, and the data still continues its first generation. */
   async function expectNoRemains(): Promise<void> {
     await untilIdle();
-    expect((await home.docker(["volume", "ls", "-q"], { to: "engine" })).stdout).not.toContain("skep-staging");
+    // The node removes the copy of a run that has lost its leader only after 30 s.
+    const volumes = async () => (await home.docker(["volume", "ls", "-q"], { to: "engine" })).stdout;
+    await expect.poll(volumes).not.toContain("skep-staging");
     expect((await statuses()).map(({ State, Generation }) => [State, Generation])).toEqual([
       ["ok", 1],
       ["ok", 1],
