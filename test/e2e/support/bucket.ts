@@ -84,10 +84,10 @@ export class StorageServer {
 
   /**
    * Whether SeaweedFS has lost a race at its start. If a client connects again before the master has dropped its first
-   * connection, the master sends it empty messages for ever. The server still works, but takes a whole core.
+   * connection, the master sends it empty messages forever. The server still works, but takes a whole core.
    */
   #isS3Spinning(): boolean {
-    const log = readFileSync(join(this.folder, "s3.log"), "utf8");
+    const log = this.#log("s3");
     return ["filer", "s3"].some(
       (name) => log.lastIndexOf(`- client .${name}@`) > log.lastIndexOf(`+ client .${name}@`),
     );
