@@ -21,7 +21,7 @@ bootstrap:
     # That standby has each confirmed row, however far a large open transaction is ahead of it.
     maximum_lag_on_failover: 1099511627776
     primary_start_timeout: 0
-    # The primary outlasts a failure of etcd while it reaches all other members.
+    # The primary can outlast a failure of etcd, if all other members answer it within 2 s.
     failsafe_mode: true
     member_slots_ttl: 7d
     postgresql:
