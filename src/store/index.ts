@@ -78,6 +78,7 @@ export {
   type TableName,
   tableNames,
 } from "./schema.js";
+export { type ClosedRoute, closedRoutesOf, leftGuardsId, unmentionedGuards } from "./sites/closed-routes.js";
 export { canRollBack, guardLostByRollback, isInMaintenance, sitePayloadOf, siteRulesOf } from "./sites/rules.js";
 export { claimsOfRevision, type ServiceClaim, type Site, sitesOf } from "./sites/sites.js";
 export { Store, type Writer } from "./store.js";

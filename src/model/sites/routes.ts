@@ -51,15 +51,27 @@ export function siteName(text: string): string | undefined {
 
 export const isWildcard = (name: string): boolean => name.startsWith("*.");
 
+export const wildcardOver = (name: string): string => name.replace(/^[^.]+/, "*");
+
 /** Whether one request could fit both names. */
 export function namesOverlap(a: string, b: string): boolean {
-  const wildcardOver = (name: string): string => name.replace(/^[^.]+/, "*");
   return a === b || a === wildcardOver(b) || b === wildcardOver(a);
+}
+
+/** Whether each request for `path` also fits `wider`. */
+export function pathCovers(wider: string, path: string): boolean {
+  return `${path}/`.startsWith(`${wider}/`);
 }
 
 /** `shop.example.com/api` */
 export function routeKey({ name, path }: Pick<Route, "name" | "path">): string {
   return name + path;
+}
+
+/** Splits the result of `routeKey`. */
+export function routeOfKey(key: string): Pick<Route, "name" | "path"> {
+  const [name = ""] = key.split("/", 1);
+  return { name, path: key.slice(name.length) };
 }
 
 /** `https://shop.example.com/api` */

@@ -25,12 +25,12 @@ export function checkedSites(all: readonly ProxySite[]): { sites: readonly Proxy
   return { sites, faults: Object.fromEntries(faults) };
 }
 
-function faultOf({ name, routes, redirectTo, redirectServiceId = "" }: ProxySite): string | undefined {
+function faultOf({ name, routes, closed, redirectTo, redirectServiceId = "" }: ProxySite): string | undefined {
   if (!fits(name, namePattern)) return `the name ${goQuote(name)}`;
   if (redirectTo !== "" && !(fits(redirectTo, originPattern) && fits(redirectServiceId, /^[\w-]*$/)))
     return `a redirect to ${goQuote(redirectTo)}`;
-  const bad = routes.find((route) => !isSound(route));
-  return bad && `the route ${goQuote(bad.path)}`;
+  const bad = routes.find((route) => !isSound(route))?.path ?? closed?.paths.find((path) => !fits(path, pathPattern));
+  return bad === undefined ? undefined : `the route ${goQuote(bad)}`;
 }
 
 function isSound({ path, serviceId, port, canary }: ProxyRoute): boolean {

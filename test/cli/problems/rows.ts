@@ -339,6 +339,14 @@ export const rows = {
         scene.tx.put("service", { ...service, maintenance: { names: ["shop.test"] } });
     },
   },
+  "site-route-closed": {
+    says: "shop.test/admin answers 404, because admin protected it with skep.http.password, and web does not.",
+    cause(scene) {
+      putPlainSite(scene);
+      const routes = [{ route: "shop.test/admin", service: "admin", labels: ["skep.http.password"] }];
+      scene.tx.put("leftGuards", { id: "/", meta: undefined, routes });
+    },
+  },
   "site-unreachable": {
     says: "http://shop.test does not work: the proxy on h2 cannot connect to the tasks of web.",
     afterMs: 10_000,

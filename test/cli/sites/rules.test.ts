@@ -8,6 +8,7 @@ import { commandLineOf } from "../support/cluster.js";
 const payloads = { secrets: { users: { file: "users" } }, configs: { page: { file: "page" } } };
 const guarded = { "skep.http.password": "users", "skep.http.maintenance-page": "page" };
 const opened = { "skep.http.password": "none", "skep.http.allow": "all" };
+const crashing = { image: "b", labels: { "skep.sim": "exit=1@1s" } };
 
 async function start() {
   const cluster = await SimCluster.start({ hosts: 2 });
@@ -91,7 +92,12 @@ test.each(["service rm shop_web", "stack rm shop", "service update --label-add s
     expect(await refusal("")).toContain("skep.http.password is missing, but has protected this site in shop_web");
     expect(await refusal("-l skep.http.password=none ")).toContain("skep.http.allow is missing");
     expect(await skep(`${createApp} -l skep.http.password=none -l skep.http.allow=all a`)).toMatchObject({ exit: 0 });
-    expect(cluster.store.table("leftGuards").size).toBe(0);
+    expect(
+      cluster.store
+        .table("leftGuards")
+        .get("shop")
+        ?.routes.find(({ route }) => route === "a.test"),
+    ).toBeUndefined();
   },
 );
 
@@ -103,6 +109,73 @@ test("a removed protected route binds no other route and no other stack", async 
   expect(await skep(`${createApp.replaceAll("shop", "blog")} a`)).toMatchObject({ exit: 0 });
 });
 
+test("a service outside a stack does not return without its protection", async () => {
+  const { skep } = await start();
+  const create = (flags: string) => skep(`service create -d --no-resolve-image --name web --http a.test:80 ${flags}a`);
+  expect(await create("--http-allow 10.0.0.0/8 ")).toMatchObject({ exit: 0 });
+  await skep("service rm web");
+  expect((await create("")).err).toContain("skep.http.allow is missing, but has protected this site in web");
+  expect(await create("--http-allow all ")).toMatchObject({ exit: 0 });
+});
+
+test("a protected route that an automatic rollback dropped does not return without its protection", async () => {
+  const { skep, deploy } = await start();
+  await deploy({ ...guarded, "skep.http": "b.test:80" });
+  expect((await deploy({ ...guarded, "skep.http": "b.test:80,a.test:80" }, { web: crashing })).err).toContain(
+    "rolled back",
+  );
+  expect((await skep(`${createApp} a`)).err).toContain("has protected this site in shop_web");
+});
+
+const adminOn = (routes: string, more = {}) => ({
+  others: {
+    admin: { image: "a", deploy: { labels: { "skep.http": routes, "skep.http.allow": "10.0.0.0/8" } }, ...more },
+  },
+});
+
+test.each([
+  ["http://a.test:80", "a.test", "/admin"],
+  ["http://*.a.test:80", "admin.a.test", ""],
+])("the open route %s does not get the requests of a removed protected %s%s", async (wider, name, path) => {
+  const { cluster, skep, deploy, served } = await start();
+  const [open, admin] = [{ "skep.http": wider }, adminOn(`http://${name}${path}:80`)];
+  const closed = () => served()?.sites.flatMap((site) => site.closed?.paths.map((each) => site.name + each) ?? []);
+  await deploy(open, admin);
+  expect(await deploy(open, { flags: "--prune " })).toMatchObject({ exit: 0 });
+  await cluster.advance(5_000);
+  expect(closed()).toEqual([name + path]);
+  expect((await skep("service explain shop_web")).out).toContain(
+    `${name}${path} answers 404, because shop_admin protected it`,
+  );
+  await deploy(open, admin);
+  expect(closed()).toEqual([]);
+  await skep("service rm shop_admin");
+  await deploy({ ...open, "skep.http.password": "none" });
+  expect(closed()).toEqual([name + path]);
+  await deploy({ ...open, ...opened });
+  await deploy(open);
+  expect([closed(), cluster.store.table("leftGuards").size]).toEqual([[], 0]);
+});
+
+test("an open route does not get the requests of a protected path that an automatic rollback dropped", async () => {
+  const { cluster, deploy, served } = await start();
+  await deploy({}, adminOn("a.test/admin:80"));
+  expect((await deploy({}, adminOn("a.test/admin:80,a.test/reports:80", crashing))).err).toContain("rolled back");
+  await cluster.advance(5_000);
+  expect(served()?.sites).toMatchObject([{ closed: { paths: ["/reports"] }, sealed: {} }]);
+});
+
+test("a removed protected path stays open for a wider route with the same guard, and for another stack", async () => {
+  const { cluster, skep, deploy, served } = await start();
+  const closed = () => cluster.advance(5_000).then(() => served()?.sites.map((site) => site.closed));
+  await deploy({ "skep.http.allow": "192.0.2.0/24" }, adminOn("a.test/admin:80"));
+  await skep("service rm shop_admin");
+  expect(await closed()).toEqual([undefined]);
+  await skep("stack rm shop");
+  await skep(`${createApp.replaceAll("shop", "blog")} a`);
+  expect(await closed()).toEqual([undefined]);
+});
+
 test("a rollback brings a removed protected site back, but not its earlier open release", async () => {
   const { skep, deploy } = await start();
   await deploy({});
@@ -111,6 +184,16 @@ test("a rollback brings a removed protected site back, but not its earlier open 
   expect((await skep("stack rollback --to 1 shop")).err).toContain("--except shop_web, or open the site with --force");
   expect(await skep("stack rollback shop")).toMatchObject({ exit: 0 });
   expect((await skep("site ls --format {{.Guards}}")).out).toBe("password\n");
+});
+
+test("Skep remembers the removed routes of the last 1,000 stacks", async () => {
+  const { cluster, skep } = await start();
+  for (let n = 0; n <= 1_000; n++) {
+    await skep(`${createApp.replaceAll("shop", `s${n}`)} --replicas 0 -l skep.http.allow=10.0.0.0/8 a`);
+    await skep(`service rm s${n}_app`);
+  }
+  const table = cluster.store.table("leftGuards");
+  expect([table.size, table.get("s0"), table.get("s1")?.id]).toEqual([1_000, undefined, "s1"]);
 });
 
 test("a stack remembers its 200 last removed routes", async () => {
@@ -167,8 +250,6 @@ test("the rollback of a failed deploy keeps a password", async () => {
   expect([exit, out + err]).toEqual([1, expect.stringContaining("its site would lose skep.http.password")]);
   expect((await skep("site ls --format {{.Guards}}")).out).toBe("password\n");
 });
-
-const crashing = { image: "b", labels: { "skep.sim": "exit=1@1s" } };
 
 test.each([
   [{}, guarded, "password"],

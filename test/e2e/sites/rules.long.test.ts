@@ -275,6 +275,21 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
     await skep("stack rm blog");
   });
 
+  test("an open route does not get the requests of a removed protected path", async () => {
+    const create = (words: string) => skep(`service create --no-resolve-image --user 1000 ${words} ${siteImage.name}`);
+    const answers = (path: string) => expect.poll(() => statuses([], `http://paths.test${path}`));
+    await create("--name front --http http://paths.test:80");
+    await create("--name admin --http http://paths.test/page:80 --http-allow 192.0.2.0/24");
+    await answers("/page").toBe("403 403");
+    await skep("service rm admin");
+    await answers("/page").toBe("404 404");
+    await answers("/").toBe("200 200");
+    expect((await skep("service explain front")).stdout).toContain("paths.test/page answers 404");
+    await skep("service update --no-resolve-image --http-allow all front");
+    await answers("/page").toBe("200 200");
+    await skep("service rm front");
+  });
+
   test("a certificate renews behind all rules, and a stopped stack shows the page", async () => {
     await skep(`site maintenance on ${name} open.test`);
     expect([await statuses(), await statuses([], "http://open.test/")]).toEqual(["403 403", "503 503"]);

@@ -128,9 +128,12 @@ export interface RollbackStep {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** The protected routes that a stack has given up. The next service with such a route must not open it by accident. */
+/**
+ * The protected routes that a stack has given up, or would give up in a rollback. The next service that gets the
+ * requests of such a route must not open it by accident.
+ */
 export interface LeftGuards {
-  /** The stack's name. */
+  /** The stack's name, or "/" for the services outside a stack. */
   readonly id: string;
   readonly meta:
     | Meta

@@ -81,6 +81,10 @@ export interface ProxySite {
   readonly sealed?:
     | SealedRoutes
     | undefined;
+  /** Paths that had a password or an address list, and have no route now. A wider route must not get their requests. */
+  readonly closed?:
+    | ClosedPaths
+    | undefined;
   /** Empty, or unknown to the node: TLS handshakes fail, or get a self-signed certificate while the leader orders. */
   readonly certificateId: string;
   /** The leader orders no certificate for the name now, so ACME challenges go to the routes. */
@@ -90,6 +94,12 @@ export interface ProxySite {
 
 export interface SealedRoutes {
   readonly routes: readonly ProxyRoute[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface ClosedPaths {
+  /** As the path of a route. */
+  readonly paths: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -578,6 +588,7 @@ function createBaseProxySite(): ProxySite {
     redirectServiceId: undefined,
     isInMaintenance: undefined,
     sealed: undefined,
+    closed: undefined,
     certificateId: "",
     passesChallenges: undefined,
   };
@@ -602,6 +613,9 @@ export const ProxySite = {
     }
     if (message.sealed !== undefined) {
       SealedRoutes.encode(message.sealed, writer.uint32(258).fork()).ldelim();
+    }
+    if (message.closed !== undefined) {
+      ClosedPaths.encode(message.closed, writer.uint32(266).fork()).ldelim();
     }
     if (message.certificateId !== "") {
       writer.uint32(34).string(message.certificateId);
@@ -662,6 +676,13 @@ export const ProxySite = {
 
           message.sealed = SealedRoutes.decode(reader, reader.uint32());
           continue;
+        case 33:
+          if (tag !== 266) {
+            break;
+          }
+
+          message.closed = ClosedPaths.decode(reader, reader.uint32());
+          continue;
         case 4:
           if (tag !== 34) {
             break;
@@ -698,6 +719,9 @@ export const ProxySite = {
     message.isInMaintenance = object.isInMaintenance ?? undefined;
     message.sealed = (object.sealed !== undefined && object.sealed !== null)
       ? SealedRoutes.fromPartial(object.sealed)
+      : undefined;
+    message.closed = (object.closed !== undefined && object.closed !== null)
+      ? ClosedPaths.fromPartial(object.closed)
       : undefined;
     message.certificateId = object.certificateId ?? "";
     message.passesChallenges = object.passesChallenges ?? undefined;
@@ -748,6 +772,53 @@ export const SealedRoutes = {
     const message = createBaseSealedRoutes() as any;
     copyUnknown(object, message);
     message.routes = object.routes?.map((e) => ProxyRoute.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseClosedPaths(): ClosedPaths {
+  return { paths: [] };
+}
+
+export const ClosedPaths = {
+  encode(message: ClosedPaths, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.paths) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ClosedPaths {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseClosedPaths() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.paths.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<ClosedPaths>, I>>(base?: I): ClosedPaths {
+    return ClosedPaths.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ClosedPaths>, I>>(object: I): ClosedPaths {
+    const message = createBaseClosedPaths() as any;
+    copyUnknown(object, message);
+    message.paths = object.paths?.map((e) => e) || [];
     return message;
   },
 };

@@ -3,8 +3,24 @@
 
 import type { LeftGuard } from "../../../gen/skep/v1/releases.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { routeKey, type SiteClaim, siteClaimsOf, siteGuards, stackOf } from "../../../model/index.js";
-import { mayWrite, specOf, type Transaction, type View } from "../../../store/index.js";
+import {
+  pathCovers,
+  routeKey,
+  routeOfKey,
+  type SiteClaim,
+  siteClaimsOf,
+  siteGuards,
+  wildcardOver,
+} from "../../../model/index.js";
+import {
+  leftGuardsId,
+  mayWrite,
+  specOf,
+  type Transaction,
+  unmentionedGuards,
+  type View,
+} from "../../../store/index.js";
+import { makeRoom } from "../make-room.js";
 
 /** @limit Sites: stacks whose removed protected routes Skep remembers */
 const stacksMax = 1_000;
@@ -18,32 +34,46 @@ interface SpecChange {
   readonly after?: ServiceSpec;
 }
 
-/** Notes the protected routes that a service gives up, and forgets the routes that it has from now on. */
+/** Notes the protected routes that a service gives up or gains, and forgets the routes that it opens on purpose. */
 export function recordLeftGuards(tx: Transaction, serviceId: string, { before, after }: SpecChange): void {
-  const stack = stackOf(after ?? before);
-  if (!stack || !mayWrite(tx, "leftGuards")) return;
-  const known = tx.table("leftGuards").get(stack)?.routes ?? [];
-  const taken = new Set(after && routesOf(after));
-  const left = before ? guardsLeftBy(tx, serviceId, before, taken) : [];
-  const kept = known.filter(({ route }) => !taken.has(route));
-  if (left.length === 0 && kept.length === known.length) return;
-  const routes = [...left, ...kept].slice(0, routesMax);
-  if (routes.length === 0) return tx.delete("leftGuards", stack);
-  if (known.length === 0) makeRoom(tx);
-  tx.put("leftGuards", { id: stack, meta: undefined, routes });
+  if (!mayWrite(tx, "leftGuards")) return;
+  const id = leftGuardsId(after ?? before);
+  const known = tx.table("leftGuards").get(id)?.routes ?? [];
+  const left = before ? guardsLeftBy(tx, serviceId, before, new Set(after && routesOf(after))) : [];
+  // An automatic rollback drops the gained routes, and control does not see it.
+  const gained = before && after ? guardsLeftBy(tx, serviceId, after, new Set(routesOf(before))) : [];
+  const noted = [...left, ...gained];
+  const kept = known.filter(
+    (each) => !noted.some(({ route }) => route === each.route) && !opens(before, each) && !opens(after, each),
+  );
+  if (noted.length === 0 && kept.length === known.length) return;
+  const routes = [...noted, ...kept].slice(0, routesMax);
+  if (routes.length === 0) return tx.delete("leftGuards", id);
+  if (known.length === 0) makeRoom(tx, "leftGuards", stacksMax);
+  tx.put("leftGuards", { id, meta: undefined, routes });
 }
 
 /** Returns the protection that these routes last had in the spec's stack. */
 export function leftGuardsOf(view: View, spec: ServiceSpec, claims: readonly SiteClaim[]): readonly LeftGuard[] {
   const asked = new Set(claims.map(routeKey));
-  const { routes = [] } = view.table("leftGuards").get(stackOf(spec) ?? "") ?? {};
+  const { routes = [] } = view.table("leftGuards").get(leftGuardsId(spec)) ?? {};
   return routes.filter(({ route }) => asked.has(route));
+}
+
+/** Whether the spec takes the route's requests without one of its guards. Only a user can have asked for that. */
+function opens(spec: ServiceSpec | undefined, left: LeftGuard): boolean {
+  if (spec === undefined || left.labels.every((name) => guardsOf(spec).includes(name))) return false;
+  if (routesOf(spec).includes(left.route)) return true;
+  const { name, path } = routeOfKey(left.route);
+  const isWider = (claim: SiteClaim): boolean =>
+    !claim.redirectTo && [name, wildcardOver(name)].includes(claim.name) && pathCovers(claim.path, path);
+  return siteClaimsOf(spec).some(isWider) && unmentionedGuards(spec, left).length === 0;
 }
 
 function guardsLeftBy(view: View, id: string, spec: ServiceSpec, taken: ReadonlySet<string>): readonly LeftGuard[] {
   const dropped = routesOf(spec).filter((route) => !taken.has(route));
   if (dropped.length === 0) return [];
-  const labels = siteGuards.flatMap(({ label }) => (label.of(spec)?.length ? label.name : []));
+  const labels = guardsOf(spec);
   if (labels.length === 0) return [];
   const others = [...view.table("service").all()].filter((each) => each.id !== id);
   const served = new Set(others.flatMap((each) => routesOf(specOf(view, each))));
@@ -55,8 +85,6 @@ function routesOf(spec: ServiceSpec): readonly string[] {
   return siteClaimsOf(spec).flatMap((claim) => (claim.redirectTo ? [] : routeKey(claim)));
 }
 
-function makeRoom(tx: Transaction): void {
-  const rows = [...tx.table("leftGuards").all()];
-  const newestFirst = rows.sort((a, b) => (b.meta?.version ?? 0) - (a.meta?.version ?? 0));
-  for (const { id } of newestFirst.slice(stacksMax - 1)) tx.delete("leftGuards", id);
+function guardsOf(spec: ServiceSpec): readonly string[] {
+  return siteGuards.flatMap(({ label }) => (label.of(spec)?.length ? label.name : []));
 }

@@ -3,6 +3,7 @@
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { hasOneSlot, isFolderPath } from "../../../model/index.js";
 import { mayWrite, type Transaction, writtenBy } from "../../../store/index.js";
+import { makeRoom } from "../make-room.js";
 
 /** @limit Volumes: removed services whose folders Skep remembers */
 const servicesMax = 1_000;
@@ -13,9 +14,6 @@ const foldersMax = 20;
 export function recordLeftFolders(tx: Transaction, name: string, spec: ServiceSpec): void {
   const folders = [...writtenBy(spec)].filter((paths) => paths.every(isFolderPath)).slice(0, foldersMax);
   if (folders.length === 0 || !hasOneSlot(spec) || !mayWrite(tx, "leftFolders")) return;
-  const newestFirst = [...tx.table("leftFolders").all()].sort(
-    (a, b) => (b.meta?.version ?? 0) - (a.meta?.version ?? 0),
-  );
-  for (const { id } of newestFirst.slice(servicesMax - 1)) tx.delete("leftFolders", id);
+  makeRoom(tx, "leftFolders", servicesMax);
   tx.put("leftFolders", { id: name, meta: undefined, targets: Object.fromEntries(folders) });
 }

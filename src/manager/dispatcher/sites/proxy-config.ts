@@ -8,10 +8,11 @@ import {
   type ProxySettings,
   type ProxySite,
 } from "../../../gen/skep/v1/sites.js";
-import { canaryWeight, deepEqual, isGuarded } from "../../../model/index.js";
+import { canaryWeight, deepEqual, isGuarded, wildcardOver } from "../../../model/index.js";
 import {
   acmeThumbprintOf,
   certificateFor,
+  closedRoutesOf,
   isInMaintenance,
   needsChallenges,
   type ServiceClaim,
@@ -39,7 +40,7 @@ export const emptyConfig: ProxyConfig = {
 
 /** Each part that equals its part of `before` is the same object, and so is the whole. */
 export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
-  const [sites, certificates] = [new Map<string, ProxySite>(), new Map<string, ProxyCertificate>()];
+  const [routed, certificates] = [new Map<string, ProxySite>(), new Map<string, ProxyCertificate>()];
   const all = sitesOf(view);
   const rules = rulesOf(view, all, before);
   for (const site of all) {
@@ -56,10 +57,13 @@ export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
     if (redirectTo === "" && routes.length === 0) continue;
     const { name } = site;
     const tls = { certificateId: certificate?.id ?? "", passesChallenges: passesChallenges(view, site) };
-    sites.set(name, kept({ name, routes, redirectTo, ...tls, ...ruleFields(site, rules) }, before.sites.get(name)));
+    routed.set(name, { name, routes, redirectTo, ...tls, ...ruleFields(site, rules) });
     if (certificate) certificates.set(certificate.id, kept(certificate, before.certificates.get(certificate.id)));
   }
-  if (sites.size === 0) return emptyConfig;
+  if (routed.size === 0) return emptyConfig;
+  const sites = new Map(
+    withClosedPaths(view, routed).map((site) => [site.name, kept(site, before.sites.get(site.name))]),
+  );
   const trustedProxies = view.cluster?.spec?.trustedProxies?.subnets ?? [];
   const proxyProtocol = view.cluster?.spec?.proxyProtocol;
   const settings = kept({ trustedProxies, proxyProtocol, acmeThumbprint: acmeThumbprintOf(view) }, before.settings);
@@ -69,6 +73,17 @@ export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
     isSameMap(sites, before.sites) &&
     isSameMap(certificates, before.certificates);
   return isSame ? before : { sites, certificates, rules, settings };
+}
+
+/** Closes the removed protected routes. A name that only a wildcard serves becomes a copy of that site. */
+function withClosedPaths(view: View, routed: ReadonlyMap<string, ProxySite>): readonly ProxySite[] {
+  const sites = new Map(routed);
+  for (const { name, path } of closedRoutesOf(view, (each) => routed.get(each)?.routes)) {
+    const site = sites.get(name) ?? routed.get(wildcardOver(name));
+    const paths = [...(site?.closed?.paths ?? []), path];
+    if (site) sites.set(name, { ...site, name, closed: { paths }, sealed: { routes: [] } });
+  }
+  return [...sites.values()];
 }
 
 function rulesOf(view: View, sites: readonly Site[], before: ProxyConfig): ProxyConfig["rules"] {

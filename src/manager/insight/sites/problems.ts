@@ -3,7 +3,7 @@
 import { getOrInsert } from "../../../base/index.js";
 import type { SiteFault } from "../../../docker/index.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
-import { nodeName } from "../../../model/index.js";
+import { nodeName, routeKey } from "../../../model/index.js";
 import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
 import { closedRouteOf } from "./notes.js";
@@ -26,6 +26,22 @@ export const siteKinds = {
   "site-in-maintenance": {
     about: "A user has switched a site to its maintenance page.",
     find: (facts, swarm) => siteFindings(facts, swarm, ["maintenance"]),
+  },
+  "site-route-closed": {
+    about: "A removed route had a password or an address list, so a wider route without it does not get its requests.",
+    find: ({ service }, swarm) =>
+      judgeOf(swarm)
+        .closedRoutesOf(service)
+        .map((closed) => {
+          const [route, labels] = [routeKey(closed), closed.missing.map(({ label }) => label.name).join(" and ")];
+          const opening = closed.missing.map(({ label, open }) => `${label.name}=${open}`).join(" and ");
+          return {
+            severity: "warning",
+            message: `${route} answers 404, because ${closed.holder} protected it with ${labels}, and ${service.name} does not.`,
+            remedies: [`give ${route} a protected service again`, `to open it, set ${opening} on ${service.name}`],
+            key: route,
+          };
+        }),
   },
   "site-port-closed": {
     about: "A new task does not listen on the port of its route, so it gets no requests.",
@@ -60,19 +76,24 @@ export const proxyKinds = {
 /** The services of one scan share a judge, because it reads all sites. */
 const judges = new WeakMap<SwarmFacts, SiteJudge>();
 
+function judgeOf(swarm: SwarmFacts): SiteJudge {
+  return getOrInsert(judges, swarm, () => new SiteJudge(swarm.view, swarm.proxies, swarm.nowMs));
+}
+
 function siteFindings(
   { service }: ServiceFacts,
   swarm: SwarmFacts,
   kinds: readonly SiteFault["Kind"][],
 ): readonly Finding[] {
-  const sites = getOrInsert(judges, swarm, () => new SiteJudge(swarm.view, swarm.proxies, swarm.nowMs));
-  return sites.routesOf(service).flatMap(({ URL, State, Fault }): Finding | [] => {
-    if (Fault === undefined || !kinds.includes(Fault.Kind)) return [];
-    return {
-      severity: State === "failed" ? "failure" : "warning",
-      message: `${URL} does not work: ${Fault.Reason}.`,
-      remedies: [Fault.Remedy ?? "'skep site ls'"],
-      key: URL,
-    };
-  });
+  return judgeOf(swarm)
+    .routesOf(service)
+    .flatMap(({ URL, State, Fault }): Finding | [] => {
+      if (Fault === undefined || !kinds.includes(Fault.Kind)) return [];
+      return {
+        severity: State === "failed" ? "failure" : "warning",
+        message: `${URL} does not work: ${Fault.Reason}.`,
+        remedies: [Fault.Remedy ?? "'skep site ls'"],
+        key: URL,
+      };
+    });
 }

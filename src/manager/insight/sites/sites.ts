@@ -1,6 +1,6 @@
 // Judges each route from its tasks, its certificate, the nodes' proxies and the answers that they counted.
 
-import { listSome, plural } from "../../../base/index.js";
+import { groupBy, listSome, plural } from "../../../base/index.js";
 import type { SiteFault, SiteRoute } from "../../../docker/index.js";
 import type { Node, Service, Task } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -22,7 +22,9 @@ import {
   statusAtMs,
 } from "../../../model/index.js";
 import {
+  type ClosedRoute,
   certificateStateOf,
+  closedRoutesOf,
   isInMaintenance,
   type ServiceClaim,
   type Site,
@@ -55,6 +57,7 @@ export class SiteJudge {
   readonly #proxies: ProxyFacts | undefined;
   readonly #nowMs: number;
   #sites: ReadonlyMap<string, Site> | undefined;
+  #closed: ReadonlyMap<string, readonly ClosedRoute[]> | undefined;
   #nodes: readonly Node[] | undefined;
   #absent: readonly AbsentProxy[] | undefined;
 
@@ -69,13 +72,27 @@ export class SiteJudge {
   routesOf(service: Service): readonly SiteRoute[] {
     const routes: SiteRoute[] = [];
     for (const asked of siteClaimsOf(specOf(this.#view, service))) {
-      this.#sites ??= new Map(sitesOf(this.#view).map((site) => [site.name, site]));
-      const site = this.#sites.get(asked.name);
+      const site = this.#site(asked.name);
       const isAsked = (each: ServiceClaim): boolean => each.service.id === service.id && each.path === asked.path;
       const claim = site?.claims.find(isAsked) ?? site?.shadowed.find(isAsked);
       if (site && claim) routes.push(this.#route(site, claim, routes[0]));
     }
     return routes;
+  }
+
+  /** Returns the removed protected routes whose requests this service does not get. */
+  closedRoutesOf({ id }: Service): readonly ClosedRoute[] {
+    const routesOf = (name: string) =>
+      this.#site(name)?.claims.flatMap(({ path, service, redirectTo }) =>
+        redirectTo ? [] : { path, serviceId: service.id },
+      );
+    this.#closed ??= groupBy(closedRoutesOf(this.#view, routesOf), ({ serviceId }) => serviceId);
+    return this.#closed.get(id) ?? [];
+  }
+
+  #site(name: string): Site | undefined {
+    this.#sites ??= new Map(sitesOf(this.#view).map((site) => [site.name, site]));
+    return this.#sites.get(name);
   }
 
   #route(site: Site, claim: ServiceClaim, first: SiteRoute | undefined): SiteRoute {

@@ -30,8 +30,11 @@ export function guardLines({ sites, rules = [] }: SiteSet): readonly string[] {
   const guards = new Map(
     rules.filter(isGuarded).map(({ serviceId, passwords, allowed }) => [serviceId, [passwords, allowed]]),
   );
-  return sites.flatMap(({ name, routes, isInMaintenance = false }: ProxySite) => {
-    const own = routes.flatMap(({ path, serviceId }) => (guards.has(serviceId) ? [[path, guards.get(serviceId)]] : []));
+  return sites.flatMap(({ name, routes, closed, isInMaintenance = false }: ProxySite) => {
+    const own = [
+      ...routes.flatMap(({ path, serviceId }) => (guards.has(serviceId) ? [[path, guards.get(serviceId)]] : [])),
+      ...(closed?.paths ?? []),
+    ];
     if (own.length === 0 && !isInMaintenance) return [];
     return `${name} ${JSON.stringify([own, isInMaintenance])}`;
   });

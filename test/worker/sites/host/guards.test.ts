@@ -80,6 +80,22 @@ describe(...needs(["haproxy"], "a password"), () => {
     expect(await status("m.test", "/admin/a", { headers: ann })).toBe(200);
   });
 
+  test("keeps a wider route from the requests of its closed paths", async () => {
+    const { serve, port, status } = await start();
+    const routes = [route(port), route(port, { path: "/admin/public" })];
+    const closing = (name: string, path: string) => site(name, routes, { closed: { paths: [path] } });
+    const faults = await serve([
+      site("*.test", routes),
+      closing("m.test", "/admin"),
+      closing("n.test", ""),
+      closing("o.test", "/a b"),
+    ]);
+    expect(faults).toEqual({ "o.test": 'this node cannot serve the route "/a b"' });
+    for (const path of ["/admin", "/admin/a", "//Admin", "/%61dmin"]) expect(await status("m.test", path)).toBe(404);
+    for (const path of ["/", "/admins", "/admin/public"]) expect(await status("m.test", path)).toBe(200);
+    expect([await status("n.test", "/a"), await status("p.test", "/admin")]).toEqual([404, 200]);
+  });
+
   test("bounds the guesses of one address, but not the repeats of an old password", async () => {
     const { serve, sites, status } = await start();
     await serve(sites, withPassword);
