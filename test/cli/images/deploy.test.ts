@@ -39,6 +39,14 @@ test("a plan names the build without its password, and asks no registry", async 
   expect(out).toContain("create service shop_web");
 });
 
+test("a plan does not promise to keep the tasks of a service that it builds", async () => {
+  const { stack } = await start();
+  await stack("deploy", "build: ./src");
+  const plan = async (flags: string) => (await stack(`plan${flags}`, "build: ./src, deploy: { labels: [a=b] }")).out;
+  expect(await plan(" --build")).toContain("No task would be replaced, unless the build changes the image.");
+  expect(await plan("")).toContain("No task would be replaced: 1 task would stay unchanged.");
+});
+
 test("--no-build keeps the image of a service, and conflicts with --build", async () => {
   const { stack } = await start();
   await stack("deploy --resolve-image=never", "image: old:1");

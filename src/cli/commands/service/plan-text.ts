@@ -8,8 +8,12 @@ import { changeLines } from "./change-lines.js";
 import { stepLines } from "./data-text.js";
 import { helpLines, waitLines } from "./explain-text.js";
 
-/** `isUnchecked`: the registry gave no answer about the image. */
-type ShownPlan = Plan & { readonly isUnchecked?: boolean | undefined };
+interface ShownPlan extends Plan {
+  /** The registry gave no answer about the image. */
+  readonly isUnchecked?: boolean | undefined;
+  /** The deploy builds the image first, so the plan does not know it. */
+  readonly isBuilt?: boolean;
+}
 
 /** `end`: the last sentences. By default they name the command that makes the change. */
 export function planText(plan: ShownPlan, paint: Paint, end = endText(plan)): string {
@@ -35,7 +39,7 @@ function sentences(parts: readonly string[]): string {
   return parts.join(" ");
 }
 
-function tasksText({ Action, Name, Tasks, Changes, isUnchecked }: ShownPlan): readonly string[] {
+function tasksText({ Action, Name, Tasks, Changes, isUnchecked, isBuilt }: ShownPlan): readonly string[] {
   if (Action === "create") return [`${Name} would be created with ${plural(Tasks.After, "task")}.`];
   const { Added, Removed, Replaced, Kept, Running } = Tasks;
   const none = Added + Removed + Replaced === 0;
@@ -43,6 +47,7 @@ function tasksText({ Action, Name, Tasks, Changes, isUnchecked }: ShownPlan): re
     return [`Nothing would change, and the image of ${Name} was not checked.`];
   if (none && Changes.length === 0)
     return [`Nothing would change: ${Name} is up to date, ${plural(Running, "task")} running.`];
+  if (none && isBuilt) return ["No task would be replaced, unless the build changes the image."];
   if (none) return [`No task would be replaced: ${plural(Kept, "task")} would stay unchanged.`];
   return [
     ...(Added === 0 ? [] : [`${plural(Added, "task")} would be added.`]),

@@ -42,8 +42,9 @@ export const plan = verb({
     const end = answer.Changed
       ? "Nothing was changed. Run 'skep stack deploy' with the same flags to do it."
       : "Nothing would change.";
+    const built = new Set(builds.map(({ build }) => build.service));
     const lines = [
-      ...Steps.flatMap((step) => stepLines(step, paintFor(world))),
+      ...Steps.flatMap((step) => stepLines(step, built.has(step.Name), paintFor(world))),
       Refusal ? `The deploy would be refused:\n${Refusal}` : end,
     ];
     world.stdout.write(flags.format === undefined ? `${lines.join("\n")}\n` : renderOne(flags.format, answer));
@@ -135,7 +136,7 @@ function dataNotes(service: string, records: readonly VolumeRecord[]): readonly 
   );
 }
 
-function stepLines({ Action, Kind, Name, Notes, Plan }: Step, paint: Paint): readonly string[] {
-  const details = [...Notes.map((note) => `  ${note}`), ...(Plan ? planLines(Plan, paint) : [])];
+function stepLines({ Action, Kind, Name, Notes, Plan }: Step, isBuilt: boolean, paint: Paint): readonly string[] {
+  const details = [...Notes.map((note) => `  ${note}`), ...(Plan ? planLines({ ...Plan, isBuilt }, paint) : [])];
   return [`${Action} ${Kind} ${Name}`, ...details.filter(Boolean).map((line) => `  ${line}`)];
 }
