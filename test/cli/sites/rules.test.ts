@@ -313,6 +313,19 @@ test("a plan says that an update with a new guard pauses when it fails", async (
   expect(await plan("--http-allow 10.0.0.0/8 ")).toContain("Pauses");
 });
 
+test("a plan warns before it opens a site, and the list of sites shows a guard", async () => {
+  const { skep, deploy } = await start();
+  const plan = async (flags: string) => (await skep(`service plan --no-resolve-image ${flags} shop_web`)).out;
+  await deploy({});
+  expect((await skep("site ls")).out).not.toContain("GUARDS");
+  await deploy(guarded);
+  expect((await skep("site ls")).out).toMatch(/GUARDS +FAULT\n.* password/);
+  expect(await plan("--image b")).not.toContain("WARNING");
+  expect(await plan("--http-password none")).toContain(
+    "WARNING: This opens the site to the visitors that skep.http.password",
+  );
+});
+
 test("canaries cannot bring a password, and their rollback keeps one that came before", async () => {
   const { skep, deploy } = await start();
   const canary = { "skep.canary": "1" };

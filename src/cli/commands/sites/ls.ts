@@ -18,11 +18,13 @@ export const ls = verb({
   async run({ flags: { format, quiet = false }, client, world }) {
     const all = await client.get<readonly SiteRoute[]>("/skep/v1/sites").catch(needsNewerManagers("site ls"));
     const sorted = all.toSorted((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Path, b.Path));
-    world.stdout.write(renderListing(listing(world.now()), sorted, { format, quiet }));
+    const hasGuards = all.some(({ Guards }) => Guards !== undefined);
+    world.stdout.write(renderListing(listing(world.now(), hasGuards), sorted, { format, quiet }));
   },
 });
 
-function listing(nowMs: number): Listing<SiteRoute> {
+/** The table has the column of guards only if a route has a guard. */
+function listing(nowMs: number, hasGuards: boolean): Listing<SiteRoute> {
   return {
     typeName: "*site.siteContext",
     headers: {
@@ -38,7 +40,7 @@ function listing(nowMs: number): Listing<SiteRoute> {
       Fault: "FAULT",
       Remedy: "REMEDY",
     },
-    table: "{{.URL}}\t{{.Target}}\t{{.State}}\t{{.Nodes}}\t{{.Certificate}}\t{{.Requests}}\t{{.Fault}}",
+    table: `{{.URL}}\t{{.Target}}\t{{.State}}\t{{.Nodes}}\t{{.Certificate}}\t{{.Requests}}\t${hasGuards ? "{{.Guards}}\t" : ""}{{.Fault}}`,
     quiet: "{{.URL}}",
     columns: ({ URL, Name, ServiceName, Port, RedirectTo, State, Nodes, Certificate, Requests, Guards, Fault }) => ({
       URL: () => URL,

@@ -4,7 +4,7 @@
 import type { Planned } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { isJob, isWanted, specWarnings } from "../../../model/index.js";
+import { droppedGuard, isJob, isWanted, specWarnings } from "../../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet } from "../../../scheduler/index.js";
 import { specOf, type Transaction, type View } from "../../../store/index.js";
 import type { Control, ServiceRequest } from "../../control/index.js";
@@ -102,6 +102,7 @@ export function* planChange(
           hasHome: (id) => !!before.table("volume").get(id)?.home,
         }),
         ...adminSocketWarnings(spec),
+        ...guardWarnings(previous && specOf(before, previous), spec),
         ...anonymousPlanWarnings(before, draft, service),
         ...diskWaitWarnings(before, service, draft),
         ...diskPressureWarnings(before, service),
@@ -138,4 +139,9 @@ function warningsOf(previous: Service | undefined, { schedule }: Service, spec: 
   return previous !== undefined && isJob(spec) && schedule === undefined
     ? ["The job starts again. Completions from earlier runs do not count."]
     : [];
+}
+
+function guardWarnings(before: ServiceSpec | undefined, spec: ServiceSpec): readonly string[] {
+  const guard = before && droppedGuard(before, spec);
+  return guard ? [`This opens the site to the visitors that ${guard} keeps out now.`] : [];
 }
