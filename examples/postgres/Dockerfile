@@ -7,6 +7,6 @@ RUN useradd --uid 5432 --create-home database \
       postgresql-17 patroni python3-etcd etcd-server etcd-client haproxy curl locales \
  && localedef -i en_US -f UTF-8 en_US.UTF-8 \
  && rm -rf /var/lib/apt/lists/*
-COPY --chmod=755 cluster start-etcd /usr/local/bin/
+COPY --chmod=755 cluster start-etcd start-patroni /usr/local/bin/
 ENV PATH=/usr/lib/postgresql/17/bin:$PATH LANG=en_US.UTF-8 PGHOST=/tmp PGUSER=postgres
 USER database

@@ -7,10 +7,10 @@ import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { blocksOf, exampleOf, missingLines } from "../support/manual.js";
 import { needs } from "../support/programs.js";
 import { StorageServer } from "./support/bucket.js";
-import { type Hosts, startHosts } from "./support/index.js";
+import { type Host, type Hosts, startHosts } from "./support/index.js";
 import { onRealHosts } from "./support/on-real-hosts.js";
 import { Database, type Members, until } from "./support/postgres/database.js";
-import { boot, type Fault, faults, thaw } from "./support/postgres/faults.js";
+import { boot, type Fault, faults, thaw, thawBesideFreeLock } from "./support/postgres/faults.js";
 import { longestPauseMs, rivalRows } from "./support/postgres/rows.js";
 import { join } from "./support/swarm.js";
 
@@ -107,6 +107,16 @@ onRealHosts(
     test.each(["cut", "freeze"] as const)("%s of the synchronous standby", (name) =>
       survive(faults[name], "sync_standby"),
     );
+
+    test("a replaced primary that wakes while the lock is free does not take over", async () => {
+      const end = (host: Host) =>
+        thawBesideFreeLock(
+          host,
+          database.nodes.filter((each) => each !== host),
+        );
+      await survive({ begin: faults.freeze.begin, end }, "leader");
+      expect(await database.type("skep service logs --failed postgres_pg")).toContain("has replaced it as the primary");
+    });
 
     test("a primary without standbys confirms nothing, and is not healthy", async () => {
       const { leader, sync_standby, replica } = await database.settled();

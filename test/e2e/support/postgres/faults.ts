@@ -39,6 +39,8 @@ export const faults = {
   },
 } as const satisfies Record<string, Fault>;
 
+/** The name of Patroni's process. */
+const patroni = "start-patroni";
 const stackLabel = "com.docker.stack.namespace=postgres";
 
 export async function boot(host: Host): Promise<void> {
@@ -50,7 +52,7 @@ export async function boot(host: Host): Promise<void> {
 /** Wakes Patroni last. Meanwhile a former primary takes writes, and knows nothing of its successor. */
 export async function thaw(host: Host, meanwhile: () => Promise<void>): Promise<void> {
   // The container's init would pass the signal on to Patroni.
-  await signalProcesses(host, "CONT", ["patroni", "docker-init"]);
+  await signalProcesses(host, "CONT", (name) => name !== patroni && name !== "docker-init");
   try {
     await meanwhile();
   } finally {
@@ -58,11 +60,33 @@ export async function thaw(host: Host, meanwhile: () => Promise<void>): Promise<
   }
 }
 
+/**
+ * Wakes a former primary just after its successor's start, and frees the lock as a woken leader of etcd does. The
+ * successor has not written its timeline into etcd's history yet, and neither other Patroni gets a turn for a while.
+ */
+export async function thawBesideFreeLock(host: Host, others: readonly Host[]): Promise<void> {
+  const signalPatroni = (signal: "STOP" | "CONT") =>
+    Promise.all(others.map((each) => signalProcesses(each, signal, (name) => name === patroni)));
+  const freeLock = `etcdctl del /service/postgres/history
+    for lease in $(etcdctl lease list | tail -n +2); do etcdctl lease revoke $lease; done`;
+  await signalPatroni("STOP");
+  try {
+    await thaw(host, async () => {
+      const other = others[0] ?? host;
+      const [etcd] = await other.containers(["com.docker.swarm.service.name=postgres_etcd"]);
+      await other.docker(["exec", etcd?.id ?? "", "sh", "-c", freeLock], { to: "engine" });
+    });
+    await sleep(5_000);
+  } finally {
+    await signalPatroni("CONT");
+  }
+}
+
 /** Signals the processes in the host's own namespace. Its kernel still answers, so no peer sees a connection break. */
-async function signalProcesses(host: Host, signal: "STOP" | "CONT", except: readonly string[] = []): Promise<void> {
+async function signalProcesses(host: Host, signal: "STOP" | "CONT", isChosen = (_name: string) => true): Promise<void> {
   const { stdout } = await host.exec(["ps", "-eo", "pid=,comm="]);
   const ids = [...stdout.matchAll(/(\d+) (.+)/g)].flatMap(([, id = "", name = ""]) =>
-    id === "1" || except.includes(name) ? [] : id,
+    id !== "1" && isChosen(name) ? id : [],
   );
   // Some of them have ended meanwhile.
   await host.exec(["kill", `-${signal}`, ...ids], { mayFail: true });
