@@ -40,6 +40,14 @@ test("one task is asked for each error, and at most three", async () => {
   expect(found.map(({ Task }) => Task)).toEqual(["web.1", "web.3", "web.4"]);
 });
 
+test("earlier failures do not hide the output of a task that is unhealthy now", async () => {
+  const found = await outputs(["a", "b", "c"], ["x"], (tx) => {
+    const status = { state: TaskState.RUNNING, container: { containerId: "c", health: "unhealthy" } };
+    tx.put("task", aTask({ id: "sick", serviceId: "web", slot: 4, nodeId: "h1", state: "RUNNING", task: { status } }));
+  });
+  expect(found.map(({ Task }) => Task)).toEqual(["web.1", "web.2", "web.4"]);
+});
+
 test("a node that sends too much is cut to 40 lines of 300 characters", async () => {
   const lines = Array.from({ length: 50 }, (_, at) => `${at}`.padEnd(10_000, "x"));
   const [output] = await outputs(["a"], lines);

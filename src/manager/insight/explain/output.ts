@@ -5,7 +5,15 @@ import { messageOf } from "../../../base/index.js";
 import type { Explanation, TaskOutput } from "../../../docker/index.js";
 import type { LogLine, LogReadOptions } from "../../../gen/skep/v1/logs.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { isWanted, type LogPart, pausedError, shownState, stateOf, statusAtMs } from "../../../model/index.js";
+import {
+  isUnhealthy,
+  isWanted,
+  type LogPart,
+  pausedError,
+  shownState,
+  stateOf,
+  statusAtMs,
+} from "../../../model/index.js";
 import { taskSpecOf, type View } from "../../../store/index.js";
 import { bySlot, hostname, slotName } from "../names.js";
 
@@ -36,9 +44,20 @@ export async function outputsOf(view: View, explanation: Explanation, read: Read
   return outputs.filter(({ Healthcheck, Log, Missing }) => Healthcheck ?? Missing ?? Log.length > 0);
 }
 
-/** Chooses the tasks whose output is shown. Failed tasks come first, and among them one task for each error. */
-function tasksToSample(view: View, { ID, Failures, Update, Verdict }: Explanation): readonly Task[] {
-  const tasks = [...view.table("task").by("service", ID)].filter(({ status }) => status?.container?.containerId);
+/** Chooses the tasks whose output is shown. Tasks that have ended come first, but leave room for an unhealthy task. */
+function tasksToSample(view: View, explanation: Explanation): readonly Task[] {
+  const all = [...view.table("task").by("service", explanation.ID)];
+  const tasks = all.filter(({ status }) => status?.container?.containerId);
+  const ended = endedTasks(tasks, explanation);
+  // The output of a paused task explains nothing, and would hide that of a task which fails.
+  const live = tasks.filter((task) => isWanted(task) && task.status?.err !== pausedError).sort(bySlot);
+  const starting = ended.length === 0 ? live.find((task) => shownState(task) === TaskState.STARTING) : undefined;
+  const last = live.find(isUnhealthy) ?? starting;
+  return last ? [...ended.filter((task) => task !== last).slice(0, outputTasksMax - 1), last] : ended;
+}
+
+/** Chooses one failed task for each error, or else another task whose end needs a cause. */
+function endedTasks(tasks: readonly Task[], { Failures, Update, Verdict }: Explanation): readonly Task[] {
   const failed = tasks.filter((task) => stateOf(task) === TaskState.FAILED);
   const listed = Failures.flatMap(({ TaskID }) => failed.find(({ id }) => id === TaskID) ?? []);
   const distinct = listed.filter((task) => listed.find((each) => each.status?.err === task.status?.err) === task);
@@ -47,13 +66,7 @@ function tasksToSample(view: View, { ID, Failures, Update, Verdict }: Explanatio
   if (ofUpdate !== undefined) return [ofUpdate];
   // A program that keeps exiting with 0 may say why.
   const exited = Verdict?.Reason === "restarting" ? tasks.filter((task) => stateOf(task) === TaskState.COMPLETE) : [];
-  if (exited.length > 0) return exited.sort((a, b) => statusAtMs(b) - statusAtMs(a)).slice(0, 1);
-  const starting = tasks.filter((task) => isWanted(task) && shownState(task) === TaskState.STARTING);
-  // The output of a paused task explains nothing, and would hide that of a task which fails.
-  return starting
-    .filter(({ status }) => status?.err !== pausedError)
-    .sort(bySlot)
-    .slice(0, 1);
+  return exited.sort((a, b) => statusAtMs(b) - statusAtMs(a)).slice(0, 1);
 }
 
 async function outputOf(view: View, { Name }: Explanation, task: Task, read: ReadLogs): Promise<TaskOutput> {
