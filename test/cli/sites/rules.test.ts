@@ -165,6 +165,16 @@ test("an open route does not get the requests of a protected path that an automa
   expect(served()?.sites).toMatchObject([{ closed: { paths: ["/reports"] }, sealed: {} }]);
 });
 
+test("only the service that would get a closed path can open it", async () => {
+  const { cluster, deploy, served } = await start();
+  const api = { image: "a", deploy: { labels: { "skep.http": "a.test/api:80" } } };
+  await deploy(opened, { others: { api, ...adminOn("a.test/api/admin:80").others } });
+  await deploy(opened, { others: { api }, flags: "--prune " });
+  expect(await deploy(opened, { others: { api }, web: { image: "b" } })).toMatchObject({ exit: 0 });
+  await cluster.advance(5_000);
+  expect(served()?.sites).toMatchObject([{ closed: { paths: ["/api/admin"] } }]);
+});
+
 test("a removed protected path stays open for a wider route with the same guard, and for another stack", async () => {
   const { cluster, skep, deploy, served } = await start();
   const closed = () => cluster.advance(5_000).then(() => served()?.sites.map((site) => site.closed));

@@ -43,9 +43,8 @@ export function recordLeftGuards(tx: Transaction, serviceId: string, { before, a
   // An automatic rollback drops the gained routes, and control does not see it.
   const gained = before && after ? guardsLeftBy(tx, serviceId, after, new Set(routesOf(before))) : [];
   const noted = [...left, ...gained];
-  const kept = known.filter(
-    (each) => !noted.some(({ route }) => route === each.route) && !opens(before, each) && !opens(after, each),
-  );
+  const isOpened = (each: LeftGuard): boolean => [before, after].some((spec) => opens(tx, serviceId, spec, each));
+  const kept = known.filter((each) => !noted.some(({ route }) => route === each.route) && !isOpened(each));
   if (noted.length === 0 && kept.length === known.length) return;
   const routes = [...noted, ...kept].slice(0, routesMax);
   if (routes.length === 0) return tx.delete("leftGuards", id);
@@ -61,13 +60,21 @@ export function leftGuardsOf(view: View, spec: ServiceSpec, claims: readonly Sit
 }
 
 /** Whether the spec takes the route's requests without one of its guards. Only a user can have asked for that. */
-function opens(spec: ServiceSpec | undefined, left: LeftGuard): boolean {
+function opens(view: View, id: string, spec: ServiceSpec | undefined, left: LeftGuard): boolean {
   if (spec === undefined || left.labels.every((name) => guardsOf(spec).includes(name))) return false;
   if (routesOf(spec).includes(left.route)) return true;
-  const { name, path } = routeOfKey(left.route);
-  const isWider = (claim: SiteClaim): boolean =>
-    !claim.redirectTo && [name, wildcardOver(name)].includes(claim.name) && pathCovers(claim.path, path);
-  return siteClaimsOf(spec).some(isWider) && unmentionedGuards(spec, left).length === 0;
+  const own = closeness(spec, left.route);
+  if (own < 0 || unmentionedGuards(spec, left).length > 0) return false;
+  return otherSpecs(view, id).every((other) => closeness(other, left.route) <= own);
+}
+
+/** Ranks the spec's routes as the proxy does: a name before its wildcard, and then the longest path. -1: none fits. */
+function closeness(spec: ServiceSpec, route: string): number {
+  const { name, path } = routeOfKey(route);
+  const ranks = siteClaimsOf(spec)
+    .filter((each) => !each.redirectTo && [name, wildcardOver(name)].includes(each.name) && pathCovers(each.path, path))
+    .map((each) => each.path.length + (each.name === name ? path.length + 1 : 0));
+  return Math.max(-1, ...ranks);
 }
 
 function guardsLeftBy(view: View, id: string, spec: ServiceSpec, taken: ReadonlySet<string>): readonly LeftGuard[] {
@@ -75,10 +82,13 @@ function guardsLeftBy(view: View, id: string, spec: ServiceSpec, taken: Readonly
   if (dropped.length === 0) return [];
   const labels = guardsOf(spec);
   if (labels.length === 0) return [];
-  const others = [...view.table("service").all()].filter((each) => each.id !== id);
-  const served = new Set(others.flatMap((each) => routesOf(specOf(view, each))));
+  const served = new Set(otherSpecs(view, id).flatMap(routesOf));
   const service = spec.annotations?.name ?? "";
   return dropped.filter((route) => !served.has(route)).map((route) => ({ route, service, labels }));
+}
+
+function otherSpecs(view: View, id: string): readonly ServiceSpec[] {
+  return [...view.table("service").all()].flatMap((each) => (each.id === id ? [] : specOf(view, each)));
 }
 
 function routesOf(spec: ServiceSpec): readonly string[] {
