@@ -1,4 +1,4 @@
-# The script "cluster" adds the member's name and the passwords. "start-patroni" also names the scope and the data folder.
+# The script "cluster" adds the member's name and the passwords.
 scope: postgres
 etcd3: { hosts: "etcd-1:2379,etcd-2:2379,etcd-3:2379" }
 restapi: { listen: "0.0.0.0:8008" }
