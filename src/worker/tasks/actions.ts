@@ -1,6 +1,6 @@
 // Carries out the decisions of step.ts on the engine, and calls the hooks of the task's steps around them.
 
-import { isKind } from "../../base/index.js";
+import { isKind, sleep } from "../../base/index.js";
 import type { PullProgress } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { engineCrashedTwiceError, isTerminal } from "../../model/index.js";
@@ -10,8 +10,11 @@ import type { LocalTask } from "./local-task.js";
 import type { TaskModules } from "./modules.js";
 import { TaskOutages } from "./outages.js";
 import { PullProgressThrottle, withAnonymousVolumes } from "./status.js";
-import { hasEnded, isRunning, messages, type Report, type Step, toFailure } from "./step.js";
+import { hasEnded, isRunning, killedError, messages, type Report, type Step, toFailure } from "./step.js";
 import { stopOnce } from "./stop-once.js";
+
+/** An engine may send the `oom` event after the `die` event. On a busy host it was 30 ms late. */
+const oomEventWaitMs = 250;
 
 export class TaskActions {
   readonly #task: LocalTask;
@@ -19,6 +22,7 @@ export class TaskActions {
   readonly #modules: TaskModules;
   readonly #outages: TaskOutages;
   readonly #pullReports = new PullProgressThrottle();
+  #hasWaitedForOomEvent = false;
 
   constructor(task: LocalTask, steps: readonly TaskStep[], modules: TaskModules) {
     this.#task = task;
@@ -38,6 +42,7 @@ export class TaskActions {
       case "look":
         return this.#inspect(signal);
       case "report":
+        if (this.#mayMissOomEvent(next.report)) return this.#waitForOomEvent(signal);
         return this.#isContainerExit(next.report) ? this.#handleExit(next.report) : this.#task.report(next.report);
       case "prepare":
         return this.#prepare();
@@ -71,6 +76,17 @@ export class TaskActions {
       if (cause === "engine") this.#modules.log.info("task ended because the engine stopped", { task: task.name });
     }
     this.#outages.settle();
+  }
+
+  #mayMissOomEvent({ err }: Report): boolean {
+    const hasMemoryLimit = Boolean(this.#task.assignment.spec?.resources?.limits?.memoryBytes);
+    return err === killedError && hasMemoryLimit && !this.#hasWaitedForOomEvent;
+  }
+
+  /** The run then decides again. */
+  #waitForOomEvent(signal: AbortSignal): Promise<void> {
+    this.#hasWaitedForOomEvent = true;
+    return sleep(this.#modules.clock, oomEventWaitMs, signal);
   }
 
   #isContainerExit({ state }: Report): boolean {
@@ -131,6 +147,8 @@ export class TaskActions {
     // After a reboot the kernel has none of the networks' entries yet.
     await this.#modules.joining(task.assignment, task.waits);
     for (const step of this.#steps) if (step.beforeStart) await step.beforeStart();
+    task.setOomEvent(false);
+    this.#hasWaitedForOomEvent = false;
     await task.container.start(task.waits, task.calls);
   }
 

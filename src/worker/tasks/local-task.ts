@@ -51,7 +51,7 @@ export class LocalTask {
   #standing: Standing;
   #memo: ContainerMemo;
   /** What the container's end means, beyond its exit code. */
-  readonly #end = { isInterrupted: false, wasUnhealthy: false };
+  readonly #end = { isInterrupted: false, wasUnhealthy: false, hadOomEvent: false };
   #startedMs: number | undefined;
   #isIdle = false;
 
@@ -107,6 +107,11 @@ export class LocalTask {
   /** Whether the container was stopped because it was unhealthy. */
   get wasUnhealthy(): boolean {
     return this.#end.wasUnhealthy;
+  }
+
+  /** Whether the engine has sent an `oom` event since the container's start. */
+  get hadOomEvent(): boolean {
+    return this.#end.hadOomEvent;
   }
 
   get keepsUnhealthy(): boolean {
@@ -178,6 +183,10 @@ export class LocalTask {
 
   markUnhealthy(): void {
     this.#end.wasUnhealthy = true;
+  }
+
+  setOomEvent(hadOomEvent: boolean): void {
+    this.#end.hadOomEvent = hadOomEvent;
   }
 
   /** The container ended by itself, and this node starts it again. `restart` includes this restart. */

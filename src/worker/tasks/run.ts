@@ -160,6 +160,7 @@ export class TaskRun {
       mustRestart:
         this.#needsRestart || (isRunning(container.observed) && this.#steps.some((step) => step.mustStop?.())),
       wasUnhealthy,
+      hadOomEvent: this.task.hadOomEvent,
       keepsUnhealthy: this.task.keepsUnhealthy,
       isRemoved,
       writesData: !this.task.isWanted && writesData(assignment),

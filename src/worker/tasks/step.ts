@@ -26,6 +26,8 @@ export interface StepInput {
   readonly mustRestart: boolean;
   /** Whether the container was stopped because it was unhealthy. */
   readonly wasUnhealthy: boolean;
+  /** Whether an `oom` event came since the start. Engines do not store one that comes after the exit. */
+  readonly hadOomEvent?: boolean;
   /** Whether an unhealthy container keeps running. */
   readonly keepsUnhealthy?: boolean;
   /** Whether the assignment is gone. Then the container is removed, too. */
@@ -62,6 +64,9 @@ const inspect: Step = { kind: "look" };
 const stop: Step = { kind: "stop", isUnhealthy: false };
 
 export const unhealthyError = "dockerexec: unhealthy container";
+const sigkillExitCode = 137;
+/** The error of a container that was killed for no known cause. */
+export const killedError = `task: non-zero exit (${sigkillExitCode})`;
 
 /** Docker's messages for the states that a node sets. */
 export const messages = {
@@ -235,12 +240,13 @@ function hasFailed(input: StepInput, state: ExitedState): boolean {
 }
 
 function failedStep(input: StepInput, state: ExitedState): Step {
-  return { kind: "report", report: toFailure(input.status, exitText(state, input.wasUnhealthy)) };
+  return { kind: "report", report: toFailure(input.status, exitText(state, input)) };
 }
 
 /** Docker's text: `task: non-zero exit (137): <cause>`. An unknown cause is left out. */
-function exitText(state: ExitedState, wasUnhealthy: boolean): string {
-  const cause = wasUnhealthy ? unhealthyError : state.error || (state.oomKilled ? "OOM killed" : "");
+function exitText(state: ExitedState, { wasUnhealthy, hadOomEvent }: StepInput): string {
+  const isOomKilled = state.oomKilled || (hadOomEvent && state.exitCode === sigkillExitCode);
+  const cause = wasUnhealthy ? unhealthyError : state.error || (isOomKilled ? "OOM killed" : "");
   if (state.exitCode === 0) return cause;
   return cause === "" ? `task: non-zero exit (${state.exitCode})` : `task: non-zero exit (${state.exitCode}): ${cause}`;
 }

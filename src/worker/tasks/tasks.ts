@@ -395,9 +395,11 @@ export class Tasks {
         return;
       case "start":
         return run?.started({ id: containerId, name: run.task.assignment.serviceName, labels });
+      case "oom":
+        run?.task.setOomEvent(true);
+        return run?.onContainerEvent();
       case "die":
       case "destroy":
-      case "oom":
       case "health":
         return run?.onContainerEvent();
       default:

@@ -518,6 +518,28 @@ describe("an engine that is away", () => {
     expect(bench.engine.containers).toHaveLength(3);
   });
 
+  test.each([
+    { lateMs: 30, err: "task: non-zero exit (137): OOM killed" },
+    { lateMs: 5_000, err: "task: non-zero exit (137)" },
+  ])("a kill whose oom event comes $lateMs ms after the exit reads $err", async ({ lateMs, err }) => {
+    const late = withOverrides((engine) => ({
+      async *events(labels, signal) {
+        for await (const event of engine.events(labels, signal)) {
+          yield event;
+          if (event.action !== "die") continue;
+          await sleep(bench.clock, lateMs, signal);
+          yield { ...event, action: "oom" };
+        }
+      },
+    }));
+    const bench = await Bench.start({ seenAs: late });
+    await bench.assign(task("t1", "", { spec: { resources: { limits: { memoryBytes: 2 ** 24 } } } }));
+    await bench.until(RUNNING, "t1");
+    bench.engine.killProcess("web.1.t1");
+    await bench.clock.advance(300);
+    expect(bench.told.at(-1)).toBe(`t1 FAILED started ${err}`);
+  });
+
   test("an exit whose event was lost is found by the sweep", async () => {
     const silent = withOverrides((engine) => ({
       events: (labels, signal) => {
