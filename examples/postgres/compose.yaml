@@ -9,7 +9,7 @@ x-service: &service
 x-member: &member
   replicas: 3
   placement: { max_replicas_per_node: 1 }
-  # In the delay, the primary chooses its synchronous standby again.
+  # In the delay, the primary makes the new member a synchronous standby.
   update_config: { delay: 10s, failure_action: rollback }
   rollback_config: { delay: 10s }
 

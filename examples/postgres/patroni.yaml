@@ -13,12 +13,15 @@ bootstrap:
     ttl: 20
     loop_wait: 2
     retry_timeout: 8
-    # A commit waits for one named standby, and only that standby may take over. Once it has, the former primary can
-    # confirm nothing, even if it was frozen and knows nothing of the change.
+    # A commit waits for each synchronous standby, and only those may take over. Once one has, the former primary can
+    # confirm nothing, even if it was frozen and knows nothing of the change. The mode "quorum" does not promise that.
     synchronous_mode: true
+    # Both standbys may take over, so the one that is ahead does. Otherwise commits would wait for its pg_rewind, which
+    # copies the whole log. While one standby is down, the other is enough.
+    synchronous_node_count: 2
     # Without this, a primary that has no standby confirms rows alone.
     synchronous_mode_strict: true
-    # That standby has each confirmed row, however far a large open transaction is ahead of it.
+    # A synchronous standby has each confirmed row, however far a large open transaction is ahead of it.
     maximum_lag_on_failover: 1099511627776
     primary_start_timeout: 0
     # The primary can outlast a failure of etcd, if all other members answer it within 2 s.

@@ -104,9 +104,26 @@ onRealHosts(
         expect(await database.type(`skep service exec postgres_${service} id -u`)).toBe("5432\n");
     });
 
-    test.each(["cut", "freeze"] as const)("%s of the synchronous standby", (name) =>
-      survive(faults[name], "sync_standby"),
-    );
+    test.each(["cut", "freeze"] as const)("%s of a standby", (name) => survive(faults[name], "standby"));
+
+    test("the standby that is ahead takes over, and the other needs no rewind", async () => {
+      const { leader, standby, otherStandby } = await database.settled();
+      const signalReceiver = (signal: string) =>
+        database.exec(standby, "bash", "-c", `kill -${signal} $(psql -Atc "select pid from pg_stat_wal_receiver")`);
+      const begin: Fault["begin"] = async (host) => {
+        await signalReceiver("STOP");
+        // More than the sockets between the primary and the stopped receiver can hold.
+        const ballast =
+          "set synchronous_commit = local; select pg_logical_emit_message(true, '', repeat('x', 30000000))";
+        await database.exec(leader, "psql", "-c", ballast);
+        await faults["power cut"].begin(host);
+        await signalReceiver("CONT");
+      };
+      await survive({ begin, end: boot }, "leader");
+      expect((await database.settled()).leader.name).toBe(otherStandby.name);
+      const { stdout, stderr } = await standby.host.docker(["logs", standby.container], { to: "engine" });
+      expect(stdout + stderr).not.toContain("running pg_rewind");
+    });
 
     test("a replaced primary that wakes while the lock is free does not take over", async () => {
       const end = (host: Host) =>
@@ -119,10 +136,10 @@ onRealHosts(
     });
 
     test("a primary without standbys confirms nothing, and is not healthy", async () => {
-      const { leader, sync_standby, replica } = await database.settled();
+      const { leader, standby, otherStandby } = await database.settled();
       const standbys = (verb: string) =>
         Promise.all(
-          [sync_standby, replica].map(({ host, container }) => host.docker([verb, container], { to: "engine" })),
+          [standby, otherStandby].map(({ host, container }) => host.docker([verb, container], { to: "engine" })),
         );
       await standbys("pause");
       try {
@@ -149,8 +166,8 @@ onRealHosts(
     });
 
     test("a standby copies the data again, and the stack stops and starts", async () => {
-      const { replica } = await database.settled();
-      const reinit = `skep service exec postgres_pg cluster ctl reinit --force --wait postgres ${replica.name}`;
+      const { standby } = await database.settled();
+      const reinit = `skep service exec postgres_pg cluster ctl reinit --force --wait postgres ${standby.name}`;
       expect(await database.type(reinit)).toContain("Success");
       await expectAllRows();
       await database.type("skep stack stop postgres; skep stack start postgres");

@@ -17,7 +17,7 @@ export interface Member {
   readonly container: string;
 }
 
-export type Members = Readonly<Record<"leader" | "sync_standby" | "replica", Member>>;
+export type Members = Readonly<Record<"leader" | "standby" | "otherStandby", Member>>;
 
 export class Database {
   /** The hosts of the swarm. */
@@ -121,19 +121,16 @@ export class Database {
         members.map((each) => this.exec(each, "curl", "-fsSm5", "127.0.0.1:8008/cluster")),
       );
       const views = answers.map((answer): readonly Readonly<Record<string, string>>[] => JSON.parse(answer).members);
-      const find = (role: string, state: string): Member => {
-        const names = views.map(
-          (view) => view.find((each) => each["role"] === role && each["state"] === state)?.["name"],
+      const having = (role: string, state: string): readonly Member[] =>
+        members.filter(({ name }) =>
+          views.every((view) =>
+            view.some((each) => each["name"] === name && each["role"] === role && each["state"] === state),
+          ),
         );
-        const member = members.find((each) => names.every((name) => name === each.name));
-        if (member === undefined) throw new Error(answers.join("\n"));
-        return member;
-      };
-      return {
-        leader: find("leader", "running"),
-        sync_standby: find("sync_standby", "streaming"),
-        replica: find("replica", "streaming"),
-      };
+      const [leader] = having("leader", "running");
+      const [standby, otherStandby] = having("sync_standby", "streaming");
+      if (!leader || !standby || !otherStandby) throw new Error(answers.join("\n"));
+      return { leader, standby, otherStandby };
     });
   }
 
