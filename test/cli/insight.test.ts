@@ -1,6 +1,7 @@
 // The output of `service explain` and `service plan`, and their calls to the daemon.
 
 import { describe, expect, it } from "vitest";
+import { updateLines } from "../../src/cli/commands/service/explain-text.js";
 import { statusText } from "../../src/cli/commands/system/status.js";
 import { runCli } from "../../src/cli/index.js";
 import type { Explanation, Plan } from "../../src/docker/index.js";
@@ -352,4 +353,12 @@ describe("system status", () => {
       "tasks   41 running · 4 pending (2 in the scheduler, oldest 41 seconds; 1 on their nodes, oldest 10 seconds; 1 until they are started again, oldest 1 second) · 1 failing (oldest 40 seconds)",
     );
   });
+});
+
+it.each([
+  ["rollback_completed", 0, "(3 of 3 done)"],
+  ["rollback_paused", 1, "(3 of 3 done, 1 failed)"],
+  ["updating", 0, "(3 of 3 done, 0 failed)"],
+])("an update in the state %s with %i failures counts %s", (State, Failed, counts) => {
+  expect(updateLines({ State, Message: "", Total: 3, Done: 3, Failed, Next: "" })[0]).toContain(counts);
 });

@@ -22,7 +22,7 @@ test("a rollback brings back images, a secret and pruned services, and removes a
     "
   `);
   expect(cluster.store.version).toBe(version);
-  await ok("stack rollback shop");
+  expect((await ok("stack rollback shop")).out).toContain("waiting for a task of release 3");
   expect([...["web", "worker", "cache", "search"].map(image), secret("web")]).toEqual([
     "a",
     "a",

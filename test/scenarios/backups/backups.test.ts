@@ -129,6 +129,7 @@ describe("backup init", () => {
     expect((await w.skep("backup off --yes")).exit).toBe(0);
     await w.jump(2 * dayMs);
     expect([w.snapshots().length, await w.state(), await w.problems()]).toEqual([1, "kept", []]);
+    expect((await w.skep("backup ls --format {{.Name}}:{{.Schedule}}")).out).toContain("data:off\n");
     expect((await w.skep("backup run")).err).toContain("the swarm has no backup target");
     expect((await w.skep(`backup init --yes ${url}`, { stdin: key })).exit).toBe(0);
     await w.cluster.advance(15_000);

@@ -82,7 +82,7 @@ function listing(nowMs: number): Listing<BackupStatus> {
       Pause: () => (status.Last ? pauseText(status.Last) : ""),
       LastCheck: () => ago(status.CheckedAt),
       LastRestoreTest: () => ago(status.RestoreTestedAt),
-      Schedule: () => status.Schedule,
+      Schedule: () => (status.State === "kept" ? "off" : status.Schedule),
       Keep: () => `${status.KeepDays}d`,
       NextRunAt: () => status.NextRunAt ?? "",
       Generation: () => String(status.Generation),

@@ -64,7 +64,7 @@ async function lastState(
     if (release === undefined) throw new CliError(`stack ${stack} was removed during the rollback`);
     const lines = Services.filter(({ Name }) => release.Changed.includes(Name)).map((service) => {
       const verdict = verdicts.get(service.ID);
-      return `${service.Name}: ${serviceText(service, verdict)}${verdict?.Error ? ` (${escapeControls(verdict.Error)})` : ""}`;
+      return `${service.Name}: ${serviceText(service, verdict, "waiting for a task")}${verdict?.Error ? ` (${escapeControls(verdict.Error)})` : ""}`;
     });
     if (release.Result === "converged") {
       for (const line of siteLines(verdicts)) view.note(line);

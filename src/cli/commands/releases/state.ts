@@ -21,13 +21,17 @@ export async function stateLines(stack: string, context: CommandContext): Promis
 }
 
 /** `2 tasks of release 11, no task of release 12` */
-export function serviceText({ Release, Running, RunsOnce }: ServiceRelease, verdict: Convergence | undefined): string {
+export function serviceText(
+  { Release, Running, RunsOnce }: ServiceRelease,
+  verdict: Convergence | undefined,
+  lack = "no task",
+): string {
   const of = (number: number): string => (number === 0 ? "a change without a release" : `release ${number}`);
   if (verdict?.Reason === "stopped") return `stopped with ${of(Release)}`;
   if (verdict?.Reason === "scheduled") return `scheduled with ${of(Release)}`;
   if (RunsOnce && Running.length === 0)
     return `${verdict?.State === "converged" ? "completed" : "not completed"} in ${of(Release)}`;
-  const missing = Running.some((each) => each.Release === Release) ? [] : [`no task of ${of(Release)}`];
+  const missing = Running.some((each) => each.Release === Release) ? [] : [`${lack} of ${of(Release)}`];
   return [...Running.map((each) => `${plural(each.Tasks, "task")} of ${of(each.Release)}`), ...missing].join(", ");
 }
 

@@ -186,7 +186,9 @@ export function updateLines({
   Next,
 }: UpdateExplanation): readonly string[] {
   if (Canaries !== undefined) return [`Canary update: ${Message}.`, `  Next: ${Next}.`];
-  const counts = Total === 0 ? "" : ` (${Done} of ${Total} done, ${Failed} failed)`;
+  // A rollback counts only its own tasks, so "0 failed" would seem to deny the failure that caused it.
+  const failures = Failed === 0 && State.startsWith("rollback") ? "" : `, ${Failed} failed`;
+  const counts = Total === 0 ? "" : ` (${Done} of ${Total} done${failures})`;
   return [`${updateStateTexts[State] ?? State}: ${Message}${counts}.`, `  Next: ${Next}.`];
 }
 
