@@ -80,6 +80,7 @@ export * from "./placement/resources.js";
 export { spreadDescriptors, spreadPath } from "./placement/spread.js";
 export * from "./releases.js";
 export * from "./replacement.js";
+export * from "./services/activity.js";
 export * from "./services/autoscale.js";
 export * from "./services/canary.js";
 export * from "./services/defaults.js";

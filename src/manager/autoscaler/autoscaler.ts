@@ -5,10 +5,10 @@ import type { UsageSample } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import {
   type Autoscaling,
+  activityOf,
   autoscalingOf,
   isDeferred,
   isRunning,
-  isStopped,
   isUpdating,
   isWanted,
   type ProxyFacts,
@@ -93,7 +93,7 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
     const service = this.modules.store.table("service").get(id);
     if (
       service === undefined ||
-      isStopped(service) ||
+      !activityOf(service).hasTasks ||
       (service.autoscaledReplicas === undefined && !this.#policyOf(service))
     ) {
       this.#services.delete(id);

@@ -1,7 +1,7 @@
 // One reconcile: decides and writes what is queued in one transaction, as far as its budget allows.
 
 import type { Task } from "../../gen/skep/v1/objects.js";
-import { isGlobal, isJob, isStaged, isStopped, replicasMax, tasksMax } from "../../model/index.js";
+import { activityOf, isGlobal, isJob, replicasMax, tasksMax } from "../../model/index.js";
 import { slotKeyOf, type Transaction } from "../../store/index.js";
 import { applyStep, removeStep, type Step } from "./action.js";
 import { decideCanaries } from "./canary/canaries.js";
@@ -148,7 +148,9 @@ class Reconciliation implements ReconcileResult {
   }
 
   #completeSlot(context: ServiceContext, ref: SlotRef): readonly Step[] {
-    return isGlobal(context.spec) && !isStopped(context.service) ? reconcileNode(context, ref, this.#tasksOf(ref)) : [];
+    return isGlobal(context.spec) && activityOf(context.service).hasTasks
+      ? reconcileNode(context, ref, this.#tasksOf(ref))
+      : [];
   }
 
   /**
@@ -171,7 +173,7 @@ class Reconciliation implements ReconcileResult {
 
   #scale(id: string): boolean {
     const context = this.#context(id);
-    if (context === undefined || isStopped(context.service)) return true;
+    if (context === undefined || !activityOf(context.service).hasTasks) return true;
     if (isGlobal(context.spec)) this.#rowsRead += this.#tx.table("node").size;
     const { size } = this.#tx.table("task");
     const cache = this.#cache(context);
@@ -198,8 +200,7 @@ class Reconciliation implements ReconcileResult {
   #update(id: string): boolean {
     for (let round = 0; round < 2; round++) {
       const context = this.#context(id);
-      if (context === undefined || isJob(context.spec) || isStaged(context.service)) return true;
-      if (isStopped(context.service)) return true;
+      if (context === undefined || isJob(context.spec) || !activityOf(context.service).startsTasks) return true;
       const cache = this.#cache(context);
       if (!this.#prepared(cache)) return false;
       const { canary, service } = context;

@@ -13,6 +13,7 @@ import {
 import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
+  activityOf,
   type Constraint,
   createdAtMs,
   dataPolicyOf,
@@ -23,7 +24,6 @@ import {
   isOnlyAttempt,
   isOnNode,
   isRunning,
-  isStaged,
   isUpdating,
   isWanted,
   placementConstraints,
@@ -266,7 +266,7 @@ export function iterationOf({ service }: ServiceContext): number {
 
 /** The desired state of a task that may start: RUNNING, or COMPLETE for a job. A staged service stays at READY. */
 export function targetState({ service, spec }: ServiceContext): TaskState {
-  if (isStaged(service)) return TaskState.READY;
+  if (!activityOf(service).startsTasks) return TaskState.READY;
   return isJob(spec) ? TaskState.COMPLETE : TaskState.RUNNING;
 }
 

@@ -2,7 +2,7 @@
 
 import type { ProblemObject } from "../../../docker/index.js";
 import type { Node, Service } from "../../../gen/skep/v1/objects.js";
-import { isStopped, lostAddressOf, nodeName } from "../../../model/index.js";
+import { activityOf, lostAddressOf, nodeName } from "../../../model/index.js";
 import { proxyKinds } from "../sites/problems.js";
 import { volumeRecords } from "../volumes/data.js";
 import type { Finding, ProblemKinds, SwarmFacts } from "./kind.js";
@@ -62,7 +62,12 @@ export function scanService(service: Service, swarm: SwarmFacts): readonly Found
   const object = { Type: "service", ID: service.id, Name: service.name } as const;
   // The client of a `service run` sees what becomes of it.
   if (service.oneOffOf) return [];
-  return ask(isStopped(service) ? stoppedServiceKinds : serviceKinds, new ServiceFacts(service, swarm), object, swarm);
+  return ask(
+    activityOf(service).hasTasks ? serviceKinds : stoppedServiceKinds,
+    new ServiceFacts(service, swarm),
+    object,
+    swarm,
+  );
 }
 
 /** Of two findings with the same key, the first counts. */

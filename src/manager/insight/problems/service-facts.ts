@@ -4,7 +4,7 @@ import { groupBy } from "../../../base/index.js";
 import type { Convergence, ExplainedFailure, ExplainedNote } from "../../../docker/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { isActive, isJob, isStopped, isWanted, stateOf, wasCutShort } from "../../../model/index.js";
+import { activityOf, isActive, isJob, isWanted, stateOf, wasCutShort } from "../../../model/index.js";
 import { slotKeyOf, specOf } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
 import { convergenceOf } from "../convergence.js";
@@ -50,7 +50,7 @@ export class ServiceFacts {
   }
 
   #findFailures(): Failures {
-    if (isStopped(this.service) || this.service.oneOffOf) return { failures: [], leftOut: 0 };
+    if (!activityOf(this.service).hasTasks || this.service.oneOffOf) return { failures: [], leftOut: 0 };
     const { view, nowMs } = this.#swarm;
     const mayHaveFailed = (task: Task): boolean => stateOf(task) > TaskState.SHUTDOWN || wasCutShort(task, this.spec);
     return (this.#failures ??= this.tasks.some(mayHaveFailed)

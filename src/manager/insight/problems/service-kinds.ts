@@ -9,6 +9,7 @@ import {
 } from "../../../docker/index.js";
 import { NodeState, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
 import {
+  activityOf,
   type HealthFault,
   healthPrefixes,
   isActive,
@@ -17,7 +18,6 @@ import {
   isJob,
   isLive,
   isScheduled,
-  isStaged,
   isUnhealthy,
   isWanted,
   pausedError,
@@ -126,7 +126,7 @@ export const serviceKinds = {
     about: "A service lacks tasks for another reason, such as a start that takes over a minute.",
     find(facts, swarm) {
       const { service, spec, running, waiting, failures } = facts;
-      if (isStaged(service) || failures.some(({ Recovered }) => !Recovered)) return undefined;
+      if (!activityOf(service).startsTasks || failures.some(({ Recovered }) => !Recovered)) return undefined;
       if (lastExit(facts, swarm.nowMs)) return undefined;
       const late = waitFinding(facts, swarm, (task) => isLate(task, swarm) && blockOf(task, swarm) === undefined);
       // A slow start may still succeed.
@@ -388,7 +388,7 @@ function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
 
 function waitFinding(facts: ServiceFacts, swarm: SwarmFacts, isMeant: (task: Task) => boolean): Finding | undefined {
   const { service, waiting } = facts;
-  const waits = (isStaged(service) ? [] : waiting.filter(isMeant)).map((task) => ({
+  const waits = (activityOf(service).startsTasks ? waiting.filter(isMeant) : []).map((task) => ({
     task,
     ...waitCauseOf(swarm.view, task),
   }));

@@ -6,8 +6,8 @@
 
 import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
 import {
+  activityOf,
   endedInOutage,
-  isStaged,
   isTerminal,
   isUnhealthy,
   readSlot,
@@ -22,7 +22,7 @@ import { stop, type Verdict, wait } from "./verdict.js";
 /** For a wanted canary, which may have ended. `slot`: all tasks of its slot. */
 export function judgeCanary(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
   const next = context.canary ?? context;
-  if (isTaskDirty(next, task) || wasRolledBack(context) || isStaged(context.service)) return stop(task);
+  if (isTaskDirty(next, task) || wasRolledBack(context) || !activityOf(context.service).startsTasks) return stop(task);
   if (!mayOverlap(next, slot)) return stop(task);
   const state = stateOf(task);
   if (context.canary === undefined) return isTerminal(state) ? stop(task) : promote(task, slot);

@@ -8,6 +8,7 @@ import { millis } from "../../../base/index.js";
 import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
 import { RestartCondition, UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
 import {
+  activityOf,
   effectiveUpdateConfig,
   endedByItself,
   endedInOutage,
@@ -15,7 +16,6 @@ import {
   isLive,
   isPausedByFailure,
   isReady,
-  isStaged,
   neverRuns,
   readSlot,
   roleOf,
@@ -72,7 +72,7 @@ export function hasTooManyFailures({ service, spec }: ServiceContext): boolean {
 export function isHalted(context: ServiceContext): boolean {
   const { service, spec } = context;
   if (fallbackRevisionOf(service) === undefined || !hasUpdate(service)) return false;
-  if (service.updateStatus?.canary || isStaged(service)) return false;
+  if (service.updateStatus?.canary || !activityOf(service).startsTasks) return false;
   if (!isUpdating(service)) return true;
   const { failureAction } = effectiveUpdateConfig(spec, isRollingBack(service));
   return failureAction !== UpdateFailureAction.CONTINUE && hasTooManyFailures(context);

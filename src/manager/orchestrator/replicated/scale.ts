@@ -2,9 +2,9 @@
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
+  activityOf,
   hasSlotData,
   isReady,
-  isStaged,
   slotsWithRequiredNodes,
   spreadDescriptors,
   spreadPath,
@@ -84,7 +84,7 @@ function* nextNumbers({ service }: ServiceContext, { live, dead }: Slots): Itera
   // After a stop, the same slots return to their nodes.
   const wasStopped = (task: Task): boolean => task.stopReason === stopReason && task.desiredState < TaskState.REMOVE;
   yield* dead.flatMap(({ slot, tasks }) => (tasks.some(wasStopped) ? slot : [])).sort((a, b) => a - b);
-  if (isStaged(service)) {
+  if (!activityOf(service).startsTasks) {
     const taken = new Set(live.map(({ slot }) => slot));
     for (const slot of slotsWithRequiredNodes(service)) if (!taken.has(slot)) yield slot;
   }

@@ -4,6 +4,7 @@
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
+  activityOf,
   asReplacement,
   effectiveUpdateConfig,
   endedInOutage,
@@ -12,8 +13,6 @@ import {
   isJob,
   isLive,
   isOnNode,
-  isStaged,
-  isStopped,
   isTerminal,
   isWanted,
   mayRestart,
@@ -62,7 +61,7 @@ export interface SuperviseResult {
 
 /** Decides about the tasks of one slot. Each decision sees the slot as the decisions before it have left it. */
 export function supervise(context: ServiceContext, tasks: readonly Task[]): SuperviseResult {
-  if (isStopped(context.service)) return { steps: stopAll(tasks), requeueAfterMs: undefined };
+  if (!activityOf(context.service).hasTasks) return { steps: stopAll(tasks), requeueAfterMs: undefined };
   const steps: Step[] = [];
   let requeueAfterMs: number | undefined;
   let slot = tasks;
@@ -135,7 +134,8 @@ function handleProgress(context: ServiceContext, task: Task, slot: readonly Task
 
 /** Whether a staged service's task has started or has an old spec. It is replaced without a rolling update. */
 function mustBePreparedAgain(context: ServiceContext, task: Task): boolean {
-  return isStaged(context.service) && (task.desiredState > TaskState.READY || isTaskDirty(context, task));
+  if (activityOf(context.service).startsTasks) return false;
+  return task.desiredState > TaskState.READY || isTaskDirty(context, task);
 }
 
 /** Watches a task that may start, or runs. An update counts it as failed if it makes no progress. */

@@ -4,9 +4,8 @@
 import { Deadlines, millis } from "../../../../base/index.js";
 import type { Service } from "../../../../gen/skep/v1/objects.js";
 import {
+  activityOf,
   isScheduled,
-  isStaged,
-  isStopped,
   resolveLostRun,
   runIn,
   scheduleSettingsOf,
@@ -105,8 +104,7 @@ export class Cron extends LeaderLoop<LoopModules> {
     const ageMs = this.#runAgeMs(id, service);
     const settings = service && scheduleSettingsOf(specOf(view, service));
     if (service === undefined || settings === undefined || !mayWrite(view, "service.schedule")) return {};
-    // Another program may still use the data of a staged service.
-    if (isStaged(service) || isStopped(service)) return {};
+    if (!activityOf(service).startsTasks) return {};
     const nowMs = this.modules.clock.now();
     const tasks = () => view.table("task").by("service", id);
     // An earlier release stored the label without a schedule.

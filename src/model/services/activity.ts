@@ -1,0 +1,24 @@
+// What the control loops may do with a service. A new state of a service is a row here, and no loop has to learn it.
+
+import type { Service } from "../../gen/skep/v1/objects.js";
+import { isStaged } from "./staging.js";
+import { isStopped } from "./stopped.js";
+
+export interface Activity {
+  /** Whether the service keeps as many tasks as its spec asks for. */
+  readonly hasTasks: boolean;
+  /** Whether its tasks start. Without that, it has no updates and no scheduled runs, and lacks no replica. */
+  readonly startsTasks: boolean;
+}
+
+const activities = {
+  active: { hasTasks: true, startsTasks: true },
+  // Another program may still use the data of a staged service.
+  staged: { hasTasks: true, startsTasks: false },
+  stopped: { hasTasks: false, startsTasks: false },
+} as const satisfies Record<string, Activity>;
+
+export function activityOf(service: Service): Activity {
+  if (isStopped(service)) return activities.stopped;
+  return isStaged(service) ? activities.staged : activities.active;
+}
