@@ -2,7 +2,7 @@
 # Works with docker-compose 1.29. SKEP_BASE and SKEP_CONTEXT: another base image and another context, see Dockerfile.
 #   docker-compose -f docker-compose.test.yml up -d --build
 #   docker-compose -f docker-compose.test.yml exec m1 skep swarm init --advertise-addr 10.31.0.11
-# test/e2e/compose.long.test.ts does all of this.
+# test/e2e/harness/compose.long.test.ts does all of this.
 version: "3.7"
 
 x-node: &node

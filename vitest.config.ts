@@ -26,11 +26,11 @@ const simulation = [
 ];
 
 /** These tests on real hosts build dist/ again or measure short times, so nothing runs beside them. */
-const alone = ["test/e2e/{demo,failover,hosts,pack,systemd}.test.ts"];
+const alone = ["test/e2e/{manual/demo,managers/failover,harness/hosts,install/pack,install/systemd}.test.ts"];
 
 /** Only `npm run test:long` runs these tests on real hosts. */
 const long = ["test/e2e/**/*.long.test.ts"];
-const longAlone = ["test/e2e/{compose,demo,machine,passthrough,ui}.long.test.ts"];
+const longAlone = ["test/e2e/{harness/compose,manual/demo,install/machine,clients/passthrough,ui/ui}.long.test.ts"];
 
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000, expect: { poll: { timeout: 60_000, interval: 250 } } };
 const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };

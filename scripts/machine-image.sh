@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the Debian 13 that test/e2e/machine.long.test.ts boots: disk, kernel, initrd and host-key.pub in FOLDER.
+# Builds the Debian 13 that test/e2e/install/machine.long.test.ts boots: disk, kernel, initrd and host-key.pub in FOLDER.
 #   machine-image.sh FOLDER
 # The packages come from the Debian mirror that this machine's apt uses. It needs root.
 set -euo pipefail

@@ -1,4 +1,4 @@
-// Records what a release stores, for test/e2e/old-data.test.ts: a data folder, a backup and the API's answers.
+// Records what a release stores, for test/e2e/upgrade/old-data.test.ts: a data folder, a backup and the API's answers.
 //   node scripts/run.mjs scripts/record-old-data.ts COMMIT
 // All keys in the result are made here, and protect nothing.
 

@@ -1,4 +1,4 @@
-// Secrets and configs through the API and the CLI. test/e2e/docker-answers.test.ts compares the stock calls with Docker.
+// Secrets and configs through the API and the CLI. test/e2e/clients/docker-answers.test.ts compares the stock calls with Docker.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { httpTransport } from "../../src/cli/host/transport.js";

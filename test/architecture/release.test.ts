@@ -1,4 +1,4 @@
-// `npm run release` refuses a Node that would not run on a host. test/e2e/packages.long.test.ts installs its files.
+// `npm run release` refuses a Node that would not run on a host. test/e2e/install/packages.long.test.ts installs its files.
 
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// The candidates for the tab key. test/e2e/completion.test.ts presses it in real shells.
+// The candidates for the tab key. test/e2e/cli/completion.test.ts presses it in real shells.
 import { describe, expect, it } from "vitest";
 import { nouns, topVerbs } from "../../src/cli/commands/index.js";
 import { namesWaitMaxMs } from "../../src/cli/completion/names.js";

@@ -1,4 +1,4 @@
-// Deploys examples/postgres on a cluster in memory. test/e2e/postgres.long.test.ts runs its programs.
+// Deploys examples/postgres on a cluster in memory. test/e2e/manual/postgres.long.test.ts runs its programs.
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// The job of a `service run` on a cluster in memory. test/e2e/daily-work.long.test.ts covers its streams.
+// The job of a `service run` on a cluster in memory. test/e2e/daily-work/daily-work.long.test.ts covers its streams.
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { singleChunk } from "../../src/base/index.js";

@@ -1,4 +1,4 @@
-// `swarm upgrade` against hosts in memory. test/e2e/node-add.long.test.ts runs it on real hosts.
+// `swarm upgrade` against hosts in memory. test/e2e/install/node-add.long.test.ts runs it on real hosts.
 import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { runCli } from "../../src/cli/index.js";

@@ -1,5 +1,5 @@
 // The rules for every engine. They run for the embedded one on virtual time (embedded/acceptance.test.ts), and for a
-// real Docker Engine (e2e/engine.test.ts).
+// real Docker Engine (e2e/nodes/engine.test.ts).
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { type Clock, SwarmError, sleep } from "../../src/base/index.js";

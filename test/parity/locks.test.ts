@@ -1,4 +1,4 @@
-// The rules of locks and backups (R-8xx). test/e2e/locks.long.test.ts tests the same on real hosts.
+// The rules of locks and backups (R-8xx). test/e2e/access/locks.long.test.ts tests the same on real hosts.
 
 import { describe, expect, test } from "vitest";
 import { httpStatusOf, SwarmError, silentLog, silentMetrics, wallTime } from "../../src/base/index.js";

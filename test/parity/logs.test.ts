@@ -1,5 +1,5 @@
 // The rules of logs (R-9xx). test/scenarios/logs.test.ts tests whole swarms, and
-// test/e2e/logs.long.test.ts real hosts.
+// test/e2e/daily-work/logs.long.test.ts real hosts.
 
 import { afterEach, describe, expect, test } from "vitest";
 import { decodeLogQuery } from "../../src/api/decode/log-query.js";

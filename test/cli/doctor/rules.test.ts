@@ -1,4 +1,4 @@
-// Each finding of `skep doctor`, from the facts that cause it. test/e2e/doctor.long.test.ts plants faults on real hosts.
+// Each finding of `skep doctor`, from the facts that cause it. test/e2e/cli/doctor.long.test.ts plants faults on real hosts.
 import { describe, expect, test } from "vitest";
 import type { Host, Path } from "../../../src/cli/doctor/facts.js";
 import { pathOf, readArrivals, readDials } from "../../../src/cli/doctor/port-probe.js";

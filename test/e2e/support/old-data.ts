@@ -7,7 +7,7 @@ import { eventually } from "./eventually.js";
 import { DockerHttp } from "./http.js";
 import { type RunOptions, run } from "./process.js";
 
-export const oldDataFolder = "test/e2e/old-data";
+export const oldDataFolder = "test/e2e/upgrade/old-data";
 /** The data folder stores this address, so only one such manager runs at a time. */
 export const managerAddress = "127.86.0.1:2377";
 

@@ -1,4 +1,4 @@
-// When a node changes the tables of its fast path. test/e2e/network-rules.test.ts gives the changes to a real kernel.
+// When a node changes the tables of its fast path. test/e2e/networks/rules.test.ts gives the changes to a real kernel.
 
 import { expect, test } from "vitest";
 import { silentLog, silentMetrics } from "../../../src/base/index.js";

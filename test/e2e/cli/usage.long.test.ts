@@ -1,0 +1,70 @@
+// Usage of real containers: the stats commands, the history and the metrics. h2 is a manager that does not lead.
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { UsageHistory, UsageSample } from "../../../src/docker/index.js";
+import { busybox, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { setHeartbeat, startSwarm } from "../support/swarm.js";
+
+const mib = 2 ** 20;
+const patiently = { timeout: 90_000, interval: 1_000 };
+let hosts: Hosts;
+
+onRealHosts("usage", () => {
+  beforeAll(async () => {
+    hosts = await startHosts(2, { images: [busybox] });
+    await startSwarm(hosts, { managers: 2, flags: ["--metrics-addr", "127.0.0.1:9323"] });
+    await setHeartbeat(hosts.host(1), "4s");
+    await create("busy", "h2", "while :; do :; done", "--limit-cpu=0.05");
+    await create(
+      "large",
+      "h2",
+      "busybox dd if=/dev/zero of=/dev/shm/a bs=1M count=32; sleep 600",
+      "--limit-memory=64m",
+    );
+    await create("talks", "h1", `busybox ping -c 300 -s 1000 ${hosts.host(1).address}`);
+  });
+  afterAll(() => hosts?.end());
+
+  test.each<[string, keyof UsageSample, number, number]>([
+    ["busy", "NanoCPUs", 0.03e9, 0.06e9],
+    ["large", "MemoryBytes", 32 * mib, 40 * mib],
+    ["large", "NanoCPUs", 0, 0.001e9],
+    ["talks", "RxBytesPerSecond", 800, 1_300],
+    ["talks", "TxBytesPerSecond", 800, 1_300],
+  ])("%s has %s between %i and %i", async (name, field, least, most) => {
+    const value = async () => (JSON.parse(await skep("service", "stats", "--format=json", name)) as UsageSample)[field];
+    await expect.poll(value, patiently).toSatisfy((found) => found !== null && found >= least && found <= most);
+  });
+
+  test("the tables show services, nodes and their tasks", async () => {
+    expect(await skep("service", "stats")).toMatch(/^large +1 +0\.\d\d% +3[\d.]+MiB \/ 64MiB +[56]\d\.\d\d% /m);
+    expect(await skep("node", "stats")).toMatch(/^NAME +TASKS +CPU %.*\nh1 +1 .*\nh2 +2 .*\n$/);
+    expect(await skep("node", "stats", "self")).toMatch(/^NAME +NODE .*\nbusy\.1 +h2 .*\nlarge\.1 +h2 .*\n$/);
+    await expect(skep("service", "stats", "nothing")).rejects.toThrow("service nothing not found");
+  });
+
+  test.each(["services/large", "nodes/h2"])("%s has a history", async (path) => {
+    const history = async () =>
+      (await hosts.host(2).daemon.http.ok("GET", `/skep/v1/${path}/usage`)).json as UsageHistory;
+    await expect.poll(async () => (await history()).MemoryBytes.at(-1), patiently).toBeGreaterThan(32 * mib);
+  });
+
+  test("a node offers metrics of its own tasks, until they end", async () => {
+    const metrics = async () =>
+      (await hosts.host(2).exec(["busybox", "wget", "-Y", "off", "-qO-", "http://127.0.0.1:9323/metrics"])).stdout;
+    expect(await metrics()).toMatch(/^skep_task_memory_bytes\{node="h2",service="large",slot="1",task="\w+"\} \d{8}$/m);
+    expect(await metrics()).toContain("# TYPE skep_task_cpu_seconds_total counter");
+    await skep("service", "rm", "large");
+    await expect.poll(metrics, patiently).not.toContain('service="large"');
+  });
+});
+
+async function skep(...args: string[]): Promise<string> {
+  return (await hosts.host(2).skep(args)).stdout;
+}
+
+function create(name: string, host: string, script: string, ...flags: string[]): Promise<string> {
+  const common = ["--detach", "--no-resolve-image", "--stop-grace-period=1s", `--constraint=node.hostname==${host}`];
+  return skep("service", "create", `--name=${name}`, ...common, ...flags, busybox.name, "sh", "-c", script);
+}

@@ -1,0 +1,162 @@
+// Installs Skep as the manual says, outside of the checkout. Checks the package's contents, and runs a service with it.
+
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join, relative, resolve } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { Installation, InstalledDaemon, installMs } from "../support/installed.js";
+import { run } from "../support/process.js";
+
+const { version } = JSON.parse(readFileSync("package.json", "utf8")) as { readonly version: string };
+const folder = mkdtempSync(join(tmpdir(), "skep-pack-"));
+const notLinux = { NODE_OPTIONS: `--require ${resolve("test/e2e/support/not-linux.cjs")}` };
+const daemons: InstalledDaemon[] = [];
+
+afterAll(async () => {
+  await Promise.all(daemons.map((daemon) => daemon.end()));
+  rmSync(folder, { recursive: true });
+});
+
+describe("the package that npm pack makes", () => {
+  const installation = new Installation(join(folder, "packed"));
+
+  beforeAll(async () => {
+    await run(["npm", "pack", "--pack-destination", folder], { timeoutMs: installMs });
+    await installation.install("--ignore-scripts", join(folder, `skep-${version}.tgz`));
+  }, installMs);
+
+  test("contains the files that a host needs and no development files, and has no dependencies", () => {
+    expect(filesBelow(installation.file("")).filter((path) => !/^dist\/(prebuilds|ui)\//.test(path))).toEqual([
+      ...[
+        "LICENSE",
+        "README.md",
+        "bin/archive.js",
+        "bin/package.json",
+        "bin/skep",
+        "bin/skep.js",
+        "dist/THIRD-PARTY-NOTICES.txt",
+        "dist/cli.js",
+        "dist/daemon.js",
+        "dist/names.cjs",
+      ],
+      ...["package.json", ...readdirSync("packaging").map((name) => `packaging/${name}`)],
+    ]);
+    const manifest = JSON.parse(readFileSync(installation.file("package.json"), "utf8")) as object;
+    expect(Object.keys(manifest)).not.toContain("dependencies");
+  });
+
+  test("contains all of dist/ui", () => {
+    expect(readdirSync(installation.file("dist/ui"))).toEqual(readdirSync("dist/ui"));
+  });
+
+  test("has the licence notice of each package that is bundled", () => {
+    const maps = filesBelow(resolve("dist/maps")).map((name) => readFileSync(`dist/maps/${name}`, "utf8"));
+    const sources = maps.flatMap((text) => (JSON.parse(text) as { readonly sources: readonly string[] }).sources);
+    // One package's own source map points to a hidden folder, which is no package.
+    const files = sources.flatMap((path) => [...path.matchAll(/^.*node_modules\/((?:@[^/]+\/)?\w[^/]*)\//g)]);
+    const names = new Set(files.map(([, name = ""]) => name));
+    expect(names.size).toBeGreaterThan(40);
+    const notices = readFileSync(installation.file("dist/THIRD-PARTY-NOTICES.txt"), "utf8");
+    const sections = notices.split(/\n={80}\n/).slice(1);
+    const noticed = sections.map((section) => /^(\S+) \d/.exec(section)?.[1]);
+    expect([...names, "preact", "uplot"].filter((name) => !noticed.includes(name))).toEqual([]);
+    expect(sections.filter((section) => !/copyright|licen[cs]e/i.test(section.slice(section.indexOf("\n"))))).toEqual(
+      [],
+    );
+    // The compiled part of classic-level contains code of these authors.
+    expect(notices).toContain("The LevelDB Authors");
+    expect(notices).toMatch(/Copyright 2011,? Google Inc/);
+  });
+
+  test("does the main job with a CLI that has nothing of Linux", async () => {
+    writeFileSync(join(installation.prefix, "bin/readlink"), "#!/bin/sh\necho illegal option >&2\nexit 1\n", {
+      mode: 0o755,
+    });
+    await mainJob(installation, notLinux);
+  });
+
+  test("loads each part of the CLI without Linux, unlike the daemon", async () => {
+    const loadsAll = `const [loader, path] = process.argv.slice(1);
+      const { places } = JSON.parse(fs.readFileSync(path, "utf8").split("\\n")[0]);
+      for (const name in places) require(loader).loadArchive(path, name);`;
+    const load = (name: string) =>
+      run([process.execPath, "-e", loadsAll, installation.file("bin/archive.js"), installation.file(name)], {
+        env: notLinux,
+        timeoutMs: installMs,
+      });
+    await load("dist/cli.js");
+    await expect(load("dist/daemon.js")).rejects.toThrow("this needs Linux");
+  });
+});
+
+describe(...needs(["git"], "npm install --global of a git repository"), () => {
+  const installation = new Installation(join(folder, "cloned"));
+
+  beforeAll(async () => {
+    const repository = join(folder, "repository");
+    await run(["sh", "-ec", copyAsRepository, "sh", repository]);
+    await installation.install("--allow-git=all", `git+file://${repository}`);
+  }, installMs);
+
+  test("installs a folder of its own that does the main job", async () => {
+    expect(statSync(installation.file("dist/daemon.js")).isFile()).toBe(true);
+    await mainJob(installation);
+  });
+});
+
+/** Copies the checkout, including changes that are not committed. */
+const copyAsRepository = `
+  mkdir "$1"
+  git ls-files --cached --others --exclude-standard -z | xargs -0 sh -c 'for path; do [ ! -e "$path" ] || printf "%s\\0" "$path"; done' sh |
+    tar --null -T - -cf - | tar -xf - -C "$1"
+  cd "$1"
+  git init -q
+  git add -A
+  git -c user.name=test -c user.email=test@localhost commit -qm all
+`;
+
+async function mainJob(installation: Installation, env = {}): Promise<void> {
+  const daemon = new InstalledDaemon(installation, "packed");
+  daemons.push(daemon);
+  const skep = async (...args: readonly string[]): Promise<string> => {
+    const { stdout } = await installation.skep(args, { env: { ...env, SKEP_HOST: daemon.host } });
+    return stdout.trim();
+  };
+  expect(await skep("--version")).toBe(`Skep version ${version}`);
+  await daemon.answers();
+  const address = `127.0.0.1:${await freePort()}`;
+  await skep("swarm", "init", "--advertise-addr", address, "--listen-addr", address);
+  expect(await skep("node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")).toBe(
+    "packed Ready Leader",
+  );
+  await skep("service", "create", "--name", "web", "--replicas", "2", "busybox", "sleep", "1000");
+  expect(await skep("service", "ls", "--format", "{{.Name}} {{.Replicas}}")).toBe("web 2/2");
+  const file = join(installation.prefix, "compose.yaml");
+  writeFileSync(file, "services: { web: { image: busybox } }");
+  expect(await skep("stack", "deploy", "-d", "--resolve-image=never", "-c", file, "shop")).toContain(
+    "Creating service shop_web",
+  );
+  const from = performance.now();
+  expect(await daemon.end()).toBe(0);
+  expect(performance.now() - from).toBeLessThan(5_000);
+}
+
+function filesBelow(root: string): readonly string[] {
+  const entries = readdirSync(root, { recursive: true, withFileTypes: true });
+  const files = entries.filter((entry) => entry.isFile());
+  return files.map(({ parentPath, name }) => relative(root, join(parentPath, name))).sort();
+}
+
+/** A port that was free a moment ago. A swarm must tell its port to the others before it listens there. */
+function freePort(): Promise<number> {
+  return new Promise((resolve, reject) => {
+    const server = createServer();
+    server.once("error", reject);
+    server.listen(0, "127.0.0.1", () => {
+      const { port } = server.address() as AddressInfo;
+      server.close(() => resolve(port));
+    });
+  });
+}

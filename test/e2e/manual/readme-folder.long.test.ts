@@ -1,0 +1,43 @@
+// Types the example of the README's first screen, in a folder with a Dockerfile, on one host that gets only the package.
+// Only the address and the authority are replaced. `.ci/packages` runs it with the finished .deb.
+
+import { readFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { expect, test } from "vitest";
+import { needs, programPath } from "../../support/programs.js";
+import { BareHost } from "../support/bare-host.js";
+import { Project } from "../support/builds.js";
+import { busybox, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { Pebble } from "../support/pebble.js";
+import { testDeb } from "../support/tarball.js";
+
+const [, compose = "", command = ""] =
+  /```yaml\n(.+?)```\s+```sh\n(.+?)```/s.exec(readFileSync("README.md", "utf8")) ?? [];
+
+const Dockerfile = `FROM ${busybox.name}
+RUN mkdir /www && echo built > /www/index.html
+USER nobody
+CMD ["httpd", "-f", "-p", "8080", "-h", "/www"]
+`;
+
+onRealHosts(
+  ...needs(["systemd", "dpkg-deb", "docker-buildx", "haproxy", "pebble"], "the README's first example"),
+  () => {
+    test("turns a folder into an HTTPS site", { timeout: 600_000 }, async () => {
+      const { deb } = await testDeb();
+      await using hosts = await startHosts(1, { images: [] });
+      const pebble = await Pebble.start(hosts);
+      await pebble.point("hello.example.com", hosts.all);
+      const h1 = await BareHost.start(hosts, hosts.host(1), [busybox], [deb]);
+      expect(await h1.type("sudo apt-get install ./skep_*.deb; sudo skep doctor")).toMatch(/programs +ok .*restic/);
+      await h1.type(`skep swarm init --advertise-addr ${h1.host.address} ${pebble.flags.join(" ")}`);
+      new Project(h1.host, "hello").write({ "compose.yaml": compose, Dockerfile });
+
+      const output = await h1.type(`cd hello; PATH=$PATH:${dirname(programPath("docker-buildx"))}\n${command}`);
+
+      expect(output).toContain("https://hello.example.com");
+      expect(await pebble.fetch("hello.example.com", h1.host)).toBe("built\n");
+    });
+  },
+);

@@ -1,0 +1,79 @@
+// The real client and host ports while a swarm is upgraded, and beside hundreds of other nodes. h1 manages, h2 begins with
+// an earlier release, and h3 is the client. The tests share one cluster and build on one another.
+
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { senderLines } from "../../../src/worker/network/client-address/rules.js";
+import { Hosts } from "../support/hosts.js";
+import { type Host, startHosts } from "../support/index.js";
+import { ask, names, serveTask, sh } from "../support/peers.js";
+import { docker, soon } from "../support/plain-containers.js";
+import { fourthRelease, hasRelease, releasedProgram, secondRelease } from "../support/release.js";
+import { setHeartbeat, startSwarm } from "../support/swarm.js";
+
+const inBalancer = "nsenter --net=/run/netns/skep-lb";
+
+describe.skipIf(!hasRelease(secondRelease))(`kept addresses with the bridges of ${secondRelease}`, () => {
+  let hosts: Hosts;
+  let [h1, h2, client] = [] as unknown as [Host, Host, Host];
+  let program: readonly string[];
+
+  const through = (port: number) =>
+    ask(client, ...[h1, h2].flatMap(({ address }) => [`tcp://${address}:${port}`, `udp://${address}:${port}`]));
+  const explain = async (name: string) => (await h1.skep(["service", "explain", name])).stdout;
+  const isKept = async () => expect(new Set(await through(8080))).toEqual(new Set([`new ${client.address}`]));
+
+  beforeAll(async () => {
+    hosts = await startHosts(3);
+    [h1, h2, client] = [hosts.host(1), hosts.host(2), hosts.host(3)];
+    await client.engine.stop();
+    ({ program } = h2.daemon);
+    h1.daemon.program = releasedProgram(fourthRelease);
+    h2.daemon.program = releasedProgram(secondRelease);
+    await startSwarm(new Hosts(hosts.run, [h1, h2]));
+    await setHeartbeat(h1, "4s");
+    await docker(h1, "network create -d overlay --subnet 10.0.1.0/24 front");
+    const create = "service create -d --no-resolve-image --label skep.client-address=keep --constraint";
+    await docker(h1, `${create} node.hostname==h1 --name new -p 8080:80 -p 8080:90/udp busybox sleep 3000`);
+    const ports = "-p 8081:80 -p 8081:90/udp -p mode=host,published=9000,target=80";
+    await docker(h1, `${create} node.hostname==h2 --name old --network front ${ports} busybox sleep 3000`);
+    await Promise.all([serveTask(h1, "new"), serveTask(h2, "old")]);
+    await soon(async () => expect(names(await through(8081))).toEqual(["old", "old", "old", "old"]));
+  }, 300_000);
+  afterAll(() => hosts?.end());
+
+  test("after the upgrade only the task on an old bridge does not see the client, and its host port works", async () => {
+    for (const host of [h2, h1]) {
+      await host.killDaemon("SIGTERM");
+      host.daemon.program = program;
+      await host.startDaemon();
+    }
+    await soon(isKept);
+    for (const answer of await through(8081)) expect(answer).toMatch(/^old 10\.0\.1\./);
+    expect(await explain("old")).toContain("not kept for tasks on h2, where the network front has an old bridge");
+    expect(await ask(client, `tcp://${h2.address}:9000`)).toEqual([`old ${client.address}`]);
+  });
+
+  test("a connection goes on after the task's balancer has forgotten it", async () => {
+    const forget = `${inBalancer} conntrack -D -p tcp -s ${client.address} --sport 4321`;
+    const answer = ask(client, `tcp://${h2.address}:8080?port=4321&pause=5000`);
+    await soon(() => sh(h1, forget));
+    expect(await answer).toEqual([`new ${client.address}`]);
+  });
+
+  test("replies find their sender behind 500 others, and a sweep removes the others", async () => {
+    const rules = async () => (await sh(h1, `${inBalancer} ip rule show pref 20`)).trim().split("\n");
+    const own = `pref 20 ${(await rules())[0]?.replace(/^20:/, "")}`;
+    const others = Array.from({ length: 500 }, (_, at) =>
+      senderLines(`10.255.${250 + (at % 4)}.${1 + (at >> 2)}`, "n4096"),
+    );
+    const lines = others.flatMap(({ rule, route }) => [`rule add ${rule}`, `route add ${route}`]);
+    await h1.killDaemon("SIGTERM");
+    const input = `${[`rule del ${own}`, ...lines, `rule add ${own}`].join("\n")}\n`;
+    await h1.exec([...inBalancer.split(" "), "ip", "-batch", "-"], { input });
+    expect(await rules()).toHaveLength(501);
+    await isKept();
+    await h1.startDaemon();
+    await soon(async () => expect(await rules()).toHaveLength(1));
+    await soon(isKept);
+  });
+});

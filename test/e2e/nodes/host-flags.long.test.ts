@@ -1,0 +1,53 @@
+// The flags that adapt a swarm to its hosts take effect there.
+
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { eventually, type Host, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+
+const sh = async (host: Host, line: string) => (await host.exec(["sh", "-ec", line])).stdout.trim();
+const skep = async (host: Host, line: string) => (await host.skep(line.split(" "))).stdout.trim();
+
+onRealHosts("flags for the host", () => {
+  test("overlay traffic uses the chosen addresses, port and pool", async () => {
+    await using hosts = await startHosts(2);
+    const [h1, h2] = [hosts.host(1), hosts.host(2)];
+    for (const host of hosts.all) {
+      await sh(host, `ip addr add 192.168.77.${host.number}/24 dev eth0`);
+      await host.daemon.start(["--swarm-default-advertise-addr", host.address]);
+    }
+    const pool = "--default-addr-pool 10.99.0.0/16 --default-addr-pool-mask-length 26";
+    await skep(h1, `swarm init --data-path-addr 192.168.77.1 --data-path-port 7789 ${pool}`);
+    const token = await skep(h1, "swarm join-token -q worker");
+    await skep(h2, `swarm join --data-path-addr 192.168.77.2 --token ${token} ${h1.address}`);
+    await sh(h2, "iptables -t raw -A PREROUTING -s 192.168.77.1 -d 192.168.77.2 -p udp --dport 7789 -j ACCEPT");
+    await sh(h2, "iptables -t raw -A PREROUTING -i eth0 -p udp -j DROP");
+    await skep(h1, "network create -d overlay back");
+    expect(await skep(h1, "network inspect back")).toContain("10.99.0.64/26");
+    for (const { name } of hosts.all) {
+      const place = `--network back --constraint node.hostname==${name}`;
+      await skep(h1, `service create --name on-${name} ${place} busybox:latest httpd -f -h /etc`);
+    }
+    await eventually(
+      async () => (await skep(h1, "service exec on-h1 timeout 2 wget -qO- on-h2/group")).includes("root"),
+      {
+        what: "the task on h2 answers",
+        withinMs: 20_000,
+      },
+    );
+  });
+
+  test("a task gets the chosen folder for secrets, and its shared memory", async () => {
+    await using hosts = await startHosts(1);
+    const host = hosts.host(1);
+    const secrets = join(host.folder, "secrets");
+    await sh(host, `mkdir ${secrets}; mount -t tmpfs tmpfs ${secrets}; echo sesame >${host.folder}/word`);
+    await host.daemon.start(["--secrets-dir", secrets]);
+    await skep(host, `swarm init --advertise-addr ${host.address}`);
+    await skep(host, `secret create word ${host.folder}/word`);
+    await skep(host, "service create --name web --secret word --shm-size 8m busybox:latest sleep 1000");
+    expect(await skep(host, "service exec web cat /run/secrets/word")).toBe("sesame");
+    expect(await skep(host, "service exec web grep /dev/shm /proc/mounts")).toContain("size=8192k");
+    expect(await sh(host, `grep -rh . ${secrets}`)).toContain("sesame");
+  });
+});

@@ -1,0 +1,74 @@
+// The week of week.test.ts on other swarms, and with rarer events.
+
+import { describe, test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { fourthRelease, hasRelease } from "../support/release.js";
+import { releasedDeb, testDeb } from "../support/tarball.js";
+import { live } from "../support/week/check.js";
+import { askDoctor, rebootAll, release, restartDaemon, restartEngine, setUp } from "../support/week/events.js";
+import {
+  changeLeader,
+  changeRole,
+  cutOffDatabase,
+  cutPowerDuringWrite,
+  cutPowerWithAutolock,
+  rotateRoot,
+  upgrade,
+} from "../support/week/rare-events.js";
+import { Week, weekPrograms } from "../support/week/week.js";
+
+onRealHosts(...needs([...weekPrograms, "weed"], "a user's week"), () => {
+  describe("keeps every feature and every row", { timeout: 1_800_000 }, () => {
+    test("on one host alone", async () => {
+      const { deb } = await testDeb();
+      await using hosts = await startHosts(1, { images: [] });
+      const week = await Week.start(hosts, deb, "s3");
+
+      await live(week, "the first deploy", setUp);
+      await live(week, "a new release", release);
+      await live(week, "a restart of the daemon", () => restartDaemon(week, week.first));
+      await live(week, "a restart of the engine", restartEngine);
+      await live(week, "an orderly reboot", () => rebootAll(week, "orderly"));
+      // Docker Swarm did not start after these: moby/swarmkit#2959 and docker/for-linux#984.
+      await live(week, "a power cut that tears the Raft log", () =>
+        cutPowerDuringWrite(week, 'printf torn-record >> "$(ls raft/log/segment-* | tail -1)"'),
+      );
+      await live(week, "a power cut that ruins the worker's database", () =>
+        cutPowerDuringWrite(week, "truncate --size 0 worker/MANIFEST-*"),
+      );
+    });
+
+    test("while the managers change", async () => {
+      const { deb } = await testDeb();
+      await using hosts = await startHosts(3, { images: [] });
+      const week = await Week.start(hosts, deb);
+      const others = week.hosts.slice(1);
+
+      await live(week, "the first deploy", setUp);
+      await live(week, "two promotions", () => changeRole(week, "promote", others));
+      await live(week, "a change of leader", changeLeader);
+      await live(week, "a rotation of the root", rotateRoot);
+      await live(week, "a power cut with autolock", cutPowerWithAutolock);
+      await live(week, "two demotions", () => changeRole(week, "demote", others));
+      await live(week, "a new release", release);
+      await live(week, "a partition", cutOffDatabase);
+      await live(week, "a promotion of former managers", () => changeRole(week, "promote", others));
+    });
+
+    test.runIf(hasRelease(fourthRelease))("in the upgrade from 0.4", async () => {
+      const { deb } = await testDeb();
+      const old = await releasedDeb(fourthRelease);
+      await using hosts = await startHosts(2, { images: [] });
+      const week = await Week.start(hosts, old);
+
+      await live(week, "the first deploy", setUp);
+      await live(week, "the manager's upgrade", () => upgrade(week, week.first, deb));
+      await live(week, "a new release beside an old worker", release);
+      await live(week, "the worker's upgrade", () => upgrade(week, week.last, deb));
+      await askDoctor(week);
+      await live(week, "a power cut of both hosts", () => rebootAll(week, "power cut"));
+    });
+  });
+});
