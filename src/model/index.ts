@@ -167,6 +167,6 @@ export * from "./volumes/folders.js";
 export * from "./volumes/home-copy.js";
 export { validateMount } from "./volumes/mounts.js";
 export type { VolumeMoves } from "./volumes/moves.js";
-export { dataWriters, singleWriterDataOf } from "./volumes/one-writer.js";
 export { onlyCopiesRefusal, onlyCopiesText } from "./volumes/only-copies.js";
+export * from "./volumes/uses.js";
 export type * from "./volumes/volumes.js";

@@ -15,13 +15,12 @@ import {
   placementConstraints,
   replicasOf,
   satisfiesAll,
-  sourceOfSlot,
   stableRevisionOf,
   stagedWarning,
   withPlainSlashes,
+  writtenDataOf,
 } from "../../model/index.js";
 import { agentCan, requireWritable, revisionOf, specOf, taskSpecOf, type View } from "../../store/index.js";
-import { dataMounts } from "./releases/data.js";
 
 /** @limit Requests: parallel `service run` commands */
 const oneOffsMax = 50;
@@ -42,7 +41,7 @@ export function readOnlyPathsOf(view: View, jobId: string): readonly string[] {
   const job = view.table("service").get(jobId);
   const service = view.table("service").get(job?.oneOffOf ?? "");
   if (job === undefined || service === undefined) return [];
-  const writable = (each: Service) => dataMounts(specOf(view, each)).map(({ target }) => target);
+  const writable = (each: Service) => writtenDataOf(specOf(view, each), service.id).map(({ mount }) => mount.target);
   return writable(service).filter((target) => !writable(job).includes(target));
 }
 
@@ -51,13 +50,10 @@ function busyData(view: View): ReadonlySet<string> {
   const sources = [...view.table("service").all()].flatMap((service) => {
     const spec = specOf(view, service);
     if (isJob(spec) || isStopped(service) || replicasOf(spec) === 0) return [];
-    const slot = { serviceId: service.id, slot: 1, node: "", task: "" };
     // Beside canaries and in a paused update, the old tasks may have other mounts.
     const tasks = [...view.table("task").by("service", service.id)].filter(isWanted);
     const specs = new Set([spec, ...tasks.map((task) => taskSpecOf(view, task))]);
-    return [...specs].flatMap((each) =>
-      dataMounts(each).flatMap(({ source }) => sourceOfSlot(each, source, slot) ?? []),
-    );
+    return [...specs].flatMap((each) => writtenDataOf(each, service.id).map(({ id }) => id));
   });
   return new Set(sources.map(withPlainSlashes));
 }

@@ -5,14 +5,13 @@ import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import {
   effectiveUpdateConfig,
   hasStaging,
-  holdsData,
   isDirty,
-  isLocalMount,
   isOnNode,
   isWanted,
   rebalanceAfter,
   replicasOf,
   runsEachReplica,
+  writtenDataOf,
 } from "../../model/index.js";
 import { boundVolumesOf, specOf, taskSpecOf, type View } from "../../store/index.js";
 import { hasUpdate } from "../orchestrator/index.js";
@@ -77,8 +76,8 @@ function lasting(reason: Obstacle["reason"], text: string): Obstacle {
 
 /** A volume that several replicas name has no home, nor has a folder that existed before. A step would leave both. */
 function keepsData(view: View, task: Task): boolean {
-  const mounts = taskSpecOf(view, task).task?.container?.mounts.filter(isLocalMount) ?? [];
-  return mounts.some(({ source, readOnly }) => !readOnly && holdsData(source)) || boundVolumesOf(view, task).length > 0;
+  const written = writtenDataOf(taskSpecOf(view, task), task.serviceId);
+  return written.some(({ place }) => place === "local") || boundVolumesOf(view, task).length > 0;
 }
 
 /** Whether an update will replace the task. The updater may not have seen the new spec yet. */

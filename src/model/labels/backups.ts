@@ -3,8 +3,8 @@
 import { listSome, messageOf, splitCommand } from "../../base/index.js";
 import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type CronPattern, parsePattern } from "../jobs/schedule/pattern.js";
-import { holdsData } from "../volumes/data.js";
 import { bringsSettings } from "../volumes/folders.js";
+import { writtenDataOf } from "../volumes/uses.js";
 import { defineLabel, type SkepLabel } from "./label.js";
 import { oneOfWords, parseDurationMs } from "./values.js";
 
@@ -79,7 +79,7 @@ export const backupDumpPath: SkepLabel<string> = defineLabel({
   needs: backupDump,
   parse: (text) => (text.startsWith("/") ? text : undefined),
   check(path, spec) {
-    const targets = writtenData(spec).map(({ target }) => target);
+    const targets = writtenDataOf(spec).map(({ mount }) => mount.target);
     return targets.includes(path)
       ? undefined
       : `must be the path of a volume that the service writes: ${listSome(targets, 5)}`;
@@ -114,15 +114,9 @@ export const backupLabels = [backupSchedule, backupKeep, backupReplicas, backupD
 
 /** The mounts that a dump without a path may stand for: the written volumes, or else the written folders. */
 export function dumpableMounts(spec: ServiceSpec): readonly Mount[] {
-  const volumes = writtenData(spec).filter(({ type }) => type === MountType.VOLUME);
-  return volumes.length > 0 ? volumes : writtenData(spec).filter(({ target }) => !bringsSettings(target));
-}
-
-function writtenData({ task }: ServiceSpec): readonly Mount[] {
-  return (task?.container?.mounts ?? []).filter(
-    ({ type, source, readOnly }) =>
-      (type === MountType.VOLUME || type === MountType.BIND) && holdsData(source) && !readOnly,
-  );
+  const mounts = writtenDataOf(spec).map(({ mount }) => mount);
+  const volumes = mounts.filter(({ type }) => type === MountType.VOLUME);
+  return volumes.length > 0 ? volumes : mounts.filter(({ target }) => !bringsSettings(target));
 }
 
 /** The pattern, or the reason why the text is none. */

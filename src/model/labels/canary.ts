@@ -3,7 +3,7 @@
 import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { fixedHostPortOf, isGlobal, replicasOf } from "../services/policy.js";
 import { dataName } from "../volumes/data.js";
-import { dataWriters, singleWriterDataOf } from "../volumes/one-writer.js";
+import { dataWriters, singleWriterDataOf } from "../volumes/uses.js";
 import { defineLabel } from "./label.js";
 import { httpRoutes } from "./sites.js";
 import { durationMs, oneOfWords, wholeNumber } from "./values.js";

@@ -5,7 +5,7 @@ import { clientAddress } from "../networks/client-address.js";
 import { drainTime } from "../tasks/connection-draining.js";
 import { probeTarget, unhealthyAction } from "../tasks/probe.js";
 import { dataPolicy } from "../volumes/data.js";
-import { dataWriters } from "../volumes/one-writer.js";
+import { dataWriters } from "../volumes/uses.js";
 import { autoscaleLabels } from "./autoscale.js";
 import { backupLabels } from "./backups.js";
 import { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";

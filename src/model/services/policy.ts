@@ -11,7 +11,7 @@ import {
   UpdateFailureAction,
   UpdateOrder,
 } from "../../gen/skep/v1/specs.js";
-import { singleWriterDataOf } from "../volumes/one-writer.js";
+import { singleWriterDataOf } from "../volumes/uses.js";
 
 export const defaultRestartDelayMs = 5_000;
 export const defaultMonitorMs = 5_000;

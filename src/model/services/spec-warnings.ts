@@ -8,7 +8,7 @@ import { httpRoutes } from "../labels/sites.js";
 import { holdSeconds } from "../sites/closed-routes.js";
 import { misplacedTraefikLabels, traefikWarning } from "../sites/traefik.js";
 import { dataLabel, dataName, keepsReplicasTogether, localDataOf, withPin, withReplicas } from "../volumes/data.js";
-import { dataWriters, singleWriterDataOf } from "../volumes/one-writer.js";
+import { dataWriters, singleWriterDataOf } from "../volumes/uses.js";
 import { canaryWarning } from "./canary.js";
 import { isJob, replicasOf } from "./policy.js";
 

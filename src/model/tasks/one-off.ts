@@ -13,9 +13,9 @@ import {
 } from "../../gen/skep/v1/specs.js";
 import { stackLabel } from "../access/confinement/stacks.js";
 import { deepEqual } from "../equal.js";
-import { dataLabel, dataName, keepsReplicasTogether, sourceOfSlot, withReplicas } from "../volumes/data.js";
+import { dataLabel, dataName, keepsReplicasTogether, withReplicas } from "../volumes/data.js";
 import { withPlainSlashes } from "../volumes/folders.js";
-import { dataWriters, singleWriterDataOf } from "../volumes/one-writer.js";
+import { dataWriters, singleWriterDataOf, sourceOfSlot } from "../volumes/uses.js";
 
 /** The message of a task whose container starts as soon as its client has attached. */
 export const awaitsClientMessage = "waiting for its client";

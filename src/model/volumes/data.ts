@@ -2,10 +2,10 @@
 
 import { rpcError } from "../../base/index.js";
 import type { Cluster } from "../../gen/skep/v1/objects.js";
-import { type Mount, MountType, type PortConfig, PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { MountType, type PortConfig, PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
-import { expandSource } from "../tasks/templates.js";
+import { dataUsesOf, hasOneSlot, holdsData, isLocalMount } from "./uses.js";
 
 /** The service label that says what happens when a task cannot stay with its data. */
 export const dataLabel = "skep.data";
@@ -91,14 +91,10 @@ export function localDataOf(
   slot: number,
   isTogether = keepsReplicasTogether(spec),
 ): readonly LocalData[] {
-  const mounts = spec.task?.container?.mounts.filter(isLocalMount) ?? [];
   const found = new Map<string, LocalData>();
-  for (const mount of mounts) {
-    const sourceIn = (number: number, instance: string): string | undefined =>
-      sourceOfSlot(spec, mount.source, { serviceId, slot: number, node: instance, task: instance });
-    const id = sourceIn(slot, "a");
-    if (!id || id !== sourceIn(slot, "b")) continue;
-    const isOwn = hasOneSlot(spec) || (slot > 0 && id !== sourceIn(slot + 1, "a"));
+  for (const { id, mount, place, scope } of dataUsesOf(spec, serviceId, slot)) {
+    if (place !== "local" || scope === "node" || scope === "task") continue;
+    const isOwn = scope === "slot";
     const isCreatedOnNode = mount.type === MountType.VOLUME || mount.bind?.createMountpoint === true;
     const isWritten = !mount.readOnly || (found.get(id)?.isWritten ?? false);
     // A home that a `service run` made would pull all replicas of its service onto one copy.
@@ -109,24 +105,6 @@ export function localDataOf(
     found.set(id, { id, isOwn, isWritten, isOnlyCopy, folder });
   }
   return [...found.values()];
-}
-
-/** A mount's source in one slot. `node` and `task` stand for all that a template can say of them. */
-export function sourceOfSlot(
-  spec: ServiceSpec,
-  source: string,
-  {
-    serviceId,
-    slot,
-    node,
-    task,
-  }: { readonly serviceId: string; readonly slot: number; readonly node: string; readonly task: string },
-): string | undefined {
-  return expandSource(source, {
-    service: { id: serviceId, name: spec.annotations?.name ?? "", labels: spec.annotations?.labels ?? {} },
-    node: { id: node, hostname: node, architecture: "", os: "" },
-    task: { id: task, name: task, slot: slot > 0 ? String(slot) : node },
-  });
 }
 
 /** Whether each slot writes data that has the slot in its name. */
@@ -174,43 +152,12 @@ export function dataName(id: string): string {
   return `${isBindFolder(id) ? "folder" : "volume"} ${id}`;
 }
 
-/** Sockets, devices, the kernel's files and the time zone are made for many users, and hold no data. */
-export function holdsData(source: string): boolean {
-  return (
-    source !== "" && !/^\/(dev|proc|sys|run|var\/run)(\/|$)|^\/.*\.sock$|^\/etc\/(localtime|timezone)$/.test(source)
-  );
-}
-
 /** Whether the id is a folder's path. A bind folder never moves to another node. */
 export function isBindFolder(id: string): boolean {
   return id.startsWith("/");
 }
 
-/** Whether the mount keeps data on the node's own disk, under a name. */
-export function isLocalMount({ type, source, volume }: Mount): boolean {
-  if (type === MountType.BIND) return true;
-  if (type !== MountType.VOLUME || source === "") return false;
-  const { name = "", options = {} } = volume?.driver ?? {};
-  return isLocalVolume(name, options);
-}
-
-/** Whether a volume with this driver and these options keeps its data on the node's own disk. */
-export function isLocalVolume(driver: string, options: Readonly<Record<string, string>>): boolean {
-  return (driver === "" || driver === "local") && !isRemoteOrTmpfs(options);
-}
-
 /** The folder of the host that a volume with these options binds. */
 export function boundFolderOf({ device = "", o = "" }: Readonly<Record<string, string>>): string | undefined {
   return /(^|,)r?bind(,|$)/.test(o) && isBindFolder(device) ? device : undefined;
-}
-
-/** Whether the data is not on the node's disk. The local driver can also mount a network file system, or memory. */
-function isRemoteOrTmpfs({ type = "", o = "" }: Readonly<Record<string, string>>): boolean {
-  return /^(nfs4?|cifs|smb3?|ceph|glusterfs|lustre|davfs|9p|fuse\..+|tmpfs)$/.test(type) || /(^|,)addr=/.test(o);
-}
-
-export function hasOneSlot({ mode }: ServiceSpec): boolean {
-  if (mode === undefined) return true;
-  if (mode.$case === "replicated") return mode.value.replicas <= 1;
-  return mode.$case === "replicatedJob" && mode.value.totalCompletions <= 1;
 }

@@ -15,13 +15,12 @@ import {
   holdsData,
   isBindFolder,
   isJob,
-  isLocalMount,
   isWithin,
   lastNameOf,
   placementConstraints,
   satisfiesAll,
-  sourceOfSlot,
   stackOf,
+  writtenDataOf,
 } from "../../model/index.js";
 import { specOf } from "../joins.js";
 import type { View } from "../view.js";
@@ -156,12 +155,11 @@ const writtenBySpec = new WeakMap<ServiceSpec, ReadonlyMap<string, string>>();
 export function writtenBy(spec: ServiceSpec): ReadonlyMap<string, string> {
   return getOrInsert(writtenBySpec, spec, () => {
     if (stackOf(spec) === undefined || isJob(spec) || dataWriters.of(spec) === "many") return new Map();
-    const name = spec.annotations?.name ?? "";
-    const written = (spec.task?.container?.mounts ?? []).flatMap((mount) => {
-      const { source, target, readOnly, volume } = mount;
-      const named = sourceOfSlot(spec, source, { serviceId: name, slot: 1, node: "NODE", task: name }) ?? "";
-      const id = boundFolderOf(volume?.driver?.options ?? {}) ?? named;
-      if (readOnly || !isLocalMount(mount) || !holdsData(id) || bringsSettings(target) || volume?.subpath) return [];
+    const written = writtenDataOf(spec, spec.annotations?.name).flatMap(({ id: name, mount, place, scope }) => {
+      const { target, volume } = mount;
+      const id = boundFolderOf(volume?.driver?.options ?? {}) ?? name;
+      if (place !== "local" || scope === "task" || !holdsData(id) || bringsSettings(target) || volume?.subpath)
+        return [];
       if (isBindFolder(id)) return [[cleanPath(id), target] as const];
       return hasOneSlot(spec) ? [[id, target] as const] : [];
     });

@@ -3,8 +3,7 @@
 
 import type { ContainerSummary } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
-import { MountType } from "../../gen/skep/v1/specs.js";
-import { expandSource, holdsData, withPlainSlashes } from "../../model/index.js";
+import { expandSource, holdsData, isDataMount, withPlainSlashes } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
 import { taskFromLabels, taskName } from "../container/names.js";
 import { templateFacts } from "../container/templates.js";
@@ -61,7 +60,7 @@ export function conflictingData(
 
 /** Whether the task has a mount through which it could keep data. */
 export function writesData(task: TaskAssignment): boolean {
-  return writableSources(task).some(holdsData);
+  return writableSources(task).length > 0;
 }
 
 export function writerOfTask(task: TaskAssignment, node: NodeFacts): Writer {
@@ -86,9 +85,7 @@ export function writerOfContainer({ name, labels, writable }: ContainerSummary):
 }
 
 function writableSources(task: TaskAssignment): readonly string[] {
-  return (task.spec?.container?.mounts ?? [])
-    .filter(({ type, readOnly }) => !readOnly && (type === MountType.VOLUME || type === MountType.BIND))
-    .map(({ source }) => source);
+  return (task.spec?.container?.mounts ?? []).filter(isDataMount).map(({ source }) => source);
 }
 
 function dataSources(sources: readonly string[]): readonly string[] {

@@ -2,14 +2,14 @@
 
 import { millis } from "../../../base/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { type Mount, MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { type Mount, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
-  holdsData,
   isTerminal,
   replacesAllTasks,
   singleWriterDataOf,
   stateOf,
   statusAtMs,
+  writtenDataOf,
 } from "../../../model/index.js";
 import { taskSpecOf } from "../../../store/index.js";
 import { isMinor, type Stack } from "./stack.js";
@@ -43,11 +43,8 @@ export function mayHaveWritten(stack: Stack, service: Service, nowMs: number): b
   );
 }
 
-export function dataMounts({ task }: ServiceSpec): readonly Mount[] {
-  return (task?.container?.mounts ?? []).filter(
-    ({ type, readOnly, source }) =>
-      !readOnly && (type === MountType.VOLUME || type === MountType.BIND) && holdsData(source),
-  );
+export function dataMounts(spec: ServiceSpec): readonly Mount[] {
+  return writtenDataOf(spec).map(({ mount }) => mount);
 }
 
 function hasWorked(task: Task, nowMs: number): boolean {

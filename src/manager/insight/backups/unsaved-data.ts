@@ -3,24 +3,23 @@
 import { groupBy, shellQuote } from "../../../base/index.js";
 import type { UnsavedData } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import { type Mount, MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   backupReplicas,
   backupSchedule,
   backupUnsaved,
   bringsSettings,
   cleanPath,
-  holdsData,
+  type DataUse,
   isBindFolder,
   isFolderPath,
   isGlobal,
-  isLocalMount,
   isOnNode,
   isPinned,
   isWanted,
   localDataOf,
   pinRemedy,
-  sourceOfSlot,
+  writtenDataOf,
 } from "../../../model/index.js";
 import { anonymousVolumesOf, type BackupPlan, savesFolder, specOf, type View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
@@ -59,7 +58,7 @@ export function unsavedData(view: View, plans: readonly BackupPlan[]): readonly 
 /** Lists the data that the service writes and no backup holds. */
 export function unsavedOfService(view: View, service: Service): readonly Unsaved[] {
   const spec = specOf(view, service);
-  const named = (spec.task?.container?.mounts ?? []).flatMap((mount) => unsavedMount(view, service, mount) ?? []);
+  const named = writtenDataOf(spec, service.id).flatMap((use) => unsavedUse(view, service, use) ?? []);
   const { nested, others } = anonymousVolumesOf(view, service, spec);
   const anonymous = [...nested.map(({ path }) => path), ...others].map((name) => ({
     name,
@@ -76,18 +75,16 @@ export function isAccepted(spec: ServiceSpec, { name, target }: Unsaved): boolea
   return backupUnsaved.of(spec)?.some((path) => cleanPath(path) === cleanPath(target)) ?? false;
 }
 
-function unsavedMount(view: View, service: Service, mount: Mount): Unsaved | undefined {
-  const { type, source, readOnly, volume } = mount;
-  if (readOnly || !holdsData(source) || (type !== MountType.VOLUME && type !== MountType.BIND)) return undefined;
+function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse): Unsaved | undefined {
+  const { source, volume } = mount;
   const spec = specOf(view, service);
-  const id = sourceOfSlot(spec, source, { serviceId: service.id, slot: 1, node: "", task: "" }) ?? source;
   const because = (reason: string, ...remedies: readonly string[]): Unsaved => ({
     name: source,
     target: mount.target,
     reason,
     remedies,
   });
-  if (!isLocalMount(mount)) return because("it is not on a node's own disk");
+  if (place === "shared") return because("it is not on a node's own disk");
   if (Object.keys(volume?.driver?.options ?? {}).length > 0) return { ...because("it has driver options"), name: id };
   const home = view.table("volume").get(id)?.home;
   const placed = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));

@@ -1,0 +1,122 @@
+// The one definition of a service's data: what each mount names, where it lies, and who writes it. Every other
+// question about data filters these answers.
+
+import { getOrInsert } from "../../base/index.js";
+import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { defineLabel } from "../labels/label.js";
+import { oneOfWords } from "../labels/values.js";
+import { expandSource } from "../tasks/templates.js";
+
+export interface DataUse {
+  /** The volume's name or the folder's path, in this slot. */
+  readonly id: string;
+  readonly mount: Mount;
+  /** `data`: the task may write it. `input`: the mount is read-only, or names a socket, a device or the like. */
+  readonly kind: "data" | "input";
+  /** `local`: on a node's own disk. `shared`: on a network file system, in memory, or with another driver. */
+  readonly place: "local" | "shared";
+  /** The tasks that have this name: all of the service, those of one slot or one node, or one task alone. */
+  readonly scope: "service" | "slot" | "node" | "task";
+  /** `slot`: one task at a time. `replicas`: the service's tasks side by side. `many`: also other stacks. */
+  readonly writers: "slot" | "replicas" | "many";
+}
+
+/** Describes each named volume and each bind folder of one slot. The slot of a global service is 0. */
+export function dataUsesOf(spec: ServiceSpec, serviceId = "SERVICE", slot = 1): readonly DataUse[] {
+  return (spec.task?.container?.mounts ?? []).filter(isNamed).flatMap((mount): DataUse | readonly [] => {
+    const nameIn = (number: number, node = "NODE", task = "TASK") =>
+      sourceOfSlot(spec, mount.source, { serviceId, slot: number, node, task });
+    const id = nameIn(slot);
+    if (!id) return [];
+    const isOwn = hasOneSlot(spec) || (slot > 0 && id !== nameIn(slot + 1));
+    const isByNode = id !== nameIn(slot, "");
+    const isAlone = isOwn || spec.mode?.$case === "global";
+    return {
+      id,
+      mount,
+      kind: isDataMount(mount) && holdsData(id) ? "data" : "input",
+      place: isLocalMount(mount) ? "local" : "shared",
+      scope: id !== nameIn(slot, "NODE", "") ? "task" : isByNode ? "node" : isOwn ? "slot" : "service",
+      writers: dataWriters.of(spec) === "many" ? "many" : isAlone ? "slot" : "replicas",
+    };
+  });
+}
+
+export const dataWriters = defineLabel({
+  name: "skep.data.writers",
+  ...oneOfWords(["one", "many"] as const),
+  default: "one",
+  grant: "none",
+  level: 4,
+  help: 'Tasks of a slot that may write its data at once ("one", "many")',
+});
+
+/** The volumes and folders that the slot may write. */
+export function writtenDataOf(spec: ServiceSpec, serviceId = "SERVICE", slot = 1): readonly DataUse[] {
+  return dataUsesOf(spec, serviceId, slot).filter(({ kind }) => kind === "data");
+}
+
+const singleWriterData = new WeakMap<ServiceSpec, readonly DataUse[]>();
+
+/** The first data that two tasks of a slot must never write at once, on any driver. */
+export function singleWriterDataOf(spec: ServiceSpec): string | undefined {
+  if (!spec.task?.container?.mounts.length) return undefined;
+  const find = () => writtenDataOf(spec).filter(({ writers, scope }) => writers === "slot" && scope !== "task");
+  return getOrInsert(singleWriterData, spec, find)[0]?.id;
+}
+
+/** Whether a task may keep data through this mount. For callers that have a task's mounts and no service. */
+export function isDataMount(mount: Mount): boolean {
+  return isNamed(mount) && !mount.readOnly && holdsData(mount.source);
+}
+
+function isNamed({ type, source }: Mount): boolean {
+  return type === MountType.BIND || (type === MountType.VOLUME && source !== "");
+}
+
+/** Sockets, devices, the kernel's files and the time zone are made for many users, and hold no data. */
+export function holdsData(source: string): boolean {
+  return (
+    source !== "" && !/^\/(dev|proc|sys|run|var\/run)(\/|$)|^\/.*\.sock$|^\/etc\/(localtime|timezone)$/.test(source)
+  );
+}
+
+/** A mount's source in one slot. `node` and `task` stand for all that a template can say of them. */
+export function sourceOfSlot(
+  spec: ServiceSpec,
+  source: string,
+  {
+    serviceId,
+    slot,
+    node,
+    task,
+  }: { readonly serviceId: string; readonly slot: number; readonly node: string; readonly task: string },
+): string | undefined {
+  return expandSource(source, {
+    service: { id: serviceId, name: spec.annotations?.name ?? "", labels: spec.annotations?.labels ?? {} },
+    node: { id: node, hostname: node, architecture: "", os: "" },
+    task: { id: task, name: task, slot: slot > 0 ? String(slot) : node },
+  });
+}
+
+/** Whether the mount keeps data on the node's own disk, under a name. */
+export function isLocalMount(mount: Mount): boolean {
+  const { name = "", options = {} } = mount.volume?.driver ?? {};
+  return mount.type === MountType.BIND || (isNamed(mount) && isLocalVolume(name, options));
+}
+
+/** Whether a volume with this driver and these options keeps its data on the node's own disk. */
+export function isLocalVolume(driver: string, options: Readonly<Record<string, string>>): boolean {
+  return (driver === "" || driver === "local") && !isRemoteOrTmpfs(options);
+}
+
+/** Whether the data is not on the node's disk. The local driver can also mount a network file system, or memory. */
+function isRemoteOrTmpfs({ type = "", o = "" }: Readonly<Record<string, string>>): boolean {
+  return /^(nfs4?|cifs|smb3?|ceph|glusterfs|lustre|davfs|9p|fuse\..+|tmpfs)$/.test(type) || /(^|,)addr=/.test(o);
+}
+
+export function hasOneSlot({ mode }: ServiceSpec): boolean {
+  if (mode === undefined) return true;
+  if (mode.$case === "replicated") return mode.value.replicas <= 1;
+  return mode.$case === "replicatedJob" && mode.value.totalCompletions <= 1;
+}
