@@ -23,15 +23,14 @@ export class DaemonError extends CliError {
   constructor(status: number, message: string, code?: string) {
     super(`Error response from daemon: ${message}`);
     this.status = status;
-    this.code = (code as ErrorCode | undefined) ?? olderErrors.find(([text]) => text.test(message))?.[1];
+    this.code = (code as ErrorCode | undefined) ?? dockerErrors.find(([text]) => text.test(message))?.[1];
   }
 }
 
-/** Docker and older releases send no code. Their texts no longer change, and become a code here. @compat 0.3 */
-const olderErrors: readonly (readonly [RegExp, ErrorCode])[] = [
+/** Docker sends no code. Scripts match its texts, so they do not change, and become a code here. */
+const dockerErrors: readonly (readonly [RegExp, ErrorCode])[] = [
   [/update out of sequence/, "stale-version"],
   [/^page not found$/, "unknown-route"],
-  [/its unlock key/, "needs-unlock-key"],
   [/could not (choose an|find the system's) IP address/, "no-advertise-address"],
 ];
 

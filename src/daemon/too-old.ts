@@ -3,19 +3,19 @@
 import { listSome } from "../base/index.js";
 import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { nodeName } from "../model/index.js";
-import { tooOldText, type View } from "../store/index.js";
+import { oldestRunningLevel, tooOldText, type View } from "../store/index.js";
 
 const namesShownMax = 10;
 
 /**
- * Returns the refusal if a release before 0.3 leads. Such a leader sends no level. The stored levels cannot tell,
- * because they stay low for a moment after all nodes were upgraded at once.
+ * Returns the refusal if an earlier release leads, and a manager that is too old keeps the swarm's level down. A leader of
+ * this release refuses such managers itself. Its swarm's level stays low for a moment after all nodes were upgraded at once.
  */
 export function tooOldManagersIn(state: SessionState | undefined): string | undefined {
-  if (state === undefined || state.level !== undefined) return undefined;
+  if (state === undefined || (state.leaderLevel ?? state.level ?? 0) >= oldestRunningLevel) return undefined;
   return (
-    "the swarm has managers of Skep 0.2 or older, which cannot run beside 0.5: " +
-    "upgrade all nodes to 0.3 first, and install that release on this node too"
+    "the swarm has managers of Skep 0.3 or older, which cannot run beside 0.6: " +
+    "upgrade all nodes to 0.4 or 0.5 first, and install that release on this node too"
   );
 }
 

@@ -40,7 +40,7 @@ export interface Explanation {
   readonly NetworkWarnings?: readonly ExplainedNetworkWarning[];
   /** What features did last, and why they do not act. Absent: there are no notes. */
   readonly Notes?: readonly ExplainedNote[];
-  /** The problems of the service, of its nodes and volumes, and of the whole swarm. Optional for @compat 0.3 */
+  /** The problems of the service, of its nodes and volumes, and of the whole swarm. Absent in the rows of a board. */
   readonly Problems?: readonly Problem[];
   /** How many other problems the swarm has. */
   readonly OtherProblems?: number;

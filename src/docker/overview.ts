@@ -17,13 +17,13 @@ export type OverviewLine = OverviewChange | OverviewBatchEnd;
 
 export interface OverviewBatchEnd {
   readonly At: number;
-  /** The stream has the table `problems`. Absent from an older leader. @compat 0.3 */
-  readonly ListsProblems?: true;
+  /** The stream has the table `problems`. Boards of 0.4 and 0.5 ask for this. */
+  readonly ListsProblems: true;
 }
 
 /** A row of an object that can have problems. */
 export interface Judged {
-  /** That of the object's worst problem. Absent from an older leader. @compat 0.3 */
+  /** That of the object's worst problem. */
   readonly Severity?: ProblemSeverity | "none";
 }
 

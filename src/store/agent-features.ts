@@ -10,7 +10,7 @@ import { newestLevel, nodeLevel } from "./format.js";
 export const oldestRunningLevel = newestLevel - 2;
 
 /** The refusal of a node that runs a release below `oldestRunningLevel`. */
-export const tooOldText = "the node runs Skep 0.2 or older, which cannot run beside 0.5: upgrade that node";
+export const tooOldText = "the node runs Skep 0.3 or older, which cannot run beside 0.6: upgrade that node";
 
 /** The first level with each feature. An older agent ignores the orders and the fields of the feature. */
 export const firstLevels = {
@@ -22,8 +22,6 @@ export const firstLevels = {
   verifyVolumes: 4,
   countTraffic: 4,
   serveSites: 4,
-  pullForMove: 4,
-  quiesce: 4,
   backups: 4,
   keepAnonymousVolumes: 4,
   checkMounts: 4,

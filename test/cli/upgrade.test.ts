@@ -18,7 +18,8 @@ type Host = ReturnType<typeof hostOf>;
 /** Names that begin with m are managers, and m1 leads. `after` runs after each installation. */
 function swarmOf(names: string, after: (name: string) => void = () => {}) {
   const hosts: Record<string, Host> = Object.fromEntries(names.split(" ").map((name) => [name, hostOf(name)]));
-  const swarm = { leader: "m1", installed: [] as string[], host: (name: string) => hosts[name] as Host, upgrade };
+  const hostNamed = (name: string) => hosts[name] as Host;
+  const swarm = { leader: "m1", release: "2.0.0", installed: [] as string[], host: hostNamed, upgrade };
   const nodeOf = ({ name, isManager, isDown }: Host) => ({
     ID: name,
     Spec: { Role: isManager ? "manager" : "worker" },
@@ -37,9 +38,9 @@ function swarmOf(names: string, after: (name: string) => void = () => {}) {
     return { Node, Swarm: { Leader: {}, Raft: { AppliedIndex: 9 - host.lag } }, Warnings: [] };
   };
   const run = (host: Host, name = ""): string => {
-    if (name.startsWith("unpacking")) return build("2.0.0");
+    if (name.startsWith("unpacking")) return build(swarm.release);
     if (name.startsWith("installing")) {
-      host.version = "2.0.0";
+      host.version = swarm.release;
       swarm.installed.push(host.name);
       after(host.name);
     }
@@ -76,8 +77,8 @@ describe("swarm upgrade", () => {
       const { code, out } = await swarm.upgrade(flags.trim());
       const renamed = out
         .replace(/\bm(?=\d)/g, "h")
-        .replaceAll("1.0.0", "0.4.0")
-        .replaceAll("2.0.0", "0.5.0");
+        .replaceAll("1.0.0", "0.5.0")
+        .replaceAll("2.0.0", "0.6.0");
       expect([code, missingLines(shown, renamed)], renamed).toEqual([0, []]);
     }
     expect(swarm.installed).toHaveLength(3);
@@ -91,10 +92,18 @@ describe("swarm upgrade", () => {
     expect(swarm.installed).toEqual(["m2", "m3", "m1", ...workers]);
   });
 
-  it("upgrades the releases 0.2 and 0.3, which call themselves 0.1.0", async () => {
-    const swarm = swarmOf("m1 m2 m3");
-    swarm.host("m2").version = "0.1.0";
-    expect(await swarm.upgrade()).toMatchObject({ code: 0, err: "" });
+  it.each([
+    ["0.3", false, ""],
+    [
+      "0.2",
+      true,
+      "m2 runs Skep 0.2 or older, which cannot run beside 0.5.0. Upgrade all nodes to 0.3 first\nNothing was changed.\n",
+    ],
+  ])("tells whether %s, which calls itself 0.1.0, can be upgraded to 0.5", async (_, isTooOld, err) => {
+    const swarm = Object.assign(swarmOf("m1 m2 m3"), { release: "0.5.0" });
+    for (const name of ["m1", "m2", "m3"]) swarm.host(name).version = "0.1.0";
+    Object.assign(swarm.host("m2"), { isTooOld });
+    expect(await swarm.upgrade()).toMatchObject({ code: isTooOld ? 1 : 0, err });
   });
 
   it("follows a change of the leader", async () => {
@@ -157,11 +166,7 @@ describe("swarm upgrade", () => {
     [{ id: "other" }, "", "w1: ssh://w1 is another node. Name its login with --ssh w1="],
     [{ pid: 0 }, "", "w1: systemd does not run its daemon"],
     [{ version: "10.0.0" }, "", "w1 runs 10.0.0, which is newer than 2.0.0"],
-    [
-      { version: "0.1.0", isTooOld: true },
-      "",
-      "w1 runs Skep 0.2 or older, which cannot run beside 2.0.0. Upgrade all nodes to 0.3",
-    ],
+    [{ version: "0.1.0" }, "", "w1 runs Skep 0.3 or older, which cannot run beside 2.0.0. Upgrade all nodes to 0.4"],
     [{}, "--skip w9", "--skip: node w9 not found"],
     [{}, "--ssh w9=ssh://x", "--ssh: node w9 not found"],
     [{}, "--plan", ""],

@@ -39,8 +39,13 @@ describe("every field in proto/ beyond format 1", () => {
         .trim()
         .split("\n"),
     );
-  const [first, third, fourth] = [pathsIn("format-1.txt"), pathsIn("format-2-and-3.txt"), pathsIn("format-4.txt")];
-  const levelsOf = (path: string) => (third.has(path) ? [2, 3] : fourth.has(path) ? [4] : [newestLevel]);
+  const first = pathsIn("format-1.txt");
+  const released = [
+    { paths: pathsIn("format-2-and-3.txt"), levels: [2, 3] },
+    { paths: pathsIn("format-4.txt"), levels: [4] },
+    { paths: pathsIn("format-5.txt"), levels: [5] },
+  ];
+  const levelsOf = (path: string) => released.find(({ paths }) => paths.has(path))?.levels ?? [newestLevel];
   const added = storedPaths().filter(({ path }) => !first.has(path));
   // The fields of a new message come with the message, unless a later release added them.
   const isTop = (path: string): boolean =>

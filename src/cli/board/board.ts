@@ -13,8 +13,6 @@ export interface Board extends Tables {
   readonly sites: readonly SiteRoute[] | null;
   /** Why the rows may be out of date. Empty while they are current. */
   readonly stale: string;
-  /** False: the leader has no list, and `problems` is empty whatever is wrong. @compat 0.3 */
-  readonly listsProblems: boolean;
 }
 
 export type Tables = { readonly [T in keyof OverviewRows]: ReadonlyMap<string, OverviewRows[T]> };
@@ -56,7 +54,6 @@ export const emptyBoard: Board = {
   networks: new Map(),
   volumes: new Map(),
   problems: new Map(),
-  listsProblems: false,
   atMs: 0,
   events: [],
   usage: { Nodes: {}, Services: {}, Tasks: {} },
@@ -77,11 +74,11 @@ export function applyUpdate(board: Board, { changes = [], events = [], ...rest }
 
 /** The update that turns an empty board into this board. */
 export function toSnapshotUpdate(board: Board): Required<BoardUpdate> {
-  const { atMs, events, usage, sites, stale, listsProblems } = board;
+  const { atMs, events, usage, sites, stale } = board;
   const changes = tableNames.flatMap((Table) =>
     [...board[Table].values()].map((Row) => ({ Table, ID: Row.ID, Row }) as OverviewChange),
   );
-  return { atMs, events, usage, sites, stale, listsProblems, changes };
+  return { atMs, events, usage, sites, stale, changes };
 }
 
 /** Adds a removal for each row of the board that `all` lacks. */

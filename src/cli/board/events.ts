@@ -32,7 +32,7 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
       const [health, text = ""] = reachabilityNote(before, Row) ?? [];
       if (health)
         events.push({ atMs: after.atMs, kind: "node", id: ID, name: Row.Name, health, text, isReachability: true });
-      add("node", Row, nodeNotes(before.nodes.get(ID), Row, after.atMs));
+      add("node", Row, nodeNotes(before.nodes.get(ID), Row));
     } else if (Table === "services") add("service", Row, serviceNotes(before.services.get(ID), Row));
     else if (Table === "volumes") add("volume", Row, volumeNotes(before.volumes.get(ID), Row));
     else if (!before.networks.has(ID)) add("network", Row, [["ok", "was created"]]);
@@ -49,10 +49,10 @@ const kinds = { nodes: "node", services: "service", networks: "network", volumes
 
 type EventNote = readonly [health: Health, text: string, storedMs?: number];
 
-function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview, nowMs: number): Generator<EventNote> {
+function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview): Generator<EventNote> {
   const { State, Message, Availability, Role, Manager } = node;
   if (old?.State !== State || old.Message !== Message) {
-    const health = nodeHealth(node, nowMs);
+    const health = nodeHealth(node);
     yield [health, `is ${health === "busy" ? "joining" : State}${Message && `: ${Message}`}`, node.Since];
   }
   if (old === undefined) return;

@@ -137,7 +137,7 @@ export class BoardFeed {
   }
 
   #publishBatch(changes: readonly OverviewChange[], end: OverviewBatchEnd, stale: string): void {
-    const update = { changes, atMs: end.At, stale, listsProblems: end.ListsProblems === true };
+    const update = { changes, atMs: end.At, stale };
     const after = applyUpdate(this.#board, update);
     const events = eventsBetween(this.#board, after, changes);
     this.#publish({ ...update, events }, applyUpdate(after, { events }));

@@ -4,7 +4,7 @@ import { plural } from "../../base/index.js";
 import type { Problem as Listed } from "../../docker/index.js";
 import { startText } from "../problems.js";
 import type { Board } from "./board.js";
-import { nodeHealth, nodeProblem, type Problem, serviceHealth, serviceProblem, volumeProblem } from "./health.js";
+import { type Problem, serviceHealth, serviceProblem, volumeProblem } from "./health.js";
 import { byName } from "./select.js";
 import { volumeHealth } from "./volumes.js";
 
@@ -12,18 +12,13 @@ const types = ["swarm", "node", "service", "volume", "registry"];
 
 /** The worst problems come first. Objects that only start, roll out or move come last, as `busy`. */
 export function listProblems(board: Board): readonly Problem[] {
-  const { nodes, services, volumes, atMs, listsProblems } = board;
-  // The board judges the rows itself only for a leader of an earlier release, which has no list. @compat 0.3
-  const shown = listsProblems ? ["busy"] : ["failed", "warning", "busy"];
+  const { services, volumes, atMs } = board;
   const all = [
     ...leaderProblems(board),
-    ...byName([...nodes.values()].filter((node) => shown.includes(nodeHealth(node, atMs))))
-      .map((node) => nodeProblem(node, atMs))
-      .filter(({ health }) => health !== "busy"),
-    ...byName([...services.values()].filter((service) => shown.includes(serviceHealth(service)))).map((service) =>
+    ...byName([...services.values()].filter((service) => serviceHealth(service) === "busy")).map((service) =>
       serviceProblem(service, atMs),
     ),
-    ...byName([...volumes.values()].filter((volume) => shown.includes(volumeHealth(volume)))).map(volumeProblem),
+    ...byName([...volumes.values()].filter((volume) => volumeHealth(volume) === "busy")).map(volumeProblem),
   ];
   return ["failed", "warning", "busy"].flatMap((wanted) => all.filter(({ health }) => health === wanted));
 }

@@ -104,7 +104,7 @@ function nodeTable(board: Board): Table {
       kind: "node",
       id: node.ID,
       name: node.Name,
-      health: nodeHealth(node, board.atMs),
+      health: nodeHealth(node),
       cells: [
         node.State === "ready" && node.Availability !== "active" ? node.Availability : node.State,
         node.Manager === "leader" || node.Manager === "unreachable" ? node.Manager : node.Role,

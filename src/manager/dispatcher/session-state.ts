@@ -69,5 +69,6 @@ function sharedState(view: View, managers: readonly ManagerPeer[]): Shared {
     ...(cluster?.spec?.diskLimit && { diskLimit: cluster.spec.diskLimit }),
     moveIn: cluster?.moveIn && stateForNodes(view.table("service").all()),
     level: cluster?.level || newestLevel,
+    leaderLevel: newestLevel,
   };
 }

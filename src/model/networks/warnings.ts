@@ -16,7 +16,7 @@ export function overlayFault({ description }: Node): string | undefined {
   return ["", notProbedText, noKernelText].includes(missing) ? undefined : missing;
 }
 
-/** `port`: such as `5000/tcp`. An older node takes the clients, and its text lacks the last clause. @compat 0.3 */
+/** `port`: such as `5000/tcp`. */
 export function portConflictWarning(port: string, address: string): string {
   return `published port ${port} on ${address} is held by another program, which keeps its clients`;
 }

@@ -68,7 +68,7 @@ export function recordAfterDeploy(
   const { restart } = task;
   const backoffMs = Math.max(1, policy.delayMs);
   if (restart === undefined || restart.backoffMs <= backoffMs) return undefined;
-  // An older release stores no version, but a task's row does not change while it waits. @compat 0.3
+  // A row of format 3 has no version, but a task's row does not change while it waits.
   if ((restart.specVersion ?? task.meta?.version ?? specVersion) >= specVersion) return undefined;
   const notBeforeMs = Math.min(millis(restart.notBefore), Math.max(nowMs, createdAtMs(task) + policy.delayMs));
   return { ...restart, backoffMs, notBefore: restart.notBefore && wallTime(notBeforeMs) };

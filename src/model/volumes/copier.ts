@@ -14,7 +14,7 @@ export interface VolumeCopier {
    * @throws SwarmError with a sentence for users
    */
   copy(order: CopyOrder, onProgress: (progress: CopyProgress) => void, signal: AbortSignal): Promise<void>;
-  /** Makes sure that the node's engine has the image. An older agent is not asked. @compat 0.3 */
+  /** Makes sure that the node's engine has the image. */
   pull(
     order: Omit<CopyOrder, "isFinal">,
     image: { readonly image: string; readonly registryAuth: string },

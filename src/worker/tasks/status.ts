@@ -74,7 +74,7 @@ function containerStatus(
   return { containerId: container.id, ...pidAndExitCode(container.state), anonymousVolumes };
 }
 
-/** The status of a running task that an earlier release started, with what it did not report. @compat 0.3 */
+/** The status of a running task that release 0.3 started, with what it did not store. */
 export function withAnonymousVolumes(status: TaskStatus, container: ObservedContainer): TaskStatus | undefined {
   if (status.state !== TaskState.RUNNING || "kind" in container || !container.anonymous) return undefined;
   if (status.container === undefined || status.container.anonymousVolumes) return undefined;

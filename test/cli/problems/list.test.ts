@@ -2,14 +2,13 @@
 
 import { expect, test } from "vitest";
 import { wallTime } from "../../../src/base/index.js";
-import { applyUpdate } from "../../../src/cli/board/board.js";
 import { serviceHealth } from "../../../src/cli/board/health.js";
 import { listProblems } from "../../../src/cli/board/problems.js";
 import { statusText } from "../../../src/cli/commands/system/status.js";
 import { swarmFindings } from "../../../src/cli/doctor/rules/swarm.js";
-import type { Explanation, OverviewChange, SystemStatus } from "../../../src/docker/index.js";
+import type { Explanation, SystemStatus } from "../../../src/docker/index.js";
 import { AccessRole, Credential } from "../../../src/gen/skep/v1/access.js";
-import { NodeState, UpdateState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
+import { UpdateState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import { stackLabel } from "../../../src/model/index.js";
 import { aNode, aService, aTask, putService } from "../../support/memory.js";
@@ -178,24 +177,6 @@ test("without a leader the status gives no number", async () => {
   expect(statusText(status, 0)).toContain("health  unknown: the leader is of an earlier release, or does not answer");
   const { Leader: _, ...Swarm } = ownStatus.Swarm;
   expect(statusText({ ...status, Swarm }, 0)).toContain("health  unknown: there is no leader");
-});
-
-test("a board judges the rows of an earlier release itself", async () => {
-  const { change, openFeed } = await healthySwarm();
-  await change(({ tx }) => tx.put("node", aNode({ hostname: "h3", node: { status: { state: NodeState.DOWN } } })));
-  await change((scene) => failTask(scene));
-  const { board } = await openFeed();
-  const changes = (["nodes", "services"] as const).flatMap((Table) =>
-    [...board[Table].values()].map((row) => {
-      const { Severity: _, ...Row } = row;
-      return { Table, ID: Row.ID, Row } as OverviewChange;
-    }),
-  );
-  const older = applyUpdate({ ...board, problems: new Map() }, { changes, listsProblems: false });
-  expect(listProblems(older)).toMatchObject([
-    { title: "h3 is down." },
-    { title: expect.stringContaining("web: 0 of 1 task running, 1 failing.") },
-  ]);
 });
 
 test("from 10,000 tasks on, readers cause no scan, and a scan in the background finds a new problem", async () => {

@@ -89,7 +89,7 @@ describe("a session", () => {
     expect(statusOf("joining")).toMatchObject({ state: NodeState.DOWN, message: tooOldText });
     await leader.clock.advance(30_000);
     expect(statusOf("n")).toMatchObject({ state: NodeState.DOWN, message: tooOldText });
-    new FakeAgent(leader, "n", { description: { level: 3 } }).keepBeating();
+    new FakeAgent(leader, "n", { description: { level: 4 } }).keepBeating();
     await leader.clock.settle();
     expect(statusOf("n")).toMatchObject({ state: NodeState.READY, suspended: false, message: "" });
     await leader.stop();

@@ -86,7 +86,7 @@ export const restore = verb({
   },
 });
 
-/** False: the home is up, or there is none. The leader checks again, but an older leader does not. @compat 0.3 */
+/** False: the home is up, or there is none. The leader checks again. */
 async function askWhetherHomeIsOff(name: string, mayAsk: boolean, client: Client, world: World): Promise<boolean> {
   const records = await client
     .get<readonly VolumeRecord[]>("/skep/v1/volume-records")

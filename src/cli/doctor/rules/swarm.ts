@@ -47,7 +47,7 @@ function memberVerdicts({ status, info, nodes }: SkepFacts, listed?: readonly Pr
     const remedy = `Check that the managers run at ${Member.Managers.join(", ")}`;
     problems.push(failure("no-session", "The node has no session with a manager", remedy));
   }
-  // The node knows these before its manager does. An older node names them only among its warnings. @compat 0.3
+  // The node knows these before its manager does.
   const network = [
     ...new Set([...(node.NetworkWarnings ?? []), ...warningsOf(nodes.find(({ ID }) => ID === node.NodeID))]),
   ];

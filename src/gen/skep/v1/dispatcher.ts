@@ -343,7 +343,11 @@ export interface SessionState {
     | string
     | undefined;
   /** A node that loses its leader looks for the next one at a random moment within this time. Absent: at once. */
-  readonly reconnectSpreadMs?: number | undefined;
+  readonly reconnectSpreadMs?:
+    | number
+    | undefined;
+  /** The highest level that the leader reads. Leaders below level 6 send none. */
+  readonly leaderLevel?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2760,6 +2764,7 @@ function createBaseSessionState(): SessionState {
     onlyCopies: [],
     diskLimit: undefined,
     reconnectSpreadMs: undefined,
+    leaderLevel: undefined,
   };
 }
 
@@ -2797,6 +2802,9 @@ export const SessionState = {
     }
     if (message.reconnectSpreadMs !== undefined) {
       writer.uint32(256).uint32(message.reconnectSpreadMs);
+    }
+    if (message.leaderLevel !== undefined) {
+      writer.uint32(264).uint32(message.leaderLevel);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2886,6 +2894,13 @@ export const SessionState = {
 
           message.reconnectSpreadMs = reader.uint32();
           continue;
+        case 33:
+          if (tag !== 264) {
+            break;
+          }
+
+          message.leaderLevel = reader.uint32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2916,6 +2931,7 @@ export const SessionState = {
     message.onlyCopies = object.onlyCopies?.map((e) => e) || [];
     message.diskLimit = object.diskLimit ?? undefined;
     message.reconnectSpreadMs = object.reconnectSpreadMs ?? undefined;
+    message.leaderLevel = object.leaderLevel ?? undefined;
     return message;
   },
 };

@@ -2,7 +2,7 @@
 
 import { type Clock, isKind, isNoSpace, messageOf, newId, type Random, SwarmError, Wake } from "../../../base/index.js";
 import { Quiesce, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.js";
-import type { ArchiveResult, BackupMode, CopyProgress, VolumeMoves } from "../../../model/index.js";
+import type { ArchiveResult, BackupMode, VolumeMoves } from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
 import type { Copier } from "./copier.js";
 import type { ProgressReporter } from "./events.js";
@@ -51,12 +51,11 @@ export class Backup {
   }
 
   async #send(mode: BackupMode): Promise<Outcome> {
-    const { store, moves, jobs } = this.#modules;
+    const { store, moves } = this.#modules;
     const { volume } = this.#key;
     const isHome = store.table("volume").get(volume)?.home === this.#nodeId;
-    const canQuiesce = jobs.can(this.#nodeId, "quiesce");
     if (mode === "snapshot" && isHome && moves.describe(volume).services.length > 0) {
-      const outcome = await (canQuiesce ? this.#takeSnapshot() : this.#takeSnapshotOnOlderNode()).catch(withStopHint);
+      const outcome = await this.#takeSnapshot().catch(withStopHint);
       await this.#estimate({ step: TransferStep.PREPARE, isSnapshot: true })
         .then((totalBytes) => this.#pack({ isSnapshot: true }, totalBytes))
         .catch(withStopHint);
@@ -68,15 +67,12 @@ export class Backup {
       await this.#pack({}, totalBytes);
       return { warnings: [liveWarning] };
     }
-    if (isHome && canQuiesce) {
+    if (isHome) {
       this.#reporter.progress("stopping");
       return outcomeOf("stopped", await this.#pack({ quiesce: Quiesce.STOP }, totalBytes));
     }
-    if (isHome) await this.#whileTasksAreDown(() => this.#pack({ isFinal: true }, totalBytes));
-    else {
-      await this.#step({ step: TransferStep.CHECK, isFinal: true }).catch(withLiveHint);
-      await this.#pack({ isFinal: true }, totalBytes);
-    }
+    await this.#step({ step: TransferStep.CHECK, isFinal: true }).catch(withLiveHint);
+    await this.#pack({ isFinal: true }, totalBytes);
     return { warnings: [] };
   }
 
@@ -94,32 +90,6 @@ export class Backup {
     const { result, whyStopped } = await snapshot.take();
     if (whyStopped === undefined) return outcomeOf("paused", result);
     return outcomeOf("stopped", result, [`${whyStopped}, so the tasks were stopped instead`]);
-  }
-
-  /** Makes the staging copy on an older node. Such a node can neither pause its tasks nor copy by itself. */
-  async #takeSnapshotOnOlderNode(): Promise<Outcome> {
-    const { signal, progress } = this.#reporter;
-    const order = { ...this.#key, from: this.#nodeId, to: this.#nodeId, isSnapshot: true };
-    const copy = (isFinal: boolean): Promise<void> => {
-      const report = ({ doneBytes, totalBytes }: CopyProgress): void =>
-        progress(isFinal ? "stopping" : "copying", doneBytes, totalBytes);
-      return this.#modules.copier.copy({ ...order, isFinal }, report, signal);
-    };
-    await copy(false);
-    // The second pass brings what the tasks wrote during the first, so they stop for a shorter time.
-    await copy(false);
-    await this.#whileTasksAreDown(() => copy(true));
-    return { warnings: [] };
-  }
-
-  async #whileTasksAreDown(work: () => Promise<unknown>): Promise<void> {
-    const { volume } = this.#key;
-    this.#reporter.progress("stopping");
-    const atHome = (home: string): Promise<unknown> => {
-      if (home !== this.#nodeId) throw new SwarmError("Aborted", `volume ${volume} was moved during the backup`);
-      return work();
-    };
-    await this.#modules.moves.quiesce(volume, atHome, this.#reporter.signal);
   }
 
   async #estimate(order: StepOrder): Promise<number> {

@@ -64,7 +64,7 @@ export class Copier implements VolumeCopier {
     signal: AbortSignal,
   ): Promise<void> {
     const { jobs } = this.#modules;
-    if (jobs.can(to, "pullForMove")) await jobs.run(to, { step: TransferStep.PULL, volume, moveId, ...image }, signal);
+    await jobs.run(to, { step: TransferStep.PULL, volume, moveId, ...image }, signal);
   }
 
   async isSame({ moveId, volume, from, to }: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<boolean> {

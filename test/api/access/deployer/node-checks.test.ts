@@ -2,11 +2,10 @@
 
 import { expect, test } from "vitest";
 import { AccessRole, Credential } from "../../../../src/gen/skep/v1/access.js";
-import { Node, Task, TaskState } from "../../../../src/gen/skep/v1/objects.js";
+import { Task, TaskState } from "../../../../src/gen/skep/v1/objects.js";
 import { findService } from "../../../../src/manager/control/index.js";
 import { taskAssignment } from "../../../../src/manager/dispatcher/task-assignment.js";
 import { revisionId, revisionOf, serviceConfinement } from "../../../../src/store/index.js";
-import { workerId } from "../../fixture.js";
 import { accepted, service, twoStacks, volume } from "./swarm.js";
 
 async function start() {
@@ -57,29 +56,6 @@ test("a short name that could start an image's id gets its tag", async () => {
   const { ci, update, assignment } = await start();
   await update(ci, web({ Image: "db" }));
   expect(assignment().spec?.container?.image).toBe("db:latest");
-});
-
-test("a change is refused while a task runs on an agent that could not start its successor", async () => {
-  const { ci, shop, writer, update } = await start();
-  const setLevel = (level: number) =>
-    writer.update((tx) => {
-      const row = tx.table("node").get(workerId);
-      tx.put("node", Node.fromPartial({ ...row, description: { ...row?.description, level } }));
-    });
-  const task = {
-    id: "t",
-    serviceId: shop.service,
-    revision: 1,
-    slot: 1,
-    nodeId: workerId,
-    desiredState: TaskState.RUNNING,
-  };
-  await writer.update((tx) => tx.put("task", Task.fromPartial(task)));
-  await setLevel(3);
-  expect(await update(ci, web({ Args: ["a"] }))).toMatchObject(accepted);
-  expect((await update(ci, web(volume("shop_data")))).message).toContain("has a task on h2, whose Skep is too old");
-  await setLevel(4);
-  expect(await update(ci, web(volume("shop_data")))).toMatchObject(accepted);
 });
 
 test("a change from before 0.4 is checked if its author is a deployer", async () => {

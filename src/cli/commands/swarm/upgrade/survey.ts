@@ -58,6 +58,11 @@ export async function surveyNodes(
       throw new CliError(
         `${name} runs ${version}, which is newer than ${build.version}. Add --allow-downgrade to go back`,
       );
+    // The releases before 0.4 all call themselves 0.1.0.
+    if (version === "0.1.0" && compareVersions(build.version, "0.6.0") >= 0)
+      throw new CliError(
+        `${name} runs Skep 0.3 or older, which cannot run beside ${build.version}. Upgrade all nodes to 0.4 first`,
+      );
     if (compareVersions(build.version, "0.5.0") >= 0 && (await isBeforeThirdRelease(machine, version)))
       throw new CliError(
         `${name} runs Skep 0.2 or older, which cannot run beside ${build.version}. Upgrade all nodes to 0.3 first`,

@@ -15,7 +15,7 @@ import { UsageCharts } from "../parts/usage-charts.js";
 import type { Session } from "../server.js";
 
 export function NodePage({ board, allowsChanges, identity, node }: Session & { node: NodeOverview }) {
-  const health = nodeHealth(node, board.atMs);
+  const health = nodeHealth(node);
   const disk = fullestDiskOf(board.usage, node);
   const about = [nodeRole(node), node.Addr, `engine ${node.EngineVersion || "unknown"}`, node.ID];
   return (

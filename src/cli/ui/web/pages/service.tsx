@@ -105,7 +105,7 @@ function Reasons({ board, service }: { board: Board; service: ServiceOverview })
   const { Update: _, Notes: __, ...Explanation } = service.Explanation;
   const details = serviceProblem({ ...service, Explanation }, board.atMs);
   const hasDetails = details.reasons.length > 0 && !(activeRollout(service) && details.health === "busy");
-  const listed = board.listsProblems ? problemsOf(board, "service", service.ID) : [];
+  const listed = problemsOf(board, "service", service.ID);
   // Tasks of two revisions wait separately, but the nodes often refuse them for the same reasons.
   const distinct = new Map(Explanation.Waits.map((wait) => [JSON.stringify(wait.Nodes), wait]));
   return (

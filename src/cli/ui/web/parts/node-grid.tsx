@@ -73,7 +73,7 @@ function NodeCard(props: {
 }) {
   const { board, node, tasks, columns, isFirst } = props;
   const [element, isNear] = useNearScreen();
-  const health = nodeHealth(node, board.atMs);
+  const health = nodeHealth(node);
   const isDrawn = isFirst || isNear;
   const used = board.usage.Nodes[node.ID];
   const [hostUse, disk] = [hostUseOf(board.usage, node), fullestDiskOf(board.usage, node)];
