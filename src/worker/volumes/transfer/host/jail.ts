@@ -18,6 +18,12 @@ export const inside = { volume: "/volume", copy: "/copy", notes: "/notes" } as c
 /** The host's folders from which a confined program can be run. */
 export const systemFolders = ["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64"] as const;
 
+/**
+ * The jail writes to this file descriptor just before it starts the program. The exit code cannot tell a failure of
+ * `unshare` or `mount` from one of the program.
+ */
+export const readyFd = 5;
+
 export const rsyncConfigPath = "/etc/rsyncd.conf";
 const rsyncConfig = `log file = /dev/null
 reverse lookup = no
@@ -57,7 +63,7 @@ if [ "$1" = tar ]; then
   cp /etc/passwd /etc/group $root/etc 2>/dev/null || :
   mount -n --bind /proc/$$/fd $root/proc/self/fd
 fi
-exec chroot $root sh -c 'cd "$0" && exec "$@"' $start "$@"`;
+exec chroot $root sh -c 'cd "$0" && echo >&${readyFd} && exec "$@" ${readyFd}>&-' $start "$@"`;
 
 /** Wraps a command, so that it sees only these folders. */
 export function confined(command: readonly string[], { volume = "", copy = "", notes = "" }: Folders): string[] {

@@ -5,7 +5,7 @@ import type { Duplex, Readable, Writable } from "node:stream";
 import { findPrograms, killGroup, pathFolders, startSupervised } from "../../../../base/host/index.js";
 import { drained, isNoSpace, SwarmError } from "../../../../base/index.js";
 import type { Bytes } from "../files.js";
-import { confined, type Folders, systemFolders } from "./jail.js";
+import { confined, type Folders, readyFd, systemFolders } from "./jail.js";
 
 /** Each program with the package that has it. */
 const packages = {
@@ -26,7 +26,7 @@ const messageLengthMax = 400;
 export type Command = readonly [keyof typeof packages, ...string[]];
 
 export interface Exit {
-  /** -1: a signal ended the program. */
+  /** -1: a signal ended the program, or it never ran. */
   readonly code: number;
   /** The start of its error output, on one line. */
   readonly message: string;
@@ -63,8 +63,15 @@ export function start(command: Command, { signal, folders, usesSocket = false }:
     cwd: "/",
     // Without TZ, find looks for the time zone's file for each entry, which doubles its time.
     env: { PATH: searchPath().join(delimiter), LC_ALL: "C", TZ: "UTC0" },
-    stdio: usesSocket ? ["ignore", "ignore", "pipe", "pipe", "pipe"] : ["pipe", "pipe", "pipe", "ignore", "pipe"],
+    stdio: usesSocket
+      ? ["ignore", "ignore", "pipe", "pipe", "pipe", "pipe"]
+      : ["pipe", "pipe", "pipe", "ignore", "pipe", "pipe"],
   });
+  let hasRun = folders === undefined;
+  child.stdio
+    .at(readyFd)
+    ?.on("data", () => (hasRun = true))
+    .on("error", () => undefined);
   const input = child.stdio[usesSocket ? 3 : 0] as Duplex;
   const output = child.stdio[usesSocket ? 3 : 1] as Duplex;
   // A program that ends early does not read its input. Its exit code tells why.
@@ -82,7 +89,11 @@ export function start(command: Command, { signal, folders, usesSocket = false }:
   signal.addEventListener("abort", kill, { once: true });
   const exit = new Promise<Exit>((resolve) => {
     child.once("error", (error) => resolve({ code: -1, message: error.message }));
-    child.once("close", (code) => resolve({ code: code ?? -1, message: oneLine(stderrText) }));
+    child.once("close", (code) => {
+      const message = oneLine(stderrText);
+      if (hasRun || code === null) resolve({ code: code ?? -1, message });
+      else resolve({ code: -1, message: `${command[0]} could not be started apart from the host's files: ${message}` });
+    });
   }).finally(() => signal.removeEventListener("abort", kill));
   return { input, output, exit };
 }

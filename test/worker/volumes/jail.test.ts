@@ -1,0 +1,27 @@
+// tar and find end with 1 if a file changed while they read. A jail that fails ends with 1 too.
+
+import { expect, test } from "vitest";
+import { TransferOrder } from "../../../src/gen/skep/v1/transfer.js";
+import type { Bytes } from "../../../src/worker/volumes/transfer/files.js";
+import { run } from "../../../src/worker/volumes/transfer/host/programs.js";
+import { pack } from "../../../src/worker/volumes/transfer/host/tar.js";
+
+/** Without root, `unshare` ends with 1. With root, `mount` does, because it takes this name for a flag. */
+const volume = "--no-such-folder";
+const { signal } = new AbortController();
+
+test("a live backup whose jail fails is an error, and sends no checksum", async () => {
+  const sent: Uint8Array[] = [];
+  async function* pipe(outgoing: Bytes): Bytes {
+    for await (const bytes of outgoing) sent.push(bytes);
+    yield* [];
+  }
+  const packing = pack(volume, { labels: {}, idMapping: "" }, { order: TransferOrder.fromPartial({}), signal, pipe });
+  await expect(packing).rejects.toThrow("tar could not be started apart from the host's files: ");
+  expect(sent).toEqual([]);
+});
+
+test("a listing whose jail fails is an error, and not an empty volume", async () => {
+  const listing = run(["find", "."], { folders: { volume }, signal, tolerated: 1 });
+  await expect(listing).rejects.toThrow("find could not be started apart from the host's files: ");
+});
