@@ -2,6 +2,7 @@
 // because Node cannot enter a namespace.
 
 import { spawn } from "node:child_process";
+import { withUsualPriority } from "../../base/host/index.js";
 import { deferred, onAbort, SwarmError } from "../../base/index.js";
 import type { ExecProcess } from "../../engine/index.js";
 import type { DialPort } from "../exec.js";
@@ -59,8 +60,9 @@ exit($ways[0]{broken} ? 1 : 0);
 export const dialPort: DialPort = async ({ pid, containerId, port, addresses }, signal) => {
   const setns = setnsNumbers[process.arch];
   if (setns === undefined) throw new SwarmError("Unimplemented", `port-forward does not support ${process.arch}`);
-  const args = ["-e", program, ...[setns, pid, containerId, port].map(String), ...addresses];
-  const helper = spawn("perl", args, { cwd: "/", env: { PATH: process.env["PATH"] } });
+  const words = ["perl", "-e", program, ...[setns, pid, containerId, port].map(String), ...addresses];
+  const [shell = "", ...args] = withUsualPriority(words);
+  const helper = spawn(shell, args, { cwd: "/", env: { PATH: process.env["PATH"] } });
   const [connected, endedWell, exit] = [deferred(), deferred<boolean>(), deferred<number>()];
   const refuse = (text: string): void => connected.reject(new SwarmError("FailedPrecondition", text));
   helper.on("error", ({ message }) => refuse(`perl did not start: ${message}`));
