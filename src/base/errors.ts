@@ -39,7 +39,7 @@ export const httpStatusOf: Readonly<Record<ErrorKind, number>> = {
 };
 
 /**
- * Names the failures that a client or the audit trail reacts to, and that their kind does not tell apart. The API sends
+ * Names the failures that a client, the leader or the audit trail reacts to, and that their kind does not tell apart. The API sends
  * it as a header.
  */
 export type ErrorCode =
@@ -55,6 +55,7 @@ export type ErrorCode =
   | `needs-grant-${string}`
   | "outside-stacks"
   | "home-may-run"
+  | "long-pause"
   | "stack-locked"
   | "lock-lost"
   | "no-leader"
@@ -102,6 +103,10 @@ export function messageOf(error: unknown): string {
 
 export function isKind(error: unknown, kind: ErrorKind): error is SwarmError {
   return error instanceof SwarmError && error.kind === kind;
+}
+
+export function hasErrorCode(error: unknown, code: ErrorCode): error is SwarmError {
+  return error instanceof SwarmError && error.code === code;
 }
 
 export function asError(thrown: unknown): Error {

@@ -2,6 +2,7 @@
 // `stack deploy`, `explain`, the boards and the metrics. The CLI calls it only for Docker's own swarm. Pure.
 
 import { sortableMs } from "../base/index.js";
+import { isUnhealthyError } from "../model/index.js";
 import type { UpdateStatus } from "./service.js";
 import type { ServiceSpec } from "./service-spec.js";
 import type { SiteRoute } from "./sites.js";
@@ -325,7 +326,7 @@ function waitsForRetry(task: TaskFacts): boolean {
 
 /** How long an ended task was tried. The time until a first crash does not count, because it may have been a pull. */
 function tryMs(task: TaskFacts): number {
-  if (!task.isRetry && hasFailed(task) && !task.error?.includes("unhealthy container")) return 0;
+  if (!task.isRetry && hasFailed(task) && !isUnhealthyError(task.error)) return 0;
   return Math.max(0, task.sinceMs - Math.max(task.createdAtMs, task.notBeforeMs ?? 0));
 }
 

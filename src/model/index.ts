@@ -107,6 +107,7 @@ export {
   siteDrainMs,
 } from "./tasks/connection-draining.js";
 export { engineCrashedTwiceError, hasCrashedEngine } from "./tasks/engine-crashes.js";
+export * from "./tasks/errors.js";
 export * from "./tasks/exec.js";
 export { crashesEngine, validateHealthTest } from "./tasks/health.js";
 export { byTimestamp, LogSearch, withoutFilter } from "./tasks/log-search.js";

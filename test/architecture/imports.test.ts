@@ -1,7 +1,17 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { areaOf, mayImport, migrationEntries, type Violation, violations } from "./rules.js";
+import {
+  areaOf,
+  MATCHED_MESSAGE,
+  mayImport,
+  messageReaders,
+  migrationEntries,
+  programStarters,
+  startsPrograms,
+  type Violation,
+  violations,
+} from "./rules.js";
 import { fromsSeen, readSources, sourceFile } from "./source.js";
 
 const root = fileURLToPath(new URL("../../src", import.meta.url));
@@ -15,6 +25,13 @@ describe("the source tree", () => {
   test("lists no entry of the migration that is not used", () => {
     const users = files.filter(({ imports }) => imports.some(({ target }) => target.startsWith("migration/")));
     expect(users.map(({ path }) => path)).toEqual(expect.arrayContaining(Object.keys(migrationEntries)));
+  });
+
+  test("lists no file that starts no program, or that matches no message", () => {
+    const pathsOf = (found: typeof files) => found.map(({ path }) => path);
+    expect(pathsOf(files.filter(({ imports }) => startsPrograms(imports)))).toEqual(Object.keys(programStarters));
+    const readers = files.filter(({ path, code }) => path in messageReaders && MATCHED_MESSAGE.test(code));
+    expect(pathsOf(readers)).toEqual(Object.keys(messageReaders));
   });
 
   test("was fully scanned: files, areas and every import statement", () => {
@@ -85,6 +102,21 @@ describe("a planted violation is found", () => {
         says: /only model\/replacement\.ts reads what replaces what/,
       }),
     ),
+    {
+      title: "child_process beside a file that may use it",
+      tree: { "worker/host/dial-ports.ts": 'import { spawn } from "node:child_process";' },
+      says: /start programs with base\/host/,
+    },
+    ...[
+      'messageOf(error).includes("pause of")',
+      "task.status?.err.startsWith(`starting`)",
+      '/^no suitable/.test(task.wait?.reason ?? "")',
+      "/too long/i.exec(messageOf(error))",
+    ].map((code) => ({
+      title: `${code} beside a file that may match a message`,
+      tree: { "engine/docker/error.ts": code },
+      says: /matches the text of a message/,
+    })),
     { title: "a dynamic import", tree: { "store/a.ts": 'const x = await import("level");' }, says: /imports level/ },
     { title: "a re-export", tree: { "store/a.ts": 'export * from "pino";' }, says: /imports pino/ },
     { title: "a clock read in a core", tree: { "scheduler/a.ts": "const t = Date.now();" }, says: /uses Date\.now\(/ },

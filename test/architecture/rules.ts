@@ -109,6 +109,57 @@ const pureUses: Readonly<Record<string, readonly string[]>> = {
   "store/certificates/bundle.ts": ["node:crypto", "node:tls"],
 };
 
+/**
+ * The only files that may start a program themselves, each with its reason. Other files use `base/host`, which bounds a
+ * program, ends it with the daemon, and takes the daemon's raised priority from it.
+ */
+export const programStarters: Readonly<Record<string, string>> = {
+  "base/host/run-program.ts": "starts short programs for the others",
+  "base/host/supervised.ts": "starts long programs for the others",
+  "cli/host/ssh/connection.ts": "the CLI has no raised priority, and shares its terminal",
+  "cli/host/ssh/pool.ts": "the CLI has no raised priority, and shares its terminal",
+  "cli/host/ssh/tunnel.ts": "the CLI has no raised priority, and shares its terminal",
+  "cli/host/terminal.ts": "the CLI has no raised priority, and shares its terminal",
+  "cli/images/docker-cli.ts": "the CLI has no raised priority, and shares its terminal",
+  "engine/docker/input-guard.ts": "must act after the daemon's death",
+  "worker/host/dial-port.ts": "ends with its own pipes, and wraps its helper in withUsualPriority",
+  "worker/network/host/name-server/link.ts": "the name server outlives the daemon, and must answer on a busy host",
+  "worker/network/host/name-server/main.ts": "starts its own successor",
+  "worker/network/host/name-server/sockets.ts": "gets sockets over Node's IPC channel",
+  "worker/network/host/path-probes.ts": "gets sockets over Node's IPC channel",
+  "worker/probe/host/prober.ts": "a starved probe would fail a healthy task",
+  "worker/volumes/transfer/host/pause-guard.ts": "must resume containers after the daemon's death, also on a busy host",
+};
+
+const foreignText = "another program gives only a text";
+const ownText = "the file also writes that text, which is stored";
+const wordsOnly = "the match only shapes another message";
+
+/** The only files that may compare a message with a literal, each with its reason. */
+export const messageReaders: Readonly<Record<string, string>> = {
+  "base/errors.ts": foreignText,
+  "cli/commands/service/explain-text.ts": wordsOnly,
+  "cli/commands/service/run-session.ts": foreignText,
+  "cli/commands/service/unchecked-image.ts": foreignText,
+  "cli/errors.ts": foreignText,
+  "cli/images/docker-cli.ts": foreignText,
+  "daemon/storage/free-space.ts": foreignText,
+  "engine/docker/engine.ts": foreignText,
+  "engine/docker/errors.ts": foreignText,
+  "manager/insight/images/login-hints.ts": foreignText,
+  "manager/orchestrator/update/failure.ts": wordsOnly,
+  "manager/volumes/transfer/jobs.ts": "nodes of 0.5 send no code",
+  "migration/cli/logins.ts": foreignText,
+  "migration/cli/reader-spec.ts": foreignText,
+  "model/networks/warnings.ts": ownText,
+  "model/tasks/errors.ts": ownText,
+  "model/volumes/archives.ts": ownText,
+  "scheduler/homes/waits.ts": ownText,
+  "worker/images/collector.ts": foreignText,
+  "worker/network/host-firewall/native-rules.ts": foreignText,
+  "worker/sites/host/haproxy.ts": foreignText,
+};
+
 /** Globals that read a clock, wait, draw random values or reach the outside without an import. */
 const OUTSIDE_GLOBALS =
   /(?<![.#\w$"'])(Date\.now\(|new Date\(\s*\)|Math\.random\(|setTimeout\(|setInterval\(|setImmediate\(|performance\.now\(|process\.\w|crypto\.\w|AbortSignal\.timeout\(|console\.\w)/;
@@ -124,6 +175,8 @@ const rules: readonly ((file: SourceFile) => Violation[])[] = [
   keepsEdgesAtTheEdge,
   touchesOutsideAtTheEdge,
   usesGrpcInRpc,
+  startsProgramsInListedFiles,
+  matchesNoMessage,
   indexExplains,
   keepsMigrationOut,
   readsReplacementsInOnePlace,
@@ -195,6 +248,29 @@ function usesGrpcInRpc(file: SourceFile): Violation[] {
       target === "@grpc/grpc-js" ? area !== "rpc" && !isService(file.path) : isService(target) && area !== "rpc",
     )
     .map(({ target }) => `${file.path} imports ${target}: only rpc speaks gRPC`);
+}
+
+function startsProgramsInListedFiles({ path, imports }: SourceFile): Violation[] {
+  return startsPrograms(imports) && programStarters[path] === undefined
+    ? [`${path} imports child_process: start programs with base/host, or list the file in programStarters`]
+    : [];
+}
+
+export function startsPrograms(imports: readonly Import[]): boolean {
+  return imports.some(({ target, isTypeOnly }) => /^(node:)?child_process$/.test(target) && !isTypeOnly);
+}
+
+const MESSAGE = String.raw`(?:messageOf\([^()]*\)|\b(?:[mM]essage|err|[eE]rror|[rR]eason|why|warning|stderr)\b)`;
+/** A message that is searched for a string, which is blank here, or for a regular expression. */
+export const MATCHED_MESSAGE = new RegExp(
+  String.raw`${MESSAGE}\??\.(?:includes|startsWith|endsWith|match)\((?:\s+\)|/)|\.(?:test|exec)\([\w.?]*${MESSAGE}`,
+);
+
+/** A reworded message would silently change the way that the code takes. The simulator's checks read messages on purpose. */
+function matchesNoMessage({ path, code }: SourceFile): Violation[] {
+  return !/^(gen|sim)\//.test(path) && messageReaders[path] === undefined && MATCHED_MESSAGE.test(code)
+    ? [`${path} matches the text of a message: use an ErrorCode, or a function beside the writer of that text`]
+    : [];
 }
 
 function indexExplains(file: SourceFile): Violation[] {

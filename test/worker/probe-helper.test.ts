@@ -26,6 +26,7 @@ const probe = (port: number, more: Partial<ProbeRequest> = {}) =>
     ...more,
   });
 const failed = (text: string) => ({ kind: "failed", reason: expect.stringContaining(text) });
+const refusesHttp = (text: string) => ({ ...failed(text), refusesHttp: true });
 const passed = { kind: "passed" };
 
 async function serve(handle: (socket: Socket) => void, host = "127.0.0.1"): Promise<number> {
@@ -49,8 +50,8 @@ describe.runIf(process.getuid?.() === 0)(title, options, () => {
     ["HTTP/1.0 302 Found\r\nLocation: /other\r\n\r\n", passed],
     ["HTTP/1.1 103 Early Hints\r\nLink: a\r\n\r\nHTTP/1.1 503 No\r\n\r\n", failed("answers with status 503")],
     ["HTTP/1.1 404 secret\r\n\r\n", failed("answers with status 404")],
-    ["SSH-2.0-OpenSSH_9.2\r\n", failed("does not answer with HTTP")],
-    ["", failed("closes the connection without an answer")],
+    ["SSH-2.0-OpenSSH_9.2\r\n", refusesHttp("does not answer with HTTP")],
+    ["", refusesHttp("closes the connection without an answer")],
   ])("judges the answer %j", async (answer, result) => {
     let request = "";
     const port = await serve((socket) =>
@@ -65,7 +66,7 @@ describe.runIf(process.getuid?.() === 0)(title, options, () => {
 
   test.each([
     ["HTTP/1.1 200 OK\r\n\r\n", passed],
-    ["HTTP/1.1 100 Continue\r\n", failed("does not answer with HTTP")],
+    ["HTTP/1.1 100 Continue\r\n", refusesHttp("does not answer with HTTP")],
   ])("closes an endless answer that begins with %j", async (head, result) => {
     let isClosed = false;
     const port = await serve((socket) => {

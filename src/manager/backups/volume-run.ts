@@ -3,7 +3,17 @@
 // A staging copy gives the shortest pause, and keeps the target out of it. Without spare room, restic reads the volumes
 // where they are.
 
-import { isKind, isNoSpace, messageOf, millis, newId, SwarmError, sleep, wallTime } from "../../base/index.js";
+import {
+  hasErrorCode,
+  isKind,
+  isNoSpace,
+  messageOf,
+  millis,
+  newId,
+  SwarmError,
+  sleep,
+  wallTime,
+} from "../../base/index.js";
 import type { BackupSource, LastSnapshot } from "../../gen/skep/v1/backup_record.js";
 import {
   type Draft,
@@ -121,7 +131,7 @@ export class VolumeRun {
     try {
       return await this.#saveInPlace(members, claimed);
     } catch (error) {
-      if (!messageOf(error).includes("pause of")) throw error;
+      if (!hasErrorCode(error, "long-pause")) throw error;
       return this.#saveCopies(members, claimed, "tight").catch((last: unknown) => {
         throw lacksRoom(last) ? new SwarmError("DeadlineExceeded", `${messageOf(error)}. ${roomRemedy}`) : last;
       });
@@ -205,7 +215,7 @@ export class VolumeRun {
       progress: () => progress("copying"),
       random,
       refuseStop: (why) =>
-        new SwarmError("DeadlineExceeded", why.includes("pause of") ? `${why}. ${pauseRemedy}` : why),
+        why.code === "long-pause" ? new SwarmError(why.kind, `${why.message}. ${pauseRemedy}`) : why,
     });
     return this.#pauseOf(volume, (await snapshot.take()).result);
   }

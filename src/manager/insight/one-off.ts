@@ -2,7 +2,7 @@
 
 import type { RunStatus } from "../../docker/index.js";
 import { type Service, TaskState } from "../../gen/skep/v1/objects.js";
-import { awaitsClientMessage, isTerminal, isWanted, stateOf } from "../../model/index.js";
+import { awaitsClientMessage, isOwnExitError, isTerminal, isWanted, stateOf } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import { convergenceOf } from "./convergence.js";
 import { waitCauseOf } from "./explain/waits.js";
@@ -12,7 +12,7 @@ export function runStatusOf(view: View, job: Service, nowMs: number): RunStatus 
   const task = tasks.find(isWanted) ?? tasks[0];
   if (task?.status === undefined) return { State: "waiting" };
   const [state, { err, message, container }] = [stateOf(task), task.status];
-  if (state === TaskState.COMPLETE || /^task: non-zero exit \(\d+\)$/.test(err))
+  if (state === TaskState.COMPLETE || isOwnExitError(err))
     return { State: "exited", ExitCode: container?.exitCode ?? 0 };
   if (isTerminal(state)) return { State: "failed", Message: err || task.stopReason || "its task was stopped" };
   if (state === TaskState.RUNNING) return { State: "running" };

@@ -1,9 +1,17 @@
 // The interface through which the API backs up and restores volumes.
 
+import { SwarmError } from "../../base/index.js";
 import type { CopyProgress } from "./copier.js";
 
 /** @limit Volumes: the pause of a volume's writers for a backup; a longer copy stops them instead */
 export const pauseMsMax = 10_000;
+
+/** `start`: such as `the copy needs`. */
+export function longPauseError(start: string, boundMs = pauseMsMax): SwarmError {
+  return new SwarmError("DeadlineExceeded", `${start} a pause of more than ${boundMs / 1000} s`, {
+    code: "long-pause",
+  });
+}
 
 /** The status message of a task whose container a backup keeps from running. Its state stays as it was. */
 export function backupMessage(volume: string, wasRunning: boolean): string {

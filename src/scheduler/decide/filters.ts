@@ -6,6 +6,8 @@ import {
   coversGeneric,
   encryptionMissing,
   isEngineTooOld,
+  lacksResourcesText,
+  noSuitableNodeText,
   notAllowed,
   overlayMtuOf,
   overlayUnsupportedReason,
@@ -56,7 +58,7 @@ export const filters: readonly Filter[] = [
       info.freeCpus >= needs.cpus &&
       info.freeMemory >= needs.memory &&
       (needs.generic.length === 0 || coversGeneric(info.freeGeneric, needs.generic)),
-    explain: (count) => `insufficient resources on ${plural(count, "node")}`,
+    explain: (count) => `${lacksResourcesText} on ${plural(count, "node")}`,
   },
   {
     name: "plugin",
@@ -172,7 +174,7 @@ export function countRejections(infos: Iterable<NodeInfo>, request: PlacementReq
 
 /** Why no node takes a task, in Docker's words. */
 export function explain(refused: readonly RejectionCount[]): string {
-  return refused.length === 0 ? "no suitable node" : `no suitable node (${explainRejections(refused)})`;
+  return refused.length === 0 ? noSuitableNodeText : `${noSuitableNodeText} (${explainRejections(refused)})`;
 }
 
 /** The same for a task whose node is given. */

@@ -17,6 +17,7 @@ import {
   satisfiesAll,
 } from "../../model/index.js";
 import { agentCan, type DataUser, dataUserOf, nodeNameById, type View } from "../../store/index.js";
+import { filledFolderText, sharedFolderText } from "./waits.js";
 
 /** By the id of each node that answered. Undefined: the node has no such folder. */
 export type FolderAnswers = ReadonlyMap<string, VolumeCopy | undefined>;
@@ -53,12 +54,12 @@ export function folderNeedOf(view: View, query: FolderQuery): FolderNeed | undef
   });
   const sharing = [...answers].find(([nodeId, copy]) => copy?.isShared && isEligible(view, query, nodeId));
   if (sharing !== undefined && data.isWritten) {
-    const text = `folder ${path} is on a network file system, which no suitable node has mounted`;
+    const text = sharedFolderText(path);
     return needOf(text, ({ isShared }) => isShared);
   }
   const holder = data.id === path ? holderOf(view, query) : undefined;
   if (holder === undefined) return undefined;
-  const text = `folder ${path} had content on ${nodeNameById(view, holder)}, and no suitable node has it`;
+  const text = filledFolderText(path, nodeNameById(view, holder));
   return needOf(text, ({ isEmpty }) => !(data.isOnlyCopy || query.user.spec.task?.isOneOff) || !isEmpty);
 }
 

@@ -8,7 +8,9 @@ import {
   deepEqual,
   isBindFolder,
   isCopyLost,
+  isExitError,
   isResponsive,
+  isUnhealthyError,
   isWanted,
   lossText,
   mayStartEmpty,
@@ -316,7 +318,7 @@ export class Verifier {
 /** Whether the program ran. A short job may end before it is reported as running. A failed start has another error. */
 function hasRun(task: Task): boolean {
   const state = stateOf(task);
-  if (state === TaskState.FAILED) return /^task: non-zero exit|unhealthy container$/.test(task.status?.err ?? "");
+  if (state === TaskState.FAILED) return isExitError(task.status?.err) || isUnhealthyError(task.status?.err);
   return state === TaskState.RUNNING || state === TaskState.COMPLETE;
 }
 

@@ -3,7 +3,7 @@
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { dataName, lossText, nodeName } from "../../model/index.js";
+import { dataName, lacksResourcesText, lossText, nodeName } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import { runFilters } from "../decide/filter-failure.js";
 import type { Filter } from "../decide/filters.js";
@@ -104,13 +104,21 @@ function notReadyCause({ node: { status, spec } }: NodeInfo): readonly [DataCaus
 
 function filterCause(info: NodeInfo, failed: Filter, request: PlacementRequest): readonly [DataCause, string] {
   // The free amounts are left out, because each change of the reason is a write.
-  if (failed.name === "resource") return ["full", "which has insufficient resources"];
+  if (failed.name === "resource") return ["full", `which has ${lacksResourcesText}`];
   const detail = runFilters(request, info).find(({ filter }) => filter === failed.name)?.failure?.detail;
   const isFull = failed.name === "host port" || failed.name === "max replicas";
   return [
     isFull ? "full" : failed.name === "constraint" || failed.name === "affinity" ? failed.name : "unfit",
     `but ${detail}`,
   ];
+}
+
+export function sharedFolderText(path: string): string {
+  return `folder ${path} is on a network file system, which no suitable node has mounted`;
+}
+
+export function filledFolderText(path: string, holder: string): string {
+  return `folder ${path} had content on ${holder}, and no suitable node has it`;
 }
 
 /** Only the scheduler has the nodes' answers about folders, so others read this wait from the task's reason. */

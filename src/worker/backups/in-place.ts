@@ -10,7 +10,7 @@
 import { type Clock, isKind, SwarmError } from "../../base/index.js";
 import type { EngineVolume } from "../../engine/index.js";
 import { type Draft, Quiesce, type Repository } from "../../gen/skep/v1/transfer.js";
-import { pauseMsMax, type Restic, type SavedDraft } from "../../model/index.js";
+import { longPauseError, pauseMsMax, type Restic, type SavedDraft } from "../../model/index.js";
 import type { Step, StepResult, VolumeFiles } from "../volumes/transfer/files.js";
 import type { Quiescer } from "../volumes/transfer/quiescer.js";
 
@@ -56,10 +56,7 @@ export class InPlaceBackup {
   }
 
   async #passes(): Promise<StepResult> {
-    let failure: unknown = new SwarmError(
-      "DeadlineExceeded",
-      `the changes need a pause of more than ${pauseMsMax / 1000} s`,
-    );
+    let failure: unknown = longPauseError("the changes need");
     for (let pass = 1, pauses = 0; pass <= passesMax && pauses < pausesMax; pass++) {
       const { isStill, readMs } = await this.#livePass();
       if (isStill) return { drafts: this.#parents };

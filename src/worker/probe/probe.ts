@@ -16,10 +16,13 @@ export interface ProbeRequest extends ProbeTarget {
   readonly sharesNetwork?: boolean;
 }
 
-/** `unknown`: the node could not ask the container. A reason never quotes the container's answer. */
+/**
+ * `unknown`: the node could not ask the container. A reason never quotes the container's answer. `refusesHttp`: the
+ * server reacted as a TLS server does to a plain request.
+ */
 export type ProbeResult =
   | { readonly kind: "passed" }
-  | { readonly kind: "failed" | "unknown"; readonly reason: string };
+  | { readonly kind: "failed" | "unknown"; readonly reason: string; readonly refusesHttp?: true };
 
 /** Never rejects. */
 export type RunProbe = (request: ProbeRequest) => Promise<ProbeResult>;

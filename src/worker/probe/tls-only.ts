@@ -5,12 +5,10 @@ import type { ProbeRequest, RunProbe } from "./probe.js";
 const path = "/.well-known/skep-check";
 /** @limit Sites: wait for a new task's answer to the request that checks for TLS */
 const timeoutMs = 2_000;
-/** A TLS server gives one of these results for a plain request. */
-const refusal = /status 400$|closes the connection|does not answer with HTTP/;
 
 /** Sends one plain request. Only a server that refuses it gets a TLS greeting, which plain servers log as an error. */
 export async function speaksOnlyTls(target: Omit<ProbeRequest, "timeoutMs">, runProbe: RunProbe): Promise<boolean> {
   const plain = await runProbe({ ...target, timeoutMs, path });
-  if (plain.kind !== "failed" || !refusal.test(plain.reason)) return false;
+  if (plain.kind !== "failed" || !plain.refusesHttp) return false;
   return (await runProbe({ ...target, timeoutMs, expectsTls: true })).kind === "passed";
 }

@@ -3,7 +3,7 @@
 
 import { sleep } from "../../base/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
-import { unhealthyError } from "../tasks/step.js";
+import { unhealthyError } from "../../model/index.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 /** Without an order in this time, the node stops the container itself. */

@@ -3,14 +3,14 @@
 import { SwarmError, type Timer, Wake } from "../../base/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type RestartRecord, TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
-import { keepsUnhealthy, stateText } from "../../model/index.js";
+import { keepsUnhealthy, stateText, unhealthyError } from "../../model/index.js";
 import { taskName } from "../container/names.js";
 import type { TaskPayloads } from "../payloads/task-payloads.js";
 import { type ContainerMemo } from "../state.js";
 import { TaskContainer } from "./container.js";
 import type { TaskModules } from "./modules.js";
 import { buildTaskStatus } from "./status.js";
-import { isIdle, type Report, unhealthyError } from "./step.js";
+import { isIdle, type Report } from "./step.js";
 
 /** When the task is told to stop, a create or start under way may still take this long. */
 const abortGraceMs = 2_000;

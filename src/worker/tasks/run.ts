@@ -5,7 +5,7 @@ import { backoffMs, messageOf, onAbort, SwarmError } from "../../base/index.js";
 import type { ContainerSummary } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { RestartCondition } from "../../gen/skep/v1/specs.js";
-import { isTerminal, withoutPayloads } from "../../model/index.js";
+import { isTerminal, taskStartError, withoutPayloads } from "../../model/index.js";
 import { slotName } from "../container/names.js";
 import type { PayloadsById } from "../payloads/files.js";
 import { taskSteps } from "../task-steps/list.js";
@@ -184,7 +184,7 @@ export class TaskRun {
     const isUnresponsive = error instanceof SwarmError && error.kind === "Unavailable";
     if (!isUnresponsive && (kind === "prepare" || kind === "start")) {
       const text = messageOf(error);
-      task.report(toFailure(task.status, kind === "start" ? `starting container failed: ${text}` : text));
+      task.report(toFailure(task.status, kind === "start" ? taskStartError(text) : text));
       return true;
     }
     if (isUnresponsive) this.#modules.onEngineUnresponsive();

@@ -6,7 +6,7 @@
 
 import type { Container, ContainerState } from "../../engine/index.js";
 import { TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
-import { interruptedError } from "../../model/index.js";
+import { interruptedError, taskExitError, unhealthyError } from "../../model/index.js";
 
 /** What is known of a task's container. `unknown`: it was not checked yet, or the knowledge may be out of date. */
 export type ObservedContainer = { readonly kind: "unknown" } | { readonly kind: "absent" } | Container;
@@ -63,10 +63,9 @@ const wait: Step = { kind: "wait" };
 const inspect: Step = { kind: "look" };
 const stop: Step = { kind: "stop", isUnhealthy: false };
 
-export const unhealthyError = "dockerexec: unhealthy container";
 const sigkillExitCode = 137;
 /** The error of a container that was killed for no known cause. */
-export const killedError = `task: non-zero exit (${sigkillExitCode})`;
+export const killedError = taskExitError(sigkillExitCode);
 
 /** Docker's messages for the states that a node sets. */
 export const messages = {
@@ -243,12 +242,11 @@ function failedStep(input: StepInput, state: ExitedState): Step {
   return { kind: "report", report: toFailure(input.status, exitText(state, input)) };
 }
 
-/** Docker's text: `task: non-zero exit (137): <cause>`. An unknown cause is left out. */
 function exitText(state: ExitedState, { wasUnhealthy, hadOomEvent }: StepInput): string {
   const isOomKilled = state.oomKilled || (hadOomEvent && state.exitCode === sigkillExitCode);
   const cause = wasUnhealthy ? unhealthyError : state.error || (isOomKilled ? "OOM killed" : "");
   if (state.exitCode === 0) return cause;
-  return cause === "" ? `task: non-zero exit (${state.exitCode})` : `task: non-zero exit (${state.exitCode}): ${cause}`;
+  return taskExitError(state.exitCode, cause);
 }
 
 /** Fails the task. Somebody else removed the container. */

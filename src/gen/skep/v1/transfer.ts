@@ -372,6 +372,8 @@ export interface TransferFailure {
   /** An `ErrorKind` of base/errors.ts. */
   readonly kind: string;
   readonly message: string;
+  /** An `ErrorCode` of base/errors.ts. Nodes below level 6 send none. */
+  readonly code?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2106,7 +2108,7 @@ export const UploadedSnapshot = {
 };
 
 function createBaseTransferFailure(): TransferFailure {
-  return { kind: "", message: "" };
+  return { kind: "", message: "", code: undefined };
 }
 
 export const TransferFailure = {
@@ -2116,6 +2118,9 @@ export const TransferFailure = {
     }
     if (message.message !== "") {
       writer.uint32(18).string(message.message);
+    }
+    if (message.code !== undefined) {
+      writer.uint32(26).string(message.code);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2142,6 +2147,13 @@ export const TransferFailure = {
 
           message.message = reader.string();
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.code = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2159,6 +2171,7 @@ export const TransferFailure = {
     copyUnknown(object, message);
     message.kind = object.kind ?? "";
     message.message = object.message ?? "";
+    message.code = object.code ?? undefined;
     return message;
   },
 };

@@ -5,6 +5,7 @@ import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects
 import { type Mount, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   isTerminal,
+  isUnhealthyError,
   replacesAllTasks,
   singleWriterDataOf,
   stateOf,
@@ -51,7 +52,7 @@ function hasWorked(task: Task, nowMs: number): boolean {
   const [state, { restart, status }] = [stateOf(task), task];
   if (state < TaskState.STARTING || state === TaskState.REJECTED) return false;
   if (!isTerminal(state)) return !restart?.backoffMs || Math.abs(nowMs - statusAtMs(task)) >= writesAfterMs;
-  if (status?.err.includes("unhealthy container")) return true;
+  if (isUnhealthyError(status?.err)) return true;
   const startedAt = restart?.runningSince ?? (restart?.backoffMs ? restart.notBefore : undefined);
   return startedAt !== undefined && statusAtMs(task) - millis(startedAt) >= writesAfterMs;
 }

@@ -27,6 +27,7 @@ import {
   statusAtMs,
   stopTimeoutMs,
   trafficNoteOf,
+  unhealthyError,
 } from "../../../model/index.js";
 import { canRollBack, predecessorOf, taskSpecOf } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
@@ -59,7 +60,7 @@ export const serviceKinds = {
         message: `${countText(facts)} ${failureText(worst)}${more}`,
         remedies: worst.GivenUp
           ? [`'skep service update --force ${service.name}' to start it again`]
-          : worst.Error.endsWith("unhealthy container")
+          : worst.Error.endsWith(unhealthyError)
             ? [`'skep service explain ${service.name}' to see the output of the healthcheck`]
             : [`'skep service logs ${service.name}' to find the cause`],
         sinceMs: firstFailureMs(facts),

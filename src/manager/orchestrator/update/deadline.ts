@@ -8,6 +8,7 @@ import {
   closedRouteWaitMs,
   createdAtMs,
   effectiveUpdateConfig,
+  fitsNoNode,
   httpRoutes,
   isUnhealthy,
   isWanted,
@@ -46,9 +47,8 @@ export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = fa
 function siteDeadlineOf(context: ServiceContext, task: Task): number | undefined {
   const { service, spec } = context;
   if (spec.sites === undefined || service.updateStatus?.canary || !rollsBackOnFailure(service, spec)) return undefined;
-  const fitsNoNode =
-    stateOf(task) === TaskState.PENDING && /^no suitable node|insufficient resources/.test(task.wait?.reason ?? "");
-  if (!fitsNoNode) return task.status?.container?.closedPorts && closedRouteWaitMs(task, spec, context.isDown());
+  const lacksNode = stateOf(task) === TaskState.PENDING && fitsNoNode(task.wait?.reason);
+  if (!lacksNode) return task.status?.container?.closedPorts && closedRouteWaitMs(task, spec, context.isDown());
   // Under start-first the wait began while the old task still had the room.
   return effectiveUpdateConfig(spec, false).order === UpdateOrder.STOP_FIRST && context.isDown()
     ? siteDownWaitMs

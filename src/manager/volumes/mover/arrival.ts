@@ -3,7 +3,15 @@
 import { millis } from "../../../base/index.js";
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { MovedSlot, Volume, VolumeArrival } from "../../../gen/skep/v1/volume.js";
-import { effectiveUpdateConfig, endedInOutage, isJob, isWanted, stateOf, statusAtMs } from "../../../model/index.js";
+import {
+  effectiveUpdateConfig,
+  endedInOutage,
+  isJob,
+  isStartError,
+  isWanted,
+  stateOf,
+  statusAtMs,
+} from "../../../model/index.js";
 import { nodeNameById, slotKey, specOf, type View } from "../../../store/index.js";
 import type { Group } from "./group.js";
 
@@ -59,7 +67,7 @@ export function mayHaveRun(view: View, { users, home }: Group): boolean {
       task.nodeId === home &&
       !!task.status?.container?.containerId &&
       stateOf(task) !== TaskState.REJECTED &&
-      !task.status.err.startsWith("starting container failed"),
+      !isStartError(task.status.err),
   );
 }
 

@@ -1,7 +1,15 @@
 // Runs one step of a transfer on one node. The order is repeated until its outcome arrives, so a step outlives a
 // short break of the node's session.
 
-import { type ErrorKind, httpStatusOf, invariant, newId, type Random, SwarmError } from "../../../base/index.js";
+import {
+  type ErrorCode,
+  type ErrorKind,
+  httpStatusOf,
+  invariant,
+  newId,
+  type Random,
+  SwarmError,
+} from "../../../base/index.js";
 import {
   Quiesce,
   type TransferFailure,
@@ -148,9 +156,12 @@ function unansweredError({ kind, message }: Unanswered, node: string): SwarmErro
   return new SwarmError("Unavailable", `node ${node} ${message}`);
 }
 
-function errorOf({ kind, message }: TransferFailure, node: string): SwarmError {
+function errorOf({ kind, message, code }: TransferFailure, node: string): SwarmError {
+  // Its nodes send no code, and their text no longer changes. @compat 0.5
+  const known = code ?? (message.includes("a pause of more than") ? "long-pause" : undefined);
   return new SwarmError(
     Object.hasOwn(httpStatusOf, kind) ? (kind as ErrorKind) : "Unknown",
     `node ${node}: ${message}`,
+    known === undefined ? {} : { code: known as ErrorCode },
   );
 }

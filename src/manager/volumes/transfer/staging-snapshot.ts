@@ -3,7 +3,7 @@
 
 import { isKind, messageOf, newId, type Random, SwarmError } from "../../../base/index.js";
 import { Quiesce, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.js";
-import { pauseMsMax } from "../../../model/index.js";
+import { longPauseError, pauseMsMax } from "../../../model/index.js";
 import type { ProgressReporter } from "./events.js";
 import type { OrderOf } from "./orders.js";
 
@@ -18,7 +18,7 @@ export interface SnapshotModules {
   readonly progress: ProgressReporter["progress"];
   readonly random: Random;
   /** Makes the error that replaces a stop of the writers. Absent: they may be stopped. */
-  readonly refuseStop?: (why: string) => Error;
+  readonly refuseStop?: (why: SwarmError) => Error;
 }
 
 export interface LastPass {
@@ -31,7 +31,7 @@ export class StagingSnapshot {
   readonly #modules: SnapshotModules;
   /** The pass that the staging copy has. Empty: none. */
   #base = "";
-  #whyStopped: string | undefined;
+  #whyStopped: SwarmError | undefined;
 
   constructor(modules: SnapshotModules) {
     this.#modules = modules;
@@ -41,7 +41,7 @@ export class StagingSnapshot {
     for (let count = 1; ; count++) {
       await this.#catchUp();
       const result = await this.#lastPass();
-      if (result.incomplete === "") return { result, whyStopped: this.#whyStopped };
+      if (result.incomplete === "") return { result, whyStopped: this.#whyStopped?.message };
       if (count >= 2 || result.notResumed !== "") {
         throw new SwarmError("Aborted", [result.incomplete, result.notResumed].filter(Boolean).join("\n"));
       }
@@ -56,7 +56,7 @@ export class StagingSnapshot {
     for (let count = 0; count < catchUpsMax; count++) {
       if ((await this.#pass(Quiesce.NONE)).quiescedMs < pauseMsMax) return;
     }
-    this.#whyStopped = `the copy needs a pause of more than ${pauseMsMax / 1000} s`;
+    this.#whyStopped = longPauseError("the copy needs");
   }
 
   async #lastPass(): Promise<TransferResult> {
@@ -64,12 +64,13 @@ export class StagingSnapshot {
       if (this.#whyStopped === undefined) return await this.#pass(Quiesce.PAUSE);
     } catch (error) {
       if (!isKind(error, "DeadlineExceeded")) throw error;
-      this.#whyStopped = messageOf(error);
+      this.#whyStopped = error;
     }
-    if (this.#modules.refuseStop) throw this.#modules.refuseStop(this.#whyStopped);
+    const why = this.#whyStopped;
+    if (this.#modules.refuseStop) throw this.#modules.refuseStop(why);
     this.#modules.progress("stopping");
     return this.#pass(Quiesce.STOP).catch((error: unknown) => {
-      throw error instanceof SwarmError ? new SwarmError(error.kind, `${this.#whyStopped}\n${error.message}`) : error;
+      throw error instanceof SwarmError ? new SwarmError(error.kind, `${why.message}\n${error.message}`) : error;
     });
   }
 

@@ -130,5 +130,7 @@ function resultOf(word: string, detail: string, { port, timeoutMs }: ProbeReques
     status: `answers with status ${detail}`,
   };
   const fault = faults[word];
-  return fault ? { kind: "failed", reason: `port ${port} ${fault}` } : { kind: "unknown", reason: detail };
+  if (!fault) return { kind: "unknown", reason: detail };
+  const refusesHttp = word === "closed" || word === "garbled" || (word === "status" && detail === "400");
+  return { kind: "failed", reason: `port ${port} ${fault}`, ...(refusesHttp && { refusesHttp }) };
 }

@@ -172,8 +172,8 @@ export class TransferJobs {
       };
     } catch (thrown) {
       const error: unknown = signal.aborted ? signal.reason : thrown;
-      const kind = error instanceof SwarmError ? error.kind : "Unknown";
-      return { $case: "failure", value: { kind, message: messageOf(error) } };
+      const { kind = "Unknown", code } = error instanceof SwarmError ? error : {};
+      return { $case: "failure", value: { kind, message: messageOf(error), code } };
     }
   }
 

@@ -13,7 +13,7 @@ import {
 } from "../../../base/index.js";
 import type { Container, ContainerSummary, EngineVolume } from "../../../engine/index.js";
 import { Quiesce, type TransferResult } from "../../../gen/skep/v1/transfer.js";
-import { isWithin, pauseMsMax } from "../../../model/index.js";
+import { isWithin, longPauseError, pauseMsMax } from "../../../model/index.js";
 import { taskLabel } from "../../container/names.js";
 import type { EngineModules } from "../../engine-modules.js";
 import { Semaphore } from "../../tasks/semaphore.js";
@@ -111,7 +111,7 @@ export class Quiescer {
       return { value: await this.#whileStill(volumes, writers, work, signal), quiescedMs: 0, notResumed: "" };
     const guard = await pauseGuard.arm(ids, boundMs + guardMarginMs);
     const [bounded, startedMs] = [childController(signal), clock.monotonic()];
-    const tooLong = new SwarmError("DeadlineExceeded", `the copy needs a pause of more than ${boundMs / 1000} s`);
+    const tooLong = longPauseError("the copy needs", boundMs);
     const timer = clock.after(boundMs, () => bounded.abort(tooLong));
     const outcome = { quiescedMs: 0, notResumed: "" };
     let value: T;

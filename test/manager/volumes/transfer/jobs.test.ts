@@ -1,7 +1,7 @@
 // The leader's and a node's side of a step together, in virtual time.
 
 import { expect, test } from "vitest";
-import { silentLog, silentMetrics, sleep, Upload } from "../../../../src/base/index.js";
+import { SwarmError, silentLog, silentMetrics, sleep, Upload } from "../../../../src/base/index.js";
 import { EmbeddedEngine } from "../../../../src/engine/index.js";
 import { TransferStep } from "../../../../src/gen/skep/v1/transfer.js";
 import { NodeCalls } from "../../../../src/manager/dispatcher/node-calls.js";
@@ -22,12 +22,13 @@ const scan = { step: TransferStep.SCAN, volume: "data", moveId: "m1" };
 async function rig() {
   const [clock, random] = [new VirtualClock(), new SeededRandom(1)];
   const engine = new EmbeddedEngine({}, { clock, random });
-  const state = { isConnected: true, scans: [] as AbortSignal[] };
+  const state = { isConnected: true, scans: [] as AbortSignal[], failure: undefined as Error | undefined };
   const volumeFiles = {
     ...memoryVolumeFiles(clock),
     scan: async (_volume: unknown, { signal }: Step) => {
       state.scans.push(signal);
       await sleep(clock, minuteMs, signal);
+      if (state.failure) throw state.failure;
       return { changedBytes: 7 };
     },
   };
@@ -60,7 +61,7 @@ async function rig() {
   const jobs = new TransferJobs({ store, random, calls });
   await clock.finish(engine.createVolume("data", {}, never), 1_000);
   const run = (order: Parameters<TransferJobs["run"]>[1], signal = never) => jobs.run("n", order, signal).catch(String);
-  return { clock, engine, state, run };
+  return { clock, engine, state, jobs, run };
 }
 
 test("a step runs once and gives its result, although the session was broken when it ended", async () => {
@@ -153,4 +154,15 @@ test("an upload holds one piece, takes a repeated piece once, and refuses a gap"
   expect(() => upload.end(3)).toThrow("the upload has 4 bytes");
   upload.end(4);
   expect([String((await reader.next()).value), (await reader.next()).done]).toEqual(["cd", true]);
+});
+
+test.each([
+  ["in other words", new SwarmError("DeadlineExceeded", "reworded", { code: "long-pause" }), "long-pause"],
+  ["from a node of 0.5", new SwarmError("DeadlineExceeded", "the copy needs a pause of more than 10 s"), "long-pause"],
+  ["but not another timeout", new SwarmError("DeadlineExceeded", "the container is still starting"), undefined],
+])("the leader knows a pause that is too long %s", async (_, failure, code) => {
+  const { clock, state, jobs } = await rig();
+  state.failure = failure;
+  const result = jobs.run("n", scan, never).catch((error: unknown) => error);
+  expect(await clock.finish(result, 2 * minuteMs)).toMatchObject({ kind: "DeadlineExceeded", code });
 });
