@@ -13,15 +13,18 @@ import {
   devicesOf,
   Haproxy,
   HostPauseGuard,
+  HostSentCopies,
   HostVolumeFiles,
   HostVolumeMarks,
   measureDisk,
   memoryRoot,
   openHostNetwork,
   privateMemoryFolder,
+  type ReadSentFiles,
   RealFiles,
   readHostCounters,
   remoteFiles,
+  remoteSentCopies,
 } from "../worker/host/index.js";
 import { type ApiSocket, MemoryProxy, memoryVolumeFiles, unreadableMarks, type WorkerHost } from "../worker/index.js";
 import { findApiSocket } from "./api/socket-path.js";
@@ -35,16 +38,21 @@ type Shared = ManagerHost & Pick<WorkerHost, "restic" | "disks" | "logFolder">;
 type HostModules = Shared &
   (
     | ({ readonly engineKind: "local"; readonly apiSocket: () => ApiSocket | undefined } & WorkerHost)
-    | ({ readonly engineKind: "remote" } & Pick<WorkerHost, "marks" | "files" | "payloadFolder">)
+    | ({ readonly engineKind: "remote" } & Pick<WorkerHost, "marks" | "files" | "payloadFolder" | "sentCopies">)
     | ({ readonly engineKind: "embedded" } & Pick<WorkerHost, "volumeFiles" | "proxy" | "roleSockets">)
   );
+
+interface DaemonParts extends Pick<WorkerHost, "roleSockets"> {
+  readonly readSentFiles: ReadSentFiles;
+  readonly log: Log;
+}
 
 const proxyFolderPrefix = "skep-proxy-";
 
 export async function openHostModules(
   options: DaemonOptions,
   address: EngineAddress,
-  { roleSockets, log }: Pick<WorkerHost, "roleSockets"> & { readonly log: Log },
+  { roleSockets, readSentFiles, log }: DaemonParts,
 ): Promise<HostModules> {
   const { dataDir } = options;
   const inMemory = (prefix: string) => () => privateMemoryFolder(prefix, memoryFolderOf(options));
@@ -70,7 +78,14 @@ export async function openHostModules(
   const payloadFolder = await openPayloadFolder(options);
   // An engine behind a TCP address may belong to another host.
   if (address.kind === "tcp")
-    return { ...shared, engineKind: "remote", marks: unreadableMarks, files: remoteFiles, payloadFolder };
+    return {
+      ...shared,
+      engineKind: "remote",
+      marks: unreadableMarks,
+      files: remoteFiles,
+      sentCopies: remoteSentCopies,
+      payloadFolder,
+    };
   return {
     ...shared,
     ...openHostNetwork(dataDir),
@@ -80,6 +95,7 @@ export async function openHostModules(
     readHostCounters,
     apiSocket: () => findApiSocket(options),
     files: new RealFiles(),
+    sentCopies: new HostSentCopies(`${dataDir}/${folders.sentFiles}`, readSentFiles),
     marks: new HostVolumeMarks(`${dataDir}/removed-volumes`, systemRandom),
     volumeFiles: new HostVolumeFiles(`${dataDir}/${folders.transfers}`, inMemory("skep-transfers-")),
     pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),

@@ -20,7 +20,7 @@ import { type Api, serveApi } from "./api/serve.js";
 import { waitForSwarmState } from "./api/startup-wait.js";
 import { type DaemonOptions, parseDaemonFlags, UsageExit } from "./flags.js";
 import { openHostModules } from "./host-modules.js";
-import { openNodeRegistry } from "./images/index.js";
+import { openStoredImages } from "./images/index.js";
 import { LocalNode } from "./node.js";
 import { type HealthResult, serveHealth } from "./process/health.js";
 import { type LoopLag, lagMaxMs, watchLoopLag } from "./process/loop-lag.js";
@@ -152,14 +152,14 @@ class Daemon {
     const opened: (() => Promise<void> | void)[] = [() => state.close()];
     try {
       await makePrivate(options.dataDir, log);
-      const registry = openNodeRegistry(() => node.member, clock);
+      const { registry, readSentFiles } = openStoredImages(() => node.member, clock);
       const engine = await engineAt(address, (...pull) => registry.serve(...pull));
       opened.unshift(() => engine.close());
       const version = SKEP_VERSION;
       const roleSockets = new HostRoleSockets(memoryFolderOf(options), (taskId, name) =>
         api.taskServer({ taskId, name }),
       );
-      const host = await openHostModules(options, address, { roleSockets, log });
+      const host = await openHostModules(options, address, { roleSockets, readSentFiles, log });
       const modules = { ...host, engine, clock, log, metrics };
       const starter = new MemberStarter(
         {

@@ -54,6 +54,7 @@ export {
   type Rotation,
 } from "./payload.js";
 export type * from "./problems.js";
+export type * from "./project-files.js";
 export type * from "./rebalance.js";
 export type { ConfigReference, FileTarget, SecretReference } from "./references.js";
 export * from "./releases.js";

@@ -3,7 +3,7 @@
 import { isStoredImage } from "../base/index.js";
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { keepsUnhealthy, probeOf } from "../model/index.js";
+import { keepsUnhealthy, probeOf, sentFilesOf } from "../model/index.js";
 import { newestLevel, nodeLevel } from "./format.js";
 
 /** A release runs beside the two before it. It still opens the data of every level. */
@@ -39,6 +39,7 @@ export const firstLevels = {
   restoreHoles: 5,
   testRestores: 5,
   eraseVolumes: 5,
+  sentFiles: 6,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
@@ -70,10 +71,16 @@ const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: Servi
   { feature: "probes", part: "the label skep.unhealthy", isUsed: ({ task }) => keepsUnhealthy(task?.container) },
   { feature: "probes", part: "the label skep.probe", isUsed: ({ task }) => probeOf(task?.container) !== undefined },
   { feature: "runOneOffs", part: "service run", isUsed: ({ task }) => task?.isOneOff === true },
+  {
+    feature: "sentFiles",
+    part: "the project's files",
+    isUsed: ({ task }) => task?.container?.mounts.some(sentFilesOf) ?? false,
+  },
 ];
 
 /** The part that needs the newest agent; undefined: any agent will do. `isConfined`: the node must check mounts. */
 export function agentRequirementOf(spec: ServiceSpec, isConfined = false): AgentRequirement | undefined {
-  if (isConfined) return { feature: "checkMounts", part: "a deployer's volume or read-only bind mount" };
-  return requirements.findLast(({ isUsed }) => isUsed(spec));
+  const newest = requirements.findLast(({ isUsed }) => isUsed(spec));
+  if (!isConfined || (newest && firstLevels[newest.feature] > firstLevels.checkMounts)) return newest;
+  return { feature: "checkMounts", part: "a deployer's volume or read-only bind mount" };
 }

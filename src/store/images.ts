@@ -4,6 +4,7 @@ import { append, isStoredImage, parseImage, storedImageDomain, storedImageId } f
 import type { Image } from "../gen/skep/v1/images.js";
 import type { Revision } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import { sentFilesOf } from "../model/index.js";
 import type { View } from "./view.js";
 
 /** By its digest, or else by its tag. */
@@ -21,13 +22,17 @@ export function imageIdOf(spec: ServiceSpec | undefined): string | undefined {
   return storedImageId(spec?.task?.container?.image ?? "");
 }
 
+/** The ids of all stored images that a spec needs: the image that it runs, and its sent files. */
+export function imageIdsOf(spec: ServiceSpec | undefined): readonly string[] {
+  const ids = [imageIdOf(spec), ...(spec?.task?.container?.mounts.map(sentFilesOf) ?? [])];
+  return [...new Set(ids.filter((id) => id !== undefined))];
+}
+
 /** By the image's id. A revision stays while a task, the history or a rollback needs it. */
 export function revisionsByImage(view: View): ReadonlyMap<string, readonly Revision[]> {
   const users = new Map<string, Revision[]>();
   if (view.table("image").size === 0) return users;
-  for (const revision of view.table("revision").all()) {
-    const id = imageIdOf(revision.spec);
-    if (id !== undefined) append(users, id, revision);
-  }
+  for (const revision of view.table("revision").all())
+    for (const id of imageIdsOf(revision.spec)) append(users, id, revision);
   return users;
 }

@@ -22,6 +22,7 @@ import { ImageCollector } from "./images/collector.js";
 import { FailedLogs, LogReaders } from "./logs/index.js";
 import type { DataPath } from "./network/index.js";
 import { Attachments, Networks, NodeLocalNetworks, PortListeners, Warnings } from "./network/index.js";
+import { ProjectFiles } from "./project-files/project-files.js";
 import { SiteFirewall } from "./sites/firewall.js";
 import { Sites } from "./sites/sites.js";
 import type { LocalState } from "./state.js";
@@ -109,6 +110,8 @@ export class Worker {
     const setAnonymousAside = keeper?.setAside.bind(keeper);
     this.#anonymous = keeper;
     this.#failedLogs = modules.logFolder && new FailedLogs(modules.logFolder, modules);
+    const node = () => this.#tasks.nodeFacts();
+    const projectFiles = modules.sentCopies && new ProjectFiles({ ...modules, copies: modules.sentCopies, node });
     this.#tasks = new Tasks(
       { ...options, ...(name !== undefined && { name }) },
       {
@@ -120,6 +123,7 @@ export class Worker {
         outsideWriters: this.#dockerGuard,
         reporter: this.#reporter,
         setAnonymousAside,
+        projectFiles,
         contact,
         onWriteErrorChange: () => this.#diskWatch.update(),
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
@@ -183,8 +187,9 @@ export class Worker {
     const loader = new DumpLoader({
       ...modules,
       nodeId: options.nodeId,
-      node: () => this.#tasks.nodeFacts(),
+      node,
       payloads,
+      projectFiles,
     });
     this.#transfers = new TransferJobs({ ...modules, loader, quiesced: this.#tasks.quiesced });
     this.#agent = new Agent(options, {

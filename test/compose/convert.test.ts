@@ -86,7 +86,6 @@ test.each([
   ["scale: 2, deploy: {replicas: 3}", "scale: ignored: services.web.deploy.replicas applies"],
   ["depends_on: [db]", 'depends_on[0]: ignored: web starts without waiting: undefined service "db"'],
   ["labels: [a=1, a=2]", 'labels[1]: replaces line 2, which also sets "a"'],
-  ["volumes: [./b:/b, './a:/a:ro']", "volumes: /app/a is not copied to other nodes"],
   ["ports: ['0.0.0.0:80:80', '[::]:80:80']", "ports[1]: ignored: the routing mesh has no IPv6"],
   ["hostname: a, healthcheck: {test: ping -h web}", "healthcheck.test: the name web leads only to healthy tasks. Use"],
   ["user: $WHO", "user: the variable WHO is not set"],

@@ -26,6 +26,7 @@ import { oneOffRoutes } from "./one-offs.js";
 import { overviewRoutes } from "./overview.js";
 import { payloadRoutes } from "./payloads.js";
 import { problemRoutes } from "./problems.js";
+import { projectFileRoutes } from "./project-files.js";
 import { rebalanceRoutes } from "./rebalance.js";
 import { registryRoutes } from "./registries.js";
 import { releaseRoutes } from "./releases.js";
@@ -89,6 +90,7 @@ export const routes: readonly Route[] = [
   ...backupRoutes,
   ...drillRoutes,
   ...imageRoutes,
+  ...projectFileRoutes,
   ...migrationRoutes,
   ...payloadRoutes,
   ...rotationRoutes,

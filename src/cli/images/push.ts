@@ -33,6 +33,8 @@ interface PushRequest {
 interface PushedImage {
   readonly name: string;
   readonly tag: string;
+  /** For sent files, which no engine has to export: their name in the output. */
+  readonly title?: string;
   readonly platforms: readonly ImageSource[];
 }
 
@@ -79,7 +81,7 @@ export class Push {
     const isWanted = (digest: string): boolean => missing.has(digest) && !uploads.has(digest);
     for (const [image, source] of images.flatMap((each) => each.platforms.map((one) => [each, one] as const))) {
       if (![source.config, ...source.layers].some(isWanted)) continue;
-      this.#show("reading the image");
+      if (image.title === undefined) this.#show("reading the image");
       const opened = await source.open(new Set(source.layers.filter((digest) => !isWanted(digest))));
       this.#opened.set(source, opened);
       if (opened.digests[0] !== source.config)
@@ -118,7 +120,7 @@ export class Push {
     const sent =
       bytes === 0 ? "the managers have it already" : `sent ${plural(parts.length, "part")}, ${sizeText(bytes)}`;
     this.#view.erase();
-    this.#view.note(`Image ${image.name} (${sizeText(stored.Size)}): ${sent}`);
+    this.#view.note(`${titleOf(image)} (${sizeText(stored.Size)}): ${sent}`);
     return stored;
   }
 
@@ -175,8 +177,8 @@ export class Push {
 
   #show(step: string): void {
     this.#shownAtMs = this.#context.world.monotonic();
-    const names = this.#request.images.map(({ name }) => name);
-    this.#view.show([`${names.length === 1 ? `Image ${names[0]}` : plural(names.length, "image")}: ${step}`], [], []);
+    const names = this.#request.images.map(titleOf);
+    this.#view.show([`${names.length === 1 ? names[0] : plural(names.length, "image")}: ${step}`], [], []);
   }
 }
 
@@ -200,6 +202,10 @@ class LayerLost extends CliError {}
 
 function mayPassLater(error: unknown): boolean {
   return error instanceof LayerLost || isTemporary(error) || (error instanceof DaemonError && error.status === 404);
+}
+
+function titleOf({ name, title }: PushedImage): string {
+  return title ?? `Image ${name}`;
 }
 
 function sizeText(bytes: number): string {

@@ -1,29 +1,17 @@
 // Warns where a file assumes one host. A service with constraints gets no warning, because its author chose its nodes.
 import type { Mount, ServiceSpec } from "../../docker/index.js";
-import { bringsSettings, dataLabel } from "../../model/index.js";
+import { dataLabel } from "../../model/index.js";
 import { resolvePath } from "../paths.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
 
 /** `services`: by their keys. */
-export function warnOfLocalData(
-  services: ReadonlyMap<string, { readonly spec: ServiceSpec }>,
-  { root, reading }: Scope,
-): void {
+export function warnOfLocalData(services: ReadonlyMap<string, { readonly spec: ServiceSpec }>, { root }: Scope): void {
   const users = new Map<string | undefined, Set<string>>();
-  const isInProject = ({ Type, Source }: Mount) => Type === "bind" && `${Source}/`.startsWith(`${reading.folder}/`);
   for (const [key, { spec }] of services) {
     const { Placement, ContainerSpec } = spec.TaskTemplate;
     if (Placement?.Constraints?.length) continue;
     const mounts = ContainerSpec?.Mounts ?? [];
-    // The first deploy of a written folder gives the advice for data.
-    const bind = mounts.find((mount) => isInProject(mount) && (mount.ReadOnly || bringsSettings(mount.Target ?? "")));
-    const volumes = root.at("services").at(key).at("volumes");
-    if (bind)
-      volumes.warn(
-        `${bind.Source} is not copied to other nodes. Use a config, or a placement constraint`,
-        "local bind",
-      );
     for (const { Source } of mounts.filter(isLocalVolume)) users.set(Source, (users.get(Source) ?? new Set()).add(key));
   }
   for (const [, volume] of root.at("volumes").entries) {

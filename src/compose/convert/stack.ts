@@ -14,6 +14,7 @@ import { convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames } fro
 import { convertPayloads, type StackPayload } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
 import { withPreStart } from "./pre-start.js";
+import { projectPathsOf } from "./project-paths.js";
 import type { Scope } from "./scope.js";
 import { convertService, type StackService } from "./service.js";
 import { Value } from "./value.js";
@@ -27,6 +28,8 @@ export interface Stack {
   readonly builds: readonly StackBuild[];
   /** `/home/alice/shop/data` → `/data`, for each bind mount that another checkout would give another path. */
   readonly folders: ReadonlyMap<string, string>;
+  /** `/home/alice/shop/conf` → `./conf`, for each bind mount whose files a deploy may send. */
+  readonly projectPaths: ReadonlyMap<string, string>;
 }
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
@@ -68,7 +71,15 @@ export async function convertStack(
   // Loading has applied the name, and the specification gives the version no meaning.
   for (const key of ["name", "version"]) root.at(key);
   root.warnOfUnread();
-  return { name, networks, payloads, services: all, builds, folders: projectFoldersOf(scope) };
+  return {
+    name,
+    networks,
+    payloads,
+    services: all,
+    builds,
+    folders: projectFoldersOf(scope),
+    projectPaths: projectPathsOf(scope),
+  };
 }
 
 function withSteps(services: ReadonlyMap<string, StackService>, scope: Scope): readonly StackService[] {

@@ -1,13 +1,18 @@
-// Lets this node's engine pull the images that the managers store.
+// Lets this node read the images that the managers store: its engine pulls them, and its worker fetches sent files.
 
 import type { Clock } from "../../base/index.js";
 import { askForImage } from "../../rpc/index.js";
+import type { ReadSentFiles } from "../../worker/host/index.js";
 import type { Member } from "../member.js";
 import { ManagerSource } from "./manager-source.js";
 import { NodeRegistry } from "./node-registry.js";
+import { readSentFiles } from "./sent-files.js";
 
 /** `member`: undefined while this node is in no swarm. */
-export function openNodeRegistry(member: () => Member | undefined, clock: Clock): NodeRegistry {
+export function openStoredImages(
+  member: () => Member | undefined,
+  clock: Clock,
+): { readonly registry: NodeRegistry; readonly readSentFiles: ReadSentFiles } {
   const source = new ManagerSource({
     addresses() {
       const { manager, membership, knownManagers } = member() ?? {};
@@ -25,5 +30,5 @@ export function openNodeRegistry(member: () => Member | undefined, clock: Clock)
       else yield* askForImage({ addr, credentials: identity.current }, request, { clock, signal });
     },
   });
-  return new NodeRegistry(source);
+  return { registry: new NodeRegistry(source), readSentFiles: (id, signal) => readSentFiles(source, id, signal) };
 }

@@ -58,6 +58,8 @@ export const folders = {
   worker: "worker",
   /** The resolv.conf files that tasks have mounted. */
   resolv: "resolv",
+  /** The copies of the files that deploys have sent. Tasks have mounted them. */
+  sentFiles: "sent-files",
   failedLogs: "failed-logs",
   transfers: "transfers",
   restic: "restic",
@@ -68,6 +70,7 @@ const workerFolders: readonly string[] = [
   folders.certificates,
   folders.worker,
   folders.resolv,
+  folders.sentFiles,
   folders.failedLogs,
   folders.transfers,
   folders.restic,

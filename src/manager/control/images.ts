@@ -12,7 +12,7 @@ import {
 } from "../../base/index.js";
 import { Image } from "../../gen/skep/v1/images.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
-import { MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isDesiredManager, type NewImage, nodeName } from "../../model/index.js";
 import {
   findImage,
@@ -22,6 +22,7 @@ import {
   type Transaction,
   type View,
 } from "../../store/index.js";
+import { checkSentFiles } from "./project-files.js";
 import type { PartModules } from "./write.js";
 
 /** @limit Images: images that the managers store */
@@ -89,9 +90,8 @@ function putImage(tx: Transaction, image: NewImage, tag: string, now: WallTime):
 export function withStoredImage(view: View, spec: ServiceSpec, current?: ServiceSpec): ServiceSpec {
   const { task } = spec;
   if (task?.container === undefined) return spec;
-  const { image: name, mounts } = task.container;
-  const mounted = mounts.find(({ type, source }) => type === MountType.IMAGE && isStoredImage(source));
-  if (mounted) throw rpcError("InvalidArgument", `mount ${mounted.target}: a stored image cannot be mounted`);
+  checkSentFiles(view, spec, current);
+  const { image: name } = task.container;
   if (!isStoredImage(name)) return spec;
   const image = findImage(view, name);
   if (image === undefined) {
@@ -105,6 +105,7 @@ export function withStoredImage(view: View, spec: ServiceSpec, current?: Service
 
 /** Refuses a spec whose image is lost. A rollback to a lost image would stop tasks that cannot be replaced. */
 export function checkRollbackImage(view: View, spec: ServiceSpec, current: ServiceSpec): void {
+  checkSentFiles(view, spec, current);
   const id = imageIdOf(spec);
   const image = id === undefined || id === imageIdOf(current) ? undefined : view.table("image").get(id);
   if (image) requirePullable(image);

@@ -53,6 +53,7 @@ export { VersionReaper } from "./payloads/reaper.js";
 export type { RotationResult } from "./payloads/rotations.js";
 export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
+export { countPath } from "./project-files.js";
 export { currentRelease, releasesRunBy } from "./releases/history.js";
 export { ReleaseLoop } from "./releases/loop.js";
 export type { RollbackOptions, RollbackPlan } from "./releases/plan.js";

@@ -1,20 +1,31 @@
 // Decides which images a node may read (IM4). Pure.
 
-import { isOrBecomesManager } from "../../model/index.js";
-import { imageIdOf, revisionId, type View } from "../../store/index.js";
+import { backupLoad, isOrBecomesManager, placementConstraints, satisfiesAll, sentFilesOf } from "../../model/index.js";
+import { imageIdsOf, revisionId, specOf, type View } from "../../store/index.js";
 
 /** The images of its tasks, of their services' updates, and of the tasks that follow a volume to it. */
 export function mayReadImage(view: View, nodeId: string, imageId: string): boolean {
   if (isManager(view, nodeId)) return true;
   const homes = [...view.table("volume").all()].flatMap(({ home, move }) => (move?.to === nodeId ? home : []));
   const runs = (serviceId: string, revision: number | undefined): boolean =>
-    imageIdOf(view.table("revision").get(revisionId(serviceId, revision ?? 0))?.spec) === imageId;
-  return [nodeId, ...homes].some((id) =>
+    imageIdsOf(view.table("revision").get(revisionId(serviceId, revision ?? 0))?.spec).includes(imageId);
+  const hasTask = [nodeId, ...homes].some((id) =>
     [...view.table("task").by("node", id)].some(
       ({ serviceId, revision }) =>
         runs(serviceId, revision) || runs(serviceId, view.table("service").get(serviceId)?.revision),
     ),
   );
+  return hasTask || mayLoadDumpWith(view, nodeId, imageId);
+}
+
+/** A restore loads a dump with a container of the service, on a node that may have none of its tasks yet. */
+function mayLoadDumpWith(view: View, nodeId: string, imageId: string): boolean {
+  const node = view.table("node").get(nodeId);
+  return [...view.table("service").all()].some((service) => {
+    const spec = specOf(view, service);
+    const loads = backupLoad.of(spec) !== undefined && spec.task?.container?.mounts.map(sentFilesOf).includes(imageId);
+    return loads && node !== undefined && satisfiesAll(node, placementConstraints(spec));
+  });
 }
 
 export function isManager(view: View, nodeId: string): boolean {

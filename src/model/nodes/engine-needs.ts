@@ -1,6 +1,7 @@
 // Options of containers that older engines silently ignore. Data or protection would then be missing.
 
 import { type ContainerSpec, type Mount, MountType } from "../../gen/skep/v1/specs.js";
+import { mountsSentFiles } from "../project-files.js";
 
 export interface EngineRequirement {
   /** The first major version of Docker Engine that supports the option. */
@@ -12,7 +13,7 @@ export interface EngineRequirement {
 const requirements: readonly (EngineRequirement & { readonly isUsed: (mount: Mount) => boolean })[] = [
   { major: 25, option: "bind-recursive=readonly", isUsed: ({ bind }) => bind?.readOnlyForceRecursive === true },
   { major: 26, option: "volume-subpath", isUsed: ({ volume }) => (volume?.subpath ?? "") !== "" },
-  { major: 28, option: "type=image", isUsed: ({ type }) => type === MountType.IMAGE },
+  { major: 28, option: "type=image", isUsed: (mount) => mount.type === MountType.IMAGE && !mountsSentFiles(mount) },
 ];
 
 /** The option that requires the newest engine; undefined: any engine will do. */

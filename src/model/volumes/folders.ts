@@ -45,6 +45,9 @@ export function bringsSettings(target: string): boolean {
   );
 }
 
+/** The files that only keep a folder in a Git repository. */
+export const folderPlaceholders: ReadonlySet<string> = new Set([".gitkeep", ".keep", ".gitignore"]);
+
 /** Whether a node's bind folder holds no data. */
 export function isBlankFolder({ isEmpty, hasOnlyPlaceholders = false }: VolumeCopy): boolean {
   return isEmpty || hasOnlyPlaceholders;

@@ -9,6 +9,7 @@ import type { NodeFacts } from "../container/facts.js";
 import type { EngineModules } from "../engine-modules.js";
 import { listensOnTcp, type ReadSockets } from "../listeners/sockets.js";
 import type { NodePayloads } from "../payloads/node-payloads.js";
+import type { ProjectFiles } from "../project-files/project-files.js";
 import type { Bytes } from "../volumes/transfer/files.js";
 import { loadContainer } from "./load-container.js";
 
@@ -25,6 +26,7 @@ export interface DumpLoaderModules extends EngineModules {
   readonly nodeId: string;
   readonly node: () => NodeFacts;
   readonly payloads: Pick<NodePayloads, "of">;
+  readonly projectFiles?: Pick<ProjectFiles, "of"> | undefined;
   readonly readSockets?: ReadSockets | undefined;
 }
 
@@ -51,12 +53,13 @@ export class DumpLoader {
     const name = `${task.serviceName}.load.${task.id}`;
     const payloads = this.#modules.payloads.of(task);
     payloads?.take(new Map(PayloadDelivery.decode(command.payloads).payloads.map((each) => [each.id, each])));
+    const files = this.#modules.projectFiles?.of(task.spec?.container);
     this.#loading.add(name);
     try {
       const plain = containerConfig(task, node());
       const own = (await payloads?.mountedIn(plain, signal)) ?? plain;
       const config = loadContainer(own, { ...copy, Target: command.path }, { [loaderLabel]: nodeId });
-      const id = await engine.create(name, config, signal);
+      const id = await engine.create(name, (await files?.mountedIn(config, signal)) ?? config, signal);
       await engine.start(id, signal);
       await this.#untilListening(id, signal);
       await this.#feed(id, command.argv, read, signal);
@@ -66,6 +69,7 @@ export class DumpLoader {
       // The step may have been aborted. If the engine fails, the removal of the staging copy tries again.
       await engine.remove(name, new AbortController().signal).catch(() => undefined);
       await payloads?.release();
+      await files?.release();
     }
   }
 

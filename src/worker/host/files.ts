@@ -4,6 +4,7 @@ import type { Stats } from "node:fs";
 import { lstat, opendir, readFile, realpath, stat } from "node:fs/promises";
 import { SwarmError, wallTime } from "../../base/index.js";
 import type { CopyUsage } from "../../gen/skep/v1/copies.js";
+import { folderPlaceholders } from "../../model/index.js";
 import { Semaphore } from "../tasks/semaphore.js";
 import type { FolderFacts, HostFiles } from "../volumes/copies.js";
 import { type HostMount, isOnSharedFileSystem, mountsBelow } from "../volumes/file-systems.js";
@@ -75,12 +76,10 @@ async function factsOf(path: string): Promise<FolderFacts> {
   return { ...facts, mark, ...(await contentOf(real).catch(() => ({ isEmpty: false }))) };
 }
 
-const placeholders: ReadonlySet<string> = new Set([".gitkeep", ".keep", ".gitignore"]);
-
 async function contentOf(folder: string): Promise<Pick<FolderFacts, "isEmpty" | "hasOnlyPlaceholders">> {
   let isEmpty = true;
   for await (const { name } of await opendir(folder)) {
-    if (!placeholders.has(name)) return { isEmpty: false };
+    if (!folderPlaceholders.has(name)) return { isEmpty: false };
     isEmpty = false;
   }
   return isEmpty ? { isEmpty } : { isEmpty, hasOnlyPlaceholders: true };

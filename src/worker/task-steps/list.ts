@@ -15,6 +15,7 @@ import { pauseReportStep } from "./pause-report.js";
 import { payloadsStep } from "./payloads.js";
 import { prePullReportStep } from "./pre-pull-report.js";
 import { probeStep } from "./probe.js";
+import { projectFilesStep } from "./project-files.js";
 import { quiesceStep } from "./quiesce.js";
 import { requiredDataStep } from "./required-data.js";
 import { routedPortsStep } from "./routed-ports.js";
@@ -28,6 +29,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   // Its client attaches when the other guards have nothing to wait for.
   oneOffStep,
   payloadsStep,
+  projectFilesStep,
   roleSocketStep,
   apiSocketStep,
   hostPortsStep,

@@ -13,6 +13,7 @@ import type { ReadSockets } from "../listeners/sockets.js";
 import type { FailedLogs } from "../logs/failed-logs.js";
 import type { Joining } from "../network/index.js";
 import type { ProbeResult, RunProbe } from "../probe/probe.js";
+import type { ProjectFiles } from "../project-files/project-files.js";
 import { type ContainerMemo } from "../state.js";
 import type { QuiescedVolumes } from "../volumes/quiesced.js";
 import type { RequiredDataModules } from "../volumes/required-data.js";
@@ -49,6 +50,8 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly restarted: (task: TaskAssignment) => void;
   /** Undefined: the lines of a failed task end with its container. */
   readonly failedLogs?: FailedLogs | undefined;
+  /** Undefined: the engine has no real containers, so they need no real files. */
+  readonly projectFiles?: ProjectFiles | undefined;
   readonly awaitingClient?: AwaitingClient | undefined;
   readonly gate: WriteGate;
   readonly quiesced: QuiescedVolumes;

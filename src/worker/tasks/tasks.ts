@@ -71,6 +71,7 @@ export interface TasksModules extends World {
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: TaskModules["files"];
   readonly failedLogs?: TaskModules["failedLogs"];
+  readonly projectFiles?: TaskModules["projectFiles"];
   readonly marks?: TaskModules["marks"];
   readonly setAnonymousAside?: TaskModules["setAnonymousAside"];
   readonly apiSocket?: TaskModules["apiSocket"];
@@ -256,6 +257,7 @@ export class Tasks {
       engine,
       files: this.#modules.files,
       failedLogs: this.#modules.failedLogs,
+      projectFiles: this.#modules.projectFiles,
       marks: this.#modules.marks,
       joining,
       publishPorts: this.#modules.publishPorts,

@@ -15,6 +15,7 @@ import { withKeptFolders } from "./folders.js";
 import { Images } from "./images.js";
 import { byName, listStackObjects, objectName } from "./members.js";
 import { withErrorOrigin } from "./origin.js";
+import { ProjectFiles } from "./project-files.js";
 import { type ResourceChanges, resourceChanges } from "./resources.js";
 import { type Candidate, type ServiceChange } from "./service-change.js";
 import { siteTrial, withoutTrialSites } from "./site-trial.js";
@@ -65,11 +66,13 @@ interface StackFacts {
   readonly freed: ReadonlyMap<string, string>;
   readonly verdicts: ReadonlyMap<string, Convergence>;
   readonly earlier: Map<string, ServiceChange>;
+  /** By the name of a service: the paths whose new content a plan has not sent. */
+  readonly unsentFiles: ReadonlyMap<string, readonly string[]>;
 }
 
 export async function stackChanges(
   stack: ReadStack,
-  flags: FlagValues<typeof changeFlags>,
+  flags: FlagValues<typeof changeFlags> & { readonly quiet?: boolean | undefined; readonly isPlan?: boolean },
   parts: CommandContext,
 ): Promise<StackChanges> {
   const { "resolve-image": resolve = "always" } = flags;
@@ -82,7 +85,8 @@ export async function stackChanges(
   const resources = await resourceChanges(stack, parts);
   const images = new Images({ resolve, sendsAuth: flags["with-registry-auth"] === true }, parts);
   const known = new Map(members.map((service) => [objectName(service), service]));
-  const kept = await withKeptFolders(stack, members, parts);
+  const files = new ProjectFiles(members, { isPlan: flags.isPlan === true, isQuiet: flags.quiet === true }, parts);
+  const kept = await withKeptFolders(await files.withCopies(stack), members, parts);
   const candidates = await Promise.all(kept.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));
@@ -93,6 +97,7 @@ export async function stackChanges(
     verdicts,
     freed: freedPorts(changing, wanted),
     earlier: new Map(),
+    unsentFiles: files.unsent,
   };
   for (const candidate of candidates) facts.earlier.set(candidate.name, await planServiceChange(candidate, facts));
   const orphans = members.filter((service) => !wanted.has(objectName(service)));
@@ -166,7 +171,10 @@ async function planServiceChange(candidate: Candidate, facts: StackFacts): Promi
       facts.client.post<Plan>(`${wholeSpecPrefix}/skep/v1/services/plan`, { body: { ...body, ...final } }),
     ).then((plan) => withoutTrialSites(plan, sites));
   const change = { ...candidate, spec, after, causes: [], request: { Spec: dryRun, ...final } };
-  if (present === undefined) return { ...change, action: "create", plan: await ask({ Spec: dryRun }) };
+  if (present === undefined) {
+    const causes = facts.unsentFiles.get(candidate.name)?.map((path) => `the deploy sends ${path}`) ?? [];
+    return { ...change, action: "create", causes, plan: await ask({ Spec: dryRun }) };
+  }
   if (isJob(present.Spec) !== isJob(spec)) {
     await withErrorOrigin(candidate, requireRightToRemove(present, facts.client));
     // The old service still has the name and the ports.
@@ -202,10 +210,10 @@ function restartCauses({ present, dependencies }: Candidate, facts: StackFacts):
   return hasGivenUp ? [...causes, "its tasks have failed, and its restart policy starts no more"] : causes;
 }
 
-/** The spec without the networks, secrets, configs and ports that the deploy must provide first. */
+/** The spec without the networks, secrets, configs, files and ports that the deploy must provide first. */
 function dryRunSpec(
   spec: ServiceSpec,
-  { resources, freed }: StackFacts,
+  { resources, freed, unsentFiles }: StackFacts,
 ): { trial: ServiceSpec; pending: readonly string[] } {
   const [networks, ports] = [spec.TaskTemplate.Networks ?? [], spec.EndpointSpec?.Ports ?? []];
   const isNew = (target: string | undefined): boolean => resources.newNetworks.some(({ name }) => name === target);
@@ -226,6 +234,7 @@ function dryRunSpec(
       ...payloads.map(
         ({ kind, name, action }) => `${kind} ${name} ${action === "create" ? "is new" : "has new content"}`,
       ),
+      ...(unsentFiles.get(spec.Name ?? "") ?? []).map((path) => `${path} has new content, which the deploy sends`),
       ...ports
         .map(portKey)
         .filter((port) => freed.has(port))

@@ -29,7 +29,7 @@ export const plan = verb({
     const buildable = await withoutMissingSources(read, flags, { client, world });
     const builds = await planBuilds(buildable, flags, { client, world });
     const stack = await withPresentImages(buildable, flags, { client, world });
-    const changes = await stackChanges(stack, flags, { client, world });
+    const changes = await stackChanges(stack, { ...flags, isPlan: true }, { client, world });
     const records = flags.prune === true && changes.orphans.length > 0 ? await fetchVolumeRecords(client) : [];
     const Steps = [...builds.map(buildStep), ...planSteps(changes, flags.prune === true, records)];
     const Refusal = flags.force === true ? undefined : capacityLossError(changes, flags.prune === true);

@@ -2,22 +2,24 @@
 
 import { millis } from "../../../base/index.js";
 import type { Image } from "../../../gen/skep/v1/images.js";
-import { stackOf } from "../../../model/index.js";
-import { imageIdOf, type View } from "../../../store/index.js";
+import { holdsSentFiles, stackOf } from "../../../model/index.js";
+import { imageIdsOf, type View } from "../../../store/index.js";
 import type { ProblemKinds } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
 
 export const imageKinds = {
   "image-lost": {
-    about: "No manager has the stored image of a service, so only nodes that have pulled it can start its tasks.",
+    about:
+      "No manager has the stored image or the sent files of a service, so only nodes that have a copy can start its tasks.",
     find({ service, spec }, { view }) {
-      const image = imageOf(view, spec);
-      if (image === undefined || image.holders.length > 0) return undefined;
+      const image = imagesOf(view, spec).find(({ holders }) => holders.length === 0);
+      if (image === undefined) return undefined;
+      const [what, it] = holdsSentFiles(image) ? ["sent files", "them"] : ["image", "it"];
       const stack = stackOf(spec);
       const isSaved = image.backupSnapshot !== "" && view.cluster?.backups !== undefined;
       return {
         severity: "failure",
-        message: `No manager has the image of service ${service.name}. Nodes that lack it cannot start its tasks.${isSaved ? " The leader tries to fetch it from the backup target." : ""}`,
+        message: `No manager has the ${what} of service ${service.name}. Nodes that lack ${it} cannot start its tasks.${isSaved ? ` The leader tries to fetch ${it} from the backup target.` : ""}`,
         remedies: [
           stack === undefined
             ? "'skep image push' the image again"
@@ -31,19 +33,18 @@ export const imageKinds = {
   "image-not-copied": {
     about: "A manager cannot store its copy of a service's image.",
     find({ service, spec }, { view }) {
-      const image = imageOf(view, spec);
-      if (image === undefined || image.holders.length === 0) return undefined;
+      const image = imagesOf(view, spec).find(({ holders, faults }) => holders.length > 0 && Object.keys(faults)[0]);
+      if (image === undefined) return undefined;
       return Object.entries(image.faults).map(([nodeId, fault]) => ({
         key: nodeId,
         severity: "warning",
-        message: `The manager ${view.table("node").get(nodeId)?.description?.hostname ?? nodeId} lacks the image of service ${service.name}: ${fault}.`,
+        message: `The manager ${view.table("node").get(nodeId)?.description?.hostname ?? nodeId} lacks the ${holdsSentFiles(image) ? "sent files" : "image"} of service ${service.name}: ${fault}.`,
         remedies: ["'skep image prune' if its disk is full", "'skep image ls'"],
       }));
     },
   },
 } satisfies ProblemKinds<ServiceFacts>;
 
-function imageOf(view: View, spec: ServiceFacts["spec"]): Image | undefined {
-  const id = imageIdOf(spec);
-  return id === undefined ? undefined : view.table("image").get(id);
+function imagesOf(view: View, spec: ServiceFacts["spec"]): readonly Image[] {
+  return imageIdsOf(spec).flatMap((id) => view.table("image").get(id) ?? []);
 }

@@ -24,7 +24,14 @@ import {
   stackOf,
   unmetNeeds,
 } from "../../../../model/index.js";
-import { certificateFor, findImage, revisionOf, type ServiceClaim, specOf } from "../../../../store/index.js";
+import {
+  certificateFor,
+  findImage,
+  imageIdsOf,
+  revisionOf,
+  type ServiceClaim,
+  specOf,
+} from "../../../../store/index.js";
 import { certificateUsers } from "../../certificates/users.js";
 import { currentOf, versionsOf } from "../../payloads/versions.js";
 import { asStored } from "./asked-spec.js";
@@ -156,11 +163,13 @@ export class Deployer extends Reach {
     ];
   }
 
-  #imageNeeds({ task }: ServiceSpec): readonly Need[] {
-    const image = findImage(this.view, task?.container?.image ?? "");
-    if (image === undefined) return [];
-    const stack = image.stack || undefined;
-    return needIf(!managesStack(this.rights, stack), `the image ${image.id} ${ownerText(stack)}`, undefined);
+  #imageNeeds(spec: ServiceSpec): readonly Need[] {
+    return [...new Set([spec.task?.container?.image ?? "", ...imageIdsOf(spec)])].flatMap((name) => {
+      const image = findImage(this.view, name);
+      if (image === undefined) return [];
+      const stack = image.stack || undefined;
+      return needIf(!managesStack(this.rights, stack), `the image ${image.id} ${ownerText(stack)}`, undefined);
+    });
   }
 
   /** `serviceNeeds` covers the networks of the hosts. */

@@ -1,0 +1,27 @@
+// Finds the bind mounts that name files of the project.
+
+import { resolvePath } from "../paths.js";
+import { child, entriesOf, itemsOf } from "../tree.js";
+import type { Scope } from "./scope.js";
+
+/** `/home/alice/shop/conf` → `./conf`. A path from `~` belongs to the host, also if the project lies in that folder. */
+export function projectPathsOf({ root, reading }: Scope): ReadonlyMap<string, string> {
+  const mounts = entriesOf(child(root.tree, "services")).flatMap(([, service]) => itemsOf(child(service, "volumes")));
+  const paths = new Map<string, string>();
+  for (const source of mounts.map((mount) => child(mount, "source"))) {
+    if (source?.kind !== "scalar" || source.typed === undefined || source.typed.startsWith("~")) continue;
+    const path = String(source.value);
+    const relative = relativePath(reading.folder, resolvePath("/", path));
+    if (!source.typed.startsWith("/") || (reading.folder !== "/" && !relative.startsWith("..")))
+      paths.set(path, relative);
+  }
+  return paths;
+}
+
+function relativePath(folder: string, path: string): string {
+  const partsOf = (text: string): string[] => text.split("/").filter(Boolean);
+  const [from, to] = [partsOf(folder), partsOf(path)];
+  const shared = from.findIndex((part, at) => part !== to[at]);
+  const up = shared === -1 ? ["."] : from.slice(shared).map(() => "..");
+  return [...up, ...to.slice(shared === -1 ? from.length : shared)].join("/");
+}

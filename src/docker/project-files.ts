@@ -1,0 +1,25 @@
+// POST /skep/v1/folders/locate: which nodes have the paths of a project. Docker has no such call.
+
+export interface PathsRequest {
+  readonly Paths: readonly PathQuestion[];
+}
+
+export interface PathQuestion {
+  /** An absolute path. */
+  readonly Name: string;
+  /** The placement constraints of the service that mounts the path. */
+  readonly Constraints?: readonly string[];
+}
+
+/** Counts the nodes that satisfy the constraints. For a deployer that may not mount the path, all of them lack it. */
+export interface PathPresence {
+  readonly Name: string;
+  /** The nodes that have a file there, or a folder with files. */
+  readonly Having: number;
+  /** The nodes on which a task would find nothing. A drained node does not count. */
+  readonly Lacking: number;
+  /** The nodes that did not answer. */
+  readonly Unknown: number;
+  /** Why files cannot be sent to these nodes. */
+  readonly Obstacle?: string;
+}

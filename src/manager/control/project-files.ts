@@ -1,0 +1,98 @@
+// Checks the sent files that a spec names, and tells a deploy which nodes have a path of its project.
+
+import { listSome, messageOf, rpcError, truncate } from "../../base/index.js";
+import type { Node } from "../../gen/skep/v1/objects.js";
+import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import {
+  type Constraint,
+  holdsSentFiles,
+  isBlankFolder,
+  isWithin,
+  mountsSentFiles,
+  type NodeCopies,
+  nodeName,
+  satisfiesAll,
+  sentFilesOf,
+  writtenDataOf,
+} from "../../model/index.js";
+import { agentCan, firstLevels, imageIdsOf, requireLevel, specOf, type View } from "../../store/index.js";
+
+/** Refuses files that no node could fetch. `current`: the spec that this spec replaces. */
+export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSpec | undefined): void {
+  for (const mount of spec.task?.container?.mounts.filter(mountsSentFiles) ?? []) {
+    const refusal = (kind: "InvalidArgument" | "NotFound" | "FailedPrecondition", fault: string) =>
+      rpcError(kind, `mount ${truncate(mount.target, 300)}: ${fault}`);
+    const id = sentFilesOf(mount);
+    const image = id === undefined ? undefined : view.table("image").get(id);
+    if (id === undefined || (image && !holdsSentFiles(image)))
+      throw refusal("InvalidArgument", "a stored image cannot be mounted");
+    if (mount.image?.subpath) throw refusal("InvalidArgument", "sent files are mounted whole: remove the subpath");
+    // An older leader would delete the files as unused.
+    requireFilesLevel(view);
+    const remedy = "deploy the stack from the folder with its files";
+    if (image === undefined) throw refusal("NotFound", `the managers do not have its files: ${remedy}`);
+    if (!imageIdsOf(current).includes(id) && !(image.isReady && image.holders.length > 0))
+      throw refusal("FailedPrecondition", `its files are not on a majority of the managers: ${remedy}`);
+  }
+}
+
+export interface PathCounts {
+  readonly having: number;
+  readonly lacking: number;
+  readonly unknown: number;
+  readonly obstacle: string | undefined;
+}
+
+/** `answers`: undefined if the caller may not learn what the nodes have. Pure. */
+export function countPath(
+  view: View,
+  { path, constraints }: { readonly path: string; readonly constraints: readonly Constraint[] },
+  answers: readonly NodeCopies[] | undefined,
+): PathCounts {
+  const eligible = eligibleNodes(view, constraints);
+  const undrained = eligible.filter(({ spec }) => spec?.availability !== NodeAvailability.DRAIN);
+  const active = undrained.length > 0 ? undrained : eligible;
+  const stateOf = ({ id }: Node): "having" | "lacking" | "unknown" => {
+    const copies = answers ? answers.find(({ node }) => node.id === id)?.copies : [];
+    if (copies === undefined) return "unknown";
+    return copies.some((copy) => copy.name === path && !isBlankFolder(copy)) ? "having" : "lacking";
+  };
+  const count = (nodes: readonly Node[], state: ReturnType<typeof stateOf>): number =>
+    nodes.filter((node) => stateOf(node) === state).length;
+  const having = count(eligible, "having");
+  return {
+    having,
+    // A reader of data follows its writer.
+    lacking: having > 0 && isWritten(view, path) ? 0 : count(active, "lacking"),
+    unknown: count(eligible, "unknown"),
+    obstacle: obstacleOf(view, active),
+  };
+}
+
+/** If no node satisfies the constraints yet, a later node will resemble the others. */
+function eligibleNodes(view: View, constraints: readonly Constraint[]): readonly Node[] {
+  const all = [...view.table("node").all()].filter(({ description }) => description?.engine);
+  const eligible = all.filter((node) => satisfiesAll(node, constraints));
+  return eligible.length > 0 ? eligible : all;
+}
+
+function isWritten(view: View, path: string): boolean {
+  return [...view.table("service").all()].some((service) =>
+    writtenDataOf(specOf(view, service), service.id).some(({ id }) => isWithin(id, path) || isWithin(path, id)),
+  );
+}
+
+/** @compat 0.5 */
+function obstacleOf(view: View, nodes: readonly Node[]): string | undefined {
+  try {
+    requireFilesLevel(view);
+  } catch (error) {
+    return messageOf(error);
+  }
+  const old = nodes.filter((node) => !agentCan(node, "sentFiles")).map(nodeName);
+  return old.length === 0 ? undefined : `sending files needs a newer Skep on ${listSome(old, 3)}`;
+}
+
+function requireFilesLevel(view: View): void {
+  requireLevel(view, firstLevels.sentFiles, "sending files");
+}

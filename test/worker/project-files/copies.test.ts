@@ -1,0 +1,129 @@
+// What the CLI packs, a node unpacks. A deployer can also upload any other bytes.
+
+import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync, truncateSync, utimesSync } from "node:fs";
+import { dirname, join } from "node:path";
+import fc from "fast-check";
+import tar from "tar-stream";
+import { expect, test } from "vitest";
+import { singleChunk } from "../../../src/base/index.js";
+import { allEntries, pack } from "../../../src/cli/project-files/index.js";
+import { sentBytesMax } from "../../../src/model/index.js";
+import { HostSentCopies } from "../../../src/worker/host/index.js";
+import { archiveOf, newFolder, owner, treeOf, writeTree } from "../../support/project-files.js";
+
+const { signal } = new AbortController();
+
+function nodeWith(archives: Readonly<Record<string, Uint8Array>>) {
+  const [outer, fetched] = [newFolder(), [] as string[]];
+  const folder = join(outer, "sent");
+  const copies = new HostSentCopies(folder, (id) => {
+    fetched.push(id);
+    return singleChunk(archives[id] ?? new Uint8Array());
+  });
+  return { outer, folder, fetched, copies, provide: (id: string) => copies.provide(id, owner, signal) };
+}
+
+async function tarOf(entries: readonly tar.Headers[]): Promise<Buffer> {
+  const archive = tar.pack();
+  for (const entry of entries) archive.entry(entry, (entry.type ?? "file") === "file" ? "x" : "");
+  archive.finalize();
+  const chunks: Buffer[] = [];
+  for await (const chunk of archive) chunks.push(chunk as Buffer);
+  return Buffer.concat(chunks);
+}
+
+test("names, contents, modes, links and empty folders arrive, and Git's own folder does not", async () => {
+  const long = `${"ü ".repeat(60)}/${"n".repeat(200)}`;
+  const project = writeTree(newFolder(), { "a.yml": "a\r\n", "bin/run": "#!", key: "k", [long]: "", ".git/HEAD": "" });
+  chmodSync(join(project, "bin/run"), 0o4755);
+  chmodSync(join(project, "key"), 0o400);
+  mkdirSync(join(project, "empty"), 0o750);
+  symlinkSync("/etc/shadow", join(project, "link"));
+  const path = await nodeWith({ a: await archiveOf(project) }).provide("a");
+  const { ".git": _, ".git/HEAD": __, ...expected } = treeOf(project);
+  expect(treeOf(path)).toEqual({ ...expected, "bin/run": "755 #!" });
+  expect(expected).toMatchObject({ key: "400 k", empty: "750/", link: "-> /etc/shadow" });
+});
+
+test("a single file arrives as a file, also through a link in its place", async () => {
+  const project = writeTree(newFolder(), { "real.conf": "text" });
+  symlinkSync("real.conf", join(project, "a.conf"));
+  const path = await nodeWith({ a: await archiveOf(join(project, "a.conf")) }).provide("a");
+  expect(treeOf(dirname(path))).toEqual({ files: "644 text" });
+});
+
+test("the place and the times of a checkout do not change its image, and a mode does", async () => {
+  const [one, other] = [writeTree(newFolder(), { a: "1", b: "2" }), writeTree(newFolder(), { b: "2", a: "1" })];
+  utimesSync(join(other, "a"), 5, 5);
+  const tagOf = async (path: string) => (await pack(path, allEntries(path))).tag;
+  expect(await tagOf(other)).toBe(await tagOf(one));
+  chmodSync(join(other, "a"), 0o755);
+  expect(await tagOf(other)).not.toBe(await tagOf(one));
+});
+
+test("the CLI refuses a path above the limit before it reads a file", () => {
+  const project = writeTree(newFolder(), { big: "" });
+  truncateSync(join(project, "big"), sentBytesMax + 1);
+  expect(() => allEntries(project)).toThrow("it has more than 100 MiB");
+});
+
+test("a node fetches files once, and keeps only those that its tasks name", async () => {
+  const archive = await archiveOf(writeTree(newFolder(), { a: "1" }));
+  const node = nodeWith({ "x:a": archive, "x:b": archive });
+  const [a, b] = await Promise.all([node.provide("x:a"), node.provide("x:b"), node.provide("x:a")]);
+  expect(node.fetched).toEqual(["x:a", "x:b"]);
+  await node.copies.keepOnly(() => ["x:b"]);
+  expect([existsSync(a), existsSync(b)]).toEqual([false, true]);
+});
+
+const root = { name: "files", type: "directory" } as const;
+
+test.each<[string, readonly tar.Headers[], string]>([
+  ["a link as the mounted path", [{ name: "files", type: "symlink", linkname: "/" }], "is no file or folder"],
+  [
+    "a file behind a link",
+    [root, { name: "files/a", type: "symlink", linkname: "../../.." }, { name: "files/a/x" }],
+    "lies in none",
+  ],
+  [
+    "a file over a link",
+    [root, { name: "files/a", type: "symlink", linkname: "../../../x" }, { name: "files/a" }],
+    "comes twice",
+  ],
+  ["a path upwards", [root, { name: "files/../../../x" }], "lies in none"],
+  ["a second root", [root, { name: "x" }], "lies in none"],
+  ["a hard link", [root, { name: "files/a", type: "link", linkname: "../../x" }], "is no file or folder"],
+  ["a device", [root, { name: "files/a", type: "block-device" }], "is no file or folder"],
+  ["nothing", [], "the archive is empty"],
+])("an archive with %s is refused, and leaves nothing", async (_, entries, text) => {
+  const node = nodeWith({ a: await tarOf(entries) });
+  await expect(node.provide("a")).rejects.toThrow(text);
+  expect([readdirSync(node.outer), readdirSync(node.folder)]).toEqual([["sent"], []]);
+});
+
+test("a transfer that breaks off inside a file leaves nothing", async () => {
+  const archive = await archiveOf(writeTree(newFolder(), { a: "1".repeat(5_000) }));
+  const folder = newFolder();
+  const copies = new HostSentCopies(folder, async function* () {
+    yield archive.subarray(0, 3_000);
+    throw new Error("the manager is gone");
+  });
+  await expect(copies.provide("a", owner, signal)).rejects.toThrow("files failed: the manager is gone");
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+test("a damaged archive is unpacked or refused, and writes nowhere else", async () => {
+  const whole = await archiveOf(writeTree(newFolder(), { a: "1", [`b/${"c".repeat(120)}`]: "2".repeat(600) }));
+  const damage = fc.tuple(
+    fc.nat(whole.length),
+    fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { maxLength: 3 }),
+  );
+  const property = fc.asyncProperty(damage, fc.boolean(), async ([length, changes], isCut) => {
+    const bytes = Buffer.from(whole);
+    for (const [at, byte] of changes) bytes[at] = byte;
+    const node = nodeWith({ a: isCut ? bytes.subarray(0, length) : bytes });
+    const path = await node.provide("a").catch(() => undefined);
+    expect([readdirSync(node.outer), readdirSync(node.folder).length]).toEqual([["sent"], path ? 1 : 0]);
+  });
+  await fc.assert(property, { seed: 1, numRuns: 60 });
+});
