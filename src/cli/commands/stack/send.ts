@@ -41,7 +41,10 @@ export async function sendService(change: ServiceChange, { client, world }: Comm
     await client.delete(`/services/${present.ID}`);
   }
   world.stdout.write(`Creating service ${name}\n`);
-  const answer = await withErrorOrigin(change, client.post<ServiceCreateResponse>("/services/create", request));
+  const answer = await withErrorOrigin(
+    change,
+    client.post<ServiceCreateResponse>(`${wholeSpecPrefix}/services/create`, request),
+  );
   warn(answer);
   return answer.ID;
 }
