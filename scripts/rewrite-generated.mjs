@@ -1,4 +1,4 @@
-// usage: node scripts/keep-unknown-fields.mjs FOLDER   run by generate.sh over what ts-proto wrote
+// usage: node scripts/rewrite-generated.mjs FOLDER   run by generate.sh over what ts-proto wrote
 //
 // ts-proto can keep unknown fields, too. But that costs each message an empty object, and it calls functions that
 // protobufjs 8 no longer has. After this script, a message has `_unknownFields` only if there are some. They are
@@ -39,17 +39,28 @@ function copyUnknown({ _unknownFields }: MayHaveUnknown, message: MayHaveUnknown
 }
 `;
 
+/** The names that ts-proto imports from grpc-js as values, though they are types. */
+const grpcTypes =
+  /^ {2}(handle\w+Call|UntypedServiceImplementation|(?:Call|Client)Options|ClientUnaryCall|Client\w+Stream|ChannelCredentials|ServiceError|Metadata),/gm;
+
 const [folder] = process.argv.slice(2);
 for (const name of readdirSync(folder, { encoding: "utf8", recursive: true })) {
   if (!name.endsWith(".ts")) continue;
   const file = path.join(folder, name);
-  const before = readFileSync(file, "utf8");
-  const messages = before.match(/^function createBase/gm)?.length ?? 0;
-  if (messages === 0) continue;
-  const after = replacements.reduce((text, [pattern, by]) => {
+  const text = withUnknownFields(readFileSync(file, "utf8"), name)
+    // Comparing a Long with a number makes another Long, twice for each decoded integer. Plain numbers compare the same.
+    .replace(/long\.gt\((globalThis[^)]*)\)/g, "long.toNumber() > $1")
+    .replace(/long\.lt\((globalThis[^)]*)\)/g, "long.toNumber() < $1");
+  writeFileSync(file, name.endsWith("_service.ts") ? text.replace(grpcTypes, "  type $1,") : text);
+}
+
+function withUnknownFields(source, name) {
+  const messages = source.match(/^function createBase/gm)?.length ?? 0;
+  if (messages === 0) return source;
+  const replaced = replacements.reduce((text, [pattern, by]) => {
     const found = text.match(pattern)?.length ?? 0;
     if (found !== messages) throw new Error(`${name}: ${found} of ${messages} messages have ${String(pattern)}`);
     return text.replace(pattern, by);
-  }, before);
-  writeFileSync(file, after + helpers);
+  }, source);
+  return replaced + helpers;
 }
