@@ -9,7 +9,7 @@ export interface DemoContainer {
   readonly nodeId: string;
 }
 
-/** Within this time, a container appears whose create was under way when its daemon was killed. */
+/** The time that an earlier create gets beyond that of the create in `outwaitCreates`. */
 const stragglerMs = 500;
 
 export async function containersOf(
@@ -24,22 +24,38 @@ export async function containersOf(
 }
 
 /** Removes the containers that `list` finds until it finds no more. Returns how many there were. */
-export async function removeAll(socket: string, list: () => Promise<readonly DemoContainer[]>): Promise<number> {
+export async function removeAll(
+  socket: string,
+  image: string,
+  list: () => Promise<readonly DemoContainer[]>,
+): Promise<number> {
   const removed = new Set<string>();
   const deadline = performance.now() + hangsMs;
-  let isQuiet = false;
-  while (!isQuiet) {
-    const found = await list();
+  await outwaitCreates(socket, image);
+  for (let found = await list(); found.length > 0; found = await list()) {
     if (performance.now() > deadline) {
       throw new Error(`containers are left: ${found.map(({ id }) => id.slice(0, 12)).join(" ")}`);
     }
     // 409 means that another removal is already under way.
-    await Promise.all(found.map(({ id }) => call(socket, "DELETE", `/containers/${id}?force=1&v=1`)));
+    await Promise.all(found.map(({ id }) => remove(socket, id)));
     for (const { id } of found) removed.add(id);
     await pause(stragglerMs);
-    isQuiet = found.length === 0;
   }
   return removed.size;
+}
+
+/**
+ * The engine finishes a create whose daemon was killed, and lists the container only then. No call waits for that. So
+ * this creates and removes a container of the same image, which takes as long as the engine needs today.
+ */
+async function outwaitCreates(socket: string, image: string): Promise<void> {
+  const { status, body } = await call(socket, "POST", "/containers/create", hangsMs, { Image: image, Cmd: ["true"] });
+  if (status === 201) await remove(socket, (JSON.parse(body) as { readonly Id: string }).Id);
+  await pause(stragglerMs);
+}
+
+function remove(socket: string, id: string): Promise<unknown> {
+  return call(socket, "DELETE", `/containers/${id}?force=1&v=1`);
 }
 
 interface Listed {

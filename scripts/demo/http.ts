@@ -9,9 +9,16 @@ export interface Answer {
 }
 
 /** Rejects when there is no answer within the time limit. */
-export function call(socketPath: string, method: string, path: string, timeoutMs = hangsMs): Promise<Answer> {
+export function call(
+  socketPath: string,
+  method: string,
+  path: string,
+  timeoutMs = hangsMs,
+  json?: object,
+): Promise<Answer> {
   return new Promise((resolve, reject) => {
-    const outgoing = request({ socketPath, method, path, timeout: timeoutMs }, (response) => {
+    const headers = json && { "content-type": "application/json" };
+    const outgoing = request({ socketPath, method, path, headers, timeout: timeoutMs }, (response) => {
       let body = "";
       response.setEncoding("utf8").on("data", (chunk: string) => {
         body += chunk;
@@ -21,7 +28,7 @@ export function call(socketPath: string, method: string, path: string, timeoutMs
     });
     outgoing.on("timeout", () => outgoing.destroy(new Error(`${socketPath} does not answer`)));
     outgoing.on("error", reject);
-    outgoing.end();
+    outgoing.end(json && JSON.stringify(json));
   });
 }
 

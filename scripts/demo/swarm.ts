@@ -121,9 +121,9 @@ export class DemoSwarm {
   /** Simulates the sudden death of a host: its daemon and its containers are gone. */
   async killHost(host: Host): Promise<void> {
     await host.kill();
-    const { socket } = this.#engine;
+    const { socket, image } = this.#engine;
     if (socket === undefined) return;
-    await removeAll(socket, async () =>
+    await removeAll(socket, image, async () =>
       (await this.containers()).filter(({ nodeId }) => this.#hostOfNode.get(nodeId) === host),
     );
   }
@@ -134,9 +134,9 @@ export class DemoSwarm {
   async cleanUp({ keepsLogs }: { readonly keepsLogs: boolean }): Promise<string> {
     const daemons = this.hosts.filter(({ isUp }) => isUp).length;
     await Promise.all(this.hosts.map((host) => host.kill()));
-    const { socket } = this.#engine;
+    const { socket, image } = this.#engine;
     const isClean = socket === undefined || this.#clusterId === undefined;
-    const containers = isClean ? 0 : await removeAll(socket, () => this.containers());
+    const containers = isClean ? 0 : await removeAll(socket, image, () => this.containers());
     const inside = (await readdir(this.folder)).filter((name) => !name.endsWith(".log"));
     const paths = keepsLogs ? inside.map((name) => join(this.folder, name)) : [this.folder];
     for (const path of paths) await rm(path, { recursive: true, force: true });
