@@ -1,8 +1,9 @@
 // The files of `npm run release` for this machine, made from the built checkout and kept in .cache.
 
 import { createHash } from "node:crypto";
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { copyFileSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { useBuildFolder } from "./build-folders.js";
 import { run } from "./process.js";
 import { releasedProgram } from "./release.js";
 
@@ -17,8 +18,6 @@ const inputs = [
   "scripts/release",
   "scripts/release.mjs",
 ];
-/** Files of other builds are deleted after this time. A test that runs meanwhile may still use them. */
-const keptMs = 30 * 60_000;
 
 /** A folder with the tarball and its SHA256SUMS. */
 export async function testRelease(): Promise<{ readonly folder: string; readonly tarball: string }> {
@@ -51,12 +50,7 @@ export async function releasedDeb(commit: string): Promise<string> {
 async function made(kind: string): Promise<{ readonly folder: string; readonly file: string }> {
   const digest = createHash("sha256").update(process.execPath).update(process.version);
   for (const path of inputs.flatMap(filesOf)) digest.update(readFileSync(path));
-  const folder = join(cache, `${kind}-${digest.digest("hex").slice(0, 16)}`);
-  mkdirSync(cache, { recursive: true });
-  for (const other of readdirSync(cache).map((name) => join(cache, name))) {
-    const madeMs = statSync(other, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
-    if (other !== folder && Date.now() - madeMs > keptMs) rmSync(other, { recursive: true, force: true });
-  }
+  const folder = join(useBuildFolder(cache, digest.digest("hex").slice(0, 16)), kind);
   if (!existsSync(join(folder, "SHA256SUMS"))) await pack(".", kind, folder);
   return { folder, file: packageIn(folder) };
 }

@@ -1,0 +1,22 @@
+// Folders in a cache, one for each build. A folder stays while a process that asked for it runs.
+
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+/** Returns the folder of the build, and deletes the folders of other builds that no running process uses. */
+export function useBuildFolder(cache: string, build: string, pid = process.pid): string {
+  const marks = join(cache, "users");
+  mkdirSync(marks, { recursive: true });
+  // The mark comes before the folder, and is read after the list of folders. So no other process deletes a new folder.
+  writeFileSync(join(marks, `${pid}.${build}`), "");
+  mkdirSync(join(cache, build), { recursive: true });
+  const builds = readdirSync(cache).filter((name) => name !== "users");
+  const used = new Set([build]);
+  for (const mark of readdirSync(marks)) {
+    const [user, name = ""] = mark.split(".");
+    if (existsSync(`/proc/${user}`)) used.add(name);
+    else rmSync(join(marks, mark), { force: true });
+  }
+  for (const name of builds) if (!used.has(name)) rmSync(join(cache, name), { recursive: true, force: true });
+  return join(cache, build);
+}
