@@ -73,6 +73,7 @@ async function type(host: BareHost, { command, exit, shown }: Step): Promise<str
   const isAsShown = () => result.code === 0 && result.missing.length === 0;
   if (!isAsShown() && /^curl |^skep \w+ (ls|ps|services)\b|select/.test(command)) {
     const matches = async () => {
+      console.log(`${command} is repeated`);
       result = await attempt();
       return isAsShown();
     };

@@ -79,6 +79,7 @@ export class StorageServer {
     for (let attempt = 1; ; attempt++) {
       const target = await this.#startS3Once(secretKey);
       if (attempt === 4 || !this.#isS3Spinning()) return target;
+      console.log("the start of the S3 server is repeated, because the server takes a whole core");
     }
   }
 

@@ -128,8 +128,10 @@ async function checkSchedule({ first }: Week, since: Date): Promise<void> {
 /** On an overloaded machine, Skep rightly ends a pause that gets too long. Only that failure gets further attempts. */
 async function checkBackup(week: Week, attempts = 3): Promise<void> {
   const { code, stdout } = await week.first.attempt("skep backup run shop_data 2>&1");
-  if (code !== 0 && stdout.includes("needs a pause of more than") && attempts > 1)
+  if (code !== 0 && stdout.includes("needs a pause of more than") && attempts > 1) {
+    console.log(`the backup is repeated, after: ${stdout}`);
     return checkBackup(week, attempts - 1);
+  }
   expect([code, stdout], stdout).toEqual([0, expect.stringContaining("shop_data: saved")]);
 }
 
