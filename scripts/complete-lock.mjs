@@ -1,16 +1,17 @@
 #!/usr/bin/env node
 // Completes package-lock.json and removes the names of hosts from it. A registry mirror may have the prebuilt packages
 // of only some platforms. Then npm leaves the others out of the lock file, and npm 11's `npm ci` refuses the file
-// ("Missing: … from lock file"). This adds the missing optional entries with version, os and cpu. They have no
-// integrity, since nobody here can have seen the package. It also drops `resolved`, so that the file names no registry.
+// ("Missing: … from lock file"). This adds the missing optional entries with version, os and cpu, and asks the registry
+// for each missing integrity. It also drops `resolved`, so that the file names no registry.
 // With `--check` it only says what is wrong.
+import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 const path = fileURLToPath(new URL("../package-lock.json", import.meta.url));
 const isCheck = process.argv.includes("--check");
 const lock = JSON.parse(readFileSync(path, "utf8"));
-const problems = [...dropHosts(lock.packages), ...addMissing(lock.packages)];
+const problems = [...dropHosts(lock.packages), ...addMissing(lock.packages), ...addIntegrity(lock.packages)];
 
 if (problems.length > 0 && isCheck) {
   console.error(
@@ -40,6 +41,21 @@ function addMissing(packages) {
     packages[`node_modules/${name}`] = { version, ...platformOf(name), ...(dev ? { dev } : {}), optional: true };
   }
   return missing.map(({ name }) => `${name} is missing`);
+}
+
+function addIntegrity(packages) {
+  const lacking = Object.entries(packages).filter(([path, { integrity }]) => path !== "" && integrity === undefined);
+  return lacking.map(([path, entry]) => {
+    const name = `${path.split("node_modules/").at(-1)}@${entry.version}`;
+    if (!isCheck) entry.integrity = integrityOf(name);
+    return `${name} has no integrity`;
+  });
+}
+
+function integrityOf(name) {
+  const answer = execFileSync("npm", ["view", name, "dist.integrity"], { encoding: "utf8" }).trim();
+  if (!answer.startsWith("sha512-")) throw new Error(`the registry has no integrity for ${name}`);
+  return answer;
 }
 
 /** Reads os, cpu and libc from the package's name, such as `…/binding-linux-x64-musl` or `…/cli-darwin-arm64`. */
