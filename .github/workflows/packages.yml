@@ -21,6 +21,7 @@ jobs:
         with: { init-shell: none }
       - run: npm run programs
       - run: npm ci
+      - run: npm run audit
       - run: .ci/packages "$GITHUB_REF_NAME"
       - if: failure()
         uses: actions/upload-artifact@v4
