@@ -11,11 +11,17 @@ process.env["SKEP_ACME_DIRECTORY"] = "";
  */
 const hangsMs = 300_000;
 
-/** These tests use real sockets, TLS and processes, so they wait on the real clock. */
+/** These tests wait on real sockets and processes, or need root, an installed program or the public Compose files. */
 const integration = [
   "test/{daemon,rpc,api/host,manager/certificates/host,worker/sites/host}/**/*.test.ts",
+  "test/api/{access/deployer/certificates,certificates,cli,kept,modes}.test.ts",
+  "test/architecture/{coverage,programs,wire-format,workflows}.test.ts",
+  "test/cli/{machines,volumes/restore}.test.ts",
+  "test/compose/{real-stacks,specification}.test.ts",
+  "test/manager/{ca/rotation,service-metrics}.test.ts",
   "test/restic/host.test.ts",
-  "test/api/{cli,modes}.test.ts",
+  "test/store/certificates/bundle.test.ts",
+  "test/worker/{payloads,probe-helper}.test.ts",
 ];
 
 /** These tests simulate long stories or large clusters, which takes most of the processor time. */
@@ -24,6 +30,9 @@ const simulation = [
   "test/manager/{takeover,work-per-event*}.test.ts",
   "test/cli/progress/standstill.test.ts",
 ];
+
+/** Six daemons on the embedded engine do the main job. The test builds dist/ again. */
+const mainJob = ["test/e2e/manual/demo-embedded.test.ts"];
 
 /** These tests on real hosts build dist/ again or measure short times, so nothing runs beside them. */
 const alone = ["test/e2e/{manual/demo,managers/failover,harness/hosts,install/pack,install/systemd}.test.ts"];
@@ -37,6 +46,9 @@ const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };
 const oneByOne = { ...onHosts, maxWorkers: 1, sequence: { groupOrder: 2 } };
 /** Long tests import large images and start databases while another file runs. */
 const longLimits = { testTimeout: 600_000, hookTimeout: 600_000 };
+
+/** `npm test` runs these projects, also on a bare machine. So their tests may ask for no installed program. */
+const bare = { env: { SKEP_BARE_TESTS: "true" } };
 
 const inProcess = {
   // Files share a worker's modules, because loading them for each file takes longer than most tests do.
@@ -66,14 +78,23 @@ export default defineConfig({
       {
         test: {
           ...inProcess,
+          ...bare,
           name: "fast",
           include: ["test/**/*.test.ts"],
           exclude: ["test/e2e/**", ...simulation, ...integration],
         },
       },
+      { test: { ...oneByOne, ...bare, name: "main-job", include: mainJob, testTimeout: 2 * hangsMs } },
       { test: { ...inProcess, name: "simulation", include: simulation } },
       { test: { ...inProcess, name: "integration", include: integration } },
-      { test: { ...sideBySide, name: "e2e", include: ["test/e2e/**/*.test.ts"], exclude: [...alone, ...long] } },
+      {
+        test: {
+          ...sideBySide,
+          name: "e2e",
+          include: ["test/e2e/**/*.test.ts"],
+          exclude: [...mainJob, ...alone, ...long],
+        },
+      },
       { test: { ...oneByOne, name: "e2e-alone", include: alone } },
       { test: { ...sideBySide, ...longLimits, name: "long", include: long, exclude: longAlone } },
       { test: { ...oneByOne, ...longLimits, name: "long-alone", include: longAlone } },

@@ -32,7 +32,7 @@ describe("every page", () => {
     expect(broken.map(([link]) => link)).toEqual([]);
   });
 
-  const files = ["src", "test", "proto", "scripts"].flatMap(below).map((path) => `/${path}`);
+  const files = [...["src", "test", "proto", "scripts"].flatMap(below), "vitest.config.ts"].map((path) => `/${path}`);
   test.each(pages)("%s names source files that exist", (page) => {
     const named = foundIn([read(page)], /`([\w./-]+\.(?:tsx?|proto))`/g);
     expect(named.filter((name) => !files.some((path) => path.endsWith(`/${name}`)))).toEqual([]);

@@ -37,6 +37,11 @@ test("a run starts with the missing programs and the command that installs them"
   expect(warn.mock.calls.join()).toMatch(/SKIPPED: the tests that need .*traefik.*\n.*npm run programs/);
 });
 
+test("a test of npm test may not ask for a program, even if this machine has it", () => {
+  vi.stubEnv("SKEP_BARE_TESTS", "true");
+  expect(() => needs(["bash"], "runs")).toThrow('npm test may not need bash: list this file under "integration"');
+});
+
 test("a program that is not in the list is refused", () => {
   expect(() => needs(["teapot"], "brews")).toThrow("add teapot to the list");
 });

@@ -44,10 +44,14 @@ function breaks(checkout: string): readonly string[] {
     const baseline = temporaryFolder();
     const archive = execFileSync("git", ["archive", "--format=tar", release, "proto", "buf.yaml"]);
     execFileSync("tar", ["-x", "-C", baseline], { input: archive });
-    const { status, stdout, stderr } = spawnSync("node_modules/.bin/buf", ["breaking", checkout, "--against", baseline], {
-      encoding: "utf8",
-      env: { ...process.env, BUF_CACHE_DIR: resolve(".cache/buf") },
-    });
+    const { status, stdout, stderr } = spawnSync(
+      "node_modules/.bin/buf",
+      ["breaking", checkout, "--against", baseline],
+      {
+        encoding: "utf8",
+        env: { ...process.env, BUF_CACHE_DIR: resolve(".cache/buf") },
+      },
+    );
     return status === 0 ? [] : `${stdout}${stderr}`.trim().split("\n");
   });
 }

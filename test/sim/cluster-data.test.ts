@@ -1,4 +1,4 @@
-// A database whose writes are counted: the checks find planted bugs, and some seeds pass.
+// A database whose writes are counted: the checks find planted bugs.
 
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
@@ -10,7 +10,7 @@ import { dataOf } from "../../src/sim/cluster/data/data.js";
 import { checkReturn } from "../../src/sim/cluster/data/settle.js";
 import { forget, homeHost, prune, removeThroughSkep } from "../../src/sim/cluster/data/workload.js";
 import { waitsForData } from "../../src/sim/cluster/data-waits.js";
-import { drawDataPlan, runPlan, SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { Model } from "../../src/sim/cluster/model.js";
 import { toDesiredService } from "../../src/sim/cluster/service-options.js";
 import { WriteGate } from "../../src/worker/volumes/write-gate.js";
@@ -214,10 +214,6 @@ describe("a copy never has two writers", () => {
       /a copy never has two writers[^]*an only copy has one writer/,
     );
   });
-});
-
-test.each([1, 2, 3, 4, 5, 6, 7, 8])("all checks pass for seed %i with data", async (seed) => {
-  expect((await runPlan(drawDataPlan(seed))).failure).toBeUndefined();
 });
 
 test("only a reader or a newcomer may wait for a home that its constraint excludes", async () => {

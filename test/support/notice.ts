@@ -1,10 +1,12 @@
 // Says before and after each run of vitest what this machine lacks, and which command installs it.
 
+import type { TestProject } from "vitest/node";
 import { missingPrograms } from "../../scripts/programs.mjs";
 import { realHosts } from "../e2e/support/detect.js";
 import { installCommand } from "./programs.js";
 
-export default function setUp(): (() => void) | undefined {
+export default function setUp(root?: TestProject): (() => void) | undefined {
+  if (root?.vitest.projects.every(({ config }) => config.env?.["SKEP_BARE_TESTS"])) return undefined;
   const lines: string[] = [];
   const missing = missingPrograms();
   if (missing.length > 0)

@@ -34,6 +34,8 @@ export function programPath(name: string): string {
 }
 
 function find(name: string): string | undefined {
+  if (process.env["SKEP_BARE_TESTS"])
+    throw new Error(`npm test may not need ${name}: list this file under "integration" in vitest.config.ts`);
   if (!Object.hasOwn(programs, name)) throw new Error(`add ${name} to the list in scripts/programs.mjs`);
   return findProgram(name);
 }

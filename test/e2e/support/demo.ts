@@ -42,6 +42,20 @@ export function useEngine() {
   };
 }
 
+const steps = [
+  ...["Six hosts come up", "The first becomes a swarm", "A service of 3 replicas", "A container is killed"],
+  ...["A worker dies", "A worker is drained", "An update rolls", "It scales to 5"],
+  ...["The manager that leads is killed", "The service is removed"],
+] as const;
+
+/** Checks that each step was seen. Returns the seconds that they took. */
+export function tellsTheStory(output: string): number {
+  for (const step of steps) expect(output).toContain(step);
+  expect(output.match(/ {4}✓ .+ \(\d+\.\d s\)/g)).toHaveLength(steps.length);
+  expect(output).toMatch(/All 10 steps were seen, in \d+\.\d s/);
+  return Number(/steps were seen, in (\d+)/.exec(output)?.[1]);
+}
+
 /** Checks that no process and no file of the demo is left. All of its files are below its temporary folder. */
 export function nothingIsLeft(): void {
   expect(readdirSync(folder)).toEqual([]);

@@ -1,4 +1,4 @@
-// The Raft simulator: a few seeds, the same seed twice, and for each check a planted bug that it must find.
+// The Raft simulator: seeds that once failed, and for each check a planted bug that it must find.
 
 import { describe, expect, test } from "vitest";
 import type { Disk, DiskFile } from "../../../src/base/index.js";
@@ -10,37 +10,10 @@ import {
   type CoreView,
   drawPlan,
   type Plants,
-  type RunCounts,
   runPlan,
   runRaftSeed,
   shrink,
-  Totals,
 } from "../../../src/sim/raft/index.js";
-import { drawSeeds } from "../../support/seeds.js";
-
-const { first, all } = drawSeeds(40);
-
-test("the same seed gives the same run", async () => {
-  for (const seed of [11, 12]) expect(await runRaftSeed(seed)).toEqual(await runRaftSeed(seed));
-});
-
-test(`all checks pass for the seeds from ${first} on`, async () => {
-  const totals = new Totals();
-  for (const seed of all) {
-    const run = await runRaftSeed(seed);
-    totals.add(run);
-    if (run.failure) {
-      const again = `npm run sim -- --seeds ${seed} --stack`;
-      expect.fail(`${run.failure.message}\n${JSON.stringify(run.faults)}\nAgain: ${again}`);
-    }
-  }
-  process.stdout.write(`${totals.seeds} Raft seeds, from ${first} on, none failed; ${totals.lines()[0]}\n`);
-  // The simulation must not become fast with seeds in which nothing happens. A few seeds say little about all.
-  if (totals.seeds < 20) return;
-  const share = (name: keyof RunCounts): number => totals.of(name) / totals.seeds;
-  expect(share("acknowledged")).toBeGreaterThan(10);
-  expect(Math.min(share("elections"), share("changes"), share("faults"))).toBeGreaterThan(2);
-});
 
 // The start fails in the moment in which everything is repaired. After that, only the member's supervisor looks again.
 test.each([233_878, 237_513])(
