@@ -16,6 +16,7 @@ import type { Node, Revision, Service, Task } from "../gen/skep/v1/objects.js";
 import { PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { ManagerStatus, ServiceCounts } from "../manager/control/index.js";
 import {
+  heldSpecOf,
   networkLackingNodeAddress,
   predecessorOf,
   revisionId,
@@ -58,7 +59,10 @@ export class RowJsonCache {
 
   service(view: View, service: Service, counts?: ServiceCounts): Pieces {
     const encode = (): Pieces => [bytesOf(this.#serviceText(view, this.#shownService(view, service)))];
-    const [text = closeBrace] = this.#cached(service, encode, addressRows(view, service.id));
+    // The labels of a site also follow the rows of its routes.
+    const spec = currentSpecIn(view, service);
+    const labels = spec?.sites ? Object.values(spec.annotations?.labels ?? {}) : [];
+    const [text = closeBrace] = this.#cached(service, encode, [...addressRows(view, service.id), ...labels]);
     if (counts === undefined) return [text, closeBrace];
     return [text, bytesOf(`,"ServiceStatus":${toJson(encodeCounts(counts))}}`)];
   }
@@ -177,7 +181,7 @@ function taskPieces(task: TaskDetails): Pieces {
 /** The service's current spec. A task may outlive its service, but its revision exists as long as the task does. */
 function currentSpecIn(view: View, service: Service): ServiceSpec | undefined {
   const stored = revisionIn(view, service.id, service.revision)?.spec;
-  return stored && scaledSpecOf(view, service, stored);
+  return stored && heldSpecOf(view, service, scaledSpecOf(view, service, stored));
 }
 
 function revisionIn(view: View, serviceId: string, number: number): Revision | undefined {

@@ -16,6 +16,8 @@ export interface SiteRoute {
   readonly State: "ready" | "pending" | "degraded" | "failed" | "stopped";
   /** What keeps visitors out. Absent: nothing does. */
   readonly Guards?: readonly ("password" | "addresses" | "maintenance")[];
+  /** The routes whose password or address list holds for requests of this route. Absent: there is none. */
+  readonly Protection?: readonly RouteGuard[];
   /** Why the route is not ready. */
   readonly Fault?: SiteFault;
   /** Absent: the route has no TLS. */
@@ -26,13 +28,23 @@ export interface SiteRoute {
   readonly Requests?: { readonly PerSecond: number; readonly ErrorShare: number };
 }
 
+export interface RouteGuard {
+  readonly Guard: "password" | "addresses";
+  /** The name and the path: those of this route, of a wider route, or of a removed route. */
+  readonly Route: string;
+  /** It holds only for a part of this route. */
+  readonly IsPartial: boolean;
+}
+
 export interface SiteFault {
   /**
    * `answers`: the last requests all failed. `errors`: most of the recent requests failed. `unreachable`: a proxy cannot
    * connect to the tasks. `unconfirmed`: the route works, but some nodes are down, suspended or unable to serve it.
+   * `closed`: the password or the address list of the route is gone.
    */
   readonly Kind:
     | "conflict"
+    | "closed"
     | "no-proxy"
     | "proxy"
     | "certificate"

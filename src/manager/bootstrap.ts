@@ -16,6 +16,8 @@ export interface NewSwarm {
   readonly defaultAddressPool: readonly string[];
   readonly subnetSize: number;
   readonly dataPathPort: number;
+  /** The level of the stored format. Only a simulation begins with an older level. */
+  readonly level?: number | undefined;
 }
 
 /** `manager`: this manager's place in the consensus. */
@@ -33,7 +35,7 @@ export async function bootstrapSwarm(
         id: cluster.clusterId,
         spec: { ...spec, ca: cluster.ca ?? spec.ca },
         rootCa: cluster.rootCa,
-        level: newestLevel,
+        level: swarm.level ?? newestLevel,
         defaultAddressPool,
         subnetSize,
         dataPathPort,

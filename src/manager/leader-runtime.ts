@@ -10,7 +10,14 @@ import { BackupLoop, ImageRestorer, KeptBackups } from "./backups/index.js";
 import { Recovery } from "./backups/recovery/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { CertificateIssuer } from "./certificates/index.js";
-import { Control, LoginRefresher, type ManagerStatuses, ReleaseLoop, VersionReaper } from "./control/index.js";
+import {
+  Control,
+  LoginRefresher,
+  type ManagerStatuses,
+  ProtectionFiller,
+  ReleaseLoop,
+  VersionReaper,
+} from "./control/index.js";
 import { Dispatcher, taskAssignment } from "./dispatcher/index.js";
 import { ExecBroker, OneOffReaper } from "./exec/index.js";
 import type { ManagerFiles, ManagerHost } from "./host-modules.js";
@@ -137,6 +144,7 @@ export class LeaderRuntime {
       reaper: new Reaper(featureOf("reaper")),
       // It carries out the requests of users, so it writes as control.
       releases: new ReleaseLoop(featureOf("control")),
+      protection: new ProtectionFiller(featureOf("control")),
       versions: new VersionReaper(featureOf("versions")),
       logins: new LoginRefresher(featureOf("logins")),
       certificates: new CertificateIssuer(featureOf("certificates")),

@@ -30,6 +30,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   stackLock: TableCode.STACK_LOCK,
   leftFolders: TableCode.LEFT_FOLDERS,
   leftGuards: TableCode.LEFT_GUARDS,
+  protection: TableCode.PROTECTION,
   outbox: TableCode.OUTBOX,
   acmeAccount: TableCode.ACME_ACCOUNT,
   certificate: TableCode.CERTIFICATE,

@@ -78,8 +78,9 @@ export {
   type TableName,
   tableNames,
 } from "./schema.js";
-export { type ClosedRoute, closedRoutesOf, leftGuardsId, unmentionedGuards } from "./sites/closed-routes.js";
-export { canRollBack, guardLostByRollback, isInMaintenance, sitePayloadOf, siteRulesOf } from "./sites/rules.js";
+export * from "./sites/protection.js";
+export * from "./sites/protection-by-labels.js";
+export { sitePayloadOf, siteRulesOf } from "./sites/rules.js";
 export { claimsOfRevision, type ServiceClaim, type Site, sitesOf } from "./sites/sites.js";
 export { Store, type Writer } from "./store.js";
 export { Turns } from "./turns.js";

@@ -21,6 +21,7 @@ import type {
   Service,
   Task,
 } from "../gen/skep/v1/objects.js";
+import type { Protection } from "../gen/skep/v1/protection.js";
 import type { LeftGuards, Release, StackLock } from "../gen/skep/v1/releases.js";
 
 import type { LeftFolders, Volume } from "../gen/skep/v1/volume.js";
@@ -45,6 +46,7 @@ export interface Rows {
   stackLock: StackLock;
   leftFolders: LeftFolders;
   leftGuards: LeftGuards;
+  protection: Protection;
   outbox: Outbox;
   acmeAccount: AcmeAccount;
   certificate: SiteCertificate;
@@ -81,6 +83,7 @@ export interface Indexes {
   stackLock: never;
   leftFolders: never;
   leftGuards: never;
+  protection: never;
   outbox: never;
   acmeAccount: never;
   certificate: never;
@@ -147,6 +150,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   stackLock: {},
   leftFolders: {},
   leftGuards: {},
+  protection: {},
   outbox: {},
   acmeAccount: {},
   certificate: {},

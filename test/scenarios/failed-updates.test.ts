@@ -280,12 +280,12 @@ describe("a site without update settings", () => {
     host.sockets = { tcp: "", udp: "" };
     const labels = { ...site.labels, "skep.http.allow": "10.0.0.0/8" };
     await web.deploy({ image: "app:2", sim: "use=0.001,64m hang=stop", labels });
-    await web.reaches("PAUSED", 50_000);
+    await web.reaches("ROLLBACK_STARTED", 50_000);
     await web.cluster.advance(500);
     host.sockets = open;
     await web.cluster.throughout("one writer at most", () => web.cluster.running("web").length <= 1, 20_000);
     await web.settlesOn("app:1");
-    expect(web.service().updateStatus?.state).toBe(UpdateState.PAUSED);
+    expect(host.proxy.served?.rules).toMatchObject([{ allowed: ["10.0.0.0/8"] }]);
   });
 
   test("rolls back although it was scaled in the middle of the update", async () => {

@@ -39,7 +39,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     storesLastGood: false,
     isLastGood: (task) => task.revision === service.lastGoodRevision,
     canRun: () => true,
-    guardLostByRollback: () => undefined,
+    rollbackObstacle: () => undefined,
     isDown: () => false,
     needsRoomOf: () => false,
     now: wallTime(atMs),

@@ -13,7 +13,9 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   countTasks,
   findService,
+  heldSpecOf,
   lockedStackWarning,
+  protectionWarnings,
   specOf,
   type UpdateOptions,
   type View,
@@ -42,6 +44,7 @@ import { refuseNewerService } from "../older-leader.js";
 import { seesService } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
 import type { RowJsonCache } from "../rows.js";
+import { deploySinceOf, noteListing } from "../stack-deploys.js";
 import { invalid } from "../texts.js";
 import { refuseTopLevelChange } from "../top-level-networks.js";
 import { isDockerCli, lostDefaultsWarning, withBlankSettings, withoutBlankSettings } from "../update-defaults.js";
@@ -68,6 +71,7 @@ function list(call: LeaderCall): ApiResponse {
   const { control, query, version } = call;
   const { view } = control;
   const filters = Filters.parse(query.get("filters"), filterKeys);
+  noteListing(call, filters.get("label"));
   const withStatus = query.flag("status") && !isBelow(version, "1.41");
   const services = [...view.table("service").all()].filter((service) => matches(view, service, filters));
   return listResponse(services, (service) =>
@@ -84,8 +88,9 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
   const spec = withoutCleared(specOfRequest(request, version));
   await checkNewFolders(call, spec);
   const removed = removedVolumeWarnings(control.view, spec);
-  const id = await control.services.create(request.id, spec);
-  const scheduled = scheduleNotice(control.view.table("service").get(id));
+  const id = await control.services.create(request.id, spec, deploySinceOf(call, spec));
+  const service = control.view.table("service").get(id);
+  const scheduled = scheduleNotice(service);
   const Warnings = collectWarnings(
     control.view,
     spec,
@@ -93,6 +98,7 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
     scheduled,
     lostDefaultsWarning(request, spec),
     ...removed,
+    ...(service ? protectionWarnings(control.view, service, undefined) : []),
     ...(await boundFolderWarnings(call, spec)),
   );
   return jsonText(JSON.stringify({ ID: id, Warnings }), 201);
@@ -139,11 +145,15 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const { control, id, query, request, version, shared, rights } = call;
   const requested = specOfRequest(request, version);
   const service = findService(control.view, id);
-  const stored = specOf(control.view, service);
+  const stored = heldSpecOf(control.view, service);
   refuseTopLevelChange(readBody(request, "ServiceSpec"), requested, stored);
   const whole = preserveServiceFields(requested, stored, version);
   const spec = isDockerCli(request) ? withoutBlankSettings(whole, stored) : whole;
-  const options = { ...updateOptions(query, shared.modules.clock.now()), bindsAuthToRegistry: isDeployer(rights) };
+  const options = {
+    ...updateOptions(query, shared.modules.clock.now()),
+    bindsAuthToRegistry: isDeployer(rights),
+    deploySince: deploySinceOf(call, spec),
+  };
   if (!options.rollback) await checkNewFolders(call, spec, stored);
   await control.services.update(request.id, id, query.version("service"), spec, options);
   const now = control.view.table("service").get(service.id);
@@ -160,6 +170,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     lockedStackWarning(control.view, stackOf(stored), query.get("lock")),
     lostDefaultsWarning(request, spec, stored),
     ...folders,
+    ...(now ? protectionWarnings(control.view, now, stored) : []),
   );
   return jsonText(JSON.stringify({ Warnings }));
 }

@@ -7,7 +7,6 @@ import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   canaryCount,
   deepEqual,
-  droppedGuard,
   ingressPortsOf,
   isStaged,
   isWanted,
@@ -21,7 +20,15 @@ import {
   stateOf,
   withoutNote,
 } from "../../model/index.js";
-import { mayWrite, revisionId, revisionOf, specOf, type Transaction, type View } from "../../store/index.js";
+import {
+  mayWrite,
+  revisionId,
+  revisionOf,
+  rollbackObstacle,
+  specOf,
+  type Transaction,
+  type View,
+} from "../../store/index.js";
 
 /** `after`: the row as an update without canaries and without a pause would write it. Its revision is stored. */
 export function withRollout(tx: Transaction, before: Service, after: Service): Service {
@@ -34,6 +41,13 @@ export function withRollout(tx: Transaction, before: Service, after: Service): S
   }
   requireSameTraffic(tx, revisionOf(tx, before.id, stable).spec, specOf(tx, after));
   const kept = withStableRevision(tx, after, stable);
+  // A failed canary is always rolled back. @compat 0.5
+  const obstacle = rollbackObstacle(tx, kept);
+  if (obstacle)
+    throw rpcError(
+      "InvalidArgument",
+      `canaries cannot try this update, because ${obstacle}: make this change in an update without the label ${canaryCount.name}`,
+    );
   if (status?.canary === undefined || changesTasks(tx, before, after))
     return withoutNote({ ...kept, updateStatus: canariesStarting }, "canary");
   const isAsBefore = status.isPausedByUser || after.revision === before.revision;
@@ -141,9 +155,6 @@ function trafficChange(view: View, stable: ServiceSpec, spec: ServiceSpec): stri
   // The old tasks would get no request, so nothing could be compared with the canaries' answers.
   if (stable.sites === undefined && spec.sites !== undefined) return "adds the first route";
   if (routesOf(stable).some((route) => !routesOf(spec).includes(route))) return "removes or changes a route";
-  // A failed canary is always rolled back, and that would open the site.
-  const guard = droppedGuard(spec, stable);
-  if (guard !== undefined) return `adds the label ${guard}`;
   for (const { target, aliases } of stable.task?.networks ?? []) {
     const kept = spec.task?.networks.filter((each) => each.target === target) ?? [];
     if (kept.length === 0) return `leaves the network ${view.table("network").get(target)?.name ?? target}`;

@@ -4,7 +4,6 @@ import { rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.
 import type { Revision, Service } from "../../gen/skep/v1/objects.js";
 import { lastGoodRevisionOf, type Transaction, type View } from "../../store/index.js";
 import { findService } from "./find.js";
-import { checkRollbackGuards } from "./sites/guards.js";
 import { specChanges } from "./spec-changes.js";
 import { returnToRevision } from "./update.js";
 import { checkVersion } from "./version.js";
@@ -69,7 +68,6 @@ function rollBackTo(tx: Transaction, service: Service, to: number, now: WallTime
       `service ${service.name} is a job: it cannot be rolled back, so run it again instead`,
     );
   }
-  checkRollbackGuards(tx, service, target.spec);
   returnToRevision(tx, service, to, now);
 }
 

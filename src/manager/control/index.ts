@@ -18,6 +18,7 @@
 export type { RowChange, Transaction, View } from "../../store/index.js";
 export {
   findImage,
+  heldSpecOf,
   mappedView,
   nameKey,
   nestedVolumes,
@@ -61,6 +62,8 @@ export type { JudgeService, ServiceProgress } from "./releases/progress.js";
 export { holderText, lockedStackWarning, underLock } from "./releases/releases.js";
 export { Stack } from "./releases/stack.js";
 export type { ServiceRequest, StackRequest } from "./services.js";
+export { ProtectionFiller } from "./sites/protection-filler.js";
+export { openingWarnings, protectionWarnings } from "./sites/protection-warnings.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
 export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireStorableSpec } from "./storable.js";

@@ -1,8 +1,18 @@
 // Turns the maintenance page of a site on and off.
 
 import { SwarmError, truncate } from "../../base/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
 import { siteName } from "../../model/index.js";
-import { requireWritable, type Site, sitesOf, type View } from "../../store/index.js";
+import {
+  isProtectedByLabels,
+  requireWritable,
+  type Site,
+  sitesOf,
+  type Transaction,
+  type View,
+} from "../../store/index.js";
+import { deployerOf } from "./access/confinement/guard.js";
+import { putProtection } from "./sites/protection.js";
 import type { PartModules } from "./write.js";
 
 export class Maintenance {
@@ -12,21 +22,36 @@ export class Maintenance {
     this.#modules = modules;
   }
 
-  /** Writes every service of the site, so a deployer needs the rights to all of them. Returns the site's name. */
+  /** A deployer needs the rights to every service of the site. Returns the site's name. */
   set(requestId: string, input: string, isOn: boolean): Promise<string> {
     return this.#modules.writes.once(requestId, (tx) => {
       requireWritable(tx, "service.maintenance", "the maintenance page");
+      const row = tx.table("protection").get(siteName(input) ?? "");
+      // The page outlives the services of its site.
+      if (!isOn && row?.isInMaintenance && !sitesOf(tx).some(({ name }) => name === row.id)) {
+        deployerOf(tx)?.requireStack(`the site ${row.id}`, row.stack || undefined);
+        putProtection(tx, row.id, { isInMaintenance: false });
+        return row.id;
+      }
       const { name, claims, shadowed } = findSite(tx, input);
       const target = claims[0]?.redirectTo;
       if (isOn && target)
         throw new SwarmError("FailedPrecondition", `${name} only redirects: name the site of ${target}`);
       for (const { service } of [...claims, ...shadowed]) {
-        const names = [...(service.maintenance?.names ?? []).filter((each) => each !== name), ...(isOn ? [name] : [])];
-        tx.put("service", { ...service, maintenance: names.length > 0 ? { names } : undefined });
+        deployerOf(tx)?.requireService(service);
+        if (isProtectedByLabels(tx)) markService(tx, service, name, isOn);
       }
+      if (!isProtectedByLabels(tx))
+        putProtection(tx, name, { stack: row?.stack ?? claims[0]?.stack ?? "", isInMaintenance: isOn });
       return name;
     });
   }
+}
+
+/** Stores the switch where an older manager reads it. @compat 0.5 */
+function markService(tx: Transaction, service: Service, name: string, isOn: boolean): void {
+  const names = [...(service.maintenance?.names ?? []).filter((each) => each !== name), ...(isOn ? [name] : [])];
+  tx.put("service", { ...service, maintenance: names.length > 0 ? { names } : undefined });
 }
 
 export function findSite(view: View, input: string): Site {

@@ -2,12 +2,12 @@
 
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { specOf, type Transaction } from "../../store/index.js";
-import { recordLeftGuards } from "./sites/left-guards.js";
+import { keepLabelProtection } from "./sites/protection-by-labels.js";
 import { recordLeftFolders } from "./volumes/left-folders.js";
 
 export function removeService(tx: Transaction, service: Service): void {
   const spec = specOf(tx, service);
+  keepLabelProtection(tx, { serviceId: service.id, before: spec });
   tx.delete("service", service.id);
   recordLeftFolders(tx, service.name, spec);
-  recordLeftGuards(tx, service.id, { before: spec });
 }

@@ -24,8 +24,8 @@ import { checkPayloadsExist } from "./payloads/users.js";
 import { removeService } from "./remove.js";
 import { restartService } from "./restart.js";
 import { putRevision } from "./revisions.js";
-import { checkGuardsKept } from "./sites/guards.js";
-import { recordLeftGuards } from "./sites/left-guards.js";
+import { protectRoutes } from "./sites/protection.js";
+import { keepLabelProtection } from "./sites/protection-by-labels.js";
 import { withCheckedEndpoint } from "./sites/sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
@@ -59,13 +59,13 @@ export class Services {
   }
 
   /** Returns the new service's id. A service without a name gets one. */
-  async create(requestId: string, asked: ServiceSpec): Promise<string> {
+  async create(requestId: string, asked: ServiceSpec, deploySince?: number): Promise<string> {
     const named = this.#named(asked);
     validateService(named);
     validateHealthTest(named);
     const id = newId(this.#modules.random);
     return this.#modules.writes.once(requestId, (tx) => {
-      createService(tx, id, named, this.#now());
+      createService(tx, id, named, this.#now(), { deploySince });
       lookAgainAtSites(tx, id, this.#modules.clock.now());
       return id;
     });
@@ -117,8 +117,10 @@ export class Services {
     if (known === undefined) validateHealthTest(named);
     const id = known?.id ?? newId(this.#modules.random);
     const guarded = this.#modules.writes.guard(draft);
-    if (known === undefined) createService(guarded, id, named, this.#now());
-    else updateService(guarded, id, request.version ?? known.meta?.version ?? 0, named, request.options);
+    // All changes on one draft belong to one deploy.
+    const options = { ...request.options, deploySince: this.#modules.store.version };
+    if (known === undefined) createService(guarded, id, named, this.#now(), options);
+    else updateService(guarded, id, request.version ?? known.meta?.version ?? 0, named, options);
     return id;
   }
 
@@ -174,8 +176,10 @@ export class Services {
 interface CreateOptions {
   /** The spec with which the service already runs in Docker's swarm. */
   readonly running?: ServiceSpec;
-  /** The plan of a rollback has judged the guards of the service's sites already. */
+  /** The spec is that of an earlier release, so its labels are no user's request. */
   readonly isRollback?: boolean;
+  /** As for an update. */
+  readonly deploySince?: number | undefined;
 }
 
 export function createService(
@@ -183,7 +187,7 @@ export function createService(
   id: string,
   asked: ServiceSpec,
   now: WallTime,
-  { running, isRollback }: CreateOptions = {},
+  { running, isRollback, deploySince }: CreateOptions = {},
 ): string {
   const name = asked.annotations?.name ?? "";
   checkServiceLimits(asked);
@@ -200,10 +204,10 @@ export function createService(
     withTaskSocket(tx, withNetworkIds(tx, withStoredImage(tx, withStoredPin(tx, asked)))),
     millis(now),
   );
-  if (!isRollback) checkGuardsKept(tx, id, spec);
+  if (isRollback) keepLabelProtection(tx, { serviceId: id, after: spec });
+  else protectRoutes(tx, { serviceId: id, after: spec, deploySince });
   putRevision(tx, id, 1, spec);
   if (tx.table("leftFolders").get(name)) tx.delete("leftFolders", name);
-  recordLeftGuards(tx, id, { after: spec });
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
   tx.put("service", withJobState(tx, Service.fromPartial(row), spec, millis(now)));
   return id;

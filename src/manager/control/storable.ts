@@ -4,12 +4,12 @@ import type { ClusterSpec, NodeSpec, ServiceSpec } from "../../gen/skep/v1/specs
 import { newerLabels, validateLabels } from "../../model/index.js";
 import {
   clusterLevel,
+  heldSpecOf,
   nameKey,
   newestLevel,
   requireAllFieldsWritable,
   requireLevel,
   requireWritable,
-  specOf,
   type View,
 } from "../../store/index.js";
 
@@ -28,7 +28,7 @@ export function requireStorableSpec(view: View, asked: ServiceSpec): void {
 function requireValidLabels(view: View, asked: ServiceSpec): void {
   // A stored label is not checked again, because an earlier release stored any text. An older leader ignores the label.
   const [service] = view.table("service").by("name", nameKey(asked.annotations?.name ?? ""));
-  const stored = service && specOf(view, service);
+  const stored = service && heldSpecOf(view, service);
   validateLabels(asked, stored);
   for (const label of newerLabels(asked, clusterLevel(view.cluster))) {
     if (stored && label.textIn(stored) === label.textIn(asked)) continue;

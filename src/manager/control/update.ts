@@ -15,7 +15,13 @@ import {
   withCanariesRolledBack,
   withoutStop,
 } from "../../model/index.js";
-import { autoscaledReplicasAfterRollback, revisionOf, specOf, type Transaction } from "../../store/index.js";
+import {
+  autoscaledReplicasAfterRollback,
+  heldSpecOf,
+  revisionOf,
+  specOf,
+  type Transaction,
+} from "../../store/index.js";
 import { deployerOf } from "./access/confinement/guard.js";
 import { withTaskSocket } from "./access/task-socket.js";
 import { withRollout } from "./canaries.js";
@@ -27,8 +33,8 @@ import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
-import { checkGuardsKept, checkRollbackGuards } from "./sites/guards.js";
-import { recordLeftGuards } from "./sites/left-guards.js";
+import { protectRoutes } from "./sites/protection.js";
+import { keepLabelProtection } from "./sites/protection-by-labels.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
 import { checkVersion } from "./version.js";
 import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
@@ -40,6 +46,8 @@ export interface UpdateOptions {
   readonly registryAuthFrom: "spec" | "previous-spec";
   /** True: stored credentials stay only with their registry. A deployer could read them at a registry of its own. */
   readonly bindsAuthToRegistry?: boolean;
+  /** The version of the store at which the stack's deploy began. Absent: the update is not part of a deploy. */
+  readonly deploySince?: number | undefined;
   /** The time of the request. */
   readonly nowMs: number;
 }
@@ -53,7 +61,7 @@ export function updateService(
 ): void {
   const service = tx.table("service").get(id);
   if (service === undefined) throw new SwarmError("NotFound", `service ${id} not found`);
-  const current = specOf(tx, service);
+  const current = heldSpecOf(tx, service);
   if (service.oneOffOf)
     throw new SwarmError("FailedPrecondition", `service ${service.name} belongs to a 'service run', and cannot change`);
   checkImmutableFields(current, asked);
@@ -68,8 +76,9 @@ export function updateService(
   const resolved = withNetworkIds(tx, withStoredImage(tx, withStoredOrder(asked, current), current));
   const completed = withRegistryAuth(tx, service, resolved, options);
   const spec = withCheckedEndpoint(tx, id, completed, options.nowMs, current);
-  checkGuardsKept(tx, id, spec, current);
-  recordLeftGuards(tx, id, { before: current, after: spec });
+  // A service is sent once in a deploy.
+  const deploySince = service.specVersion > (options.deploySince ?? 0) ? undefined : options.deploySince;
+  protectRoutes(tx, { serviceId: id, before: current, after: spec, deploySince });
   // Docker's `stack deploy` consists of updates, and a deploy starts a stopped stack.
   const started = withoutStop(service, current, options.nowMs);
   putSpec(tx, withJobState(tx, started, spec, options.nowMs), current, spec);
@@ -116,7 +125,6 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
   if (previousRevision === undefined) {
     throw rpcError("FailedPrecondition", `service ${service.id} does not have a previous spec`);
   }
-  checkRollbackGuards(tx, service, revisionOf(tx, service.id, previousRevision).spec);
   returnToRevision(tx, service, previousRevision, now);
 }
 
@@ -128,7 +136,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkNetworksExist(tx, spec);
   checkMountedData(tx, spec, specOf(tx, service));
   checkEndpoint(tx, service.id, spec);
-  recordLeftGuards(tx, service.id, { before: specOf(tx, service), after: spec });
+  keepLabelProtection(tx, { serviceId: service.id, before: specOf(tx, service), after: spec });
   const returned = withLastGood(tx, service, {
     ...service,
     specVersion: tx.version + 1,

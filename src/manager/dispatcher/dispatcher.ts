@@ -142,6 +142,7 @@ export class Dispatcher {
         "config",
         "certificate",
         "acmeAccount",
+        "protection",
       ] satisfies TableName[],
       wakeup: this.#wakeup,
       rebuild: () => this.#rebuild(),

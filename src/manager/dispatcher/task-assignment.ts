@@ -15,7 +15,7 @@ import {
   withSocketPlaceholders,
   withTaggedImage,
 } from "../../model/index.js";
-import { confinementOf, serviceConfinement, taskSpecOf, type View } from "../../store/index.js";
+import { confinementOf, openPortsOf, serviceConfinement, taskSpecOf, type View } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
 import { taskData } from "./task-data.js";
 
@@ -51,7 +51,10 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     slot: shownSlot(task),
     desiredState: task.desiredState,
     spec: withSocketPlaceholders(mayPull(task) ? withLogin(view, taskSpec) : taskSpec),
-    endpoint: spec.endpoint,
+    endpoint: spec.endpoint && {
+      ...spec.endpoint,
+      ports: openPortsOf(view, view.table("service").get(task.serviceId), spec.endpoint.ports),
+    },
     logDriver: spec.task?.logDriver ?? view.cluster?.spec?.taskDefaults?.logDriver,
     assignedGeneric: task.assignedGeneric,
     networks: networkNames(view, task),

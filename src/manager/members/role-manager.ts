@@ -176,7 +176,10 @@ export function raiseLevel(
 ): void {
   if (tx.cluster === undefined || level <= tx.cluster.level) return;
   const hadOverlays = mayWrite(tx, "network.spec");
-  tx.put("cluster", { ...tx.cluster, level });
+  const hadProtection = mayWrite(tx, "protection");
+  const raised = { ...tx.cluster, level };
+  tx.put("cluster", raised);
+  if (!hadProtection && mayWrite(tx, "protection")) tx.put("cluster", { ...raised, isFillingProtection: true });
   // The swarm gets its ingress network only once, so a network that a user removed does not come back.
   if (!hadOverlays) tx.put("network", defaultIngress(ingressId));
 }

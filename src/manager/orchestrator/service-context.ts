@@ -40,11 +40,11 @@ import {
 import {
   addressCapacity,
   boundVolumesOf,
-  guardLostByRollback,
   isSingleWriterSlot,
   mayWrite,
   networkIdsOf,
   revisionOf,
+  rollbackObstacle,
   slotWithHome,
   specOf,
   switchingVolumeOf,
@@ -75,8 +75,8 @@ export interface ServiceContext {
   canRun(revision: number, slot: number): boolean;
   /** Whether the task runs what the last good revision asks for. */
   isLastGood(task: Task): boolean;
-  /** The label of a password or an address list that the site would lose in a rollback. */
-  guardLostByRollback(): string | undefined;
+  /** Why the service must not roll back by itself. @compat 0.5 */
+  rollbackObstacle(): string | undefined;
   /** Whether no task of the service runs, also none that is stopping. */
   isDown(): boolean;
   /** Whether the candidate fits on the old task's node only without that task, and no task is about to free its room. */
@@ -164,7 +164,7 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
     isLastGood: (task) =>
       service.lastGoodRevision !== undefined &&
       !replacesAllTasks(taskSpecOf(view, task), revisionOf(view, service.id, service.lastGoodRevision).spec),
-    guardLostByRollback: () => guardLostByRollback(view, service),
+    rollbackObstacle: () => rollbackObstacle(view, service),
     isDown: () => {
       for (const task of view.table("task").by("service", service.id)) if (isRunning(task)) return false;
       return true;

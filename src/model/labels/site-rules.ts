@@ -13,7 +13,7 @@ const toggle = { ...rule, ...oneOfWords(["true", "false"]), default: "`false`" }
 const payloadName = (text: string) => (/^[a-zA-Z0-9][\w.-]{0,254}$/.test(text) ? text : undefined);
 
 export const noPassword = "none";
-const allClients = "all";
+export const allClients = "all";
 
 export const httpPassword = defineLabel({
   ...rule,
@@ -100,18 +100,6 @@ export const sitePayloads = [
   { label: httpPassword, kind: "secret", field: "password" },
   { label: httpPage, kind: "config", field: "page" },
 ] as const;
-
-/** The labels that keep visitors out, each with the value that opens the site on purpose. */
-export const siteGuards = [
-  { label: httpPassword, open: noPassword },
-  { label: httpAllow, open: allClients },
-] as const;
-
-/** The name of a guard that the site of `from` has, and that the site of `to` lacks. */
-export function droppedGuard(from: ServiceSpec, to: ServiceSpec): string | undefined {
-  if (from.sites === undefined || to.sites === undefined) return undefined;
-  return siteGuards.find(({ label }) => label.of(from)?.length && !label.of(to)?.length)?.label.name;
-}
 
 /** Refuses a routed port that is also published, because its clients would pass no proxy. */
 export function openPortFault(routes: readonly Route[] = [], tcpTargets: readonly number[] = []): string | undefined {

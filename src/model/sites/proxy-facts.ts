@@ -10,6 +10,8 @@ export interface ProxyFacts {
   absentNodes(): readonly AbsentProxy[];
   /** Why the node's proxy serves no site, or not the newest change. Empty: it has reported no fault. */
   faultOf(nodeId: string): string;
+  /** The further ids under which the proxies know services. */
+  aliases(): readonly string[];
   /** With a `path`, the states have the `reach` of that route. */
   statesOf(name: string, nodes: readonly Node[], path?: string): readonly ProxyState[];
 }

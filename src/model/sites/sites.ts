@@ -42,6 +42,11 @@ export function routedPortsOf(spec: ServiceSpec): readonly number[] {
   return [...new Set(siteClaimsOf(spec).map(({ port }) => port))].sort((a, b) => a - b);
 }
 
+/** A proxy has one set of rules for an id. So a service gets an alias for each further set that its routes need. */
+export const serviceAlias = (serviceId: string, number: number): string => `${serviceId}--${number}`;
+
+export const serviceOfAlias = (id: string): string => id.replace(/--\d+$/, "");
+
 /** The node label that keeps the proxy and its keys off a node, with the value `off`. */
 export const proxyNodeLabel = "skep.http";
 

@@ -37,6 +37,8 @@ export interface SimClusterOptions {
    */
   readonly managers?: number;
   readonly areManagersHosts?: boolean;
+  /** The level of the stored format. The host of m1 announces it, and so keeps the swarm there. */
+  readonly level?: number;
   readonly engine?: EmbeddedOptions;
   /** The delay in one direction. */
   readonly linkDelayMs?: number;
@@ -103,11 +105,12 @@ export class SimCluster {
   static async start(options: SimClusterOptions = {}): Promise<SimCluster> {
     const cluster = new SimCluster(options);
     const { managers = 1, hosts = 3, areManagersHosts = managers > 1 } = options;
-    await cluster.do(cluster.manager.init(NodeAvailability[areManagersHosts ? "ACTIVE" : "DRAIN"]));
+    await cluster.do(cluster.manager.init(NodeAvailability[areManagersHosts ? "ACTIVE" : "DRAIN"], options.level));
     await cluster.eventually("the manager leads", () => cluster.manager.leading !== undefined, startMaxMs);
     const { nodeId } = cluster.manager;
     const clusterId = cluster.store.cluster?.id ?? "";
     if (areManagersHosts) cluster.#machines.addHost({ name: firstManager, nodeId, clusterId });
+    if (options.level !== undefined) cluster.host(firstManager).level = options.level;
     for (let number = 2; number <= managers; number++)
       await cluster.do(cluster.join(`m${number}`, { role: "manager" }));
     for (let number = 1; number <= hosts; number++) await cluster.do(cluster.join(cluster.newHostName()));

@@ -101,6 +101,8 @@ export class SimHost {
   readonly link: Link;
   /** The digests of its overlay networks that leaders sent last. */
   readonly receivedDigests = new Map<string, number>();
+  /** The level of the stored format that its daemon announces. */
+  level = newestLevel;
   /** The open connections that each of its containers has from clients. */
   connections = 0;
   /** While set, the local state takes no writes. On a read-only disk it cannot even be marked as outdated. */
@@ -435,7 +437,7 @@ export class SimHost {
         log: simLog(program, log.with({ program: this.name })),
         metrics: silentMetrics,
         connect: (signal) => this.#connector.connect(program, signal),
-        daemonFacts: () => ({ name: this.name, skepVersion: "simulated", level: newestLevel }),
+        daemonFacts: () => ({ name: this.name, skepVersion: "simulated", level: this.level }),
         stateChanged: (state) => {
           this.#connector.managersAre(state.managers);
           this.#modules.stateChanged?.(state);

@@ -122,7 +122,7 @@ export class SimManager {
   }
 
   /** `swarm init`. */
-  async init(availability: NodeAvailability = NodeAvailability.DRAIN): Promise<void> {
+  async init(availability: NodeAvailability = NodeAvailability.DRAIN, level?: number): Promise<void> {
     const { clock, pki } = this.#modules;
     const cluster = await createCluster({}, { clock, random: this.#random.fork("swarm"), pki });
     this.#nodeId = cluster.nodeId;
@@ -134,6 +134,7 @@ export class SimManager {
       defaultAddressPool,
       subnetSize: defaultSubnetSize,
       dataPathPort: defaultDataPathPort,
+      level,
     };
     await this.#start({ newSwarm });
   }

@@ -20,6 +20,7 @@ import {
   UpdateState,
   WaitStage,
 } from "../../../src/gen/skep/v1/objects.js";
+import { Protection } from "../../../src/gen/skep/v1/protection.js";
 import { type DeepPartial, MountType } from "../../../src/gen/skep/v1/specs.js";
 import { HomeCopyState, Volume } from "../../../src/gen/skep/v1/volume.js";
 import type { ManagerStatus } from "../../../src/manager/control/index.js";
@@ -335,16 +336,15 @@ export const rows = {
     says: "http://shop.test does not work: it shows the maintenance page.",
     cause(scene) {
       putPlainSite(scene);
-      for (const service of [...scene.tx.table("service").all()])
-        scene.tx.put("service", { ...service, maintenance: { names: ["shop.test"] } });
+      scene.tx.put("protection", Protection.fromPartial({ id: "shop.test", isInMaintenance: true }));
     },
   },
   "site-route-closed": {
     says: "shop.test/admin answers 404, because admin protected it with skep.http.password, and web does not.",
     cause(scene) {
       putPlainSite(scene);
-      const routes = [{ route: "shop.test/admin", service: "admin", labels: ["skep.http.password"] }];
-      scene.tx.put("leftGuards", { id: "/", meta: undefined, routes });
+      const row = { id: "shop.test/admin", service: "admin", password: { value: "gone" } };
+      scene.tx.put("protection", Protection.fromPartial(row));
     },
   },
   "site-unreachable": {

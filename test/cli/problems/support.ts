@@ -43,6 +43,7 @@ export async function healthySwarm() {
   const proxies: SceneWithProxies["proxies"] = {
     proxyNodes: () => [...control.view.table("node").all()].filter(({ id }) => id === workerId),
     absentNodes: () => [],
+    aliases: () => [],
     faultOf: () => "",
     statesOf: (_, nodes) => nodes.map((node) => ({ node, state: "serving", fault: "" })),
     requests: {

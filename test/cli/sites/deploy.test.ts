@@ -121,7 +121,9 @@ test("a container that speaks only TLS fails its deploy, and the old release sta
   await deploy(routed("web"));
   for (const host of cluster.hosts)
     host.answerProbe = ({ expectsTls }) =>
-      expectsTls ? { kind: "passed" } : { kind: "failed", reason: "port 80 answers with status 400" };
+      expectsTls
+        ? { kind: "passed" }
+        : { kind: "failed", reason: "port 80 answers with status 400", refusesHttp: true };
   const { exit, out, err } = await deploy(
     routed("web").replace("image: a", "image: tls"),
     routed("first", "b.test:80"),

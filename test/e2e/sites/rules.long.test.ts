@@ -231,15 +231,11 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
 
   test("no rollback opens the site, also if the release with the password fails", async () => {
     const guarded = { "skep.http.password": "users" };
-    const opens = { code: 1, stderr: expect.stringContaining("a rollback would open the site") };
     expect(await deploy({ "skep.http.password": "none", "skep.http.allow": "all" })).toMatchObject({ code: 0 });
     expect(await statuses()).toBe("200 200");
-    expect(await deploy(guarded, { entrypoint: "false" })).toMatchObject(opens);
-    expect(await first.docker(["service", "rollback", "staging_web"], { to: "skep", mayFail: true })).toMatchObject(
-      opens,
-    );
-    for (const line of ["service rollback staging_web", "service rollback --to 1 staging_web"])
-      expect(await first.skep(line.split(" "), { mayFail: true })).toMatchObject(opens);
+    expect((await deploy(guarded, { entrypoint: "false" })).stderr).toContain("rolled back");
+    await first.docker(["service", "scale", "staging_web=2"], { to: "skep" });
+    await first.docker(["service", "rollback", "staging_web"], { to: "skep" });
     expect([await statuses(), await statuses(ann)]).toEqual(["401 401", "200 200"]);
     expect(await deploy({ ...guarded, "skep.http.allow": "192.0.2.0/24" })).toMatchObject({ code: 0 });
   });
@@ -275,16 +271,16 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
     await skep("stack rm blog");
   });
 
-  test("an open route does not get the requests of a removed protected path", async () => {
+  test("a removed path keeps its address list when an open route gets its requests", async () => {
     const create = (words: string) => skep(`service create --no-resolve-image --user 1000 ${words} ${siteImage.name}`);
     const answers = (path: string) => expect.poll(() => statuses([], `http://paths.test${path}`));
     await create("--name front --http http://paths.test:80");
     await create("--name admin --http http://paths.test/page:80 --http-allow 192.0.2.0/24");
     await answers("/page").toBe("403 403");
     await skep("service rm admin");
-    await answers("/page").toBe("404 404");
+    await expect.poll(async () => (await skep("site ls")).stdout).toMatch(/ready .*addresses on paths.test.page/);
+    await answers("/page").toBe("403 403");
     await answers("/").toBe("200 200");
-    expect((await skep("service explain front")).stdout).toContain("paths.test/page answers 404");
     await skep("service update --no-resolve-image --http-allow all front");
     await answers("/page").toBe("200 200");
     await skep("service rm front");

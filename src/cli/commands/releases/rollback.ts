@@ -23,9 +23,7 @@ export const rollback = verb({
   flags: {
     detach: toggle("Exit at once, instead of waiting for the stack to converge", { short: "d" }),
     except: words("Leave this service as it is", { offers: { names: ["service"] } }),
-    force: toggle(
-      "Also return services to their earlier volumes, open protected sites, or stop tasks that no node can replace",
-    ),
+    force: toggle("Also return services to their earlier volumes, or stop tasks that no node can replace"),
     message: messageFlag,
     plan: toggle("Show what the rollback would do, without doing it"),
     quiet: quietProgress,

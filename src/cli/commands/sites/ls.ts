@@ -18,7 +18,7 @@ export const ls = verb({
   async run({ flags: { format, quiet = false }, client, world }) {
     const all = await client.get<readonly SiteRoute[]>("/skep/v1/sites").catch(needsNewerManagers("site ls"));
     const sorted = all.toSorted((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Path, b.Path));
-    const hasGuards = all.some(({ Guards }) => Guards !== undefined);
+    const hasGuards = all.some((route) => guardsText(route) !== "");
     world.stdout.write(renderListing(listing(world.now(), hasGuards), sorted, { format, quiet }));
   },
 });
@@ -42,7 +42,7 @@ function listing(nowMs: number, hasGuards: boolean): Listing<SiteRoute> {
     },
     table: `{{.URL}}\t{{.Target}}\t{{.State}}\t{{.Nodes}}\t{{.Certificate}}\t{{.Requests}}\t${hasGuards ? "{{.Guards}}\t" : ""}{{.Fault}}`,
     quiet: "{{.URL}}",
-    columns: ({ URL, Name, ServiceName, Port, RedirectTo, State, Nodes, Certificate, Requests, Guards, Fault }) => ({
+    columns: ({ URL, Name, ServiceName, Port, RedirectTo, State, Nodes, Certificate, Requests, Fault, ...route }) => ({
       URL: () => URL,
       Name: () => Name,
       Service: () => ServiceName,
@@ -51,11 +51,26 @@ function listing(nowMs: number, hasGuards: boolean): Listing<SiteRoute> {
       Nodes: () => `${Nodes.Serving}/${Nodes.Wanted}`,
       Certificate: () => certificateText(Certificate, nowMs),
       Requests: () => requestsText(Requests),
-      Guards: () => Guards?.join(", ") ?? "",
+      Guards: () => guardsText({ Name, ...route }),
       Fault: () => escapeControls(Fault?.Reason ?? ""),
       Remedy: () => escapeControls(Fault?.Remedy ?? ""),
     }),
   };
+}
+
+/** Names the route to which a guard belongs, unless that is this route. */
+function guardsText({
+  Name,
+  Path,
+  Guards = [],
+  Protection = [],
+}: Pick<SiteRoute, "Name" | "Path" | "Guards" | "Protection">): string {
+  const whole = Guards.map((word) => {
+    const owner = Protection.find(({ Guard, IsPartial }) => Guard === word && !IsPartial)?.Route;
+    return owner === undefined || owner === Name + Path ? word : `${word} of ${owner}`;
+  });
+  const parts = Protection.flatMap(({ Guard, Route, IsPartial }) => (IsPartial ? `${Guard} on ${Route}` : []));
+  return [...whole, ...parts].join(", ");
 }
 
 function certificateText(certificate: SiteRoute["Certificate"], nowMs: number): string {

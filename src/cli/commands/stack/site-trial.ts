@@ -49,7 +49,7 @@ export function siteTrial(
     delete labels[label.name];
     if (kind === "secret") {
       refuseOpenPort(spec);
-      labels[label.name] = noPassword;
+      labels[label.name] = present?.Labels?.[label.name] ?? noPassword;
     }
     pending.push(`the ${kind} ${change.name} of its sites is new`);
   }

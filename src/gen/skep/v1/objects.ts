@@ -864,7 +864,11 @@ export interface Cluster {
     | BackupSettings
     | undefined;
   /** The swarm is a restored copy. It runs no schedule, calls no webhook, orders no certificate and makes no backup. */
-  readonly isDrill?: boolean | undefined;
+  readonly isDrill?:
+    | boolean
+    | undefined;
+  /** The leader still fills the table `protection` from the labels of format 5, which decide until then. */
+  readonly isFillingProtection?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5925,6 +5929,7 @@ function createBaseCluster(): Cluster {
     accessCa: undefined,
     backups: undefined,
     isDrill: undefined,
+    isFillingProtection: undefined,
   };
 }
 
@@ -5976,6 +5981,9 @@ export const Cluster = {
     }
     if (message.isDrill !== undefined) {
       writer.uint32(1840).bool(message.isDrill);
+    }
+    if (message.isFillingProtection !== undefined) {
+      writer.uint32(5520).bool(message.isFillingProtection);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6103,6 +6111,13 @@ export const Cluster = {
 
           message.isDrill = reader.bool();
           continue;
+        case 690:
+          if (tag !== 5520) {
+            break;
+          }
+
+          message.isFillingProtection = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6145,6 +6160,7 @@ export const Cluster = {
       ? BackupSettings.fromPartial(object.backups)
       : undefined;
     message.isDrill = object.isDrill ?? undefined;
+    message.isFillingProtection = object.isFillingProtection ?? undefined;
     return message;
   },
 };

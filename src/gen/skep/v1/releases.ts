@@ -83,7 +83,11 @@ export interface StackLock {
     | RunningRollback
     | undefined;
   /** The holder is `stack rm`. */
-  readonly isRemoval?: boolean | undefined;
+  readonly isRemoval?:
+    | boolean
+    | undefined;
+  /** The version of the store when the lock was taken. */
+  readonly since?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -129,8 +133,8 @@ export interface RollbackStep {
 }
 
 /**
- * The protected routes that a stack has given up, or would give up in a rollback. The next service that gets the
- * requests of such a route must not open it by accident.
+ * The protected routes that a stack has given up, or would give up in a rollback. From format 6 on, they are rows of
+ * the table `protection`.
  */
 export interface LeftGuards {
   /** The stack's name, or "/" for the services outside a stack. */
@@ -527,6 +531,7 @@ function createBaseStackLock(): StackLock {
     deploy: undefined,
     rollback: undefined,
     isRemoval: undefined,
+    since: undefined,
   };
 }
 
@@ -555,6 +560,9 @@ export const StackLock = {
     }
     if (message.isRemoval !== undefined) {
       writer.uint32(64).bool(message.isRemoval);
+    }
+    if (message.since !== undefined) {
+      writer.uint32(5520).uint64(message.since);
     }
     writeUnknown(message, writer);
     return writer;
@@ -623,6 +631,13 @@ export const StackLock = {
 
           message.isRemoval = reader.bool();
           continue;
+        case 690:
+          if (tag !== 5520) {
+            break;
+          }
+
+          message.since = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -652,6 +667,7 @@ export const StackLock = {
       ? RunningRollback.fromPartial(object.rollback)
       : undefined;
     message.isRemoval = object.isRemoval ?? undefined;
+    message.since = object.since ?? undefined;
     return message;
   },
 };

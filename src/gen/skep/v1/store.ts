@@ -28,6 +28,7 @@ import {
   Task,
   TaskStatus,
 } from "./objects.js";
+import { Protection } from "./protection.js";
 import { LeftGuards, Release, StackLock } from "./releases.js";
 import { LeftFolders, Volume } from "./volume.js";
 
@@ -59,6 +60,7 @@ export const Table = {
   STACK_LOCK: 521,
   LEFT_FOLDERS: 530,
   LEFT_GUARDS: 531,
+  PROTECTION: 690,
   BACKUP: 200,
 } as const;
 
@@ -90,6 +92,7 @@ export namespace Table {
   export type STACK_LOCK = typeof Table.STACK_LOCK;
   export type LEFT_FOLDERS = typeof Table.LEFT_FOLDERS;
   export type LEFT_GUARDS = typeof Table.LEFT_GUARDS;
+  export type PROTECTION = typeof Table.PROTECTION;
   export type BACKUP = typeof Table.BACKUP;
 }
 
@@ -142,6 +145,7 @@ export interface Row {
     | { readonly $case: "stackLock"; readonly value: StackLock }
     | { readonly $case: "leftFolders"; readonly value: LeftFolders }
     | { readonly $case: "leftGuards"; readonly value: LeftGuards }
+    | { readonly $case: "protection"; readonly value: Protection }
     | { readonly $case: "backup"; readonly value: BackupRecord }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -451,6 +455,9 @@ export const Row = {
       case "leftGuards":
         LeftGuards.encode(message.row.value, writer.uint32(4250).fork()).ldelim();
         break;
+      case "protection":
+        Protection.encode(message.row.value, writer.uint32(5522).fork()).ldelim();
+        break;
       case "backup":
         BackupRecord.encode(message.row.value, writer.uint32(1602).fork()).ldelim();
         break;
@@ -634,6 +641,13 @@ export const Row = {
 
           message.row = { $case: "leftGuards", value: LeftGuards.decode(reader, reader.uint32()) };
           continue;
+        case 690:
+          if (tag !== 5522) {
+            break;
+          }
+
+          message.row = { $case: "protection", value: Protection.decode(reader, reader.uint32()) };
+          continue;
         case 200:
           if (tag !== 1602) {
             break;
@@ -727,6 +741,9 @@ export const Row = {
     }
     if (object.row?.$case === "leftGuards" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "leftGuards", value: LeftGuards.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "protection" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "protection", value: Protection.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "backup" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "backup", value: BackupRecord.fromPartial(object.row.value) };

@@ -16,7 +16,6 @@ import {
 import { revisionId } from "../../../store/index.js";
 import { servicesUsing } from "../payloads/users.js";
 import { versionsOf } from "../payloads/versions.js";
-import { lostGuards } from "../sites/guards.js";
 import { databaseOf, dataMounts, mayHaveWritten, swappedData } from "./data.js";
 import { restoredSpec } from "./specs.js";
 import { memberOf, releaseChanges, type Stack } from "./stack.js";
@@ -61,7 +60,6 @@ export function planRollback(stack: Stack, options: RollbackOptions, nowMs: numb
   const warnings = [
     ...(target.result === "converged" ? [] : [`Release ${target.number} did not converge when it was deployed.`]),
     ...migrationWarnings(inputs),
-    ...[...steps.values()].flatMap((each) => guardWarnings(inputs, each)),
     ...new Set(parts.flatMap(({ warnings = [] }) => warnings)),
   ];
   return { target, warnings, steps: [...steps.values()].sort((a, b) => Number(a.isLast) - Number(b.isLast)) };
@@ -145,9 +143,6 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
     return { steps, warnings };
   const risk = dataRisk(inputs, service, spec);
   if (risk && inputs.isAutomatic) return { warnings: [risk] };
-  const guard =
-    inputs.isAutomatic && lostGuards(stack.view, service.id, spec, present).find(({ holder }) => holder === name);
-  if (guard) return { warnings: [`${name} stays as it is, because its site would lose ${guard.label.name}.`] };
   const own =
     present.mode?.$case === spec.mode?.$case
       ? [step({ ...fields, action: "update", spec, after: [...after, ...routeTakers(inputs, name, present)] }, changes)]
@@ -226,21 +221,6 @@ function dataRisk(inputs: Inputs, service: Service, spec: ServiceSpec): string |
     "FailedPrecondition",
     `${text}: leave the service as it is with --except ${name}, or use --force`,
   );
-}
-
-/** Warns of a step that opens a site. @throws unless the user forces it */
-function guardWarnings({ stack, target, isForced }: Inputs, { action, name }: PlannedStep): readonly string[] {
-  const member = action === "create" || action === "update" ? memberOf(target, name) : undefined;
-  if (member === undefined) return [];
-  const service = stack.services.get(name);
-  const lost = lostGuards(stack.view, service?.id ?? "", stack.specOf(member), service && stack.specOf(service));
-  if (lost.length === 0) return [];
-  const labels = lost.map(({ label }) => label.name).join(" and ");
-  const text = `${name} would serve its site without ${labels}, as in release ${target.number}`;
-  if (isForced) return [`${text}.`];
-  const holders = lost.flatMap(({ holder, isLeft }) => (isLeft ? [] : holder));
-  const except = [...new Set([name, ...holders])].map((each) => `--except ${each}`).join(" ");
-  throw new SwarmError("FailedPrecondition", `${text}: roll back with ${except}, or open the site with --force`);
 }
 
 function migrationWarnings({ stack, target }: Inputs): readonly string[] {

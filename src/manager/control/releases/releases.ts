@@ -44,7 +44,8 @@ export class Releases {
     const token = newId(random);
     return writes.once(requestId, (tx) => {
       requireUnlocked(tx, stack);
-      tx.put("stackLock", StackLock.fromPartial({ id: stack, token, origin, ...(isRemoval && { isRemoval }) }));
+      const lock = { id: stack, token, origin, since: tx.version, ...(isRemoval && { isRemoval }) };
+      tx.put("stackLock", StackLock.fromPartial(lock));
       // A deploy that changes no service makes no other write.
       for (const { id } of new Stack(tx, stack).services.values()) lookAgainAtSites(tx, id, this.#modules.clock.now());
       return token;

@@ -37,6 +37,7 @@ import {
 import {
   checkOwnCertificate,
   claimsOfRevision,
+  heldSpecOf,
   ingressOf,
   mayWrite,
   revisionOf,
@@ -172,7 +173,9 @@ export function checkSitePayloads(view: View, spec: ServiceSpec): void {
 export function sitePayloadUsers(view: View, { kind, name }: { readonly kind: PayloadKind; readonly name: string }) {
   return [...view.table("service").all()].flatMap((service) =>
     revisionsInForce(view, service)
-      .map((number) => ({ service, spec: revisionOf(view, service.id, number).spec }))
+      .map((number) => revisionOf(view, service.id, number).spec)
+      .flatMap((spec) => [...new Set([spec, heldSpecOf(view, service, spec)])])
+      .map((spec) => ({ service, spec }))
       .filter(({ spec }) => sitePayloads.some((each) => each.kind === kind && spec.sites?.[each.field] === name)),
   );
 }

@@ -61,6 +61,8 @@ export class NetworkFeeds {
         this.#noteService(change.id, changed, change.previous);
       else if (change.table === "network" && change.row === undefined) this.#feeds.delete(change.id);
     }
+    if (changes.some(({ table }) => table === "protection"))
+      for (const { id, hidden } of this.#view.table("service").all()) if (hidden) this.#noteOwner(id, changed);
     for (const networkId of changed) {
       for (const nodeId of this.#feeds.get(networkId)?.members ?? []) markChanged(nodeId, networkId);
     }

@@ -21,7 +21,6 @@ import {
   hasLegacyBridge,
   httpSticky,
   isEncrypted,
-  isGuarded,
   isReady,
   isWanted,
   keepsClientAddress,
@@ -31,7 +30,7 @@ import {
   routedPortsOf,
   stateOf,
 } from "../../../model/index.js";
-import { siteRulesOf, specOf, taskSpecOf, type View } from "../../../store/index.js";
+import { openPortsOf, protectedPortsOf, specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { containerNames } from "./names.js";
 import { olderPortsOf } from "./older-ports.js";
 
@@ -53,7 +52,7 @@ function meshRow(view: View, service: Service, networkId: string): NetworkRow | 
   const vip = virtualAddress(view, id, networkId);
   if (vip === "" || (endpoint ?? hidden) === undefined) return undefined;
   const state = portStateOf(service);
-  const ports = (state === "closed" ? [] : (endpoint?.ports ?? [])).map(
+  const ports = (state === "closed" ? [] : openPortsOf(view, service, endpoint?.ports ?? [])).map(
     ({ protocol, publishedPort, targetPort, hostIp }) => ({
       protocol,
       published: publishedPort,
@@ -64,7 +63,7 @@ function meshRow(view: View, service: Service, networkId: string): NetworkRow | 
   const kept = keepsClientAddress(specOf(view, service)) && { keepsClientAddress: true };
   const sticky = hidden && httpSticky.of(specOf(view, service)) === "true" && { isSticky: true };
   // @compat 0.4: it skips `guardedHidden`.
-  const routed = hidden && (isGuarded(siteRulesOf(view, service)) ? { guardedHidden: hidden } : { hidden });
+  const routed = hidden && (protectedPortsOf(view, service).length > 0 ? { guardedHidden: hidden } : { hidden });
   const sockets = state === "rules" && { hasNoSockets: true };
   return {
     row: {

@@ -10,6 +10,7 @@ import {
   networkUnsupportedReason,
   type ProxyFacts,
   type ProxyState,
+  serviceOfAlias,
 } from "../../../model/index.js";
 import {
   agentCan,
@@ -25,7 +26,7 @@ import { emptyConfig, type ProxyConfig, proxyConfigOf } from "./proxy-config.js"
 import { SiteRequestCounts } from "./requests.js";
 import type { SiteSet } from "./site-set.js";
 
-const contentTables: readonly TableName[] = ["secret", "config", "certificate", "acmeAccount"];
+const contentTables: readonly TableName[] = ["secret", "config", "certificate", "acmeAccount", "protection"];
 const closedText = "the site is closed there, because its rules need Skep 0.5: upgrade that node";
 
 export class SiteFeed implements ProxyFacts {
@@ -78,6 +79,10 @@ export class SiteFeed implements ProxyFacts {
       if (runsProxy(this.#view, node)) return isUp(node) ? [] : { node, cause: "silent" };
       return isProxyOff(node) || node.status?.state !== NodeState.READY ? [] : { node, cause: "unable" };
     });
+  }
+
+  aliases(): readonly string[] {
+    return [...this.#current().rules.keys()].filter((id) => serviceOfAlias(id) !== id);
   }
 
   faultOf(nodeId: string): string {
@@ -134,7 +139,10 @@ export class SiteFeed implements ProxyFacts {
   #concernsSites(change: RowChange): boolean {
     if (change.table === "service") return this.#serviceChanged(change.row, change.previous);
     if (this.#config === emptyConfig) return false;
-    if (change.table === "cluster") return !deepEqual(change.row?.spec, change.previous?.spec);
+    if (change.table === "cluster") {
+      const { row, previous } = change;
+      return !deepEqual(row?.spec, previous?.spec) || row?.isFillingProtection !== previous?.isFillingProtection;
+    }
     return contentTables.includes(change.table);
   }
 

@@ -2,7 +2,14 @@
 
 import type { Clock } from "../../../base/index.js";
 import type { SiteReport } from "../../../gen/skep/v1/sites.js";
-import type { RecentRequests, RequestCount, RequestFacts, RequestPoint, SideCounts } from "../../../model/index.js";
+import {
+  type RecentRequests,
+  type RequestCount,
+  type RequestFacts,
+  type RequestPoint,
+  type SideCounts,
+  serviceOfAlias,
+} from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
 import { RequestHistory } from "./history.js";
 
@@ -40,7 +47,9 @@ export class SiteRequestCounts implements RequestFacts {
   add(nodeId: string, { requests, periodMs }: SiteReport): void {
     if (periodMs === 0) return;
     const byService = new Map<string, RequestCount>();
-    const routed = requests.filter(({ serviceId }) => this.#view.table("service").get(serviceId)?.hidden !== undefined);
+    const routed = requests
+      .map((each) => ({ ...each, serviceId: serviceOfAlias(each.serviceId) }))
+      .filter(({ serviceId }) => this.#view.table("service").get(serviceId)?.hidden !== undefined);
     this.#history.add(routed, periodMs);
     for (const { serviceId, isCanary, ...reported } of routed) {
       const count = { requests: reported.requests, errors: Math.min(reported.errors, reported.requests) };

@@ -4,10 +4,10 @@
 import type { Planned } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { droppedGuard, isJob, isWanted, specWarnings } from "../../../model/index.js";
+import { isJob, isWanted, specWarnings } from "../../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet } from "../../../scheduler/index.js";
-import { specOf, type Transaction, type View } from "../../../store/index.js";
-import type { Control, ServiceRequest } from "../../control/index.js";
+import { heldSpecOf, specOf, type Transaction, type View } from "../../../store/index.js";
+import { type Control, openingWarnings, protectionWarnings, type ServiceRequest } from "../../control/index.js";
 import { dryRun } from "../../orchestrator/index.js";
 import { type MoveFacts, noFacts } from "../../volumes/mover/index.js";
 import { adminSocketWarnings } from "../access.js";
@@ -84,9 +84,10 @@ export function* planChange(
   const rollout = diff.replaced.length === 0 ? undefined : rolloutOf(draft, service, spec, diff);
   const places = yield* planPlacements(draft, { service, spec, diff }, nodes, nowMs, facts);
   const Notes = plannedNotes(draft, service, nowMs);
+  const [from, to] = [previous && heldSpecOf(before, previous), heldSpecOf(draft, service, spec)];
   return {
-    before: previous && specOf(before, previous),
-    after: spec,
+    before: from,
+    after: to,
     plan: {
       Action: previous === undefined ? "create" : request.options.rollback ? "rollback" : "update",
       Name: service.name,
@@ -102,7 +103,8 @@ export function* planChange(
           hasHome: (id) => !!before.table("volume").get(id)?.home,
         }),
         ...adminSocketWarnings(spec),
-        ...guardWarnings(previous && specOf(before, previous), spec),
+        ...openingWarnings(from, to),
+        ...protectionWarnings(draft, service, from),
         ...anonymousPlanWarnings(before, draft, service),
         ...diskWaitWarnings(before, service, draft),
         ...diskPressureWarnings(before, service),
@@ -139,9 +141,4 @@ function warningsOf(previous: Service | undefined, { schedule }: Service, spec: 
   return previous !== undefined && isJob(spec) && schedule === undefined
     ? ["The job starts again. Completions from earlier runs do not count."]
     : [];
-}
-
-function guardWarnings(before: ServiceSpec | undefined, spec: ServiceSpec): readonly string[] {
-  const guard = before && droppedGuard(before, spec);
-  return guard ? [`This opens the site to the visitors that ${guard} keeps out now.`] : [];
 }

@@ -12,7 +12,7 @@ import {
   rollsBackOnFailure,
 } from "../../../model/index.js";
 import { type NodeInfo, placementRequest } from "../../../scheduler/index.js";
-import { guardLostByRollback, networkIdsOf, type View } from "../../../store/index.js";
+import { networkIdsOf, rollbackObstacle, type View } from "../../../store/index.js";
 import { isRollingBack } from "../../orchestrator/index.js";
 import { evaluateNodes } from "../explain/nodes.js";
 import type { TaskDiff } from "./tasks-between.js";
@@ -57,7 +57,7 @@ function actionOf(
   spec: ServiceSpec,
 ): PlannedRollout["FailureAction"] {
   if (failureAction === UpdateFailureAction.CONTINUE) return "continue";
-  return rollsBackOnFailure(service, spec) && !guardLostByRollback(view, service) ? "rollback" : "pause";
+  return rollsBackOnFailure(service, spec) && !rollbackObstacle(view, service) ? "rollback" : "pause";
 }
 
 function nodesWithCapacity(view: View, service: Service, spec: ServiceSpec): readonly NodeRoom[] {

@@ -7,6 +7,7 @@ import {
   nodeName,
   type ProxyFacts,
   parseAccessLine,
+  serviceOfAlias,
 } from "../../../model/index.js";
 
 const withinMs = 3_000;
@@ -30,7 +31,8 @@ export class AccessLogs {
     const known = [...cursor.matchAll(/(\w{1,8})-(\w{1,10})/g)];
     const positions = new Map(known.map(([, key, at = ""]) => [key, Number.parseInt(at, 36) || 0]));
     const share = Math.floor(Math.min(bytesMax.node, bytesMax.all / nodes.length));
-    const asked = { serviceIds: [...services.keys()], site, linesMax: tail, bytesMax: share };
+    const aliases = this.#proxies.aliases().filter((id) => services.has(serviceOfAlias(id)));
+    const asked = { serviceIds: [...services.keys(), ...aliases], site, linesMax: tail, bytesMax: share };
     const [entries, Missing]: [SiteLogEntry[], SiteLog["Missing"][number][]] = [[], []];
     let isCut = false;
     const reads = nodes.map(async (node) => {
@@ -55,7 +57,7 @@ export class AccessLogs {
 
 function entryOf(text: string, Node: string, services: AccessLogQuery["services"]): SiteLogEntry | undefined {
   const line = parseAccessLine(text);
-  const Service = line && services.get(line.serviceId);
+  const Service = line && services.get(serviceOfAlias(line.serviceId));
   if (line === undefined || Service === undefined) return undefined;
   return {
     Time: new Date(line.timeMs).toISOString(),

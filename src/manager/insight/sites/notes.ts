@@ -21,6 +21,7 @@ import { isUpToDate } from "../../control/index.js";
 import { waitsForPull } from "../../orchestrator/index.js";
 import { bySlot, hostname, slotName } from "../names.js";
 import { closedPortRemedy } from "../networks/closed-ports.js";
+import { protectionForecast } from "./protection.js";
 
 /** A command names a closed port after this time. */
 const tellAfterMs = 10_000;
@@ -84,5 +85,10 @@ export function siteForecast(draft: View, service: Service): Note | undefined {
   const secure = new Set(claims.flatMap(({ name, isPlain }) => (isPlain || spec.sites?.certificate ? [] : name)));
   const ordered = [...secure].filter((name) => certificateFor(draft, { name }) === undefined);
   const orders = ordered.length > 0 ? [`Skep orders a certificate for ${ordered.join(", ")}.`] : [];
-  return { feature: "sites", kind: "action", reason: "planned", message: [...routes, ...orders].join(" ") };
+  return {
+    feature: "sites",
+    kind: "action",
+    reason: "planned",
+    message: [...routes, ...protectionForecast(draft, service), ...orders].join(" "),
+  };
 }

@@ -3,7 +3,7 @@
 import { getOrInsert } from "../../../base/index.js";
 import type { SiteFault } from "../../../docker/index.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
-import { nodeName, routeKey } from "../../../model/index.js";
+import { nodeName } from "../../../model/index.js";
 import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
 import { closedRouteOf } from "./notes.js";
@@ -28,20 +28,9 @@ export const siteKinds = {
     find: (facts, swarm) => siteFindings(facts, swarm, ["maintenance"]),
   },
   "site-route-closed": {
-    about: "A removed route had a password or an address list, so a wider route without it does not get its requests.",
-    find: ({ service }, swarm) =>
-      judgeOf(swarm)
-        .closedRoutesOf(service)
-        .map((closed) => {
-          const [route, labels] = [routeKey(closed), closed.missing.map(({ label }) => label.name).join(" and ")];
-          const opening = closed.missing.map(({ label, open }) => `${label.name}=${open}`).join(" and ");
-          return {
-            severity: "warning",
-            message: `${route} answers 404, because ${closed.holder} protected it with ${labels}, and ${service.name} does not.`,
-            remedies: [`give ${route} a protected service again`, `to open it, set ${opening} on ${service.name}`],
-            key: route,
-          };
-        }),
+    about:
+      "A protected path answers 404, because its password or address list is gone, or a port that leads to it is closed.",
+    find: ({ service }, swarm) => judgeOf(swarm).protection.findingsOf(service),
   },
   "site-port-closed": {
     about: "A new task does not listen on the port of its route, so it gets no requests.",

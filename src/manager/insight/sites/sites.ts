@@ -1,14 +1,11 @@
 // Judges each route from its tasks, its certificate, the nodes' proxies and the answers that they counted.
 
-import { groupBy, listSome, plural } from "../../../base/index.js";
+import { listSome, plural } from "../../../base/index.js";
 import type { SiteFault, SiteRoute } from "../../../docker/index.js";
 import type { Node, Service, Task } from "../../../gen/skep/v1/objects.js";
-import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   type AbsentProxy,
   type CertificateState,
-  httpAllow,
-  httpPassword,
   isStopped,
   isWanted,
   nodeName,
@@ -22,10 +19,7 @@ import {
   statusAtMs,
 } from "../../../model/index.js";
 import {
-  type ClosedRoute,
   certificateStateOf,
-  closedRoutesOf,
-  isInMaintenance,
   type ServiceClaim,
   type Site,
   sitesOf,
@@ -35,6 +29,7 @@ import {
 } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
 import { timeText } from "../names.js";
+import { ProtectionJudge } from "./protection.js";
 
 /** @limit Sites: failed requests in a row after which a site has failed */
 const failedInARowMax = 3;
@@ -57,7 +52,7 @@ export class SiteJudge {
   readonly #proxies: ProxyFacts | undefined;
   readonly #nowMs: number;
   #sites: ReadonlyMap<string, Site> | undefined;
-  #closed: ReadonlyMap<string, readonly ClosedRoute[]> | undefined;
+  #protection: ProtectionJudge | undefined;
   #nodes: readonly Node[] | undefined;
   #absent: readonly AbsentProxy[] | undefined;
 
@@ -72,7 +67,7 @@ export class SiteJudge {
   routesOf(service: Service): readonly SiteRoute[] {
     const routes: SiteRoute[] = [];
     for (const asked of siteClaimsOf(specOf(this.#view, service))) {
-      const site = this.#site(asked.name);
+      const site = this.#allSites.get(asked.name);
       const isAsked = (each: ServiceClaim): boolean => each.service.id === service.id && each.path === asked.path;
       const claim = site?.claims.find(isAsked) ?? site?.shadowed.find(isAsked);
       if (site && claim) routes.push(this.#route(site, claim, routes[0]));
@@ -80,19 +75,12 @@ export class SiteJudge {
     return routes;
   }
 
-  /** Returns the removed protected routes whose requests this service does not get. */
-  closedRoutesOf({ id }: Service): readonly ClosedRoute[] {
-    const routesOf = (name: string) =>
-      this.#site(name)?.claims.flatMap(({ path, service, redirectTo }) =>
-        redirectTo ? [] : { path, serviceId: service.id },
-      );
-    this.#closed ??= groupBy(closedRoutesOf(this.#view, routesOf), ({ serviceId }) => serviceId);
-    return this.#closed.get(id) ?? [];
+  get protection(): ProtectionJudge {
+    return (this.#protection ??= new ProtectionJudge(this.#view, this.#allSites.values()));
   }
 
-  #site(name: string): Site | undefined {
-    this.#sites ??= new Map(sitesOf(this.#view).map((site) => [site.name, site]));
-    return this.#sites.get(name);
+  get #allSites(): ReadonlyMap<string, Site> {
+    return (this.#sites ??= new Map(sitesOf(this.#view).map((site) => [site.name, site])));
   }
 
   #route(site: Site, claim: ServiceClaim, first: SiteRoute | undefined): SiteRoute {
@@ -101,13 +89,15 @@ export class SiteJudge {
     this.#absent ??= this.#proxies?.absentNodes() ?? [];
     const states = this.#nodes && this.#proxies?.statesOf(name, this.#nodes, path);
     const certificate = isPlain ? undefined : certificateStateOf(this.#view, site, this.#nowMs);
-    const guards = redirectTo === undefined ? guardsOf(site, specOf(this.#view, service)) : [];
+    const guards = redirectTo === undefined ? this.protection.guardsOf(service, claim) : {};
+    const closure = this.protection.closureOf(service, claim);
     const judgements = [
       conflictOf(site, claim),
+      closure && fault("failed", "closed", closure.reason, closure.remedy),
       certificate && certificateJudgement(certificate),
       proxyJudgement(states),
       ...(redirectTo === undefined ? this.#serviceJudgements(service, states ?? []) : [targetJudgement(first)]),
-      absenceJudgement(this.#absent, guards.length > 0),
+      absenceJudgement(this.#absent, Object.keys(guards).length > 0),
     ].filter((each) => each !== undefined);
     const worst = byUrgency.flatMap((state) => judgements.filter(({ State }) => State === state))[0];
     // Without tasks, no node can connect.
@@ -122,8 +112,8 @@ export class SiteJudge {
       ServiceName: service.name,
       Port: port,
       ...(redirectTo !== undefined && { RedirectTo: redirectTo }),
-      ...(worst ?? (guards.includes("maintenance") ? maintenanceJudgement(name) : { State: "ready" })),
-      ...(guards.length > 0 && { Guards: guards }),
+      ...(worst ?? (guards.Guards?.includes("maintenance") ? maintenanceJudgement(name) : { State: "ready" })),
+      ...guards,
       ...(certificate && {
         Certificate: {
           Status: certificate.status,
@@ -174,15 +164,6 @@ const byUrgency: readonly SiteRoute["State"][] = ["stopped", "failed", "pending"
 
 function fault(State: SiteRoute["State"], Kind: SiteFault["Kind"], Reason: string, Remedy?: string): Judgement {
   return { State, Fault: { Kind, Reason, ...(Remedy !== undefined && { Remedy }) } };
-}
-
-function guardsOf(site: Site, spec: ServiceSpec): NonNullable<SiteRoute["Guards"]> {
-  const has = {
-    addresses: httpAllow.of(spec)?.length,
-    password: httpPassword.of(spec),
-    maintenance: isInMaintenance(site),
-  };
-  return (["addresses", "password", "maintenance"] as const).filter((guard) => has[guard]);
 }
 
 /** It counts only for a route without a fault, so a deploy behind the page is still judged. */

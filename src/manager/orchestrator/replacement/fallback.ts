@@ -81,7 +81,7 @@ export function isHalted(context: ServiceContext): boolean {
 function givesUp(context: ServiceContext, slot: readonly Task[]): boolean {
   const { state, isPausedByUser } = context.service.updateStatus ?? {};
   const isRollback = isRollingBack(context.service) || state === UpdateState.ROLLBACK_PAUSED;
-  if (!startsFirst(context, slot, isRollback) && !isPausedToKeepGuard(context)) {
+  if (!startsFirst(context, slot, isRollback) && !isRollbackWithheld(context)) {
     // The candidate waits for its addresses, and has not started.
     return (
       !isPausedByUser &&
@@ -97,11 +97,11 @@ function givesUp(context: ServiceContext, slot: readonly Task[]): boolean {
   return !isPausedByUser;
 }
 
-/** Whether the update would have rolled back, if that did not open its site. */
-function isPausedToKeepGuard(context: ServiceContext): boolean {
+/** Whether the update would have rolled back, but for an obstacle. @compat 0.5 */
+function isRollbackWithheld(context: ServiceContext): boolean {
   const { service, spec } = context;
   if (service.updateStatus?.state !== UpdateState.PAUSED || !isPausedByFailure(service)) return false;
-  return rollsBackOnFailure(service, spec) && context.guardLostByRollback() !== undefined;
+  return rollsBackOnFailure(service, spec) && context.rollbackObstacle() !== undefined;
 }
 
 /** Whether the task has outlived `monitor`, or has taken over its slot and still runs. Undefined: it shows nothing. */

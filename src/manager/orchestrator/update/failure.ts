@@ -35,9 +35,8 @@ export function failureStep(context: ServiceContext, slots: readonly SlotProgres
   }
   const paused = `update paused${why}`;
   if (!rollsBackOnFailure(context.service, context.spec)) return pause(context, UpdateState.PAUSED, paused);
-  const guard = context.guardLostByRollback();
-  if (guard)
-    return pause(context, UpdateState.PAUSED, `${paused}; a rollback would open the site that ${guard} protects`);
+  const obstacle = context.rollbackObstacle();
+  if (obstacle) return pause(context, UpdateState.PAUSED, `${paused}; ${obstacle}`);
   // No task keeps the cause of a missed deadline, so the rollback keeps it.
   const cause = why.startsWith(": ") ? why.slice(2) : undefined;
   return rollBack(context, `update rolled back${why}`, cause);

@@ -29,6 +29,7 @@ const owners: Readonly<
       level: ["roles"],
       moveIn: ["control"],
       isDrill: ["control"],
+      isFillingProtection: ["roles", "control"],
       accessCa: ["control"],
       backups: ["backups"],
     },
@@ -143,6 +144,17 @@ const owners: Readonly<
   },
   leftFolders: { creates: ["control"], deletes: ["control"], fields: {} },
   leftGuards: { creates: ["control"], deletes: ["control"], fields: { routes: ["control"] } },
+  protection: {
+    creates: ["control"],
+    deletes: ["control"],
+    fields: {
+      stack: ["control"],
+      service: ["control"],
+      password: ["control"],
+      allow: ["control"],
+      isInMaintenance: ["control"],
+    },
+  },
   // A failed deploy hands its lock over to a rollback.
   stackLock: {
     creates: ["control"],
@@ -153,6 +165,7 @@ const owners: Readonly<
       release: ["control"],
       deploy: ["control"],
       rollback: ["control"],
+      since: ["control"],
     },
   },
   acmeAccount: {

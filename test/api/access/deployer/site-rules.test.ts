@@ -19,7 +19,7 @@ test("a deployer closes and reads only the sites of its own stacks", async () =>
     "GET logs?site=b.test",
   ])
     expect(await one(request.replace(" ", " /skep/v1/sites/"))).toMatchObject(refused("stack"));
-  expect([...store.table("service").all()].filter(({ maintenance }) => maintenance)).toEqual([]);
+  expect(store.table("protection").size).toBe(0);
   expect(await one("POST /skep/v1/sites/a.test/maintenance")).toMatchObject(accepted);
 });
 

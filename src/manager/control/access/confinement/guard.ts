@@ -20,6 +20,8 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
   // The same transaction writes the row of the service.
   leftFolders: () => undefined,
   leftGuards: () => undefined,
+  // The same transaction writes the service of the route, or checks the rights to the site.
+  protection: () => undefined,
   network(deployer, before, after) {
     const row = before ?? after;
     if (row) deployer.requireNetwork(row, before === undefined);

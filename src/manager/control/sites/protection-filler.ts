@@ -1,0 +1,36 @@
+// Fills the table `protection` from the labels of format 5, once the swarm has format 6. That may take several
+// transactions, so the labels decide until the last one.
+
+import { deepEqual } from "../../../model/index.js";
+import { LeaderLoop, rowsOfLabels, type Transaction } from "../../../store/index.js";
+
+/** The last transaction also deletes up to 1,000 rows of `leftGuards`. */
+const writesMax = 500;
+/** An address list has up to 10 kB, and a transaction up to 1 MiB. */
+const bytesMax = 500_000;
+
+export class ProtectionFiller extends LeaderLoop {
+  readonly tables = ["cluster"] as const;
+
+  async work(signal: AbortSignal): Promise<void> {
+    const { store, writer } = this.modules;
+    while (store.cluster?.isFillingProtection && !signal.aborted) await writer.update(fillProtection);
+  }
+}
+
+/** Makes the next step. It compares all rows again, because users may change services between two steps. */
+function fillProtection(tx: Transaction): void {
+  const { cluster } = tx;
+  if (!cluster?.isFillingProtection) return;
+  const [wanted, table] = [rowsOfLabels(tx), tx.table("protection")];
+  let [writes, bytes] = [0, 0];
+  for (const id of new Set([...wanted.keys(), ...[...table.all()].map((row) => row.id)])) {
+    const [row, stored] = [wanted.get(id), table.get(id)];
+    if (row && stored && deepEqual({ ...row, meta: stored.meta }, stored)) continue;
+    if ((writes += 1) > writesMax || (bytes += JSON.stringify(row ?? id).length) > bytesMax) return;
+    if (row) tx.put("protection", row);
+    else tx.delete("protection", id);
+  }
+  for (const { id } of [...tx.table("leftGuards").all()]) tx.delete("leftGuards", id);
+  tx.put("cluster", { ...cluster, isFillingProtection: undefined });
+}

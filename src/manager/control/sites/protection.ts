@@ -1,0 +1,138 @@
+// Writes the rows of protected routes. Only the labels in a user's create or update do that, so no rollback and no
+// removal opens a route.
+
+import { rpcError } from "../../../base/index.js";
+import { Protection, type RouteGuard } from "../../../gen/skep/v1/protection.js";
+import { PortProtocol, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  deepEqual,
+  inheritedRows,
+  openPortFault,
+  protects,
+  reaches,
+  routeKey,
+  routeOfKey,
+  routesOf,
+  type SiteAddress,
+  type SiteClaim,
+  type SiteGuard,
+  siteGuards,
+  stackOf,
+  withoutRow,
+} from "../../../model/index.js";
+import { claimFor, isProtectedByLabels, opening, sitesOf, specOf, type Transaction } from "../../../store/index.js";
+import { forgottenLabelError, isOfDeploy, type LabelChange, protectByLabels } from "./protection-by-labels.js";
+
+/** @limit Sites: routes with a password, an address list, an exemption from them, or the maintenance page */
+const rowsMax = 10_000;
+
+/** Refuses a spec that only leaves a guard out, and gives its routes the guards that it names. */
+export function protectRoutes(tx: Transaction, change: LabelChange): void {
+  const { before, after } = change;
+  if (isProtectedByLabels(tx)) return protectByLabels(tx, change);
+  if (after.sites === undefined) return;
+  for (const guard of siteGuards) {
+    const value = guard.valueIn(after);
+    if (value === undefined) inherit(tx, change, guard);
+    else if (value !== "") for (const route of routesOf(after)) protect(tx, change, guard, route, value);
+    else open(tx, change, guard, before?.sites !== undefined && guard.valueIn(before) !== "");
+  }
+}
+
+/** Changes a row, and deletes it once it says nothing. */
+export function putProtection(tx: Transaction, id: string, fields: Partial<Protection>): void {
+  const stored = tx.table("protection").get(id);
+  const row = { ...(stored ?? Protection.fromPartial({ id })), ...fields };
+  if (!row.password && !row.allow && !row.isInMaintenance) return stored && tx.delete("protection", id);
+  if (stored === undefined && tx.table("protection").size >= rowsMax) {
+    const labels = siteGuards.map(({ label, open: text }) => `${label.name}=${text}`).join(" and ");
+    throw rpcError(
+      "ResourceExhausted",
+      `cannot protect ${id}, because the swarm has ${rowsMax} protected routes: give those that you no longer need to a service with ${labels}`,
+    );
+  }
+  if (!deepEqual(row, stored)) tx.put("protection", row);
+}
+
+/** Handles a spec without the label. A new route gets the guard of a wider route, unless the same deploy has set that. */
+function inherit(tx: Transaction, change: LabelChange, guard: SiteGuard): void {
+  const [{ before, after }, rows] = [change, tx.table("protection")];
+  if (before?.sites && guard.valueIn(before)) throw forgottenLabelError(guard, nameOf(before), true);
+  const had = new Set(routesOf(before).map(routeKey));
+  for (const route of routesOf(after)) {
+    const own = rows.get(routeKey(route));
+    if (own && protects(own[guard.key])) {
+      const claim = claimFor(sitesIn(tx), route);
+      const isServed = claim !== undefined && routeKey(claim) === own.id;
+      throw forgottenLabelError(guard, isServed ? claim.service.name : own.service, isServed);
+    }
+    const wider = inheritedRows(rows, guard, route);
+    if (wider[0] === undefined) continue;
+    const isNew = !had.has(routeKey(route));
+    if (isNew && wider.every((row) => isOfDeploy(row, guard, change))) setGuard(tx, route, after, guard, opening);
+    else if (isNew || !publishes(before, route)) refuseOpenPort(after, route, guard, wider[0].id);
+  }
+}
+
+function protect(tx: Transaction, change: LabelChange, guard: SiteGuard, route: SiteClaim, value: string): void {
+  const rows = tx.table("protection");
+  const own = rows.get(routeKey(route))?.[guard.key];
+  const earlier = own?.value ? own : inheritedRows(rows, guard, route)[0]?.[guard.key];
+  if (!own?.value) keepOpenBelow(tx, change.serviceId, guard, route);
+  setGuard(tx, route, change.after, guard, { isOpen: false, value, since: earlier?.since ?? tx.version + 1 });
+}
+
+/** Exempts the open routes of other services from a new guard. Their files were written for an open route. */
+function keepOpenBelow(tx: Transaction, serviceId: string, guard: SiteGuard, wider: SiteAddress): void {
+  const rows = tx.table("protection");
+  for (const service of tx.table("service").all()) {
+    const spec = specOf(tx, service);
+    if (service.id === serviceId || guard.valueIn(spec)) continue;
+    for (const route of routesOf(spec)) {
+      if (routeKey(route) === routeKey(wider) || !reaches(wider, route) || rows.get(routeKey(route))?.[guard.key])
+        continue;
+      if (inheritedRows(rows, guard, route).length === 0) setGuard(tx, route, spec, guard, opening);
+    }
+  }
+}
+
+/** `isNewLabel`: the label also opens the stack's removed routes whose requests the service gets. */
+function open(tx: Transaction, { serviceId, after }: LabelChange, guard: SiteGuard, isNewLabel: boolean): void {
+  const rows = tx.table("protection");
+  const closed = routesOf(after).filter(
+    (route) => protects(rows.get(routeKey(route))?.[guard.key]) || inheritedRows(rows, guard, route).length > 0,
+  );
+  const sites = isNewLabel ? sitesIn(tx) : undefined;
+  const removed = [...(sites ? rows.all() : [])].filter((row) => {
+    const claim = sites && protects(row[guard.key]) ? claimFor(sites, routeOfKey(row.id)) : undefined;
+    return claim?.service.id === serviceId && routeKey(claim) !== row.id && row.stack === (stackOf(after) ?? "");
+  });
+  for (const { id } of removed) putProtection(tx, id, { [guard.key]: undefined });
+  for (const route of closed) setGuard(tx, route, after, guard, opening);
+  if (closed.length + removed.length === 0) return;
+  for (const { id } of [...rows.all()].filter((row) => row[guard.key]?.isOpen)) {
+    const route = routeOfKey(id);
+    if (inheritedRows(withoutRow(rows, route), guard, route).length === 0)
+      putProtection(tx, id, { [guard.key]: undefined });
+  }
+}
+
+function setGuard(tx: Transaction, route: SiteAddress, spec: ServiceSpec, { key }: SiteGuard, set: RouteGuard): void {
+  putProtection(tx, routeKey(route), { stack: stackOf(spec) ?? "", service: nameOf(spec), [key]: set });
+}
+
+function refuseOpenPort(spec: ServiceSpec, route: SiteClaim, guard: SiteGuard, wider: string): void {
+  if (!publishes(spec, route)) return;
+  throw rpcError(
+    "InvalidArgument",
+    `the ${guard.noun} of ${wider} ${openPortFault([route], [route.port])}, or set ${guard.label.name} to ${guard.open}`,
+  );
+}
+
+function publishes(spec: ServiceSpec | undefined, { port }: SiteClaim): boolean {
+  return spec?.endpoint?.ports.some((each) => each.protocol === PortProtocol.TCP && each.targetPort === port) ?? false;
+}
+
+const nameOf = (spec: ServiceSpec): string => spec.annotations?.name ?? "";
+
+const sitesIn = (tx: Transaction) => new Map(sitesOf(tx).map((site) => [site.name, site]));

@@ -1,0 +1,122 @@
+// Says what protects the routes of a service: in lists, in plans, in warnings and in problems.
+
+import { groupBy } from "../../../base/index.js";
+import type { RouteGuard, SiteRoute } from "../../../docker/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import {
+  guardsAt,
+  type HeldGuard,
+  type Protections,
+  routeKey,
+  routesOf,
+  type SiteAddress,
+} from "../../../model/index.js";
+import {
+  openPortsOf,
+  protectionsOf,
+  type ServiceClaim,
+  type Site,
+  type SitePart,
+  sitePartsOf,
+  specOf,
+  type View,
+} from "../../../store/index.js";
+import type { Finding } from "../problems/kind.js";
+
+type Part = SitePart<ServiceClaim & { readonly serviceId: string }>;
+
+/** The protection of one state of the swarm. */
+export class ProtectionJudge {
+  readonly #view: View;
+  readonly #rows: Protections;
+  readonly #parts: ReadonlyMap<string, readonly Part[]>;
+
+  constructor(view: View, sites: Iterable<Site>) {
+    this.#view = view;
+    this.#rows = protectionsOf(view);
+    const routesIn = ({ claims }: Site) =>
+      claims.flatMap((claim) => (claim.redirectTo ? [] : { ...claim, serviceId: claim.service.id }));
+    const all = sitePartsOf(view, this.#rows, new Map([...sites].map((site) => [site.name, routesIn(site)])));
+    this.#parts = groupBy([...all.values()].flat(), ({ route }) => route.serviceId);
+  }
+
+  guardsOf(service: Service, route: SiteAddress): Pick<SiteRoute, "Guards" | "Protection"> {
+    const held = guardsAt(this.#rows, specOf(this.#view, service), route);
+    const Guards = [
+      ...held.map(({ guard }) => guard.word),
+      ...(this.#rows.get(route.name)?.isInMaintenance ? (["maintenance"] as const) : []),
+    ];
+    const inner = this.#partsOf(service, route).flatMap(({ guards, lacking }) => (lacking.length > 0 ? [] : guards));
+    const all = new Map([...held, ...inner].map((each) => [`${each.guard.key} ${each.route}`, each]));
+    const Protection = [...all.values()].map(
+      (each): RouteGuard => ({ Guard: each.guard.word, Route: each.route, IsPartial: !held.some(isSame(each)) }),
+    );
+    return { ...(Guards.length > 0 && { Guards }), ...(Protection.length > 0 && { Protection }) };
+  }
+
+  /** Says why the whole route answers 404. */
+  closureOf(service: Service, route: SiteAddress): { readonly reason: string; readonly remedy: string } | undefined {
+    const part = this.#partsOf(service, route).find((each) => routeKey(each) === routeKey(route));
+    const [lacking] = part?.lacking ?? [];
+    if (lacking === undefined) return undefined;
+    const { label, open, noun } = lacking.guard;
+    return {
+      reason: `it answers 404, because the ${noun} of ${lacking.route} is gone`,
+      remedy: `set the label ${label.name} on ${service.name}; ${open} opens the route`,
+    };
+  }
+
+  /** Returns the paths that the service does not get, and the published ports that stay closed. */
+  findingsOf(service: Service): readonly Finding[] {
+    const paths = (this.#parts.get(service.id) ?? []).flatMap((part): Finding | [] => {
+      const [key, [first]] = [routeKey(part), part.lacking];
+      if (first === undefined) return [];
+      const isWhole = key === routeKey(part.route);
+      const labels = part.lacking.map(({ guard }) => guard.label.name).join(" and ");
+      const opening = part.lacking.map(({ guard }) => `${guard.label.name}=${guard.open}`).join(" and ");
+      const holder = this.#rows.get(first.route)?.service ?? service.name;
+      return {
+        severity: isWhole ? "failure" : "warning",
+        message: `${key} answers 404, because ${holder} protected it with ${labels}, and ${service.name} does not.`,
+        remedies: isWhole
+          ? [`set ${labels} on ${service.name}`, `to open it, set ${opening} on ${service.name}`]
+          : [`give ${key} a protected service again`, `to open it, give ${service.name} that route and ${opening}`],
+        key,
+      };
+    });
+    const published = specOf(this.#view, service).endpoint?.ports ?? [];
+    const open = openPortsOf(this.#view, service, published);
+    const ports = published
+      .filter((port) => !open.includes(port))
+      .map(
+        ({ targetPort }): Finding => ({
+          severity: "warning",
+          message: `The published port ${targetPort} of ${service.name} is closed, because it has a protected route.`,
+          remedies: [
+            `'skep service update --publish-rm ${targetPort} ${service.name}'`,
+            "open the route with none or all",
+          ],
+          key: `port ${targetPort}`,
+        }),
+      );
+    return [...paths, ...ports];
+  }
+
+  #partsOf({ id }: Service, route: SiteAddress): readonly Part[] {
+    return (this.#parts.get(id) ?? []).filter((part) => routeKey(part.route) === routeKey(route));
+  }
+}
+
+const isSame = (a: HeldGuard) => (b: HeldGuard) => a.guard === b.guard && a.route === b.route;
+
+/** Returns a sentence for each route of the service that has a guard. */
+export function protectionForecast(draft: View, service: Service): readonly string[] {
+  const [spec, rows] = [specOf(draft, service), protectionsOf(draft)];
+  return routesOf(spec).flatMap((route) => {
+    const guards = guardsAt(rows, spec, route).map(({ guard, value, route: owner }) => {
+      if (owner !== routeKey(route)) return `the ${guard.noun} of ${owner}`;
+      return guard.key === "password" ? `a password from secret ${value}` : "an address list";
+    });
+    return guards.length > 0 ? `${routeKey(route)} has ${guards.join(" and ")}.` : [];
+  });
+}

@@ -1,0 +1,131 @@
+// Which password and which address list hold at an address. Each guard is looked up by itself: the row with the longest
+// matching path decides, and a name comes before its wildcard.
+
+import type { Protection, RouteGuard } from "../../gen/skep/v1/protection.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { allClients, httpAllow, httpPassword, noPassword } from "../labels/site-rules.js";
+import { pathCovers, type Route, routeKey, routeOfKey, wildcardOver } from "./routes.js";
+import { type SiteClaim, siteClaimsOf } from "./sites.js";
+
+/** The labels that keep visitors out. `open` is the value that opens a route on purpose. */
+export const siteGuards = [
+  {
+    key: "allow",
+    word: "addresses",
+    noun: "address list",
+    label: httpAllow,
+    open: allClients,
+    valueIn: (spec: ServiceSpec) => httpAllow.of(spec)?.join(","),
+  },
+  {
+    key: "password",
+    word: "password",
+    noun: "password",
+    label: httpPassword,
+    open: noPassword,
+    valueIn: (spec: ServiceSpec) => httpPassword.of(spec) && (spec.sites?.password ?? httpPassword.of(spec)),
+  },
+] as const;
+
+/** `valueIn` returns the secret or the list that a spec asks for. Empty: it asks to be open. */
+export type SiteGuard = (typeof siteGuards)[number];
+
+export type SiteAddress = Pick<Route, "name" | "path">;
+
+export interface Protections {
+  get(id: string): Protection | undefined;
+  all(): Iterable<Protection>;
+}
+
+/** A guard that holds at an address. */
+export interface HeldGuard {
+  readonly guard: SiteGuard;
+  /** The secret or the list. Empty: nobody may enter. */
+  readonly value: string;
+  /** The route to which it belongs. */
+  readonly route: string;
+}
+
+/** The routes of a spec, without its redirects. */
+export function routesOf(spec: ServiceSpec | undefined): readonly SiteClaim[] {
+  return spec ? siteClaimsOf(spec).filter(({ redirectTo }) => redirectTo === undefined) : [];
+}
+
+/**
+ * Returns the guards at an address that `route` of this spec serves. A rollback can bring back a label that has no row.
+ * That label holds too, so a rollback may close a route, and never opens one.
+ */
+export function guardsAt(
+  rows: Protections,
+  spec: ServiceSpec | undefined,
+  route: SiteAddress,
+  address = route,
+): readonly HeldGuard[] {
+  return siteGuards.flatMap((guard): HeldGuard | [] => {
+    const [row, value] = [decidingRow(rows, guard, route, address), spec && guard.valueIn(spec)];
+    const held =
+      row && protects(row[guard.key]) ? { guard, value: row[guard.key]?.value ?? "", route: row.id } : undefined;
+    if (!value) return held ?? [];
+    const { name, path } = routeOfKey(row?.id ?? "");
+    const isOwn = [route.name, address.name].includes(name) && pathCovers(route.path, path);
+    const isLost = held?.value === "" && held.route === routeKey(route);
+    return held && isOwn && !isLost ? held : { guard, value, route: routeKey(route) };
+  });
+}
+
+/** Returns the row that protects or opens an address, which `route` serves. */
+export function decidingRow(
+  rows: Protections,
+  { key }: SiteGuard,
+  route: SiteAddress,
+  address = route,
+): Protection | undefined {
+  for (const name of new Set([address.name, wildcardOver(address.name)])) {
+    for (let { path } = address; ; path = path.slice(0, path.lastIndexOf("/"))) {
+      const row = rows.get(name + path);
+      const set = row?.[key];
+      // An opening must not open the wider route that gets its requests once its own service is gone.
+      if (set?.isOpen && pathCovers(path, route.path) && [route.name, wildcardOver(route.name)].includes(name))
+        return row;
+      // Format 5 closed a removed route, but no route below it.
+      if (protects(set) && (set.value !== "" || (name === address.name && pathCovers(route.path, path)))) return row;
+      if (path === "") break;
+    }
+  }
+  return undefined;
+}
+
+export function protects(set: RouteGuard | undefined): set is RouteGuard {
+  return set !== undefined && !set.isOpen;
+}
+
+/** Whether a guard of `wider` would hold for requests of `route`, unless a nearer row decides. */
+export function reaches(wider: SiteAddress, route: SiteAddress): boolean {
+  if (wider.name === route.name) return pathCovers(wider.path, route.path);
+  return (
+    wider.name === wildcardOver(route.name) &&
+    (pathCovers(wider.path, route.path) || pathCovers(route.path, wider.path))
+  );
+}
+
+/** Returns the rows of wider routes whose guard holds for requests of the route. */
+export function inheritedRows(rows: Protections, guard: SiteGuard, route: SiteAddress): readonly Protection[] {
+  const paths = new Set([route.path]);
+  for (const { id } of rows.all()) {
+    const row = id.startsWith("*") ? routeOfKey(id) : undefined;
+    if (row && reaches(row, route) && pathCovers(route.path, row.path)) paths.add(row.path);
+  }
+  const deciding = [...paths].flatMap((path) => decidingRow(rows, guard, route, { name: route.name, path }) ?? []);
+  return [...new Set(deciding)].filter((row) => row[guard.key]?.value && reaches(routeOfKey(row.id), route));
+}
+
+/** Returns the rows without the one of this route. */
+export function withoutRow(rows: Protections, route: SiteAddress): Protections {
+  const id = routeKey(route);
+  return { get: (each) => (each === id ? undefined : rows.get(each)), all: () => rows.all() };
+}
+
+/** Returns the route with the longest path that fits. */
+export function routeFor<T extends { readonly path: string }>(routes: readonly T[], path: string): T | undefined {
+  return routes.filter((each) => pathCovers(each.path, path)).sort((a, b) => b.path.length - a.path.length)[0];
+}

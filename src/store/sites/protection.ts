@@ -1,0 +1,141 @@
+// Joins the rows of protected routes with the services that serve them.
+
+import { groupBy } from "../../base/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
+import { type PortConfig, PortProtocol, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import {
+  guardsAt,
+  type HeldGuard,
+  httpStripPath,
+  type Protections,
+  protects,
+  routeFor,
+  routeKey,
+  routeOfKey,
+  routesOf,
+  type SiteAddress,
+  siteGuards,
+  wildcardOver,
+} from "../../model/index.js";
+import { specOf } from "../joins.js";
+import type { View } from "../view.js";
+import { isProtectedByLabels, rowsOfLabels } from "./protection-by-labels.js";
+import { sitePayloadOf } from "./rules.js";
+
+/** Below format 6 it reads every service. */
+export function protectionsOf(view: View): Protections {
+  if (!isProtectedByLabels(view)) return view.table("protection");
+  const rows = rowsOfLabels(view);
+  return { get: (id) => rows.get(id), all: () => rows.values() };
+}
+
+interface ServedRoute {
+  readonly path: string;
+  readonly serviceId: string;
+}
+
+/** The requests from one path on that have the same route and the same guards. */
+export interface SitePart<Route> extends SiteAddress {
+  readonly route: Route;
+  readonly guards: readonly HeldGuard[];
+  /** The guards that the proxies cannot ask for. If there is one, they answer 404. */
+  readonly lacking: readonly HeldGuard[];
+}
+
+/**
+ * Splits each site where its route or its guards change, with the shortest path first. A protected name that only a
+ * wildcard serves gets parts of its own.
+ */
+export function sitePartsOf<Route extends ServedRoute>(
+  view: View,
+  rows: Protections,
+  routes: ReadonlyMap<string, readonly Route[]>,
+): ReadonlyMap<string, readonly SitePart<Route>[]> {
+  const guarded = [...rows.all()].filter((row) => siteGuards.some(({ key }) => protects(row[key])));
+  const byName = groupBy(
+    guarded.map(({ id }) => routeOfKey(id)),
+    ({ name }) => name,
+  );
+  const partsOf = (name: string, siteName: string): readonly SitePart<Route>[] => {
+    const own = routes.get(siteName) ?? [];
+    const marks = [...own, ...(byName.get(name) ?? []), ...(byName.get(wildcardOver(name)) ?? [])];
+    const parts: SitePart<Route>[] = [];
+    for (const path of new Set(marks.map((each) => each.path).sort((a, b) => a.length - b.length))) {
+      const route = routeFor(own, path);
+      const part = route && partAt(view, rows, { name, path }, siteName, route);
+      if (part && (route.path === path || guardsText(part) !== guardsText(routeFor(parts, path)))) parts.push(part);
+    }
+    return parts;
+  };
+  const sites = new Map([...routes.keys()].map((name) => [name, partsOf(name, name)]));
+  for (const name of byName.keys()) {
+    if (routes.has(name)) continue;
+    const parts = partsOf(name, wildcardOver(name));
+    if (parts.some(({ guards }) => guards.some(({ route }) => routeOfKey(route).name === name))) sites.set(name, parts);
+  }
+  return sites;
+}
+
+function partAt<Route extends ServedRoute>(
+  view: View,
+  rows: Protections,
+  address: SiteAddress,
+  siteName: string,
+  route: Route,
+): SitePart<Route> {
+  const service = view.table("service").get(route.serviceId);
+  const spec = service && specOf(view, service);
+  const guards = guardsAt(rows, spec, { name: siteName, path: route.path }, address);
+  // The proxy would strip the path of the part, which is longer than that of the route.
+  const isCut = route.path !== "" && route.path !== address.path && spec && httpStripPath.of(spec) === "true";
+  const lacking = guards.filter(
+    ({ guard, value }) => isCut || !value || (guard.key === "password" && sitePayloadOf(view, "secret", value).fault),
+  );
+  return { ...address, route, guards, lacking };
+}
+
+/** Equal texts keep out the same visitors. */
+export function guardsText(part: { readonly guards: readonly HeldGuard[] } | undefined): string {
+  return part?.guards.map(({ guard, value }) => `${guard.key}=${value}`).join(" ") ?? "";
+}
+
+const noRows: Protections = { get: () => undefined, all: () => [] };
+
+/** Returns the container's ports that have a protected route. */
+export function protectedPortsOf(view: View, service: Service): readonly number[] {
+  const [spec, rows] = [specOf(view, service), isProtectedByLabels(view) ? noRows : view.table("protection")];
+  return routesOf(spec).flatMap((route) => (guardsAt(rows, spec, route).length > 0 ? route.port : []));
+}
+
+/** Leaves out the published ports that would lead around a guard. Only a rollback can bring such a port. */
+export function openPortsOf<Port extends Pick<PortConfig, "protocol" | "targetPort">>(
+  view: View,
+  service: Service | undefined,
+  ports: readonly Port[],
+): readonly Port[] {
+  const closed = service && ports.length > 0 ? protectedPortsOf(view, service) : [];
+  return ports.filter(({ protocol, targetPort }) => protocol !== PortProtocol.TCP || !closed.includes(targetPort));
+}
+
+/**
+ * Returns the service's spec with the labels that protect its routes now. After a rollback the revision may have older
+ * labels. Clients get this spec, so an update that only sends it back changes no guard.
+ */
+export function heldSpecOf(view: View, service: Service, spec = specOf(view, service)): ServiceSpec {
+  const { annotations, sites } = spec;
+  if (sites === undefined || annotations === undefined || isProtectedByLabels(view)) return spec;
+  const rows = routesOf(spec).flatMap((route) => view.table("protection").get(routeKey(route)) ?? []);
+  let held = spec;
+  for (const { key, label, valueIn } of siteGuards) {
+    const asked = valueIn(spec);
+    const set = rows
+      .map((row) => row[key])
+      .find((each) => protects(each) && (each.value ? each.value !== asked : !asked));
+    if (set === undefined) continue;
+    const { [label.name]: _, ...others } = held.annotations?.labels ?? {};
+    const labels = set.value ? { ...others, [label.name]: set.value } : others;
+    const password = key === "password" && set.value ? { password: set.value } : {};
+    held = { ...spec, annotations: { ...annotations, labels }, sites: { ...sites, ...password } };
+  }
+  return held;
+}

@@ -1,0 +1,305 @@
+// A password and an address list belong to the route: whole clusters on virtual time.
+
+import { describe, expect, test } from "vitest";
+import { Protection } from "../../../src/gen/skep/v1/protection.js";
+import { SimCluster, type SimClusterOptions } from "../../../src/sim/cluster/index.js";
+import { newestLevel, type Transaction } from "../../../src/store/index.js";
+import { noSites } from "../../../src/worker/sites/proxy.js";
+import { clientsOf, noPassword, password, type StackFile, visit } from "./support.js";
+
+const office = { "skep.http.allow": "10.0.0.0/8" };
+const web = { routes: ["a.test"] };
+const locked = { ...web, labels: password };
+const api = { routes: ["a.test/api"] };
+const admin = { routes: ["a.test/admin"], labels: password };
+const create = "service create -d --no-resolve-image --name";
+
+async function start(options: SimClusterOptions = {}) {
+  const cluster = await SimCluster.start({ hosts: 0, areManagersHosts: true, isSilent: true, ...options });
+  const host = cluster.host("m1");
+  const statuses = async (...addresses: readonly string[]) => {
+    await cluster.advance(2_000);
+    return addresses.map((address) => visit(host.proxy.served ?? noSites, address).status);
+  };
+  return { cluster, host, statuses, ...clientsOf(cluster) };
+}
+
+describe("a route below a protected route", () => {
+  test.each([
+    [password, 401, "password", noPassword],
+    [office, 403, "addresses", { "skep.http.allow": "all" }],
+  ])("gets its guard %j, until its own label opens it", async (labels, status, word, open) => {
+    const { skep, deploy, statuses } = await start();
+    await deploy({ web: { ...web, labels } });
+    const file = { web: { ...web, labels }, api };
+    expect((await deploy(file)).out).toMatch(/a.test.api gets the \w+( list)? of a.test. To open it, set skep.http/);
+    expect(await statuses("a.test/api/1")).toEqual([status]);
+    expect((await skep("site ls --format {{.Guards}}")).out).toBe(`${word}\n${word} of a.test\n`);
+    expect((await skep("service plan --force shop_api")).out).toMatch(/a.test.api has the \w+( list)? of a.test/);
+    expect((await deploy(file)).out).not.toContain("To open it");
+    await deploy({ ...file, api: { ...api, labels: open } });
+    expect(await statuses("a.test/api/1", "a.test/apis")).toEqual([200, status]);
+    await skep("service rm shop_api");
+    expect(await statuses("a.test/api/1")).toEqual([status]);
+  });
+
+  test("gets the guard of a wildcard, and of another stack", async () => {
+    const { deploy, statuses } = await start();
+    await deploy({ web: { routes: ["*.a.test"], labels: password } });
+    await deploy({ web: { routes: ["x.a.test"] } }, "", "blog");
+    expect(await statuses("x.a.test/")).toEqual([401]);
+  });
+
+  test("is refused while it publishes its port", async () => {
+    const { deploy } = await start();
+    await deploy({ web: locked });
+    expect((await deploy({ web: locked, api: { ...api, ports: ["8080:80"] } })).out).toContain(
+      "the password of a.test cannot protect port 80 while the service publishes it",
+    );
+  });
+
+  const orders: readonly StackFile[] = [
+    { api, web: locked },
+    { web: locked, xapi: api },
+  ];
+
+  test.each(orders)("stays open if one deploy brings both, also after a removal: %j", async (file) => {
+    const { skep, deploy, statuses } = await start();
+    for (let round = 0; round < 2; round++) {
+      expect((await deploy(file)).out).toContain("a.test/api stays open, although a.test is protected");
+      expect(await statuses("a.test/", "a.test/api")).toEqual([401, 200]);
+      await skep("stack rm shop");
+    }
+  });
+
+  test.each(orders)("stays open in a deploy of Docker's CLI, but not in the next deploy: %j", async (file) => {
+    const { deployWithDocker, statuses } = await start();
+    await deployWithDocker(file);
+    await deployWithDocker({ hook: { routes: ["a.test/hook"] }, ...file });
+    expect(await statuses("a.test/", "a.test/api", "a.test/hook")).toEqual([401, 200, 401]);
+  });
+
+  test("is protected if a command adds it right after a deploy", async () => {
+    const { skep, deployWithDocker, statuses } = await start();
+    await deployWithDocker({ web: locked });
+    await skep(`${create} shop_api -l com.docker.stack.namespace=shop --http http://a.test/api:80 a`);
+    expect(await statuses("a.test/api")).toEqual([401]);
+  });
+});
+
+describe("a removed protected route", () => {
+  test.each([
+    ["a.test", "a.test/admin"],
+    ["*.a.test", "admin.a.test"],
+  ])("keeps its password when %s gets its requests, which count for that service", async (wider, route) => {
+    const { skep, deploy, statuses, host, cluster } = await start();
+    const open = { routes: [wider] };
+    await deploy({ web: open, admin: { ...admin, routes: [route] } });
+    await deploy({ web: open }, "--prune");
+    expect(await statuses(`${route}/1`, `${wider.replace("*", "x")}/`)).toEqual([401, 200]);
+    const alias = host.proxy.served?.rules?.find(({ passwords }) => passwords)?.serviceId ?? "";
+    host.proxy.count(alias, false, 100);
+    host.proxy.accessLog.add([`${alias} a.test 1800000000000 3 a.test 192.0.2.1 200 99 R0VU ${btoa("/in")} -`]);
+    await cluster.advance(4_000);
+    expect((await skep("site ls")).out).toMatch(new RegExp(`[1-9][\\d.]*/s +password on ${route}`));
+    expect((await skep("site logs --format {{.Service}}{{.Path}}")).out).toBe("shop_web/in\n");
+    await deploy({ web: { ...open, labels: noPassword } });
+    expect([await statuses(`${route}/1`), cluster.store.table("protection").size]).toEqual([[200], 0]);
+  });
+
+  test("is opened neither by an old `none`, nor by a service that does not get its requests", async () => {
+    const { skep, deploy, statuses } = await start();
+    const open = { ...web, labels: noPassword };
+    await deploy({ web: open, api, admin, inner: { ...admin, routes: ["a.test/api/admin"] } });
+    await deploy({ web: { ...open, image: "b" }, api }, "--prune");
+    await skep("service scale shop_web=2");
+    expect(await statuses("a.test/admin")).toEqual([401]);
+    await deploy({ web, api });
+    await deploy({ web: open, api });
+    expect(await statuses("a.test/admin", "a.test/api/admin")).toEqual([200, 401]);
+  });
+
+  test("answers 404 once its secret is gone, also under another stack's route", async () => {
+    const { skep, deploy, statuses } = await start();
+    await deploy({ admin });
+    await skep("stack rm shop");
+    expect(await deploy({ web }, "", "blog")).toMatchObject({ exit: 0 });
+    expect(await statuses("a.test/admin", "a.test/")).toEqual([404, 200]);
+    expect((await skep("service explain blog_web")).out).toContain("a.test/admin answers 404, because shop_admin");
+  });
+
+  test("fails the route that has inherited its password, once its secret is gone", async () => {
+    const { skep, deploy, statuses } = await start();
+    await deploy({ web: locked });
+    await deploy({ api }, "", "blog");
+    expect(await skep("stack rm shop")).toMatchObject({ exit: 0 });
+    expect(await statuses("a.test/api")).toEqual([404]);
+    expect((await skep("site ls")).out).toMatch(/failed .* the password of a.test is gone/);
+  });
+
+  test.each(["service rm shop_web", "stack rm shop", "service update --http b.test:80 shop_web"])(
+    "does not return without its labels after '%s'",
+    async (line) => {
+      const { skep, deploy, cluster } = await start();
+      const refusal = async (flags: string) => (await skep(`${create} app --http a.test:80 ${flags}a`)).err;
+      await deploy({ web: { ...web, labels: { ...password, ...office } } });
+      await skep(line.replace("b.test", "http://b.test"));
+      expect(await refusal("")).toContain("skep.http.allow is missing, but has protected this site in shop_web");
+      expect(await refusal("--http-allow all ")).toContain("skep.http.password is missing");
+      expect(await refusal("--http-allow all --http-password none ")).toBe("");
+      expect(cluster.store.table("protection").get("a.test")).toBeUndefined();
+    },
+  );
+});
+
+describe("a rollback", () => {
+  test.each([
+    ["stack rollback shop", {}],
+    ["stack rollback --force shop", noPassword],
+    ["service rollback shop_web", noPassword],
+    ["service rollback --to 1 shop_web", {}],
+  ])("'%s' to the labels %j keeps the password, and so does the next update", async (line, labels) => {
+    const { skep, deploy, statuses, cluster } = await start();
+    await deploy({ web: { ...web, labels } });
+    await deploy({ web: { ...locked, image: "b" } });
+    expect(await skep(line)).toMatchObject({ exit: 0 });
+    expect(cluster.running("shop_web").map(({ image }) => image)).toEqual(["a:latest"]);
+    expect((await skep("secret rm shop_users")).err).toContain("in use by the following service: shop_web");
+    expect(await skep("service scale shop_web=2")).toMatchObject({ exit: 0 });
+    expect(await statuses("a.test/")).toEqual([401]);
+  });
+
+  test.each([{}, { "skep.canary": "1" }])("of a failed update with %j keeps the new password", async (more) => {
+    const { deploy, statuses } = await start();
+    const open = { web: { ...web, labels: { ...noPassword, ...more } } };
+    await deploy(open);
+    const failing = { ...web, labels: { ...password, ...more }, image: "b", crashes: true };
+    expect((await deploy({ web: failing })).out).toContain("rolled back");
+    expect(await statuses("a.test/")).toEqual([401]);
+    expect((await deploy({ web })).out).toContain("skep.http.password is missing");
+    expect(await deploy(open)).toMatchObject({ exit: 0 });
+    expect(await statuses("a.test/")).toEqual([200]);
+  });
+
+  test("brings back the password that a later release had opened", async () => {
+    const { skep, deploy, statuses } = await start();
+    await deploy({ web: locked });
+    await deploy({ web: { ...web, labels: noPassword } });
+    await skep("stack rollback shop");
+    expect(await statuses("a.test/")).toEqual([401]);
+  });
+
+  test("does not bring back a published port that leads around the password", async () => {
+    const { skep, deploy, statuses, host } = await start();
+    const isOpen = () => host.kernel.tables.balancer.rules?.frontends.has("tcp/8080");
+    await deploy({ web: { ...web, ports: ["8080:80"] } });
+    await deploy({ web: locked });
+    expect(await skep("stack rollback shop")).toMatchObject({ exit: 0 });
+    expect([await statuses("a.test/"), isOpen()]).toEqual([[401], false]);
+    expect((await skep("service explain shop_web")).out).toContain("The published port 80 of shop_web is closed");
+    expect(await skep("service scale shop_web=2")).toMatchObject({ exit: 0 });
+    await skep("service update --http-password none shop_web");
+    expect([await statuses("a.test/"), isOpen()]).toEqual([[200], true]);
+  });
+});
+
+test("the maintenance page outlives a new name and a removal", async () => {
+  const { skep, deploy, statuses, cluster } = await start();
+  await deploy({ web });
+  await skep("site maintenance on a.test");
+  await deploy({ app: web }, "--prune");
+  expect(await statuses("a.test/")).toEqual([503]);
+  await skep("stack rm shop");
+  expect(await skep("site maintenance off a.test")).toMatchObject({ exit: 0 });
+  expect(cluster.store.table("protection").size).toBe(0);
+});
+
+/** Lets a test write rows in control's next transaction. */
+function writer() {
+  const writes: ((tx: Transaction) => void)[] = [];
+  const plant = (part: string, tx: Transaction): Transaction => {
+    if (part === "control") writes.shift()?.(tx);
+    return tx;
+  };
+  return { writes, plant };
+}
+
+test("a full table refuses a new route, and forgets none", async () => {
+  const { writes, plant } = writer();
+  const { skep, cluster } = await start({ plant });
+  for (let batch = 0; batch < 10; batch++) {
+    writes.push((tx) => {
+      for (let n = 0; n < 1_000; n++)
+        tx.put("protection", Protection.fromPartial({ id: `r${batch}.test/${n}`, allow: { value: "10.0.0.1" } }));
+    });
+    await skep(`config create c${batch} -`, { stdin: "a" });
+  }
+  const line = `${create} web --http http://a.test:80 --http-allow 10.0.0.1 a`;
+  expect((await skep(line)).err).toContain("cannot protect a.test, because the swarm has 10000 protected routes");
+  await skep(`${create} old --http http://r1.test/1:80 --http-allow all a`);
+  expect([(await skep(line)).exit, cluster.store.table("protection").size]).toEqual([0, 10_000]);
+});
+
+describe("beside a manager of 0.5", () => {
+  const older = { level: newestLevel - 1 };
+  const upgrade = async ({ cluster, host }: Awaited<ReturnType<typeof start>>) => {
+    host.level = newestLevel;
+    host.killDaemon();
+    host.startDaemon();
+    await cluster.eventually("the rows are filled", () => cluster.store.cluster?.level === newestLevel);
+    await cluster.eventually("the rows are filled", () => !cluster.store.cluster?.isFillingProtection);
+  };
+
+  test("each change that would open a route for that manager is refused, or pauses", async () => {
+    const { skep, deploy, statuses } = await start(older);
+    await deploy({ web });
+    const canary = { ...web, labels: { ...password, "skep.canary": "1" }, image: "b" };
+    expect((await deploy({ web: canary })).out).toContain("canaries cannot try this update");
+    expect((await deploy({ web: { ...locked, crashes: true } })).out).toContain("a rollback would open the site");
+    expect((await skep("service ps -f desired-state=running --format {{.Image}} shop_web")).out).toBe("a:latest\n");
+    for (const line of ["service rollback shop_web", "stack rollback --force --to 1 shop"])
+      expect((await skep(line)).err).toContain("a rollback would open the site");
+    await deploy({ web: locked });
+    expect((await deploy({ app: web }, "--prune")).out).toContain("skep.http.password is missing");
+    expect((await deploy({ web: locked, api })).out).toContain("a.test/api would not get the password of a.test");
+    expect(await statuses("a.test/")).toEqual([401]);
+  });
+
+  test("the upgrade closes no path and opens none", async () => {
+    const swarm = await start(older);
+    const { skep, deploy, statuses } = swarm;
+    const [other, left] = [{ routes: ["b.test"] }, { routes: ["b.test/old", "left.test"], labels: office }];
+    const news = { routes: ["news.test"] };
+    expect(await deploy({ web: locked, xapi: api, other, left, news })).toMatchObject({ exit: 0 });
+    await skep("service rm shop_left");
+    await skep("site maintenance on news.test");
+    const asked = ["a.test/", "a.test/api", "b.test/", "b.test/old", "news.test/"];
+    expect(await statuses(...asked)).toEqual([401, 200, 200, 404, 503]);
+    await upgrade(swarm);
+    expect(await statuses(...asked)).toEqual([401, 200, 200, 404, 503]);
+    expect((await skep(`${create} app --http http://left.test:80 a`)).err).toContain("skep.http.allow is missing");
+    await skep("service rm shop_web");
+    await deploy({ wide: { routes: ["*.test"] } }, "", "blog");
+    expect(await statuses("a.test/api", "left.test/", "x.test/")).toEqual([200, 404, 200]);
+  });
+
+  test("the upgrade keeps more removed routes than one transaction can write", async () => {
+    const { writes, plant } = writer();
+    const swarm = await start({ ...older, plant });
+    writes.push((tx) => {
+      for (let stack = 0; stack < 15; stack++) {
+        const left = (n: number) => ({ route: `s${stack}.test/${n}`, service: "web", labels: ["skep.http.allow"] });
+        tx.put("leftGuards", {
+          id: `s${stack}`,
+          meta: undefined,
+          routes: Array.from({ length: 200 }, (_, n) => left(n)),
+        });
+      }
+    });
+    await swarm.skep("config create c -", { stdin: "a" });
+    await upgrade(swarm);
+    expect([swarm.cluster.store.table("protection").size, swarm.cluster.store.table("leftGuards").size]).toEqual([
+      3_000, 0,
+    ]);
+  });
+});
