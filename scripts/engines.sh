@@ -5,6 +5,7 @@
 # a newer C library.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+. scripts/debian-suites.sh
 
 SUITES="trixie forky sid bookworm"
 store=.cache/engines
@@ -42,35 +43,6 @@ fetch() {
   for package in "$work/$major"/*.deb; do dpkg -x "$package" "$new"; done
   # The folder appears atomically, because another run may look for it at the same time.
   mv -T "$new" "$store/$major" 2>/dev/null || rm -rf "$new"
-}
-
-# Uses a separate apt configuration in $work, so that the machine's sources and lists stay as they are.
-read_suite() {
-  local state="$work/$1" mirror
-  [ ! -d "$state" ] || return 0
-  mirror=$(apt-get indextargets --format '$(ORIGIN) $(COMPONENT) $(RELEASE) $(REPO_URI)' |
-    awk '$1 == "Debian" && $2 == "main" && $3 !~ /-/ { print $4; exit }')
-  [ -n "$mirror" ] || fail "apt knows no mirror of Debian here: run 'apt-get update' first"
-  mkdir -p "$state/lists/partial" "$state/archives/partial"
-  : >"$state/status"
-  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" >"$state/sources.list"
-  # A suite that the mirror does not have is not an error here: 'fetch' says what is missing.
-  apt_of "$1" apt-get update -qq || true
-}
-
-# apt_of SUITE COMMAND ARGUMENT…
-apt_of() {
-  local state="$work/$1" program=$2
-  shift 2
-  "$program" -o "Dir::Etc::sourcelist=$state/sources.list" -o Dir::Etc::sourceparts=/dev/null \
-    -o Dir::Etc::preferencesparts=/dev/null -o "Dir::State=$state" -o "Dir::State::status=$state/status" \
-    -o "Dir::Cache=$state" -o Dir::Cache::pkgcache=pkgcache.bin -o Acquire::Languages=none \
-    -o APT::Sandbox::User=root "$@"
-}
-
-fail() {
-  echo "$1" >&2
-  exit 1
 }
 
 main "$@"
