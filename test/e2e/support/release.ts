@@ -15,6 +15,10 @@ export const secondRelease = "68fccad";
 export const thirdRelease = "9bc249d5";
 /** The release with stored format 4. */
 export const fourthRelease = "94ccc474";
+/** The release with stored format 5. */
+export const fifthRelease = "02451098";
+/** The release whose scripts the checkout must run. `SKEP_LAST_RELEASE` names another commit. */
+export const lastRelease = process.env["SKEP_LAST_RELEASE"] ?? fifthRelease;
 
 const folder = resolve(".cache/releases");
 

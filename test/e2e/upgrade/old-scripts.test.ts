@@ -1,0 +1,100 @@
+// Users' scripts run on the last release and on the checkout, each on a real host. A command keeps its exit code, and a
+// default table keeps its columns. old-scripts/allowed.ts lists the exceptions.
+//   SKEP_SCRIPT_SEEDS=1..100 or 7,12   other seeds
+//   SKEP_TRANSCRIPT=1                  prints each script with its results
+
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { skepProgram } from "../support/daemon.js";
+import { Hosts, startHosts } from "../support/hosts.js";
+import { hasRelease, lastRelease, releasedProgram } from "../support/release.js";
+import { replaceDaemon } from "../support/swarm.js";
+import { compare, type Ran } from "./old-scripts/compare.js";
+import { type Step, scriptOf } from "./old-scripts/script.js";
+import { images, Server } from "./old-scripts/server.js";
+import { tour } from "./old-scripts/tour.js";
+
+const usualSeeds = "3,4,8,21,34";
+const seeds = parseSeeds(process.env["SKEP_SCRIPT_SEEDS"] ?? usualSeeds);
+
+/** The stacks of this many seeds also go through an upgrade. */
+const upgradedMax = 8;
+
+test("the usual seeds draw each CLI, each kind of checkout, and the risky steps", () => {
+  const drawn = JSON.stringify(parseSeeds(usualSeeds).map((seed) => scriptOf(seed)));
+  const lines = ["old-skep stack", "docker stack", "on-laptop", "releases/2", "staging", "./data:", ":ro", "blog:"];
+  const steps = ["rename", "wrong tag", "crash", "password", "path", "scale", "stack rollback", "stack rm"];
+  expect([...lines, ...steps.map((step) => `:"${step}"`)].filter((text) => !drawn.includes(text))).toEqual([]);
+});
+
+const title = `scripts of ${lastRelease}`;
+describe.skipIf(!hasRelease(lastRelease))(
+  ...needs(["docker-29", "haproxy", "git"], title, { timeout: 1_800_000 }),
+  () => {
+    let hosts: Hosts;
+    let servers: readonly [Server, Server];
+
+    beforeAll(async () => {
+      const old = releasedProgram(lastRelease);
+      hosts = await startHosts(2, { images });
+      servers = await Promise.all([
+        Server.start(hosts.host(1), old, old),
+        Server.start(hosts.host(2), skepProgram, old),
+      ]);
+    }, 600_000);
+    afterAll(() => hosts?.end());
+
+    async function run(name: string, script: readonly Step[]): Promise<readonly Ran[]> {
+      try {
+        return await compare(name, script, servers);
+      } finally {
+        for (const stack of new Set(script.map((step) => step.stack)))
+          await Promise.all(servers.map((server) => server.removeServices(stack)));
+      }
+    }
+
+    test.concurrent("each default table keeps its columns and its JSON, and mistakes still fail", async () => {
+      const isAsMeant = ({ step, was }: Ran) =>
+        (was.code !== 0) === (step.kind === "mistake") &&
+        (step.reads !== "table" || /^[A-Z]+.* {2}[A-Z]/.test(was.stdout));
+      expect((await run("tour", tour)).filter((ran) => !isAsMeant(ran))).toEqual([]);
+    });
+
+    test.concurrent.each(seeds)("seed %i: each command keeps its exit code", async (seed) => {
+      const ran = await run(`seed${seed}`, scriptOf(seed));
+      // Two hosts that could run nothing would agree too.
+      expect(ran.some(({ step, was }) => step.kind === "deploy" && was.code === 0)).toBe(true);
+    });
+
+    test("after an upgrade of the CLI, and then of the daemon, an unchanged deploy replaces no container", async () => {
+      const [server] = servers;
+      const deploys = seeds.flatMap((seed) => firstDeployOf(seed)).slice(0, upgradedMax);
+      const again = async (step: Step) => {
+        const { code, stdout, stderr } = await server.run(step.stack, step);
+        expect(code, `${step.line}\n${stdout}${stderr}`).toBe(0);
+        return { stack: step.stack, containers: await server.containers(step.stack) };
+      };
+      const before = await Promise.all(deploys.map(again));
+      expect(before.filter(({ containers }) => containers.length === 0)).toEqual([]);
+      const unchanged = deploys.map(({ setUp: _setUp, ...step }) => step);
+      server.installCli(skepProgram);
+      expect(await Promise.all(unchanged.map(again))).toEqual(before);
+      await replaceDaemon(new Hosts(hosts.run, [hosts.host(1)]), hosts.host(1), skepProgram);
+      expect(await Promise.all(unchanged.map(again))).toEqual(before);
+    });
+  },
+);
+
+/** The first deploy of the seed, for another stack. The release sent no files from a laptop, so those deploys differ. */
+function firstDeployOf(seed: number): readonly Step[] {
+  const first = scriptOf(seed, "kept").find(({ kind }) => kind === "deploy");
+  return first === undefined || first.deploys?.folder === "laptop" ? [] : [first];
+}
+
+function parseSeeds(text: string): readonly number[] {
+  return text.split(",").flatMap((part) => {
+    const [first = 0, last = first] = part.split("..").map(Number);
+    if (!(first > 0 && last >= first)) throw new Error(`SKEP_SCRIPT_SEEDS must look like 1..100 or 7,12, not ${part}`);
+    return Array.from({ length: last - first + 1 }, (_, at) => first + at);
+  });
+}

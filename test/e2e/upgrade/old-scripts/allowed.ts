@@ -1,0 +1,12 @@
+// The one list of what a script may notice after an upgrade. Each entry corrects a wrong result of the last release.
+// Keep an entry as narrow as its reason. The list is emptied after each release.
+
+import type { Difference } from "./compare.js";
+
+export interface Allowed {
+  /** What the release did, and why that was wrong. */
+  readonly wrongResult: string;
+  readonly covers: (difference: Difference) => boolean;
+}
+
+export const allowed: readonly Allowed[] = [];

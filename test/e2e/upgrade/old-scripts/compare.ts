@@ -1,0 +1,89 @@
+// Runs one script on two servers, step by step, and compares what the script can notice.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Result } from "../../support/process.js";
+import { allowed } from "./allowed.js";
+import type { Step } from "./script.js";
+import type { Server } from "./server.js";
+
+/** A step, with its result under the release and under the checkout. */
+export interface Ran {
+  readonly step: Step;
+  readonly was: Result;
+  readonly is: Result;
+}
+
+export interface Difference extends Ran {
+  /** The script's steps before this one. */
+  readonly earlier: readonly Ran[];
+}
+
+/** The proxy learns of a change a moment after the API does. So a step that only reads gets further tries. */
+const readsMax = 6;
+
+/** Throws at the first difference that is not allowed. Returns the steps that ran. */
+export async function compare(
+  name: string,
+  script: readonly Step[],
+  [release, checkout]: readonly [Server, Server],
+): Promise<readonly Ran[]> {
+  const earlier: Ran[] = [];
+  const onBoth = async (step: Step): Promise<Ran> => {
+    const [was, is] = await Promise.all([release.run(name, step), checkout.run(name, step)]);
+    return { step, was, is };
+  };
+  for (const step of script) {
+    let ran = await onBoth(step);
+    const entryFor = (each: Ran) => allowed.find(({ covers }) => covers({ ...each, earlier }));
+    for (let reads = 1; step.reads && reads < readsMax && differs(ran) && !entryFor(ran); reads++) {
+      console.log(`${name}: repeats, because the results differ: ${step.line}`);
+      await sleep(reads * 1000);
+      ran = await onBoth(step);
+    }
+    const entry = differs(ran) ? entryFor(ran) : undefined;
+    if (differs(ran) && !entry) throw new Error(`${summary(ran)}\n\n${transcript([...earlier, ran])}`);
+    if (entry) console.log(`${name}: allowed: ${summary(ran)}\n  ${entry.wrongResult}`);
+    earlier.push(ran);
+    // From here on, the two swarms differ.
+    if (entry && !step.reads) break;
+  }
+  if (process.env["SKEP_TRANSCRIPT"]) console.log(`# ${name}\n${transcript(earlier)}`);
+  return earlier;
+}
+
+function differs(ran: Ran): boolean {
+  return changeOf(ran) !== undefined;
+}
+
+function changeOf({ step, was, is }: Ran): string | undefined {
+  if (was.code !== is.code) return `the exit code was ${was.code}, and is ${is.code}`;
+  if (step.reads === "table" && columnsOf(was) !== columnsOf(is))
+    return `the columns were ${columnsOf(was)}, and are ${columnsOf(is)}`;
+  const lost = step.reads === "json" ? fieldsOf(was).filter((field) => !fieldsOf(is).includes(field)) : [];
+  return lost.length > 0 ? `the JSON lacks ${lost.join(", ")}` : undefined;
+}
+
+function columnsOf({ stdout }: Result): string {
+  return (stdout.split("\n", 1)[0] ?? "").trim().replaceAll(/ {2,}/g, " | ");
+}
+
+/** The fields of JSON lines, with their types. */
+function fieldsOf({ stdout }: Result): readonly string[] {
+  const rows = stdout.match(/^\{.*\}$/gm)?.map((line) => JSON.parse(line) as object) ?? [];
+  return [...new Set(rows.flatMap(Object.entries).map(([name, value]) => `${name}: ${typeof value}`))];
+}
+
+function summary(ran: Ran): string {
+  return `${ran.step.line}: ${changeOf(ran)}`;
+}
+
+function transcript(steps: readonly Ran[]): string {
+  const said = (who: string, { code, stdout, stderr }: Result) =>
+    `  ${who}: exit ${code}\n${stdout}${stderr}`.trimEnd().replaceAll("\n", "\n    ");
+  const shown = steps.map(({ step, was, is }, at) => {
+    const isQuiet = step.reads && at < steps.length - 1;
+    if (isQuiet) return `$ ${step.line}    # exit ${was.code}, ${is.code}`;
+    return [step.setUp ?? [], `$ ${step.line}`, said("release", was), said("checkout", is)].flat().join("\n");
+  });
+  return shown.join("\n");
+}
