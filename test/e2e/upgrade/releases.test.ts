@@ -1,0 +1,35 @@
+// The checkout opens what whole swarms of each release stored, and still offers what each release offered.
+// releases/ has the data and the scripts.
+
+import { readdirSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { run } from "../support/process.js";
+
+const folder = "test/e2e/upgrade/releases";
+const timeoutMs = 600_000;
+const programs = ["curl", "restic", "rsync", "haproxy", "pebble"];
+
+const releasesWith = (script: string): readonly string[] =>
+  readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((path) => path.endsWith(`/${script}`) && !path.startsWith("lib/"))
+    .map((path) => path.slice(0, -script.length - 1));
+
+describe(...needs(programs, "a release", { timeout: timeoutMs }), () => {
+  test.each(releasesWith("check.mjs"))("%s: its data opens whole, and the swarm goes on", async (release) => {
+    expect(await runScript(`${release}/check.mjs`)).toContain("the fixture is readable");
+  });
+
+  test.each(releasesWith("surface.mjs"))("%s: its commands, routes and metrics are still there", async (release) => {
+    const said = await runScript(`${release}/surface.mjs`);
+    expect(said.match(/^ok +\d+ (routes|metrics)/gm), said).toHaveLength(2);
+  });
+});
+
+/** Prints each step that the script skipped or repeated. Where real hosts are required, it may skip none. */
+async function runScript(script: string): Promise<string> {
+  const { stdout } = await run([`${folder}/run.sh`, script, process.env["SKEP_CHECKOUT"] ?? "."], { timeoutMs });
+  for (const line of stdout.match(/^(skip|again) .*/gm) ?? []) console.log(line);
+  if (process.env["SKEP_REAL_HOSTS"] === "required") expect(stdout).not.toMatch(/^skip /m);
+  return stdout;
+}
