@@ -1,14 +1,14 @@
 // A deployer's moved tags against Docker's own registry, and the checks that nodes make when a task starts. h1 is the
-// manager, h2 a worker, and h3 a worker of release 0.3.
+// manager, and h2 a worker.
 
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { type CredentialUser, createCredential } from "../support/credentials.js";
 import { busybox, eventually, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
 import { run } from "../support/process.js";
-import { hasRelease, releasedProgram, thirdRelease } from "../support/release.js";
 import { nodeStates, setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const [open, closed] = ["127.0.0.1:5000", "127.0.0.1:5001"];
@@ -25,118 +25,103 @@ const engine = async (host: number, line: string, input = "") =>
 const skep = (line: string) => ci.skep(words(line), { mayFail: true, env: { DOCKER_CONFIG: ci.dockerConfig } });
 const tasks = (name: string) => admin(`service ps --no-trunc --format {{.CurrentState}}/{{.Error}} ${name}`);
 
-describe.skipIf(!hasRelease(thirdRelease))(
-  ...needs(["docker-registry", "htpasswd"], "a deployer on real nodes"),
-  () => {
-    beforeAll(async () => {
-      const old = releasedProgram(thirdRelease);
-      hosts = await startHosts(3, { images: [busybox] });
-      hosts.host(3).daemon.program = old;
-      writeFileSync(fileOf("htpasswd"), (await run(["htpasswd", "-niB", "user"], { input: "hush" })).stdout);
-      await startRegistry(open, {});
-      await startRegistry(closed, { auth: { htpasswd: { realm: "test", path: fileOf("htpasswd") } } });
-      await engine(1, `login -u user --password-stdin ${closed}`, "hush");
-      await startSwarm(hosts);
-      await setHeartbeat(hosts.host(1), "4s");
-      ci = await createCredential(hosts.host(1), "ci", words("--role deployer --stack shop"));
-    });
-    afterAll(() => hosts?.end());
+onRealHosts(...needs(["docker-registry", "htpasswd"], "a deployer on real nodes"), () => {
+  beforeAll(async () => {
+    hosts = await startHosts(2, { images: [busybox] });
+    writeFileSync(fileOf("htpasswd"), (await run(["htpasswd", "-niB", "user"], { input: "hush" })).stdout);
+    await startRegistry(open, {});
+    await startRegistry(closed, { auth: { htpasswd: { realm: "test", path: fileOf("htpasswd") } } });
+    await engine(1, `login -u user --password-stdin ${closed}`, "hush");
+    await startSwarm(hosts);
+    await setHeartbeat(hosts.host(1), "4s");
+    ci = await createCredential(hosts.host(1), "ci", words("--role deployer --stack shop"));
+  });
+  afterAll(() => hosts?.end());
 
-    test("both CLIs deploy a moved tag without a login", async () => {
-      const flags = stackFlags(open);
-      await push(open, "one");
-      expect(await skep(`stack deploy ${flags}`)).toMatchObject({ code: 0 });
-      expect((await skep(`stack deploy ${flags}`)).stdout).toContain("Service shop_app is up to date");
-      await push(open, "two");
-      expect(await skep(`stack deploy ${flags}`)).toMatchObject({ code: 0 });
-      await untilRelease("two");
-      await push(open, "three");
-      expect((await ci.docker(words(`stack deploy ${flags}`))).stderr).not.toContain("could not be accessed");
-      await untilRelease("three");
-    });
+  test("both CLIs deploy a moved tag without a login", async () => {
+    const flags = stackFlags(open);
+    await push(open, "one");
+    expect(await skep(`stack deploy ${flags}`)).toMatchObject({ code: 0 });
+    expect((await skep(`stack deploy ${flags}`)).stdout).toContain("Service shop_app is up to date");
+    await push(open, "two");
+    expect(await skep(`stack deploy ${flags}`)).toMatchObject({ code: 0 });
+    await untilRelease("two");
+    await push(open, "three");
+    expect((await ci.docker(words(`stack deploy ${flags}`))).stderr).not.toContain("could not be accessed");
+    await untilRelease("three");
+  });
 
-    test("the swarm's login is not lent, the deploy fails without a digest, and the deployer's login works", async () => {
-      const flags = stackFlags(closed);
-      await hosts.host(1).skep(words(`registry login -u user --password-stdin ${closed}`), { input: "hush" });
-      await push(closed, "four");
-      expect((await skep(`stack deploy ${flags}`)).stderr).toContain("could not be accessed");
-      await untilRelease("four");
-      await push(closed, "five");
-      const unsure = await skep(`stack deploy ${flags}`);
-      expect(unsure).toMatchObject({ code: 1, stderr: expect.stringContaining("cannot tell whether shop_app runs") });
-      expect(unsure.stdout).not.toContain("up to date");
-      expect((await ci.docker(words(`stack deploy ${flags}`))).stderr).toContain("could not be accessed");
+  test("the swarm's login is not lent, the deploy fails without a digest, and the deployer's login works", async () => {
+    const flags = stackFlags(closed);
+    await hosts.host(1).skep(words(`registry login -u user --password-stdin ${closed}`), { input: "hush" });
+    await push(closed, "four");
+    expect((await skep(`stack deploy ${flags}`)).stderr).toContain("could not be accessed");
+    await untilRelease("four");
+    await push(closed, "five");
+    const unsure = await skep(`stack deploy ${flags}`);
+    expect(unsure).toMatchObject({ code: 1, stderr: expect.stringContaining("cannot tell whether shop_app runs") });
+    expect(unsure.stdout).not.toContain("up to date");
+    expect((await ci.docker(words(`stack deploy ${flags}`))).stderr).toContain("could not be accessed");
 
-      const login = ["docker", "--config", ci.dockerConfig, "-H", `unix://${hosts.host(1).engine.socketPath}`, "login"];
-      await hosts.host(1).exec([...login, ...words(`-u user --password-stdin ${closed}`)], { input: "hush" });
-      expect(await skep(`stack deploy --with-registry-auth ${flags}`)).toMatchObject({ code: 0 });
-      await untilRelease("five");
-      await push(closed, "six");
-      await ci.docker(words(`stack deploy --with-registry-auth ${flags}`));
-      await untilRelease("six");
-      await admin("service rm shop_app");
-    });
+    const login = ["docker", "--config", ci.dockerConfig, "-H", `unix://${hosts.host(1).engine.socketPath}`, "login"];
+    await hosts.host(1).exec([...login, ...words(`-u user --password-stdin ${closed}`)], { input: "hush" });
+    expect(await skep(`stack deploy --with-registry-auth ${flags}`)).toMatchObject({ code: 0 });
+    await untilRelease("five");
+    await push(closed, "six");
+    await ci.docker(words(`stack deploy --with-registry-auth ${flags}`));
+    await untilRelease("six");
+    await admin("service rm shop_app");
+  });
 
-    test("a volume with host options on a node that was down is refused there, until the grant", async () => {
-      const [h2, folder] = [hosts.host(2), fileOf("of-host")];
-      mkdirSync(folder);
-      await engine(2, `volume create -o type=none -o o=bind -o device=${folder} shop_host`);
-      await h2.killDaemon();
-      await expect.poll(async () => (await nodeStates(hosts.host(1)))["h2"], patient).toMatch(/down/i);
-      expect(await create("shop_down", "h2", "--mount src=shop_host,dst=/etc")).toMatchObject({ code: 0 });
-      await h2.startDaemon();
-      await expect.poll(() => tasks("shop_down"), patient).toMatch(/Rejected.*needs the grant volume=shop_host/);
-      // A create would have copied the image's /etc into the folder.
-      expect(readdirSync(folder)).toEqual([]);
-      await admin("access update --grant-add volume=shop_host ci");
-      await expect.poll(() => tasks("shop_down"), patient).toMatch(/^Running/);
-    });
+  test("a volume with host options on a node that was down is refused there, until the grant", async () => {
+    const [h2, folder] = [hosts.host(2), fileOf("of-host")];
+    mkdirSync(folder);
+    await engine(2, `volume create -o type=none -o o=bind -o device=${folder} shop_host`);
+    await h2.killDaemon();
+    await expect.poll(async () => (await nodeStates(hosts.host(1)))["h2"], patient).toMatch(/down/i);
+    expect(await create("shop_down", "h2", "--mount src=shop_host,dst=/etc")).toMatchObject({ code: 0 });
+    await h2.startDaemon();
+    await expect.poll(() => tasks("shop_down"), patient).toMatch(/Rejected.*needs the grant volume=shop_host/);
+    // A create would have copied the image's /etc into the folder.
+    expect(readdirSync(folder)).toEqual([]);
+    await admin("access update --grant-add volume=shop_host ci");
+    await expect.poll(() => tasks("shop_down"), patient).toMatch(/^Running/);
+  });
 
-    test("a volume that is made later is refused, also after an admin's change", async () => {
-      expect(await create("shop_late", "h2", "--replicas 0 --mount src=shop_late,dst=/m")).toMatchObject({ code: 0 });
-      await engine(2, `volume create -o type=none -o o=bind -o device=${fileOf("of-host")} shop_late`);
-      await admin("service scale -d shop_late=1");
-      await expect.poll(() => tasks("shop_late"), patient).toMatch(/Rejected.*needs the grant volume=shop_late/);
-      await admin("service rm shop_late");
-    });
+  test("a volume that is made later is refused, also after an admin's change", async () => {
+    expect(await create("shop_late", "h2", "--replicas 0 --mount src=shop_late,dst=/m")).toMatchObject({ code: 0 });
+    await engine(2, `volume create -o type=none -o o=bind -o device=${fileOf("of-host")} shop_late`);
+    await admin("service scale -d shop_late=1");
+    await expect.poll(() => tasks("shop_late"), patient).toMatch(/Rejected.*needs the grant volume=shop_late/);
+    await admin("service rm shop_late");
+  });
 
-    test("an older agent gets a deployer's task only without a volume", async () => {
-      await create("shop_old", "h3", "--mount src=shop_old,dst=/m");
-      await expect.poll(() => tasks("shop_old"), patient).toMatch(/^Pending.*Skep is too old/);
-      await skep("service update -d --mount-rm /m shop_old");
-      await expect.poll(() => tasks("shop_old"), patient).toMatch(/^Running/);
-      expect((await skep("service update -d --mount-add src=shop_old,dst=/m shop_old")).stderr).toContain(
-        "has a task on h3, whose Skep is too old",
-      );
-    });
+  test("a submount of a read-only bind mount is not writable", async () => {
+    const folder = fileOf("www");
+    mkdirSync(`${folder}/disk`, { recursive: true });
+    await admin(`access update --grant-add bind=${folder}:ro ci`);
+    await create("shop_www", "h2", `--mount type=bind,src=${folder},dst=/m,ro`);
+    await expect.poll(() => tasks("shop_www"), patient).toMatch(/^Running/);
+    await hosts.host(2).exec(words(`mount -t tmpfs tmpfs ${folder}/disk`));
+    await skep("service update -d --force shop_www");
+    if (Number.parseInt(await engine(2, "version --format {{.Server.Version}}"), 10) < 25) {
+      await expect.poll(() => tasks("shop_www"), patient).toMatch(/Rejected.*disk would be writable/);
+    } else {
+      await expect.poll(() => tasks("shop_www"), patient).toMatch(/^Running.*\nShutdown/);
+      expect((await skep("service exec shop_www touch /m/disk/a")).stderr).toContain("Read-only file system");
+    }
+    await admin("service rm shop_www");
+  });
 
-    test("a submount of a read-only bind mount is not writable", async () => {
-      const folder = fileOf("www");
-      mkdirSync(`${folder}/disk`, { recursive: true });
-      await admin(`access update --grant-add bind=${folder}:ro ci`);
-      await create("shop_www", "h2", `--mount type=bind,src=${folder},dst=/m,ro`);
-      await expect.poll(() => tasks("shop_www"), patient).toMatch(/^Running/);
-      await hosts.host(2).exec(words(`mount -t tmpfs tmpfs ${folder}/disk`));
-      await skep("service update -d --force shop_www");
-      if (Number.parseInt(await engine(2, "version --format {{.Server.Version}}"), 10) < 25) {
-        await expect.poll(() => tasks("shop_www"), patient).toMatch(/Rejected.*disk would be writable/);
-      } else {
-        await expect.poll(() => tasks("shop_www"), patient).toMatch(/^Running.*\nShutdown/);
-        expect((await skep("service exec shop_www touch /m/disk/a")).stderr).toContain("Read-only file system");
-      }
-      await admin("service rm shop_www");
-    });
-
-    test("a local image does not start by its id, or by the start of it", async () => {
-      const id = await engine(2, "image inspect --format {{.Id}} busybox");
-      for (const image of [id, id.slice(0, 19)])
-        expect((await create("shop_id", "h2", "--quiet", image)).stderr).toContain("needs the role admin");
-      // The CLIs add a tag to the bare digits. The engine then looks only for that name.
-      expect(await engine(2, `image inspect --format {{.Id}} ${id.slice(7, 19)}`)).toBe(id);
-      await expect(engine(2, `image inspect ${id.slice(7, 19)}:latest`)).rejects.toThrow(/no such image/i);
-    });
-  },
-);
+  test("a local image does not start by its id, or by the start of it", async () => {
+    const id = await engine(2, "image inspect --format {{.Id}} busybox");
+    for (const image of [id, id.slice(0, 19)])
+      expect((await create("shop_id", "h2", "--quiet", image)).stderr).toContain("needs the role admin");
+    // The CLIs add a tag to the bare digits. The engine then looks only for that name.
+    expect(await engine(2, `image inspect --format {{.Id}} ${id.slice(7, 19)}`)).toBe(id);
+    await expect(engine(2, `image inspect ${id.slice(7, 19)}:latest`)).rejects.toThrow(/no such image/i);
+  });
+});
 
 function create(name: string, node: string, flags: string, image = "busybox") {
   const own = `--label com.docker.stack.namespace=shop --constraint node.hostname==${node}`;

@@ -1,5 +1,5 @@
 // Scheduled backups of PostgreSQL under a writer, while processes die and other features act on the same volume.
-// h1 to h3 are managers. The worker h4 has the database, and runs release 0.3 at first.
+// h1 to h3 are managers. The worker h4 has the database, and runs release 0.4 at first.
 
 import { readFileSync } from "node:fs";
 import { dirname, join as joinPath } from "node:path";
@@ -14,7 +14,7 @@ import { eventually } from "../support/eventually.js";
 import { type Image, layProgram } from "../support/images.js";
 import { type Host, type Hosts, startHosts } from "../support/index.js";
 import { childrenOf } from "../support/process.js";
-import { hasRelease, releasedProgram, thirdRelease } from "../support/release.js";
+import { fourthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { join, leaderOf, nodeStates } from "../support/swarm.js";
 
 const withinMs = 240_000;
@@ -35,7 +35,7 @@ const withDump: Image = {
 
 const title = needs(["postgres", "restic", "weed", "curl"], "a backup of PostgreSQL", { timeout: 3 * withinMs });
 
-describe.skipIf(!hasRelease(thirdRelease))(...title, () => {
+describe.skipIf(!hasRelease(fourthRelease))(...title, () => {
   let hosts: Hosts;
   let bucket: Awaited<ReturnType<typeof startBucket>>;
   let db: Database;
@@ -105,7 +105,7 @@ describe.skipIf(!hasRelease(thirdRelease))(...title, () => {
   beforeAll(async () => {
     hosts = await startHosts(4, { images: [withDump] });
     [door, home] = [hosts.host(1), hosts.host(4)];
-    home.daemon.program = releasedProgram(thirdRelease);
+    home.daemon.program = releasedProgram(fourthRelease);
     [bucket] = await Promise.all([startBucket(hosts), ...hosts.all.map((host) => host.startDaemon())]);
     await skep(`swarm init --advertise-addr ${door.address}`);
     for (const host of hosts.all.slice(1)) await join(host, door, host === home ? "worker" : "manager");
@@ -124,16 +124,16 @@ describe.skipIf(!hasRelease(thirdRelease))(...title, () => {
     for (const { name, daemon } of hosts.all) console.log(`--- ${name}\n${daemon.log(25)}`);
   }, withinMs);
 
-  test("names a home of release 0.3, and saves its volume after the upgrade", async () => {
+  test("saves the volume of a home of release 0.4, before and after its upgrade", async () => {
     const { containerId } = await db.expectWhole();
     key = /SKEPKEY-\S+/.exec((await skep(`backup init ${bucket.url} --env-file ${bucket.envFile}`)).stdout)?.[0] ?? "";
-    expect((await skep("backup ls")).stdout).toMatch(/shop_data +shop_db +its home h4 runs an older Skep/);
-    const refused = await attempt(`backup run ${volume}`);
-    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining("h4 runs an older Skep")]);
+    await until("the volume is saved", async () => (await statuses()).every(({ State }) => State === "ok"));
     await home.killDaemon("SIGTERM");
     home.daemon.program = skepProgram;
     await home.startDaemon();
-    await until("the volume is saved", async () => (await statuses()).every(({ State }) => State === "ok"));
+    const saved = await snapshotCount();
+    await until("the new daemon saves it", () => skep(`backup run ${volume}`));
+    expect(await snapshotCount()).toBe(saved + 1);
     expect((await db.expectWhole()).containerId).toBe(containerId);
     expect((await restic("ls", "--no-lock", "latest")).stdout).toContain("/PG_VERSION");
     console.log((await skep("backup ls")).stdout);

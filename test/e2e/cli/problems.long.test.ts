@@ -8,7 +8,6 @@ import { skepProgram } from "../support/daemon.js";
 import { busybox, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { run } from "../support/process.js";
-import { hasRelease, releasedProgram, thirdRelease } from "../support/release.js";
 import { leaderOf, setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const patiently = { timeout: 120_000, interval: 1_000 };
@@ -93,22 +92,5 @@ onRealHosts("the list of problems", { timeout: 400_000 }, () => {
     await skep("service rm crash");
     await skep(`node update --label-add disk=ssd ${follower.name}`);
     await expect.poll(() => skep("system status"), patiently).toContain("health  0 problems in the swarm\n");
-  });
-});
-
-onRealHosts("the views of a manager without the list", { timeout: 400_000 }, () => {
-  test.skipIf(!hasRelease(thirdRelease))("still show a failing service, and give no false count", async () => {
-    await using old = await startHosts(1, { images: [busybox] });
-    const host = old.host(1);
-    host.daemon.program = releasedProgram(thirdRelease);
-    await startSwarm(old);
-    const current = async (line: string) =>
-      (await run([...skepProgram, "-H", `unix://${host.daemon.socketPath}`, ...line.split(" ")], { mayFail: true }))
-        .stdout;
-    await current("service create -d --name crash --restart-condition none busybox false");
-    await expect.poll(() => current("top"), patiently).toMatch(/1 problem.*crash\.1 failed/s);
-    expect(await current("service explain crash")).toContain("crash.1 failed");
-    expect(await current("system status")).toContain("health  unknown: the leader is of an earlier release");
-    expect(await current("doctor")).toContain("The leader gave no list of problems");
   });
 });

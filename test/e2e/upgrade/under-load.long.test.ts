@@ -1,4 +1,4 @@
-// Three managers of the last release are upgraded in the manual's order. Meanwhile clients use published ports, names
+// Three managers of 0.4 or 0.5 are upgraded in the manual's order. Meanwhile clients use published ports, names
 // and the API, and none of them repeats a request. The tests share one swarm and build on one another.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -12,7 +12,7 @@ import { nameServerPid, setResolvConf, startUpstreams } from "../support/names/i
 import { type Repeater, repeatImage, startRepeaters } from "../support/names/repeat.js";
 import { containerProcesses } from "../support/overlay.js";
 import { docker, page, soon, taskOn } from "../support/plain-containers.js";
-import { fourthRelease, hasRelease, releasedProgram, thirdRelease } from "../support/release.js";
+import { fifthRelease, fourthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { leaderOf, managerStates, replaceDaemon, startSwarm } from "../support/swarm.js";
 import { WriteLoad } from "../support/write-load.js";
 
@@ -27,7 +27,7 @@ let load: LoadClient;
 let repeaters: () => Promise<readonly Repeater[]>;
 const [title, options] = needs(["gcc", "musl-gcc"], "a busy swarm of %s", { timeout });
 
-describe.skipIf(!hasRelease(thirdRelease)).each([thirdRelease, fourthRelease])(title, options, (release) => {
+describe.skipIf(!hasRelease(fourthRelease)).each([fourthRelease, fifthRelease])(title, options, (release) => {
   let writes: WriteLoad | undefined;
   let before: readonly string[];
 

@@ -1,4 +1,4 @@
-// Swarms with two releases. This release runs beside 0.3 and 0.4, with either as the leader, and refuses 0.2.
+// Swarms with two releases. This release runs beside 0.4 and 0.5, with either as the leader, and refuses 0.3.
 
 import { createReadStream } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { skepProgram } from "../support/daemon.js";
 import { eventually } from "../support/eventually.js";
 import { type Host, type Hosts, startHosts, web as webImage } from "../support/index.js";
 import { type ManagerHost, type Managers, startManagers } from "../support/managers.js";
-import { fourthRelease, hasRelease, releasedProgram, secondRelease, thirdRelease } from "../support/release.js";
+import { fifthRelease, fourthRelease, hasRelease, releasedProgram, thirdRelease } from "../support/release.js";
 import { nodeStates, serviceContainers, setHeartbeat, startSwarm } from "../support/swarm.js";
 import { WriteLoad } from "../support/write-load.js";
 
@@ -60,8 +60,8 @@ const web = {
   },
 };
 
-describe.skipIf(!hasRelease(thirdRelease))(
-  `managers of ${thirdRelease}, of ${fourthRelease} and of this version`,
+describe.skipIf(!hasRelease(fourthRelease))(
+  `managers of ${fourthRelease}, of ${fifthRelease} and of this version`,
   () => {
     let all: Managers;
     let load: WriteLoad;
@@ -77,8 +77,8 @@ describe.skipIf(!hasRelease(thirdRelease))(
 
     beforeAll(async () => {
       // A build blocks this process. Under the load, that would count as a silence of the swarm.
-      releasedProgram(fourthRelease);
-      old = releasedProgram(thirdRelease);
+      releasedProgram(fifthRelease);
+      old = releasedProgram(fourthRelease);
       all = await startManagers("skep", 5, { program: old });
       await all.form(3);
       await host(1).http.ok("POST", "/services/create", { body: web });
@@ -94,19 +94,17 @@ describe.skipIf(!hasRelease(thirdRelease))(
 
     test("a worker is upgraded first: the old managers accept it, and an update reaches both workers", async () => {
       await upgrade(host(4));
-      // `swarm upgrade` tells this release from 0.2 by this answer.
-      await host(5).http.ok("GET", "/skep/v1/access/whoami");
       await rollOut("web:2");
     });
 
     test.each([
-      { number: 1, level: 3, release: thirdRelease },
-      { number: 2, level: 4, release: fourthRelease },
+      { number: 1, level: 4, release: fourthRelease },
+      { number: 2, level: 5, release: fifthRelease },
     ])(
       "h$number is upgraded beside $release: a new and then an old manager leads, and all managers accept writes",
       async ({ number, level, release }) => {
         await upgrade(host(number));
-        if (release === fourthRelease) {
+        if (release === fifthRelease) {
           old = releasedProgram(release);
           for (const each of [host(3), host(5)]) await upgrade(each, old);
         }
@@ -160,13 +158,13 @@ describe.skipIf(!hasRelease(thirdRelease))(
       const worker = nodes.find(({ Description }) => Description.Hostname === "h5");
       const body = { ...worker?.Spec, Role: "manager" };
       const refused = await host(1).http.post(`/nodes/${worker?.ID}/update?version=${worker?.Version.Index}`, body);
-      expect([refused.status, refused.text]).toEqual([400, expect.stringContaining("node h5 reads up to 4")]);
+      expect([refused.status, refused.text]).toEqual([400, expect.stringContaining("node h5 reads up to 5")]);
       await host(2).end("SIGTERM");
       host(2).skep.program = old;
       await host(2)
         .start()
         .catch(() => {});
-      await eventually(() => host(2).skep.log(200).includes(`has format ${newestLevel}, this Skep reads up to 4`), {
+      await eventually(() => host(2).skep.log(200).includes(`has format ${newestLevel}, this Skep reads up to 5`), {
         what: "the old one says why",
         withinMs: 30_000,
       });
@@ -187,6 +185,7 @@ describe.skipIf(!hasRelease(thirdRelease))(
       for (let tries = 0; tries < leadTriesMax; tries += 1) {
         const leader = await all.untilHealthy(managers());
         if (isOld(leader) === isWantedOld) return leader;
+        console.log(`${leader.name} leads, so the election is repeated`);
         await leader.end(tries % 2 === 0 ? "SIGTERM" : "SIGKILL");
         await leader.start();
       }
@@ -221,12 +220,12 @@ describe.skipIf(!hasRelease(thirdRelease))(
       const raised = managers().flatMap(({ skep }) => [
         ...skep.log(100_000).matchAll(/all managers support it format=(\d+)/g),
       ]);
-      return Math.max(3, ...raised.map(([, level]) => Number(level)));
+      return Math.max(4, ...raised.map(([, level]) => Number(level)));
     }
   },
 );
 
-describe.skipIf(!hasRelease(thirdRelease)).each([thirdRelease, fourthRelease])(
+describe.skipIf(!hasRelease(fourthRelease)).each([fourthRelease, fifthRelease])(
   "a swarm of %s on volumes",
   (release) => {
     const timeout = 240_000;
@@ -335,9 +334,9 @@ describe.skipIf(!hasRelease(thirdRelease)).each([thirdRelease, fourthRelease])(
   },
 );
 
-describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease}, which is too old`, () => {
+describe.skipIf(!hasRelease(thirdRelease))(`a swarm of ${thirdRelease}, which is too old`, () => {
   const timeout = 240_000;
-  const way = "which cannot run beside 0.5: upgrade";
+  const way = "which cannot run beside 0.6: upgrade";
   let hosts: Hosts;
   let before: Awaited<ReturnType<typeof serviceContainers>>;
   const until = (what: string, look: () => Promise<boolean>) =>
@@ -349,7 +348,7 @@ describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease}, which 
 
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [webImage("1")] });
-    for (const { daemon } of hosts.all) daemon.program = releasedProgram(secondRelease);
+    for (const { daemon } of hosts.all) daemon.program = releasedProgram(thirdRelease);
     await startSwarm(hosts);
     await setHeartbeat(hosts.host(1), "4s");
     await hosts.host(1).skep("service create --detach --no-resolve-image --name web --mode global web:1".split(" "));
@@ -364,20 +363,21 @@ describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease}, which 
     for (const { name, daemon } of hosts?.all ?? []) console.log(`--- ${name}\n${daemon.log(60)}`);
   });
 
-  test("lacks the route by which `swarm upgrade` recognises it", async () => {
-    expect((await hosts.host(2).daemon.http.get("/skep/v1/access/whoami")).text).toContain("page not found");
+  test("has the version by which `swarm upgrade` recognises it", async () => {
+    const { json } = await hosts.host(2).daemon.http.ok("GET", "/skep/v1/status");
+    expect(json).toMatchObject({ Node: { Version: "0.1.0" } });
   });
 
   test("an upgraded node names the way, and keeps its container", { timeout }, async () => {
     await install(hosts.host(2), skepProgram);
     await until("h2 names the way", async () => (await statusOf(hosts.host(2))).includes(way));
     expect(await serviceContainers(hosts, "web")).toEqual(before);
-    await install(hosts.host(2), releasedProgram(secondRelease));
+    await install(hosts.host(2), releasedProgram(thirdRelease));
   });
 
   test("an upgraded leader refuses the old worker, which keeps its task", { timeout }, async () => {
     await install(hosts.host(1), skepProgram);
-    await until("h1 names the way", async () => /refuses h2: .*0\.2 or older/.test(await statusOf(hosts.host(1))));
+    await until("h1 names the way", async () => /refuses h2: .*0\.3 or older/.test(await statusOf(hosts.host(1))));
     await until("h2 logs the way", async () => hosts.host(2).daemon.log(200).includes(way));
     expect((await hosts.host(1).skep(["service", "ps", "web"])).stdout.match(/Running +Running/g)).toHaveLength(2);
     expect(await serviceContainers(hosts, "web")).toEqual(before);
@@ -391,13 +391,13 @@ describe.skipIf(!hasRelease(secondRelease))(`a swarm of ${secondRelease}, which 
   });
 });
 
-describe.skipIf(!hasRelease(secondRelease))(`managers of ${secondRelease}, which are too old`, () => {
-  const way = "which cannot run beside 0.5: upgrade";
+describe.skipIf(!hasRelease(thirdRelease))(`managers of ${thirdRelease}, which are too old`, () => {
+  const way = "which cannot run beside 0.6: upgrade";
   const waitFor = (what: string, look: () => Promise<boolean> | boolean) =>
     eventually(look, { what, withinMs: 60_000 });
 
   test("an upgraded follower refuses requests until all are upgraded, and an old node cannot join", async () => {
-    await using all = await startManagers("skep", 5, { program: releasedProgram(secondRelease) });
+    await using all = await startManagers("skep", 5, { program: releasedProgram(thirdRelease) });
     const [h1, h2, h3, h4, h5] = all.all;
     if (!h1 || !h2 || !h3 || !h4 || !h5) throw new Error("five hosts were started");
     await h1.http.ok("POST", "/swarm/init", { body: { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: h1.address } });

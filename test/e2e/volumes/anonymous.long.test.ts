@@ -117,24 +117,20 @@ onRealHosts("anonymous volumes", () => {
 onRealHosts("anonymous volumes after an upgrade", () => {
   afterAll(() => hosts?.end());
 
-  test.runIf(hasRelease(thirdRelease))(
-    "a task that the last release started shows its problem",
-    { timeout },
-    async () => {
-      hosts = await startHosts(1, { images: [database] });
-      const host = hosts.host(1);
-      host.daemon.program = releasedProgram(thirdRelease);
-      await startSwarm(hosts);
-      await create("db --mount source=rows,target=/db");
-      await inTask("db", "echo 42 > /db/data/rows");
-      await host.killDaemon("SIGTERM");
-      host.daemon.program = skepProgram;
-      await host.startDaemon();
-      const isShown = async () => (await skep("volume ls")).stdout.includes("in an anonymous volume");
-      await eventually(isShown, { what: "the problem is shown", withinMs, everyMs: 1_000 });
-      expect(await inTask("db", "cat /db/data/rows")).toBe("42\n");
-    },
-  );
+  test.runIf(hasRelease(thirdRelease))("a task that release 0.3 started shows its problem", { timeout }, async () => {
+    hosts = await startHosts(1, { images: [database] });
+    const host = hosts.host(1);
+    host.daemon.program = releasedProgram(thirdRelease);
+    await startSwarm(hosts);
+    await create("db --mount source=rows,target=/db");
+    await inTask("db", "echo 42 > /db/data/rows");
+    await host.killDaemon("SIGTERM");
+    host.daemon.program = skepProgram;
+    await host.startDaemon();
+    const isShown = async () => (await skep("volume ls")).stdout.includes("in an anonymous volume");
+    await eventually(isShown, { what: "the problem is shown", withinMs, everyMs: 1_000 });
+    expect(await inTask("db", "cat /db/data/rows")).toBe("42\n");
+  });
 });
 
 function skep(command: string, mayFail = false) {

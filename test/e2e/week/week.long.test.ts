@@ -4,7 +4,7 @@ import { describe, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { fourthRelease, hasRelease } from "../support/release.js";
+import { fifthRelease, fourthRelease, hasRelease } from "../support/release.js";
 import { releasedDeb, testDeb } from "../support/tarball.js";
 import { live } from "../support/week/check.js";
 import { askDoctor, rebootAll, release, restartDaemon, restartEngine, setUp } from "../support/week/events.js";
@@ -57,18 +57,21 @@ onRealHosts(...needs([...weekPrograms, "weed"], "a user's week"), () => {
       await live(week, "a promotion of former managers", () => changeRole(week, "promote", others));
     });
 
-    test.runIf(hasRelease(fourthRelease))("in the upgrade from 0.4", async () => {
-      const { deb } = await testDeb();
-      const old = await releasedDeb(fourthRelease);
-      await using hosts = await startHosts(2, { images: [] });
-      const week = await Week.start(hosts, old);
+    test.runIf(hasRelease(fourthRelease)).each([fourthRelease, fifthRelease])(
+      "in the upgrade from %s",
+      async (commit) => {
+        const { deb } = await testDeb();
+        const old = await releasedDeb(commit);
+        await using hosts = await startHosts(2, { images: [] });
+        const week = await Week.start(hosts, old);
 
-      await live(week, "the first deploy", setUp);
-      await live(week, "the manager's upgrade", () => upgrade(week, week.first, deb));
-      await live(week, "a new release beside an old worker", release);
-      await live(week, "the worker's upgrade", () => upgrade(week, week.last, deb));
-      await askDoctor(week);
-      await live(week, "a power cut of both hosts", () => rebootAll(week, "power cut"));
-    });
+        await live(week, "the first deploy", setUp);
+        await live(week, "the manager's upgrade", () => upgrade(week, week.first, deb));
+        await live(week, "a new release beside an old worker", release);
+        await live(week, "the worker's upgrade", () => upgrade(week, week.last, deb));
+        await askDoctor(week);
+        await live(week, "a power cut of both hosts", () => rebootAll(week, "power cut"));
+      },
+    );
   });
 });
