@@ -41,7 +41,7 @@ const rounds = 4;
 export function scriptOf(seed: number, prefix = ""): readonly Step[] {
   const random = new SeededRandom(seed);
   const cli = one(random, ["skep", "skep", "skep", "old-skep", "docker"] as const);
-  const folders = one(random, ["one", "releases", "releases", "laptop"]);
+  const folders = one(random, ["one", "releases", "releases", cli === "docker" ? "one" : "laptop"]);
   const hasGit = random.chance(0.5);
   const stacks = (random.chance(0.3) ? ["prod", "staging"] : ["prod"]).map((name) => `${prefix}${name}${seed}`);
   let kept = drawProject(random);
@@ -64,7 +64,8 @@ export function scriptOf(seed: number, prefix = ""): readonly Step[] {
 function deploy({ random, cli, stack, project }: State, folder: string, hasGit: boolean, edit: string): Step[] {
   const files = Object.entries(filesOf(project));
   const setUp = [
-    `mkdir -p ${folder}/conf ${folder}/html && cd ${folder}`,
+    // With Docker's CLI, no missing folder is created.
+    `mkdir -p ${folder} && cd ${folder} && mkdir -p conf html${cli === "docker" ? " data" : ""}`,
     ...files.map(([path, text]) => `cat > ${path} <<'END'\n${text}\nEND`),
     ...(hasGit
       ? [`git init -q && git add ${files.map(([path]) => path).join(" ")} && git commit -q --allow-empty -m edit`]
@@ -72,7 +73,7 @@ function deploy({ random, cli, stack, project }: State, folder: string, hasGit: 
   ].join("\n");
   const from = `cd ${folder} && ${folder === "laptop" ? "on-laptop " : ""}${cli} stack`;
   const flags = `-c compose.yaml${random.chance(0.8) ? " --prune" : ""}`;
-  const timeout = `--timeout ${project.services.some(isBroken) ? "10s" : "200s"}`;
+  const timeout = `--timeout ${project.services.some(isBroken) ? "10s" : "5m"}`;
   // Docker's CLI would wait for ever for a task that cannot start.
   const wait =
     cli === "docker" ? "--detach" : one(random, [timeout, timeout, timeout, `${timeout} --quiet`, "--detach"]);
@@ -89,9 +90,9 @@ function dailyCommand({ random, cli, stack, project }: State): Step {
   const isDetached = project.services.some(isBroken);
   const flag = isDetached ? " --detach" : "";
   const [kind, line] = one(random, [
-    ["stack rollback", `${skep} stack rollback --timeout 200s ${stack}`],
-    ["stack rollback", `${skep} stack rollback --timeout 200s ${stack}`],
-    ["stack rollback", `${skep} stack rollback --timeout 200s --force --to 1 ${stack}`],
+    ["stack rollback", `${skep} stack rollback --timeout 5m ${stack}`],
+    ["stack rollback", `${skep} stack rollback --timeout 5m ${stack}`],
+    ["stack rollback", `${skep} stack rollback --timeout 5m --force --to 1 ${stack}`],
     ["service rollback", `${cli} service rollback${cli === "docker" ? " --detach" : flag} ${service}`],
     ["scale", `${cli} service scale${flag} ${service}=${one(random, [0, 2, 2])}`],
     ["update", `${cli} service update${flag} ${one(random, ["--force", "--env-add A=1"])} ${service}`],

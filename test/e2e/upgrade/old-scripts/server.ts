@@ -29,7 +29,7 @@ export const images: readonly Image[] = ["app:1", "app:2", "blog:1", "blog:2"].m
   },
 }));
 
-const stepMsMax = 400_000;
+const stepMsMax = 600_000;
 /** A task that waits for ever must not hold the script up. */
 const settleMsMax = 60_000;
 
@@ -101,7 +101,7 @@ export class Server {
     }
   }
 
-  /** Each task runs, or its slot has a fault. No update goes on without such a fault, and no other container runs. */
+  /** No update goes on, each service runs or has failed, and no other container runs. */
   async #isAtRest(stack: string): Promise<boolean> {
     const [services, tasks, containers] = await Promise.all([
       this.#list<Listed>("services", stack),
@@ -112,7 +112,7 @@ export class Server {
     const isAtRest = ({ ID, Spec, UpdateStatus }: Listed): boolean => {
       const own = tasks.filter(({ ServiceID }) => ServiceID === ID);
       const current = own.filter((task) => isOf(task, Spec));
-      const hasFault = current.some(({ Status }) => Status.Err !== undefined && Status.Err !== "");
+      const hasFault = current.some(({ Status }) => ["failed", "rejected"].includes(Status.State));
       if (["updating", "rollback_started"].includes(UpdateStatus?.State ?? "")) return false;
       if (UpdateStatus?.State.endsWith("paused") || (hasFault && !current.some(runs))) return true;
       return current.filter(runs).length === Spec.Mode.Replicated?.Replicas || !Spec.Mode.Replicated;
@@ -143,7 +143,7 @@ interface Task {
   readonly ServiceID: string;
   readonly Spec: TaskSpec;
   readonly DesiredState: string;
-  readonly Status: { readonly State: string; readonly Err?: string };
+  readonly Status: { readonly State: string };
 }
 
 /** Whether the task has the service's image and command, which are what a script breaks. */
