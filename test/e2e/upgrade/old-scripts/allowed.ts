@@ -9,4 +9,10 @@ export interface Allowed {
   readonly covers: (difference: Difference) => boolean;
 }
 
-export const allowed: readonly Allowed[] = [];
+export const allowed: readonly Allowed[] = [
+  {
+    wrongResult: "A deploy from a machine that is no node mounted an empty folder in place of the project's files.",
+    covers: ({ step, is, earlier }) =>
+      step.kind === "settings" && is.code === 0 && earlier.some((ran) => ran.step.deploys?.folder === "laptop"),
+  },
+];
