@@ -406,6 +406,11 @@ export interface Operations {
   "POST /volumes/{id}/dismiss": { status: 200 };
   /** Copies the bind folder with this path into a new volume for its services. The answer has the frames of a backup. */
   "POST /volumes/{id}/convert": { query: { name?: string }; answer: Bytes };
+  /** Lists what a deploy would do to data. `Folders` has the end of each path that is the same in every checkout. */
+  "POST /stacks/{id}/data-plan": {
+    body: { Services: api.ServiceSpec[]; Prune?: boolean; Folders?: Record<string, string> };
+    answer: api.DataPlan;
+  };
   /** Asks the nodes whether bind folders or volumes hold files. */
   "POST /folders/inspect": { body: { Names: string[] }; answer: api.FolderContent[] };
   /** Starts to move a volume to a node. */

@@ -1,18 +1,22 @@
-// Refuses the rollback of a stack that would stop running tasks although no node can take their replacements.
+// Finds the running tasks that the rollback of a stack would stop, although no node can take their replacements.
 
 import { plural, SwarmError } from "../base/index.js";
 import { PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import type { RollbackPlan } from "../manager/control/index.js";
+import type { ChangeFinding } from "../model/index.js";
 import type { LeaderCall } from "./call.js";
 
-export async function requireRoomForRollback({ control, shared }: LeaderCall, { steps }: RollbackPlan): Promise<void> {
+export async function judgeRoom(
+  { control, shared }: LeaderCall,
+  { steps }: RollbackPlan,
+): Promise<readonly ChangeFinding[]> {
   const [insight, nowMs] = [await shared.modules.insight(), shared.modules.clock.now()];
   const options = { rollback: false, registryAuthFrom: "spec", nowMs } as const;
   const removals = steps.flatMap(({ action, isLast, id }) => (action === "remove" && !isLast ? id : []));
   const changes = steps.flatMap(({ name, spec, after }) =>
     spec ? { service: name, version: undefined, spec, options, after } : [],
   );
-  if (changes.length === 0) return;
+  if (changes.length === 0) return [];
   const tryPlan = (tried: typeof changes) =>
     insight
       .planStack(control, { removals, changes: tried }, nowMs)
@@ -20,15 +24,17 @@ export async function requireRoomForRollback({ control, shared }: LeaderCall, { 
   // The steps have passed their own trial, but the planner cannot follow a port from one service to another.
   const withoutPorts = changes.map((each) => ({ ...each, spec: withoutMeshPorts(each.spec) }));
   const planned = (await tryPlan(changes)) ?? (await tryPlan(withoutPorts)) ?? [];
-  for (const { Name, Rollout, Tasks, Unplaced, UnplacedWhy } of planned.map(({ plan }) => plan)) {
+  return planned.flatMap(({ plan: { Name, Rollout, Tasks, Unplaced, UnplacedWhy } }) => {
     const mayStop = Rollout?.Order === "stop-first" || Rollout?.IsDefaultOrder;
-    if (!mayStop || Tasks.After - Unplaced >= Math.min(Tasks.Running, Tasks.After)) continue;
-    const why = `no node can take ${plural(Unplaced, "task")} of ${Name}: ${UnplacedWhy?.Reason}`;
-    throw new SwarmError(
-      "FailedPrecondition",
-      `the rollback would stop running tasks, but ${why}. Mend the nodes, or use --except ${Name} or --force.`,
-    );
-  }
+    if (!mayStop || Tasks.After - Unplaced >= Math.min(Tasks.Running, Tasks.After)) return [];
+    const text = `the rollback would stop running tasks, but no node can take ${plural(Unplaced, "task")} of ${Name}: ${UnplacedWhy?.Reason}`;
+    return {
+      service: Name,
+      text,
+      remedies: ["mend the nodes", `leave it as it is with --except ${Name}`],
+      risk: "room",
+    };
+  });
 }
 
 /** Leaves out the ports of the routing mesh, which take no room on a node. */

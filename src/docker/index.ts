@@ -70,7 +70,7 @@ export { countFailing, countTasks } from "./task-counts.js";
 export * from "./task-spec.js";
 export type * from "./usage.js";
 export * from "./volumes/archive.js";
-export type * from "./volumes/folders.js";
+export * from "./volumes/folders.js";
 export * from "./volumes/move.js";
 export { withNestedProblems } from "./volumes/problems.js";
 export * from "./volumes/record.js";

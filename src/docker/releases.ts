@@ -77,6 +77,8 @@ export interface StackRollbackRequest {
   readonly Except?: readonly string[];
   /** Also returns services to their earlier volumes, opens protected sites, or stops tasks that no node can replace. */
   readonly Force?: boolean;
+  /** Overrides only these refusals: `data` or `room`. */
+  readonly Allow?: readonly string[];
   readonly Message?: string;
 }
 

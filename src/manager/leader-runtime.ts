@@ -16,6 +16,7 @@ import {
   type ManagerStatuses,
   ProtectionFiller,
   ReleaseLoop,
+  SharedFolderWatcher,
   VersionReaper,
 } from "./control/index.js";
 import { Dispatcher, taskAssignment } from "./dispatcher/index.js";
@@ -145,6 +146,7 @@ export class LeaderRuntime {
       // It carries out the requests of users, so it writes as control.
       releases: new ReleaseLoop(featureOf("control")),
       protection: new ProtectionFiller(featureOf("control")),
+      sharedFolders: new SharedFolderWatcher(featureOf("control")),
       versions: new VersionReaper(featureOf("versions")),
       logins: new LoginRefresher(featureOf("logins")),
       certificates: new CertificateIssuer(featureOf("certificates")),

@@ -24,7 +24,7 @@ import type {
 import type { Protection } from "../gen/skep/v1/protection.js";
 import type { LeftGuards, Release, StackLock } from "../gen/skep/v1/releases.js";
 
-import type { LeftFolders, Volume } from "../gen/skep/v1/volume.js";
+import type { LeftFolders, MountedFolder, Volume } from "../gen/skep/v1/volume.js";
 import { isOrBecomesManager, payloadName } from "../model/index.js";
 
 /** Row type per table. */
@@ -45,6 +45,7 @@ export interface Rows {
   release: Release;
   stackLock: StackLock;
   leftFolders: LeftFolders;
+  mountedFolder: MountedFolder;
   leftGuards: LeftGuards;
   protection: Protection;
   outbox: Outbox;
@@ -82,6 +83,7 @@ export interface Indexes {
   release: "stack";
   stackLock: never;
   leftFolders: never;
+  mountedFolder: never;
   leftGuards: never;
   protection: never;
   outbox: never;
@@ -149,6 +151,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   release: { stack: byField((release) => release.stack) },
   stackLock: {},
   leftFolders: {},
+  mountedFolder: {},
   leftGuards: {},
   protection: {},
   outbox: {},

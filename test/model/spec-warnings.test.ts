@@ -36,15 +36,6 @@ test.each<[string, number | undefined, Partial<SimServiceOptions>, boolean, bool
   expect(warnings.some((text) => text.includes("do not share the volume data"))).toBe(warns);
 });
 
-test("a warning says when an update swaps a volume with a home for a new one", () => {
-  const specWith = (volume: string) => serviceSpec({ name: "db", volume, replicas: 1 });
-  const history = { before: specWith("data"), hasHome: (id: string) => id === "data" || id === "restored" };
-  expect(specWarnings(specWith("dta"), history)).toEqual([
-    expect.stringContaining("gets the volume dta in place of the volume data"),
-  ]);
-  expect(specWarnings(specWith("restored"), history)).toEqual([]);
-});
-
 test.each([
   { volume: "uploads", seconds: 0, warns: true },
   { volume: "uploads", seconds: 5, warns: false },

@@ -3,7 +3,7 @@
 import type { Reader } from "../../docker/index.js";
 import type { DeployedService, ReleaseOrigin } from "../../gen/skep/v1/releases.js";
 import type { RollbackOptions } from "../../manager/control/index.js";
-import { releaseTextMax } from "../../model/index.js";
+import { releaseTextMax, risks } from "../../model/index.js";
 import { invalid } from "../texts.js";
 import { printable } from "./body.js";
 
@@ -48,5 +48,16 @@ export function decodeResult(body: Reader): "converged" | "failed" | undefined {
 }
 
 export function decodeRollback(body: Reader, isAutomatic: boolean): RollbackOptions {
-  return { to: body.optionalCount("To"), except: body.texts("Except"), isForced: body.flag("Force"), isAutomatic };
+  const allowed = body.texts("Allow").map((word) => {
+    const risk = risks.find((each) => each === word);
+    if (risk === undefined)
+      throw invalid(`Allow must list ${risks.join(" or ")}, not ${JSON.stringify(printable(word))}`);
+    return risk;
+  });
+  return {
+    to: body.optionalCount("To"),
+    except: body.texts("Except"),
+    allowed: body.flag("Force") ? risks : allowed,
+    isAutomatic,
+  };
 }

@@ -2,8 +2,8 @@
 // calls.
 
 import { toJson } from "../../docker/index.js";
-import { findService, type HistoryEntry, historyOf } from "../../manager/control/index.js";
-import { redactSpec } from "../../model/index.js";
+import { findService, type HistoryEntry, historyOf, revisionId, specOf } from "../../manager/control/index.js";
+import { acceptFindings, redactSpec } from "../../model/index.js";
 import { rollsServiceBack } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { printable } from "../decode/body.js";
@@ -12,6 +12,7 @@ import { type ApiResponse, jsonText } from "../http.js";
 import { seesService } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
 import { invalid } from "../texts.js";
+import { judgeService } from "../volumes/judge.js";
 
 export const historyRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/services/{id}/history", ["read", "service", "view"], history),
@@ -30,10 +31,16 @@ function redact({ revision, ...entry }: HistoryEntry): HistoryEntry {
 }
 
 /** `?to=REVISION`, and optionally `&version=` with the version of the service that the caller saw. */
-async function rollback({ control, id, query, request }: LeaderCall): Promise<ApiResponse> {
+async function rollback(call: LeaderCall): Promise<ApiResponse> {
+  const { control, id, query, request } = call;
   const version = query.get("version") === "" ? undefined : query.version("service");
-  await control.history.rollBackTo(request.id, id, revisionNumber(query.get("to")), version);
-  return jsonText(JSON.stringify({ Warnings: null }));
+  const to = revisionNumber(query.get("to"));
+  const service = findService(control.view, id);
+  const target = control.view.table("revision").get(revisionId(service.id, to))?.spec;
+  const data = target && (await judgeService(call, target, specOf(control.view, service), true));
+  const warnings = acceptFindings(data?.findings ?? []);
+  await control.history.rollBackTo(request.id, id, to, version, data);
+  return jsonText(JSON.stringify({ Warnings: warnings.length > 0 ? warnings : null }));
 }
 
 function revisionNumber(text: string): number {

@@ -18,8 +18,8 @@ import {
 } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeSpec, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { findNode, findService, type ServiceRequest, specOf } from "../../manager/control/index.js";
-import { withDefaults } from "../../model/index.js";
+import { findNode, findService, previousSpecOf, type ServiceRequest, specOf } from "../../manager/control/index.js";
+import { acceptFindings, findingText, withDefaults } from "../../model/index.js";
 import { plansService, plansStack } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
@@ -27,7 +27,7 @@ import { type ApiResponse, jsonText } from "../http.js";
 import { seesService, viewWithPublicErrors } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
 import { boundFolderWarnings } from "../volumes/bound-folders.js";
-import { checkNewFolders } from "../volumes/folder-checks.js";
+import { judgeService } from "../volumes/judge.js";
 
 export const insightRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/convergence", ["read", "service", "view"], convergence),
@@ -84,31 +84,47 @@ async function plan(call: LeaderCall): Promise<ApiResponse> {
   const { clock } = call.shared.modules;
   const insight = await call.shared.modules.insight();
   const nowMs = clock.now();
-  const request = decodeServiceChange(call, readBody(call.request, "PlanRequest"), nowMs);
+  const request = await judged(call, decodeServiceChange(call, readBody(call.request, "PlanRequest"), nowMs));
   const planned = await insight.plan(call.control, request, nowMs, call.shared.modules.node.leading()?.volumes);
-  if (!request.options.rollback) await checkNewFolders(call, planned.after, planned.before);
-  return jsonText(toJson(await answerOf(call, planned)));
+  return jsonText(toJson(await answerOf(call, planned, acceptFindings(request.options.data?.findings ?? []))));
 }
 
 async function planStack(call: LeaderCall): Promise<ApiResponse> {
   const insight = await call.shared.modules.insight();
   const nowMs = call.shared.modules.clock.now();
   const body = readBody(call.request, "StackPlanRequest");
-  const changes = body
+  const asked = body
     .objects("Services")
     .map((each) => ({ ...decodeServiceChange(call, each, nowMs), after: each.texts("After") }));
+  const changes = await Promise.all(asked.map((each) => judged(call, each)));
   const planned = await insight.planStack(
     call.control,
     { removals: body.texts("Remove"), changes },
     nowMs,
     call.shared.modules.node.leading()?.volumes,
   );
-  const answer: StackPlan = { Plans: await Promise.all(planned.map((each) => answerOf(call, each))) };
+  const answer: StackPlan = {
+    Plans: await Promise.all(planned.map((each, at) => answerOf(call, each, warningsOf(changes[at])))),
+  };
   return jsonText(toJson(answer));
 }
 
-async function answerOf(call: LeaderCall, { plan, before, after }: Planned): Promise<Plan> {
-  const Warnings = [...plan.Warnings, ...(await boundFolderWarnings(call, after, before))];
+async function judged<T extends ServiceRequest>(call: LeaderCall, request: T): Promise<T> {
+  const { view } = call.control;
+  const { rollback } = request.options;
+  const service = request.service === undefined ? undefined : findService(view, request.service);
+  const spec = (rollback && service && previousSpecOf(view, service)) || request.spec;
+  const data = await judgeService(call, spec, service && specOf(view, service), rollback);
+  return { ...request, options: { ...request.options, data } };
+}
+
+/** The plan of each service alone has had its refusals. */
+function warningsOf(request: ServiceRequest | undefined): readonly string[] {
+  return request?.options.data?.findings.filter(({ remedies }) => !remedies).map(findingText) ?? [];
+}
+
+async function answerOf(call: LeaderCall, { plan, before, after }: Planned, found: readonly string[]): Promise<Plan> {
+  const Warnings = [...found, ...plan.Warnings, ...(await boundFolderWarnings(call, after, before))];
   return { ...plan, Warnings, Changes: changes(before, after) };
 }
 

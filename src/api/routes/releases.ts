@@ -1,8 +1,8 @@
 // /skep/v1/stacks/{id}: the releases of a stack, the lock of a deploy, and rollbacks. Docker has no such calls.
 
 import { type StackLockResponse, toJson } from "../../docker/index.js";
-import { type RollbackPlan, Stack } from "../../manager/control/index.js";
-import { managesStack } from "../../model/index.js";
+import { Stack } from "../../manager/control/index.js";
+import { acceptFindings, managesStack, withAllowed } from "../../model/index.js";
 import type { DeployerRule } from "../access/deployer-rules.js";
 import { isDeployer } from "../access/permits.js";
 import { userOf } from "../audit/record.js";
@@ -18,8 +18,9 @@ import {
 } from "../decode/releases.js";
 import { encodeRollback, encodeStackHistory } from "../encode/releases.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
-import { requireRoomForRollback } from "../rollback-room.js";
+import { judgeRoom } from "../rollback-room.js";
 import { atLeader, type Route } from "../route.js";
+import { withNodeFacts } from "../volumes/judge.js";
 
 const ownStack: DeployerRule = { check: (deployer, call) => deployer.requireStack("each such release", nameOf(call)) };
 
@@ -87,29 +88,39 @@ async function cancel(call: LeaderCall): Promise<ApiResponse> {
 }
 
 async function planRollback(call: LeaderCall): Promise<ApiResponse> {
-  return jsonText(toJson(encodeRollback(await checkedPlan(call))));
+  return jsonText(toJson(encodeRollback((await checkedPlan(call)).plan)));
 }
 
-async function checkedPlan(call: LeaderCall): Promise<RollbackPlan> {
+/** The plan's warnings include its findings. @throws all findings, if the user has not allowed a refusal */
+async function checkedPlan(call: LeaderCall) {
   const options = optionsOf(call);
-  const plan = call.control.releases.planRollback(nameOf(call), options);
-  if (!options.isForced) await requireRoomForRollback(call, plan);
-  return plan;
+  const { plan, facts } = await withNodeFacts(call, (facts) => ({
+    facts,
+    plan: call.control.releases.planRollback(nameOf(call), options, facts),
+  }));
+  const notes = plan.warnings.map((text) => ({ service: "", text: text.replace(/\.$/, "") }));
+  const findings = [...notes, ...plan.findings, ...(await judgeRoom(call, plan))];
+  return { facts, plan: { ...plan, warnings: acceptFindings(withAllowed(findings, options.allowed)) } };
 }
 
 async function rollBack(call: LeaderCall): Promise<ApiResponse> {
   const { control, request, rights } = call;
   const credentialId = (request.caller.kind === "remote" && request.caller.credentialId) || "";
-  await checkedPlan(call);
-  const started = await control.releases.rollBack(request.id, nameOf(call), {
-    ...optionsOf(call),
-    author: userOf(request.caller),
-    message: decodeText(readBody(request, "StackRollbackRequest"), "Message"),
-    token: tokenOf(call),
-    caller: { rights: isDeployer(rights) ? rights : undefined, credentialId },
-    wasConverged: await isWorking(call),
-  });
-  return jsonText(toJson(encodeRollback(started, started.release)));
+  const { plan, facts } = await checkedPlan(call);
+  const started = await control.releases.rollBack(
+    request.id,
+    nameOf(call),
+    {
+      ...optionsOf(call),
+      author: userOf(request.caller),
+      message: decodeText(readBody(request, "StackRollbackRequest"), "Message"),
+      token: tokenOf(call),
+      caller: { rights: isDeployer(rights) ? rights : undefined, credentialId },
+      wasConverged: await isWorking(call),
+    },
+    facts,
+  );
+  return jsonText(toJson(encodeRollback({ ...started, warnings: plan.warnings }, started.release)));
 }
 
 /** Whether the stack is in a state that is worth returning to. */

@@ -15,16 +15,19 @@ import {
   findService,
   heldSpecOf,
   lockedStackWarning,
+  previousSpecOf,
   protectionWarnings,
   specOf,
   type UpdateOptions,
   type View,
 } from "../../manager/control/index.js";
 import {
+  acceptFindings,
   attemptsMax,
   ignoredReplicasWarning,
   isScheduled,
   isStaged,
+  type SpecHistory,
   scheduleText,
   specWarnings,
   stackOf,
@@ -49,7 +52,7 @@ import { invalid } from "../texts.js";
 import { refuseTopLevelChange } from "../top-level-networks.js";
 import { isDockerCli, lostDefaultsWarning, withBlankSettings, withoutBlankSettings } from "../update-defaults.js";
 import { boundFolderWarnings } from "../volumes/bound-folders.js";
-import { checkNewFolders } from "../volumes/folder-checks.js";
+import { judgeService } from "../volumes/judge.js";
 import { removedVolumeWarnings } from "../volumes/removed-volumes.js";
 
 const filterKeys = ["id", "label", "mode", "name", "runtime"];
@@ -86,15 +89,17 @@ function rowsFor({ control, rights, shared }: LeaderCall, service: Service): Row
 async function create(call: LeaderCall): Promise<ApiResponse> {
   const { control, request, version } = call;
   const spec = withoutCleared(specOfRequest(request, version));
-  await checkNewFolders(call, spec);
+  const data = await judgeService(call, spec);
+  const found = acceptFindings(data.findings);
   const removed = removedVolumeWarnings(control.view, spec);
-  const id = await control.services.create(request.id, spec, deploySinceOf(call, spec));
+  const id = await control.services.create(request.id, spec, { deploySince: deploySinceOf(call, spec), data });
   const service = control.view.table("service").get(id);
   const scheduled = scheduleNotice(service);
   const Warnings = collectWarnings(
     control.view,
     spec,
-    undefined,
+    {},
+    ...found,
     scheduled,
     lostDefaultsWarning(request, spec),
     ...removed,
@@ -107,11 +112,11 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
 function collectWarnings(
   view: View,
   spec: ServiceSpec,
-  before: ServiceSpec | undefined,
+  history: SpecHistory,
   ...more: readonly (string | undefined)[]
 ): readonly string[] | null {
   const hasHome = (id: string): boolean => !!view.table("volume").get(id)?.home;
-  const warnings = [attemptsWarning(spec), ...specWarnings(spec, { before, hasHome }), ...more].filter(
+  const warnings = [attemptsWarning(spec), ...specWarnings(spec, { ...history, hasHome }), ...more].filter(
     (warning) => warning !== undefined,
   );
   return warnings.length === 0 ? null : warnings;
@@ -154,8 +159,10 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     bindsAuthToRegistry: isDeployer(rights),
     deploySince: deploySinceOf(call, spec),
   };
-  if (!options.rollback) await checkNewFolders(call, spec, stored);
-  await control.services.update(request.id, id, query.version("service"), spec, options);
+  const wanted = options.rollback ? previousSpecOf(control.view, service) : spec;
+  const data = await judgeService(call, wanted ?? stored, stored, options.rollback);
+  const found = acceptFindings(data.findings);
+  await control.services.update(request.id, id, query.version("service"), spec, { ...options, data });
   const now = control.view.table("service").get(service.id);
   const updated = options.rollback ? undefined : now;
   const ignored = updated && ignoredReplicasWarning(spec, specOf(control.view, updated));
@@ -164,7 +171,8 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const Warnings = collectWarnings(
     control.view,
     options.rollback && now ? specOf(control.view, now) : spec,
-    stored,
+    { before: stored, mayOverlap: data.mayOverlap },
+    ...found,
     ignored ?? scheduleNotice(updated),
     staged,
     lockedStackWarning(control.view, stackOf(stored), query.get("lock")),

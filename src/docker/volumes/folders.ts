@@ -1,5 +1,25 @@
 // Bind folders: what they hold, and their conversion to volumes. Docker has no such objects.
 
+import { type DataFinding, findingText } from "../../model/index.js";
+
+/** The answer of POST /skep/v1/stacks/{name}/data-plan. */
+export interface DataPlan {
+  readonly Findings: readonly {
+    readonly Service: string;
+    readonly Message: string;
+    /** False: it is a warning. */
+    readonly Refuses: boolean;
+    /** The deploy should mount the folder `From` in place of `To`, and then ask again. */
+    readonly Keeps?: { readonly From: string; readonly To: string };
+  }[];
+}
+
+export function encodeFinding(finding: DataFinding): DataPlan["Findings"][number] {
+  const { service, remedies, keeps } = finding;
+  const Keeps = keeps && { From: keeps.from, To: keeps.to };
+  return { Service: service, Message: findingText(finding), Refuses: remedies !== undefined, ...(Keeps && { Keeps }) };
+}
+
 /** An entry in the answer of POST /skep/v1/folders/inspect. */
 export interface FolderContent {
   /** The absolute path of a folder, or the name of a volume. */

@@ -5,8 +5,9 @@ import type { Revision, Service } from "../../gen/skep/v1/objects.js";
 import { lastGoodRevisionOf, type Transaction, type View } from "../../store/index.js";
 import { findService } from "./find.js";
 import { specChanges } from "./spec-changes.js";
-import { returnToRevision } from "./update.js";
+import { returnToRevision, withOverlap } from "./update.js";
 import { checkVersion } from "./version.js";
+import type { DataVerdict } from "./volumes/judge.js";
 import type { PartModules } from "./write.js";
 
 export interface HistoryEntry {
@@ -44,13 +45,19 @@ export class History {
   }
 
   /** Rolls a service back to the kept revision `to`. `version`: the one the caller saw; undefined accepts any. */
-  async rollBackTo(requestId: string, input: string, to: number, version: number | undefined): Promise<void> {
+  async rollBackTo(
+    requestId: string,
+    input: string,
+    to: number,
+    version: number | undefined,
+    data?: DataVerdict,
+  ): Promise<void> {
     const { id } = findService(this.#modules.store, input);
     await this.#modules.writes.once(requestId, (tx) => {
       const service = tx.table("service").get(id);
       if (service === undefined) throw new SwarmError("NotFound", `service ${id} not found`);
       if (version !== undefined) checkVersion(service, version);
-      rollBackTo(tx, service, to, wallTime(this.#modules.clock.now()));
+      rollBackTo(tx, withOverlap(tx, service, data), to, wallTime(this.#modules.clock.now()));
       return "";
     });
   }

@@ -3,11 +3,12 @@
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { specOf, type Transaction } from "../../store/index.js";
 import { keepLabelProtection } from "./sites/protection-by-labels.js";
-import { recordLeftFolders } from "./volumes/left-folders.js";
+import { recordFolders, recordLeftFolders } from "./volumes/mounted-folders.js";
 
 export function removeService(tx: Transaction, service: Service): void {
   const spec = specOf(tx, service);
   keepLabelProtection(tx, { serviceId: service.id, before: spec });
+  recordFolders(tx, { before: spec }, 0);
   tx.delete("service", service.id);
   recordLeftFolders(tx, service.name, spec);
 }

@@ -4,6 +4,7 @@ import { millis, newId, rpcError, type WallTime, wallTime } from "../../base/ind
 import { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
+  acceptFindings,
   checkServiceLimits,
   generatedName,
   type OneOffCommand,
@@ -28,7 +29,9 @@ import { protectRoutes } from "./sites/protection.js";
 import { keepLabelProtection } from "./sites/protection-by-labels.js";
 import { withCheckedEndpoint } from "./sites/sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
-import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
+import { type DataVerdict, judgeMounts } from "./volumes/judge.js";
+import { recordFolders } from "./volumes/mounted-folders.js";
+import { withStoredPin } from "./volumes/mounts.js";
 import type { PartModules } from "./write.js";
 
 /** How often a free name is looked for; after that the name gets a number. */
@@ -59,13 +62,13 @@ export class Services {
   }
 
   /** Returns the new service's id. A service without a name gets one. */
-  async create(requestId: string, asked: ServiceSpec, deploySince?: number): Promise<string> {
+  async create(requestId: string, asked: ServiceSpec, options: CreateOptions = {}): Promise<string> {
     const named = this.#named(asked);
     validateService(named);
     validateHealthTest(named);
     const id = newId(this.#modules.random);
     return this.#modules.writes.once(requestId, (tx) => {
-      createService(tx, id, named, this.#now(), { deploySince });
+      createService(tx, id, named, this.#now(), options);
       lookAgainAtSites(tx, id, this.#modules.clock.now());
       return id;
     });
@@ -176,6 +179,7 @@ export class Services {
 interface CreateOptions {
   /** The spec with which the service already runs in Docker's swarm. */
   readonly running?: ServiceSpec;
+  readonly data?: DataVerdict | undefined;
   /** The spec is that of an earlier release, so its labels are no user's request. */
   readonly isRollback?: boolean;
   /** As for an update. */
@@ -187,7 +191,7 @@ export function createService(
   id: string,
   asked: ServiceSpec,
   now: WallTime,
-  { running, isRollback, deploySince }: CreateOptions = {},
+  { running, data, isRollback, deploySince }: CreateOptions = {},
 ): string {
   const name = asked.annotations?.name ?? "";
   checkServiceLimits(asked);
@@ -197,7 +201,7 @@ export function createService(
   }
   checkTaskCapacity(tx, asked);
   checkPayloadsExist(tx, asked);
-  checkMountedData(tx, asked, running);
+  acceptFindings(judgeMounts(tx, asked, running));
   const spec = withCheckedEndpoint(
     tx,
     id,
@@ -206,6 +210,8 @@ export function createService(
   );
   if (isRollback) keepLabelProtection(tx, { serviceId: id, after: spec });
   else protectRoutes(tx, { serviceId: id, after: spec, deploySince });
+  // Docker's tasks may have written at any time.
+  recordFolders(tx, { after: spec, searched: data?.searched }, running ? 0 : millis(now));
   putRevision(tx, id, 1, spec);
   if (tx.table("leftFolders").get(name)) tx.delete("leftFolders", name);
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };

@@ -4,6 +4,7 @@ import { millis, parseImage, rpcError, SwarmError, type WallTime, wallTime } fro
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
+  acceptFindings,
   autoscalingOf,
   checkServiceLimits,
   deepEqual,
@@ -11,6 +12,7 @@ import {
   keepingStoredReplicas,
   newUpdateStatus,
   notesAfterUpdate,
+  replacesAllTasks,
   validateHealthTest,
   withCanariesRolledBack,
   withoutStop,
@@ -37,7 +39,9 @@ import { protectRoutes } from "./sites/protection.js";
 import { keepLabelProtection } from "./sites/protection-by-labels.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
 import { checkVersion } from "./version.js";
-import { checkMountedData, withStoredPin } from "./volumes/mounts.js";
+import { type DataVerdict, judgeMounts } from "./volumes/judge.js";
+import { recordFolders } from "./volumes/mounted-folders.js";
+import { withStoredPin } from "./volumes/mounts.js";
 
 export interface UpdateOptions {
   /** Whether to go back to the spec before this one. Then the spec in the request does not count. */
@@ -50,6 +54,7 @@ export interface UpdateOptions {
   readonly deploySince?: number | undefined;
   /** The time of the request. */
   readonly nowMs: number;
+  readonly data?: DataVerdict | undefined;
 }
 
 export function updateService(
@@ -66,12 +71,12 @@ export function updateService(
     throw new SwarmError("FailedPrecondition", `service ${service.name} belongs to a 'service run', and cannot change`);
   checkImmutableFields(current, asked);
   checkVersion(service, version);
-  if (options.rollback) return rollBack(tx, service, wallTime(options.nowMs));
+  if (options.rollback) return rollBack(tx, withOverlap(tx, service, options.data), wallTime(options.nowMs));
   checkServiceLimits(asked, current);
   deployerOf(tx)?.requireAsked(asked, current);
   checkTaskCapacity(tx, asked, current);
   checkPayloadsExist(tx, asked, current);
-  checkMountedData(tx, asked, current);
+  acceptFindings(judgeMounts(tx, asked, current));
   validateHealthTest(asked, current);
   const resolved = withNetworkIds(tx, withStoredImage(tx, withStoredOrder(asked, current), current));
   const completed = withRegistryAuth(tx, service, resolved, options);
@@ -79,9 +84,19 @@ export function updateService(
   // A service is sent once in a deploy.
   const deploySince = service.specVersion > (options.deploySince ?? 0) ? undefined : options.deploySince;
   protectRoutes(tx, { serviceId: id, before: current, after: spec, deploySince });
+  recordFolders(tx, { before: current, after: spec, searched: options.data?.searched }, options.nowMs);
   // Docker's `stack deploy` consists of updates, and a deploy starts a stopped stack.
-  const started = withoutStop(service, current, options.nowMs);
+  const started = withoutStop(
+    withOverlap(tx, service, replacesAllTasks(current, spec) ? options.data : undefined),
+    current,
+    options.nowMs,
+  );
   putSpec(tx, withJobState(tx, started, spec, options.nowMs), current, spec);
+}
+
+/** Lets the update of this transaction start first, if the judge allows it. */
+export function withOverlap(tx: Transaction, service: Service, data: DataVerdict | undefined): Service {
+  return { ...service, onlyReadVersion: data?.mayOverlap ? tx.version + 1 : undefined };
 }
 
 function checkImmutableFields(current: ServiceSpec, asked: ServiceSpec): void {
@@ -134,9 +149,10 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkRollbackPayloads(tx, spec);
   checkRollbackImage(tx, spec, specOf(tx, service));
   checkNetworksExist(tx, spec);
-  checkMountedData(tx, spec, specOf(tx, service));
+  acceptFindings(judgeMounts(tx, spec, specOf(tx, service)));
   checkEndpoint(tx, service.id, spec);
   keepLabelProtection(tx, { serviceId: service.id, before: specOf(tx, service), after: spec });
+  recordFolders(tx, { before: specOf(tx, service), after: spec }, millis(now));
   const returned = withLastGood(tx, service, {
     ...service,
     specVersion: tx.version + 1,

@@ -13,6 +13,7 @@ import {
   mayStartEmpty,
   shownSlot,
   singleWriterDataOf,
+  updatesReaders,
 } from "../../model/index.js";
 import {
   boundVolumesOf,
@@ -52,10 +53,15 @@ function requiredData(view: View, task: Task): TaskData["required"] {
 function startsFirst(view: View, { serviceId, slot }: Task): boolean {
   const service = view.table("service").get(serviceId);
   if (service === undefined) return false;
-  if (singleWriterDataOf(specOf(view, service)) !== undefined || isSingleWriterSlot(view, service, slot)) return false;
+  const onlyReads = updatesReaders(service);
+  if (
+    (singleWriterDataOf(specOf(view, service)) !== undefined && !onlyReads) ||
+    isSingleWriterSlot(view, service, slot)
+  )
+    return false;
   if (service.updateStatus?.canary) return true;
   const isRollingBack = service.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
-  return effectiveUpdateConfig(specOf(view, service), isRollingBack).order === UpdateOrder.START_FIRST;
+  return effectiveUpdateConfig(specOf(view, service), isRollingBack, onlyReads).order === UpdateOrder.START_FIRST;
 }
 
 /** The tasks that must stop before this task starts. */

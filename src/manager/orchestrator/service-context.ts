@@ -36,6 +36,7 @@ import {
   singleWriterDataOf,
   stableRevisionOf,
   statusAtMs,
+  updatesReaders,
 } from "../../model/index.js";
 import {
   addressCapacity,
@@ -191,7 +192,8 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
       return mayLackAddresses;
     },
     keptSlot: () => slotWithHome(view, service),
-    hasSingleWriter: (slot) => singleWriterDataOf(spec) !== undefined || isSingleWriterSlot(view, service, slot),
+    hasSingleWriter: (slot) =>
+      (singleWriterDataOf(spec) !== undefined && !updatesReaders(service)) || isSingleWriterSlot(view, service, slot),
     runsOtherSlots: (slot) => {
       const others = [...view.table("task").by("service", service.id)].filter(
         (task) => isWanted(task) && task.slot !== slot,

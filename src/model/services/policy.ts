@@ -60,9 +60,9 @@ export interface EffectiveUpdate {
 /**
  * The settings of an update or, while rolling back, those of a rollback. Without settings, a site starts first and
  * rolls back, and a rollback has the order of updates.
- * A task with an only copy is replaced stop-first, whatever the spec says.
+ * A task with an only copy is replaced stop-first, whatever the spec says. `onlyReads`: see `updatesReaders`.
  */
-export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean): EffectiveUpdate {
+export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean, onlyReads = false): EffectiveUpdate {
   const config = rollingBack ? spec.rollback : spec.update;
   const action = config?.isFailureActionUnset ? undefined : config?.failureAction;
   const order = askedOrder(config) ?? defaultOrder(spec);
@@ -72,10 +72,16 @@ export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean): 
     monitorMs: config?.monitor === undefined ? defaultMonitorMs : millis(config.monitor),
     maxFailureRatio: config?.maxFailureRatio ?? 0,
     failureAction: action ?? (spec.sites && !rollingBack ? UpdateFailureAction.ROLLBACK : UpdateFailureAction.PAUSE),
-    order: singleWriterDataOf(spec) === undefined ? order : UpdateOrder.STOP_FIRST,
+    order: onlyReads || singleWriterDataOf(spec) === undefined ? order : UpdateOrder.STOP_FIRST,
     isDefaultOrder: askedOrder(config) === undefined,
     isDefaultAction: action === undefined,
   };
+}
+
+/** Whether the present update replaces tasks that had only read their folders when it began. */
+export function updatesReaders({ onlyReadVersion, specVersion, updateStatus }: Service): boolean {
+  const state = updateStatus?.state ?? UpdateState.UPDATING;
+  return onlyReadVersion === specVersion && (state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED);
 }
 
 function askedOrder(config: UpdateConfig | undefined): UpdateOrder | undefined {

@@ -15,6 +15,8 @@ import { isJob, replicasOf } from "./policy.js";
 export interface SpecHistory {
   /** The spec that this one replaces. */
   readonly before?: ServiceSpec | undefined;
+  /** The old tasks only read their folders, so the update may start first. */
+  readonly mayOverlap?: boolean | undefined;
   readonly hasHome?: (dataId: string) => boolean;
 }
 
@@ -23,10 +25,8 @@ export function specWarnings(spec: ServiceSpec, history: SpecHistory = {}): read
     ...labelWarnings(spec),
     traefikWarning(spec),
     misplacedTraefikLabels(spec),
-    stopFirstWarning(spec),
-    slowHealthcheckWarning(spec),
+    ...(history.mayOverlap ? [] : [stopFirstWarning(spec), slowHealthcheckWarning(spec)]),
     separateDataWarning(withPin(spec, history.before), history),
-    otherDataWarning(spec, history),
     canaryWarning(spec),
   ].filter((warning) => warning !== undefined);
 }
@@ -64,15 +64,4 @@ function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory
       ? `The replicas of ${spec.annotations?.name} all write to the ${dataName(data.id)} on its home. That suits uploads, and destroys a database.`
       : undefined;
   return `The replicas of ${spec.annotations?.name} do not share the ${dataName(data.id)}: a replica on another node starts without its data, and replicas on one node write to the same files. The label ${dataLabel}=pin keeps all replicas with the data. For a database, put {{.Task.Slot}} into its name to give each replica its own.`;
-}
-
-/** Warns that an update swaps the data. A mistyped name gives the task a new volume, and nothing else would tell. */
-function otherDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory): string | undefined {
-  const idsOf = (each: ServiceSpec | undefined) =>
-    (each ? localDataOf(each, "", 1) : []).filter(({ isOnlyCopy }) => isOnlyCopy).map(({ id }) => id);
-  const [old, next] = [idsOf(before), idsOf(spec)];
-  const left = old.find((id) => !next.includes(id) && hasHome?.(id));
-  const fresh = next.find((id) => !old.includes(id) && !hasHome?.(id));
-  if (left === undefined || fresh === undefined) return undefined;
-  return `${spec.annotations?.name} gets the ${dataName(fresh)} in place of the ${dataName(left)}, and may start empty. The old data stays, and a rollback returns to it.`;
 }

@@ -38,7 +38,7 @@ export function folderKey(path: string): string {
   return `_${readable}-${networkRowHash(new TextEncoder().encode(path)).toString(16).padStart(12, "0")}`;
 }
 
-/** Whether a mount brings settings or scripts from the project. Many Compose files leave out their `:ro`. */
+/** Guesses from its name that a mount has settings or scripts. The guess may soften a message, and never decides data. */
 export function bringsSettings(target: string): boolean {
   return /\.(conf|cnf|cfg|ini|toml|ya?ml|sh|sql|env|template)$|\/(Caddyfile|conf\.d|docker-entrypoint[\w-]*\.d)(\/|$)/.test(
     target,

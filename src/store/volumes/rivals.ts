@@ -1,14 +1,13 @@
-// Finds the same service in another stack that writes the same files, as when one Compose file is deployed under two
-// names. Two database servers destroy the folder that they share. Different programs may share a folder. Pure.
+// Finds the services of other stacks that may write the same files, as when one Compose file is deployed under two
+// names. Two database servers destroy the folder that they share. Pure.
 
-import { getOrInsert, isStoredImage, parseImage, SwarmError, shellQuote } from "../../base/index.js";
+import { getOrInsert, isStoredImage, parseImage, shellQuote } from "../../base/index.js";
 import type { RivalFolder } from "../../gen/skep/v1/dispatcher.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   boundFolderOf,
   bringsSettings,
   cleanPath,
-  dataName,
   dataWriters,
   deepEqual,
   hasOneSlot,
@@ -28,32 +27,39 @@ import type { View } from "../view.js";
 /** @limit Volumes: folders of other stacks that a node compares with those of a task */
 const rivalFoldersMax = 200;
 
-interface Rival {
+export interface Rival {
   /** The name of the other service. */
   readonly service: string;
   /** The folder or the volume that both write. Of two nested folders, the outer one. */
   readonly id: string;
   /** The name under which the spec writes it, and the name under which the other service does. */
   readonly ids: readonly [own: string, other: string];
+  /** The path in the spec's container. */
+  readonly target: string;
+  readonly hasHome: boolean;
+  /** Both seem to run the same program. Different programs may share a folder on purpose. */
+  readonly isSameService: boolean;
 }
 
 /** Gives the path of a folder without links, as one node sees it. */
 export type RealPathOf = (id: string) => string;
 
-/** Refuses a spec that gets a rival. `before`: the spec that it replaces, whose rivals are only a problem. */
-export function requireNoRival(view: View, spec: ServiceSpec, before?: ServiceSpec, realPathOf?: RealPathOf): void {
-  const known = before ? [...rivalsOf(view, before, realPathOf)] : [];
-  const rival = [...rivalsOf(view, spec, realPathOf)].find(
+/** `before`: the spec that this spec replaces, whose rivals are only a problem. */
+export function newRivalsOf(
+  view: View,
+  spec: ServiceSpec,
+  before?: ServiceSpec,
+  realPathOf?: RealPathOf,
+): readonly Rival[] {
+  const known = before ? rivalsOf(view, before, realPathOf) : [];
+  return rivalsOf(view, spec, realPathOf).filter(
     ({ service, id }) => !known.some((each) => each.service === service && each.id === id),
   );
-  if (rival === undefined) return;
-  const text = `${rival.service} already writes the ${dataName(rival.id)}, and ${spec.annotations?.name} would change or destroy its data. Choose one:`;
-  throw new SwarmError("FailedPrecondition", [text, ...rivalRemedies(rival)].join("\n  - "));
 }
 
-export function rivalOf(view: View, spec: ServiceSpec): Rival | undefined {
-  const [first] = rivalsOf(view, spec);
-  return first;
+/** Whether the rows give a reason to think that both services write the files. */
+export function isContested(view: View, { ids, target, hasHome }: Rival): boolean {
+  return hasHome || !(bringsSettings(target) || ids.some((id) => view.table("mountedFolder").get(id)?.isOnlyRead));
 }
 
 export function rivalRemedies({ id }: Rival): readonly [string, ...string[]] {
@@ -82,41 +88,38 @@ export function foldersToResolve(view: View, spec: ServiceSpec, before?: Service
 /** Pairs the separate folders that would give the spec a rival if a link made them the same. */
 export function rivalFoldersOf(view: View, spec: ServiceSpec): readonly RivalFolder[] {
   if (![...writtenBy(spec).keys()].some(isBindFolder)) return [];
-  return [...rivalsOf(view, spec, (id) => (isBindFolder(id) ? "/same" : id))]
+  return rivalsOf(view, spec, (id) => (isBindFolder(id) ? "/same" : id))
+    .filter((rival) => rival.isSameService && !bringsSettings(rival.target) && isContested(view, rival))
     .flatMap(({ service, ids: [own, other] }) =>
       isWithin(own, other) || isWithin(other, own) ? [] : { own, other, service },
     )
     .slice(0, rivalFoldersMax);
 }
 
-function* rivalsOf(view: View, spec: ServiceSpec, realPathOf: RealPathOf = (id) => id): Iterable<Rival> {
-  const own = writtenBy(spec);
-  if (own.size === 0) return;
-  for (const service of view.table("service").all()) {
+/** Lists the same service on the same files, and any service that writes into data with a home. */
+export function rivalsOf(view: View, spec: ServiceSpec, realPathOf: RealPathOf = (id) => id): readonly Rival[] {
+  const own = [...writtenBy(spec)];
+  const isHomed = (id: string): boolean => Boolean(view.table("volume").get(id)?.home);
+  return (own.length === 0 ? [] : [...view.table("service").all()]).flatMap((service) => {
     const other = specOf(view, service);
-    if (stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) continue;
-    for (const { id, ids, isSameTarget } of overlapsOf(own, writtenBy(other), realPathOf)) {
-      // Services with different keys name one volume only on purpose.
-      if (!isBindFolder(id) && keyOf(other) !== keyOf(spec)) continue;
-      const isSameUse = isSameTarget && ids.some((each) => view.table("volume").get(each)?.home);
-      if (isSameService(spec, other, isSameUse) && mayMeet(view, spec, other)) yield { service: service.name, id, ids };
-    }
-  }
-}
-
-/** Pairs the volumes and folders that are the same, or lie inside each other. `id`: the outer one. */
-function* overlapsOf(
-  a: ReadonlyMap<string, string>,
-  b: ReadonlyMap<string, string>,
-  realPathOf: RealPathOf,
-): Iterable<Omit<Rival, "service"> & { readonly isSameTarget: boolean }> {
-  for (const [first, target] of a) {
-    for (const [second, otherTarget] of b) {
-      const [id, inner] = realPathOf(first).length < realPathOf(second).length ? [first, second] : [second, first];
-      if (isWithin(realPathOf(inner), realPathOf(id)))
-        yield { id, ids: [first, second], isSameTarget: target === otherTarget };
-    }
-  }
+    if (stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) return [];
+    return [...writtenBy(other)].flatMap(([theirs, theirTarget]) =>
+      own.flatMap(([mine, target]): Rival | readonly [] => {
+        const ids = [mine, theirs] as const;
+        const outer = ids.filter((id) => ids.every((each) => isWithin(realPathOf(each), realPathOf(id))));
+        const id = outer.at(-1);
+        if (id === undefined || !mayMeet(view, spec, other)) return [];
+        const hasHome = ids.some(isHomed);
+        // Services with different keys name one volume only on purpose.
+        const isSame =
+          (isBindFolder(id) || keyOf(other) === keyOf(spec)) &&
+          isSameService(spec, other, hasHome && target === theirTarget);
+        return isSame || outer.some(isHomed)
+          ? { service: service.name, id, ids, target, hasHome, isSameService: isSame }
+          : [];
+      }),
+    );
+  });
 }
 
 /**
@@ -158,8 +161,7 @@ export function writtenBy(spec: ServiceSpec): ReadonlyMap<string, string> {
     const written = writtenDataOf(spec, spec.annotations?.name).flatMap(({ id: name, mount, place, scope }) => {
       const { target, volume } = mount;
       const id = boundFolderOf(volume?.driver?.options ?? {}) ?? name;
-      if (place !== "local" || scope === "task" || !holdsData(id) || bringsSettings(target) || volume?.subpath)
-        return [];
+      if (place !== "local" || scope === "task" || !holdsData(id) || volume?.subpath) return [];
       if (isBindFolder(id)) return [[cleanPath(id), target] as const];
       return hasOneSlot(spec) ? [[id, target] as const] : [];
     });

@@ -65,6 +65,7 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   [/^POST .*\/move\/journal\//, () => ({ body: { a: 1 }, query: { version: "0" } })],
   [/\/services\/plan$/, plan],
   [/\/stacks\/plan$/, stackPlan],
+  [/\/data-plan$/, () => ({ body: { Services: [], Prune: true, Folders: { "/srv/shop/data": "/data" } } })],
   [/\/stacks\/.*\/lock$/, () => ({ body: { Commit: "9f3c2ab", Subject: "a", Dirty: true, Message: "b" } })],
   [
     /\/stacks\/.*\/deploy$/,
@@ -74,7 +75,9 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   [/\/stacks\/.*\/unlock$/, () => ({ query: { lock: "a" }, body: { Result: "failed" } })],
   [
     /\/stacks\/.*\/rollback/,
-    ({ random }) => ({ body: { To: 1, ...some(random, { Except: ["web"], Force: true, Message: "a" }) } }),
+    ({ random }) => ({
+      body: { To: 1, ...some(random, { Except: ["web"], Force: true, Allow: ["data"], Message: "a" }) },
+    }),
   ],
   [/\/services\/.*\/rollback$/, () => ({ query: { to: "1" } })],
   [

@@ -1,13 +1,9 @@
 // What a deploy does when a mount of the file differs from the mount in the swarm.
 
 import { expect, test } from "vitest";
-import type { CommandContext } from "../../../src/cli/command.js";
-import { folderChanges, judgeFolderChange } from "../../../src/cli/commands/stack/folder-changes.js";
-import { withKeptFolders } from "../../../src/cli/commands/stack/folders.js";
-import type { FolderContent, Service } from "../../../src/docker/index.js";
-import { folderKey } from "../../../src/model/index.js";
+import { decodeService, parseJson, Reader, toJson } from "../../../src/docker/index.js";
+import { type DataFacts, findingText, folderKey, judgeLeftData } from "../../../src/model/index.js";
 import { load } from "../../compose/support.js";
-import { fakeWorld } from "../support/world.js";
 
 async function stackIn(user: string, mounts: string, key = "db") {
   const [HOME, PWD] = [`/${user}`, `/${user}/app`];
@@ -15,48 +11,68 @@ async function stackIn(user: string, mounts: string, key = "db") {
   return (await load(file, { name: "demo", workingFolder: PWD, env: { HOME, PWD } })).stack();
 }
 
-async function changesOf(before: string, after: string, key?: string) {
-  const members = (await stackIn("alice", before)).services.map(({ spec }) => ({ Spec: spec }) as Service);
-  return folderChanges(await stackIn("bob", after, key), members, []);
+/** `old` and `next`: the content of Alice's folders and of all others, and optionally their paths without links. */
+async function findingsOf(before: string, after: string, { key = "db", old = "files", next = "missing" } = {}) {
+  const stacks = [await stackIn("alice", before), await stackIn("bob", after, key)] as const;
+  const [was = [], is = []] = stacks.map(({ services }) =>
+    services.map(({ spec }) => decodeService(Reader.of(parseJson(toJson(spec)), "Spec"))),
+  );
+  const wordsOn = (id: string) => (id.startsWith("/alice") ? old : next).split(" ");
+  const facts: DataFacts = {
+    contentOf: (id) => wordsOn(id)[0]?.replace("unchanged", "files") as ReturnType<DataFacts["contentOf"]>,
+    realPathOf: (id) => wordsOn(id)[1] ?? id,
+    isWritten: (id) => wordsOn(id)[0] !== "unchanged",
+    hasHome: () => false,
+    formerFolderOf: () => undefined,
+  };
+  return judgeLeftData({ cause: "deploy", before: was, after: is, staying: [], ends: stacks[1].folders }, [], facts);
+}
+
+async function verdictsOf(...args: Parameters<typeof findingsOf>) {
+  return (await findingsOf(...args)).map(({ keeps, remedies }) => keeps?.from ?? (remedies ? "refuse" : "warn"));
 }
 
 test.each([
-  ["./data:/d", "./data:/d", ["checkout /alice/app/data"]],
-  ["./data:/d", "./data-$COMPOSE_PROJECT_NAME:/d", ["deeper /alice/app/data"]],
-  ["./data:/d", "./data:/other", ["checkout /alice/app/data"]],
-  ["../data:/d", "../data:/d", ["checkout /alice/data"]],
-  ["~/data:/d", "~/data:/d", ["checkout /alice/data"]],
-  ["$PWD/data:/d", "$PWD/data:/d", ["checkout /alice/app/data"]],
-  ["./data:/d, ./x/data:/x", "./data:/d, ./x/data:/x", ["checkout /alice/app/data", "checkout /alice/app/x/data"]],
-  ["./data:/d", "./data/shop:/d", ["deeper /alice/app/data"]],
-  ["./data:/d", "data:/d", ["volume /alice/app/data"]],
-  ["./data:/d", "/mnt/data:/d", []],
-  ["./data:/d", "./other:/d", []],
-  [".:/app", ".:/app", []],
+  ["./data:/d", "./data:/d", ["/alice/app/data"]],
+  ["./data:/d", "./data-$COMPOSE_PROJECT_NAME:/d", ["refuse"]],
+  ["./data:/d", "./data:/other", ["/alice/app/data"]],
+  ["../data:/d", "../data:/d", ["/alice/data"]],
+  ["~/data:/d", "~/data:/d", ["/alice/data"]],
+  ["$PWD/data:/d", "$PWD/data:/d", ["/alice/app/data"]],
+  ["./data:/d, ./x/data:/x", "./data:/d, ./x/data:/x", ["/alice/app/data", "/alice/app/x/data"]],
+  ["./data:/d", "./data/shop:/d", ["refuse"]],
+  ["./data:/d", "data:/d", ["refuse"]],
+  ["./data:/d", "/mnt/data:/d", ["refuse"]],
+  ["./data:/d", "./other:/d", ["warn"]],
+  ["./data:/d", "'./data:/d:ro'", ["warn"]],
+  ["./data:/d", "", ["warn"]],
   ["'./html:/d:ro'", "'./html:/d:ro'", []],
-  ["./a.conf:/etc/a.conf", "./a.conf:/etc/a.conf", []],
-])("%s from one checkout, and then %s from another", async (before, after, expected) => {
-  expect((await changesOf(before, after)).map(({ kind, from }) => `${kind} ${from}`)).toEqual(expected);
+  ["./a.conf:/etc/a.conf", "./a.conf:/etc/a.conf", ["/alice/app/a.conf"]],
+])("%s with written files, and then %s from another checkout", async (before, after, expected) => {
+  expect(await verdictsOf(before, after)).toEqual(expected);
 });
 
 test("a service with a new key finds the folder of the old key", async () => {
-  expect(await changesOf("./data:/d", "./data:/d", "postgres")).toMatchObject([{ from: "/alice/app/data" }]);
+  expect(await verdictsOf("./data:/d", "./data:/d", { key: "postgres" })).toEqual(["/alice/app/data"]);
 });
 
 test.each([
-  ["files", "missing", "keep"],
-  ["files", "blank", "keep"],
-  ["unknown", "unknown", "keep"],
-  ["missing", "missing", "keep"],
-  ["missing", "files", "change"],
-  ["files /shared", "files /shared", "change"],
-  ["files /a", "files /b", "refuse"],
-  ["unknown", "files /b", "refuse"],
+  ["files", "missing", ["/alice/app/data"]],
+  ["files", "blank", ["/alice/app/data"]],
+  ["unchanged", "missing", ["/alice/app/data"]],
+  ["unknown", "unknown", ["/alice/app/data"]],
+  ["missing", "missing", ["/alice/app/data"]],
+  ["missing", "files", []],
+  ["unchanged", "files", []],
+  ["files /shared", "files /shared", []],
+  ["files /a", "files /b", ["refuse"]],
+  ["unknown", "files /b", ["refuse"]],
 ])("an old folder with '%s' and a new folder with '%s': %s", async (old, next, expected) => {
-  const contentOf = (text: string) => ({ Content: text.split(" ")[0], RealPath: text.split(" ")[1] }) as FolderContent;
-  const [change] = await changesOf("./data:/d", "./data:/d");
-  const verdict = change && judgeFolderChange(change, [contentOf(old), contentOf(next)]);
-  expect(typeof verdict === "object" ? "refuse" : verdict).toBe(expected);
+  expect(await verdictsOf("./data:/d", "./data:/d", { old, next })).toEqual(expected);
+});
+
+test("a settings file that has changed follows the checkout with a warning, because a user may have edited it", async () => {
+  expect(await verdictsOf("./a.conf:/a.conf", "./a.conf:/a.conf", { next: "files" })).toEqual(["warn"]);
 });
 
 test.each([
@@ -81,23 +97,6 @@ test("a folder's backups keep their name, and similar paths get different names"
 });
 
 test("a suggested command quotes a path with a space", async () => {
-  const [change = expect.unreachable()] = await changesOf("./my data:/d", "data:/d");
-  const verdict = judgeFolderChange(change, [
-    { Name: change.from, Content: "files" },
-    { Name: change.to, Content: "missing" },
-  ]);
-  expect(verdict).toEqual({ refusal: expect.stringContaining('skep volume convert "/alice/app/my data" ') });
-});
-
-test.each([
-  [undefined, true],
-  ["shop_data", false],
-])("a deploy on a folder converted to %s recommends a conversion: %s", async (ConvertedTo, recommends) => {
-  const world = fakeWorld({ transport: () => expect.unreachable() });
-  const client = {
-    negotiate: async () => ({ isSkep: true }),
-    get: async () => [{ Name: "/alice/app/data", ConvertedTo }],
-  };
-  await withKeptFolders(await stackIn("alice", "./data:/d"), [], { client, world } as unknown as CommandContext);
-  expect(world.err().includes("volume convert")).toBe(recommends);
+  const texts = (await findingsOf("./my data:/d", "data:/d")).map(findingText);
+  expect(texts).toEqual([expect.stringContaining('skep volume convert "/alice/app/my data" ')]);
 });

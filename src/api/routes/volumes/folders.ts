@@ -1,15 +1,23 @@
-// /skep/v1/folders/inspect and /skep/v1/volumes/{path}/convert: bind folders as data. Docker has no such calls.
+// /skep/v1/folders/inspect, …/stacks/{name}/data-plan and …/volumes/{path}/convert: bind folders as data. Docker has no
+// such calls.
 
-import { type FolderContent, type FolderConversion } from "../../../docker/index.js";
-import { NodeState } from "../../../gen/skep/v1/objects.js";
-import { planConversion, type View } from "../../../manager/control/index.js";
+import {
+  type DataPlan,
+  decodeService,
+  encodeFinding,
+  type FolderContent,
+  type FolderConversion,
+  stackLabel,
+} from "../../../docker/index.js";
+import { type Mount, ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { judgeDataChange, type NodeFacts, planConversion, Stack, specOf } from "../../../manager/control/index.js";
 import {
   isBindFolder,
-  isBlankFolder,
   isFolderPath,
   isVolumeName,
-  type NodeCopies,
   requireGrants,
+  stackOf,
+  writtenDataOf,
 } from "../../../model/index.js";
 import type { DeployerRule } from "../../access/deployer-rules.js";
 import { archiveAnswer } from "../../archive-answer.js";
@@ -19,11 +27,14 @@ import { type ApiResponse, jsonText } from "../../http.js";
 import { atLeader, type Route, streamAtLeader } from "../../route.js";
 import { invalid } from "../../texts.js";
 import { leaderPart } from "../../to-leader.js";
+import { withNodeFacts } from "../../volumes/judge.js";
 import { requireNodeVolumes } from "../../volumes/nodes.js";
 
 /** @limit Volumes: folders that one deploy compares with their earlier paths */
 const namesMax = 1_000;
-/** @limit Volumes: a node's time to look at the folders of a deploy or a conversion */
+/** @limit Volumes: mounts of a stack whose data a deploy judges */
+const mountsMax = 2_000;
+/** @limit Volumes: a node's time to look at the folder of a conversion */
 const lookTimeoutMs = 8_000;
 
 /** A deployer learns only about the folders that it may mount. */
@@ -36,15 +47,57 @@ const mayMountAll: DeployerRule = {
   },
 };
 
+const plansData: DeployerRule = {
+  check(deployer, call) {
+    deployer.requireStack("each such plan", call.id);
+    const { services } = new Stack(deployer.view, call.id);
+    for (const spec of specsIn(call)) {
+      const name = spec.annotations?.name ?? "";
+      const [present, mounts] = [services.get(name), writtenDataOf(spec).map(({ mount }) => mount) as readonly Mount[]];
+      // The rest of the spec may name networks and secrets that the deploy has yet to make.
+      const asked = { annotations: { name, labels: { [stackLabel]: call.id } }, task: { container: { mounts } } };
+      deployer.requireAsked(ServiceSpec.fromPartial(asked), present && specOf(deployer.view, present));
+    }
+  },
+  specs: (call) => ({ stored: [], asked: specsIn(call) }),
+};
+
 export const folderRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/folders/inspect", ["plan", "volume", "deploy", mayMountAll], inspect),
+  atLeader("POST", "/skep/v1/stacks/{id}/data-plan", ["plan", "stack", "deploy", plansData], planData),
   streamAtLeader("POST", "/skep/v1/volumes/{id}/convert", ["convert", "volume", "admin"], convert),
 ];
 
 async function inspect(call: LeaderCall): Promise<ApiResponse> {
   const names = namesIn(call);
-  const answers = names.length === 0 ? [] : await requireNodeVolumes(call).list({ names, withinMs: lookTimeoutMs });
-  return jsonText(JSON.stringify(names.map((name) => contentOf(call.control.view, name, answers))));
+  const describe = (Name: string, facts: NodeFacts): FolderContent => {
+    const Content = facts.contentOf(Name);
+    return { Name, Content, ...(Content === "files" && { RealPath: facts.realPathOf(Name) }) };
+  };
+  return jsonText(JSON.stringify(await withNodeFacts(call, (facts) => names.map((name) => describe(name, facts)))));
+}
+
+async function planData(call: LeaderCall): Promise<ApiResponse> {
+  const { view } = call.control;
+  const [after, body] = [specsIn(call), readBody(call.request, "DataPlanRequest")];
+  const stack = new Stack(view, call.id);
+  const before = [...stack.services.values()].map((service) => specOf(view, service));
+  const orphans = before.filter((spec) => !after.some((each) => each.annotations?.name === spec.annotations?.name));
+  const ends = new Map(Object.entries(body.textMap("Folders")));
+  const change = { cause: "deploy", before, after, staying: body.flag("Prune") ? [] : orphans, ends } as const;
+  const findings = await withNodeFacts(call, (facts) => judgeDataChange(view, change, facts));
+  const answer: DataPlan = { Findings: findings.map(encodeFinding) };
+  return jsonText(JSON.stringify(answer));
+}
+
+function specsIn({ request, id }: LeaderCall): readonly ServiceSpec[] {
+  const body = readBody(request, "DataPlanRequest");
+  const specs = body.objects("Services").map((each) => decodeService(each));
+  const mounts = specs.flatMap(({ task }) => task?.container?.mounts ?? []);
+  if (Math.max(specs.length, mounts.length, Object.keys(body.textMap("Folders")).length) > mountsMax)
+    throw invalid(`a request has at most ${mountsMax} services, mounts and folders`);
+  if (specs.some((spec) => stackOf(spec) !== id)) throw invalid("Services: each service needs the label of the stack");
+  return specs;
 }
 
 function namesIn({ request }: LeaderCall): readonly string[] {
@@ -53,19 +106,6 @@ function namesIn({ request }: LeaderCall): readonly string[] {
   const odd = names.find((name) => !isFolderPath(name) && !isVolumeName(name));
   if (odd === undefined) return names;
   throw invalid(`Names: ${JSON.stringify(printable(odd))} is neither an absolute path nor the name of a volume`);
-}
-
-function contentOf(view: View, Name: string, answers: readonly NodeCopies[]): FolderContent {
-  const copies = answers.flatMap(({ copies = [] }) => copies.filter(({ name }) => name === Name));
-  const filled = copies.find((copy) => !isBlankFolder(copy));
-  if (filled) return { Name, Content: "files", RealPath: filled.realPath ?? Name };
-  const home = view.table("volume").get(Name)?.home;
-  const isUnknown = home
-    ? !answers.some(({ node, unanswered }) => node.id === home && !unanswered)
-    : answers.some(
-        ({ node, unanswered }) => unanswered && node.description?.engine && node.status?.state !== NodeState.DOWN,
-      );
-  return { Name, Content: isUnknown ? "unknown" : copies.length > 0 ? "blank" : "missing" };
 }
 
 async function convert(call: LeaderCall): Promise<ApiResponse> {

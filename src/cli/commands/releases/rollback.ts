@@ -21,6 +21,7 @@ export const rollback = verb({
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: {
+    allow: words('Override only these refusals ("data", "room")'),
     detach: toggle("Exit at once, instead of waiting for the stack to converge", { short: "d" }),
     except: words("Leave this service as it is", { offers: { names: ["service"] } }),
     force: toggle("Also return services to their earlier volumes, or stop tasks that no node can replace"),
@@ -34,6 +35,7 @@ export const rollback = verb({
     checkStackName(stack);
     const body: StackRollbackRequest = {
       Except: flags.except ?? [],
+      ...(flags.allow && { Allow: flags.allow }),
       Force: flags.force === true,
       Message: flags.message ?? "",
     };

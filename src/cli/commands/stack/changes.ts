@@ -11,7 +11,7 @@ import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { requireKnownLabels } from "../service/label-flags.js";
 import type { ReadStack } from "./files.js";
-import { withKeptFolders } from "./folders.js";
+import { judgeData } from "./folders.js";
 import { Images } from "./images.js";
 import { byName, listStackObjects, objectName } from "./members.js";
 import { withErrorOrigin } from "./origin.js";
@@ -57,6 +57,8 @@ export interface StackChanges {
   /** Services of the stack that the file no longer has. */
   readonly orphans: readonly Service[];
   readonly takeover: Takeover;
+  /** What the deploy does to data. The leader repeats some of them for single services. */
+  readonly warnings: readonly string[];
 }
 
 interface StackFacts {
@@ -86,7 +88,11 @@ export async function stackChanges(
   const images = new Images({ resolve, sendsAuth: flags["with-registry-auth"] === true }, parts);
   const known = new Map(members.map((service) => [objectName(service), service]));
   const files = new ProjectFiles(members, { isPlan: flags.isPlan === true, isQuiet: flags.quiet === true }, parts);
-  const kept = await withKeptFolders(await files.withCopies(stack), members, parts);
+  const {
+    stack: kept,
+    warnings,
+    denial,
+  } = await judgeData(await files.withCopies(stack), members, flags.prune === true, parts);
   const candidates = await Promise.all(kept.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));
@@ -100,6 +106,7 @@ export async function stackChanges(
     unsentFiles: files.unsent,
   };
   for (const candidate of candidates) facts.earlier.set(candidate.name, await planServiceChange(candidate, facts));
+  if (denial) throw denial;
   const orphans = members.filter((service) => !wanted.has(objectName(service)));
   const pruned = flags.prune === true ? orphans : [];
   for (const orphan of pruned) await requireRightToRemove(orphan, client);
@@ -109,7 +116,7 @@ export async function stackChanges(
   );
   const takeover = await stack.takeover(present);
   for (const warning of takeover.warnings) parts.world.stderr.write(`WARNING: ${warning}\n`);
-  return { resources, takeover, services, orphans };
+  return { resources, takeover, services, orphans, warnings };
 }
 
 /** Checks the right to remove a service by asking for a plan, which needs the same rights. */

@@ -5,6 +5,7 @@ import { toggle } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
 import { deployAsRelease, releaseFlags } from "../releases/deploy.js";
+import { warn } from "../volumes/words.js";
 import { buildFlags, withBuiltImages } from "./builds.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
 import { Deployment, type DeploymentOptions } from "./deployment.js";
@@ -14,6 +15,7 @@ import { capacityLossError } from "./losses.js";
 import { objectName } from "./members.js";
 import { applyResources } from "./resources.js";
 import { sendService } from "./send.js";
+import type { ServiceChange } from "./service-change.js";
 import { withPayloadIds } from "./specs.js";
 
 export const deploy = verb({
@@ -45,6 +47,7 @@ export const deploy = verb({
     const prepare = async (parts: CommandContext): Promise<Prepared> => {
       const stack = await withBuiltImages(read, flags, parts);
       const changes = await stackChanges(stack, flags, parts);
+      warn(changes.warnings, world);
       const refusal = flags.force === true ? undefined : capacityLossError(changes, prunes);
       if (refusal !== undefined) throw new CliError(refusal);
       return { stack, changes, options };
@@ -79,5 +82,6 @@ async function apply(
   const likewise = others.length === 0 ? "" : `. Likewise: ${others.join(", ")}`;
   if (first) world.stderr.write(`WARNING: the service ${first} is not in the file: --prune removes it${likewise}\n`);
   const sent = services.map((change) => ({ ...change, spec: withPayloadIds(change.spec, ids) }));
-  return new Deployment({ ...options, changes: sent, verb: "deploy", send: sendService }, parts).run(lost);
+  const send = (change: ServiceChange, context: CommandContext) => sendService(change, context, changes.warnings);
+  return new Deployment({ ...options, changes: sent, verb: "deploy", send }, parts).run(lost);
 }

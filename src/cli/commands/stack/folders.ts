@@ -1,96 +1,138 @@
-// Keeps a stack's services with the folders that hold their data. `./data` has another path in each checkout, so a
-// deploy from a colleague's folder or from CI would otherwise start the database empty.
+// Asks the leader what a deploy would do to the stack's data. Only this machine knows which paths were relative.
 
-import { shellQuote } from "../../../base/index.js";
 import type { Stack } from "../../../compose/index.js";
-import type { FolderContent, Service, ServiceSpec } from "../../../docker/index.js";
-import { isBindFolder, isFolderPath, isVolumeName, isWithin } from "../../../model/index.js";
+import {
+  type DataPlan,
+  decodeService,
+  encodeFinding,
+  type FolderContent,
+  parseJson,
+  Reader,
+  type Service,
+  type ServiceSpec,
+  toJson,
+} from "../../../docker/index.js";
+import {
+  isBindFolder,
+  isFolderPath,
+  isVolumeName,
+  isWithin,
+  judgeLeftData,
+  writtenDataOf,
+} from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { CliError, hasCode } from "../../errors.js";
+import { CliError, DaemonError, hasCode } from "../../errors.js";
 import { fetchVolumeRecords } from "../node/plan.js";
+import { stackPath } from "../releases/path.js";
 import { warn } from "../volumes/words.js";
-import { dataMountsOf, type FolderChange, folderChanges, judgeFolderChange } from "./folder-changes.js";
 import { withContainer } from "./specs.js";
 
-/** `members`: the stack's services in the swarm. @throws CliError if a service would leave its data */
-export async function withKeptFolders<S extends Stack>(
+type Finding = DataPlan["Findings"][number];
+
+export interface JudgedStack<S> {
+  /** Its services keep the folders that hold their data. */
+  readonly stack: S;
+  readonly warnings: readonly string[];
+  /** The leader did not answer a deployer. The plan of each service comes first, because it names the line. */
+  readonly denial?: DaemonError;
+}
+
+/** `members`: the stack's services in the swarm. @throws CliError with all refusals, after it has printed all warnings */
+export async function judgeData<S extends Stack>(
   stack: S,
   members: readonly Service[],
+  prunes: boolean,
   { client, world }: CommandContext,
-): Promise<S> {
-  const sourcesOf = (spec: ServiceSpec) => dataMountsOf(spec).map(({ Source = "" }) => Source);
-  const present = new Set(members.flatMap(({ Spec }) => sourcesOf(Spec)));
-  const wanted = new Set(stack.services.flatMap(({ spec }) => sourcesOf(spec)));
-  if (![...present, ...wanted].some(isBindFolder)) return stack;
-  const records = await fetchVolumeRecords(client);
-  const kept = await keptFolders(folderChanges(stack, members, records), client);
-  const converted = records.filter(({ ConvertedTo }) => ConvertedTo).map(({ Name }) => Name);
-  const known = new Set([...present, ...kept.keys(), ...converted]);
-  const [added] = [...wanted].filter((path) => stack.folders.has(path) && !known.has(path));
-  warn([...[...kept.values()].map(keptText), ...(added ? [addedText(added)] : [])], world);
-  if (kept.size === 0) return stack;
-  return {
+): Promise<JudgedStack<S>> {
+  const specs = [...members.map(({ Spec }) => Spec), ...stack.services.map(({ spec }) => spec)];
+  if (!specs.some(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts?.length)) return { stack, warnings: [] };
+  const first = await askJudge(stack, members, prunes, client).catch((error: unknown) =>
+    error instanceof DaemonError && error.status === 403 ? error : Promise.reject(error),
+  );
+  if (first instanceof DaemonError) return { stack, warnings: [], denial: first };
+  // A service comes after its pre_start steps, and should give its name to the message.
+  const keeping = [
+    ...new Map(first.flatMap((each) => (each.Keeps ? [[toJson(each.Keeps), each] as const] : []))).values(),
+  ];
+  const kept = keeping.flatMap(({ Keeps }) => Keeps ?? []);
+  const judged = {
     ...stack,
-    services: stack.services.map((service) => ({ ...service, spec: withSources(service.spec, kept) })),
+    services: stack.services.map((each) => ({ ...each, spec: withSources(each.spec, kept) })),
   };
+  const torn = keeping.flatMap(({ Service, Keeps }) => {
+    const other = kept.find(({ To }) => To === Keeps?.To)?.From;
+    const Message = `the data of ${Keeps?.To} may be in ${Keeps?.From} or in ${other}. Write the right path into the file.`;
+    return other === Keeps?.From ? [] : { Service, Message, Refuses: true };
+  });
+  const findings =
+    torn.length > 0
+      ? torn
+      : kept.length > 0
+        ? [...keeping, ...(await askJudge(judged, members, prunes, client))]
+        : first;
+  const warnings = [...new Set(findings.filter(({ Refuses }) => !Refuses).map(({ Message }) => Message))];
+  const originOf = (name: string) => stack.services.find((each) => each.name === name)?.origin ?? name;
+  const refusals = findings
+    .filter(({ Refuses }) => Refuses)
+    .map((each) => `${originOf(each.Service)}: ${each.Message}`);
+  if (refusals.length === 0) return { stack: judged, warnings };
+  warn(warnings, world);
+  throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
 }
 
-/** By the path in the file. */
-async function keptFolders(
-  changes: readonly FolderChange[],
+async function askJudge(
+  stack: Stack,
+  members: readonly Service[],
+  Prune: boolean,
   client: Client,
-): Promise<ReadonlyMap<string, FolderChange>> {
-  const contentOf = await inspectFolders(
-    changes.flatMap(({ from, to }) => [from, to]),
-    client,
-  );
-  const kept = new Map<string, FolderChange>();
-  const refusal = (text: string) => new CliError(`${text}\nNothing was changed.`);
-  // A service comes after its pre_start steps, and should give its name to the messages.
-  for (const change of changes.toReversed()) {
-    const { service, from, to } = change;
-    const verdict = judgeFolderChange(change, [contentOf(from), contentOf(to)]);
-    if (typeof verdict === "object") throw refusal(verdict.refusal);
-    if (verdict === "change") continue;
-    const other = kept.get(to)?.from ?? from;
-    if (other !== from)
-      throw refusal(
-        `${service.origin}: the data of ${to} may be in ${from} or in ${other}. Write the right path into the file.`,
-      );
-    if (!kept.has(to)) kept.set(to, change);
+): Promise<readonly Finding[]> {
+  const body = { Services: stack.services.map(({ spec }) => spec), Prune, Folders: Object.fromEntries(stack.folders) };
+  try {
+    return (await client.post<DataPlan>(stackPath(stack.name, "data-plan"), { body })).Findings;
+  } catch (error) {
+    if (!hasCode(error, "unknown-route")) throw error;
+    return judgeForOlderLeader(stack, members, client);
   }
-  return kept;
 }
 
-async function inspectFolders(names: readonly string[], client: Client): Promise<(name: string) => FolderContent> {
-  const Names = [...new Set(names)].filter(
-    (name) => (isFolderPath(name) || isVolumeName(name)) && !name.includes("{{"),
+/** An older leader cannot tell whether a task has written a folder, so each folder with files counts. @compat 0.5 */
+async function judgeForOlderLeader(
+  stack: Stack,
+  members: readonly Service[],
+  client: Client,
+): Promise<readonly Finding[]> {
+  const decode = (spec: ServiceSpec) => decodeService(Reader.of(parseJson(toJson(spec)), "Spec"));
+  const [before, after] = [members.map(({ Spec }) => decode(Spec)), stack.services.map(({ spec }) => decode(spec))];
+  const ids = [...before, ...after].flatMap((spec) => writtenDataOf(spec).map(({ id }) => id));
+  if (!ids.some(isBindFolder)) return [];
+  const records = await fetchVolumeRecords(client);
+  const removed = records.flatMap(({ Name: id, FormerService: service, Home }) =>
+    service && Home && stack.services.some(({ name }) => name === service) ? { service, id, target: "" } : [],
   );
-  const ask = () =>
-    client.post<readonly FolderContent[]>("/skep/v1/folders/inspect", { body: { Names } }).catch((error: unknown) => {
-      // Without an answer, each service keeps its folder. @compat 0.4
-      if (hasCode(error, "unknown-route")) return [];
-      throw error;
-    });
-  const found = Names.length === 0 ? [] : await ask();
-  return (Name) => found.find((each) => each.Name === Name) ?? { Name, Content: "unknown" };
+  const Names = [...new Set([...ids, ...removed.map(({ id }) => id)])].filter(
+    (id) => isFolderPath(id) || isVolumeName(id),
+  );
+  const found = await client
+    .post<readonly FolderContent[]>("/skep/v1/folders/inspect", { body: { Names } })
+    .catch((error: unknown) => (hasCode(error, "unknown-route") ? [] : Promise.reject(error)));
+  const answerOn = (id: string) => found.find(({ Name }) => Name === id);
+  const findings = judgeLeftData({ cause: "deploy", before, after, staying: before, ends: stack.folders }, removed, {
+    contentOf: (id) => answerOn(id)?.Content ?? "unknown",
+    realPathOf: (id) => answerOn(id)?.RealPath ?? id,
+    isWritten: () => true,
+    hasHome: (id) => records.some(({ Name, Home }) => Name === id && Home),
+    formerFolderOf: (id) => records.find(({ ConvertedTo }) => ConvertedTo === id)?.Name,
+  });
+  return findings.map(encodeFinding);
 }
 
 /** Readers follow the writer, also those that mount only a part of its folder. */
-function withSources(spec: ServiceSpec, kept: ReadonlyMap<string, FolderChange>): ServiceSpec {
+function withSources(spec: ServiceSpec, kept: readonly NonNullable<Finding["Keeps"]>[]): ServiceSpec {
   const Mounts = spec.TaskTemplate.ContainerSpec?.Mounts?.map((mount) => {
     const { Source = "" } = mount;
-    const change = kept.get(Source) ?? [...kept.values()].find(({ to }) => isWithin(Source, to));
-    return change ? { ...mount, Source: change.from + Source.slice(change.to.length) } : mount;
+    const folder = kept.find(({ To }) => To === Source) ?? kept.find(({ To }) => isWithin(Source, To));
+    return folder ? { ...mount, Source: folder.From + Source.slice(folder.To.length) } : mount;
   });
   return Mounts ? withContainer(spec, { Mounts }) : spec;
-}
-
-function keptText({ service, from, to }: FolderChange): string {
-  return `${service.name} keeps its data in ${from}, and does not get ${to}. Do not delete that folder. 'skep volume convert ${shellQuote(from)}' makes the data independent of any checkout.`;
-}
-
-function addedText(path: string): string {
-  return `the folder ${path} cannot move to another node, and is lost if someone deletes the project. 'skep volume convert ${shellQuote(path)}' turns it into a named volume.`;
 }

@@ -10,6 +10,7 @@ import { fetchVolumeRecords } from "../node/plan.js";
 import { renderOne } from "../render-one.js";
 import { dataName } from "../service/data-text.js";
 import { planLines } from "../service/plan-text.js";
+import { warn } from "../volumes/words.js";
 import { buildFlags, type PlannedBuild, planBuilds, withoutMissingSources, withPresentImages } from "./builds.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
 import { fileFlags, readStack } from "./files.js";
@@ -30,6 +31,11 @@ export const plan = verb({
     const builds = await planBuilds(buildable, flags, { client, world });
     const stack = await withPresentImages(buildable, flags, { client, world });
     const changes = await stackChanges(stack, { ...flags, isPlan: true }, { client, world });
+    const planned = changes.services.flatMap(({ action, plan }) => (action === "keep" ? [] : plan.Warnings));
+    warn(
+      changes.warnings.filter((text) => !planned.includes(text)),
+      world,
+    );
     const records = flags.prune === true && changes.orphans.length > 0 ? await fetchVolumeRecords(client) : [];
     const Steps = [...builds.map(buildStep), ...planSteps(changes, flags.prune === true, records)];
     const Refusal = flags.force === true ? undefined : capacityLossError(changes, flags.prune === true);

@@ -14,12 +14,16 @@ import { withErrorOrigin } from "./origin.js";
 import { type ServiceChange } from "./service-change.js";
 import { wholeSpecPrefix, withClientLabel } from "./specs.js";
 
-/** Returns the id of the service. */
-export async function sendService(change: ServiceChange, { client, world }: CommandContext): Promise<string> {
+/** Returns the id of the service. `said`: the warnings that the deploy has printed. */
+export async function sendService(
+  change: ServiceChange,
+  { client, world }: CommandContext,
+  said: readonly string[],
+): Promise<string> {
   const { action, name, present, spec, auth } = change;
   const request = { body: withClientLabel(spec), headers: auth === undefined ? {} : { "X-Registry-Auth": auth } };
   const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
-    Warnings?.forEach((text) => world.stderr.write(`${text}\n`));
+    Warnings?.filter((text) => !said.includes(text)).forEach((text) => world.stderr.write(`${text}\n`));
   if (present?.Stopped && action === "keep") {
     // An update would run a completed job again.
     world.stdout.write(`Starting service ${name}\n`);

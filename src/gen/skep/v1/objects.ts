@@ -377,7 +377,11 @@ export interface Service {
     | string
     | undefined;
   /** The credential or the task that may attach to that job. Empty: an admin without a credential. */
-  readonly oneOffOwner?: string | undefined;
+  readonly oneOffOwner?:
+    | string
+    | undefined;
+  /** Equals `spec_version` if the tasks only read their folders when that spec was stored. Its update may start first. */
+  readonly onlyReadVersion?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2417,6 +2421,7 @@ function createBaseService(): Service {
     stoppedAt: undefined,
     oneOffOf: undefined,
     oneOffOwner: undefined,
+    onlyReadVersion: undefined,
   };
 }
 
@@ -2490,6 +2495,9 @@ export const Service = {
     }
     if (message.oneOffOwner !== undefined) {
       writer.uint32(4418).string(message.oneOffOwner);
+    }
+    if (message.onlyReadVersion !== undefined) {
+      writer.uint32(5280).uint64(message.onlyReadVersion);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2663,6 +2671,13 @@ export const Service = {
 
           message.oneOffOwner = reader.string();
           continue;
+        case 660:
+          if (tag !== 5280) {
+            break;
+          }
+
+          message.onlyReadVersion = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2723,6 +2738,7 @@ export const Service = {
       : undefined;
     message.oneOffOf = object.oneOffOf ?? undefined;
     message.oneOffOwner = object.oneOffOwner ?? undefined;
+    message.onlyReadVersion = object.onlyReadVersion ?? undefined;
     return message;
   },
 };

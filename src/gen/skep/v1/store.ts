@@ -30,7 +30,7 @@ import {
 } from "./objects.js";
 import { Protection } from "./protection.js";
 import { LeftGuards, Release, StackLock } from "./releases.js";
-import { LeftFolders, Volume } from "./volume.js";
+import { LeftFolders, MountedFolder, Volume } from "./volume.js";
 
 export const protobufPackage = "skep.v1";
 
@@ -59,6 +59,7 @@ export const Table = {
   RELEASE: 520,
   STACK_LOCK: 521,
   LEFT_FOLDERS: 530,
+  MOUNTED_FOLDER: 660,
   LEFT_GUARDS: 531,
   PROTECTION: 690,
   BACKUP: 200,
@@ -91,6 +92,7 @@ export namespace Table {
   export type RELEASE = typeof Table.RELEASE;
   export type STACK_LOCK = typeof Table.STACK_LOCK;
   export type LEFT_FOLDERS = typeof Table.LEFT_FOLDERS;
+  export type MOUNTED_FOLDER = typeof Table.MOUNTED_FOLDER;
   export type LEFT_GUARDS = typeof Table.LEFT_GUARDS;
   export type PROTECTION = typeof Table.PROTECTION;
   export type BACKUP = typeof Table.BACKUP;
@@ -144,6 +146,7 @@ export interface Row {
     | { readonly $case: "release"; readonly value: Release }
     | { readonly $case: "stackLock"; readonly value: StackLock }
     | { readonly $case: "leftFolders"; readonly value: LeftFolders }
+    | { readonly $case: "mountedFolder"; readonly value: MountedFolder }
     | { readonly $case: "leftGuards"; readonly value: LeftGuards }
     | { readonly $case: "protection"; readonly value: Protection }
     | { readonly $case: "backup"; readonly value: BackupRecord }
@@ -452,6 +455,9 @@ export const Row = {
       case "leftFolders":
         LeftFolders.encode(message.row.value, writer.uint32(4242).fork()).ldelim();
         break;
+      case "mountedFolder":
+        MountedFolder.encode(message.row.value, writer.uint32(5282).fork()).ldelim();
+        break;
       case "leftGuards":
         LeftGuards.encode(message.row.value, writer.uint32(4250).fork()).ldelim();
         break;
@@ -634,6 +640,13 @@ export const Row = {
 
           message.row = { $case: "leftFolders", value: LeftFolders.decode(reader, reader.uint32()) };
           continue;
+        case 660:
+          if (tag !== 5282) {
+            break;
+          }
+
+          message.row = { $case: "mountedFolder", value: MountedFolder.decode(reader, reader.uint32()) };
+          continue;
         case 531:
           if (tag !== 4250) {
             break;
@@ -738,6 +751,9 @@ export const Row = {
     }
     if (object.row?.$case === "leftFolders" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "leftFolders", value: LeftFolders.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "mountedFolder" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "mountedFolder", value: MountedFolder.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "leftGuards" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "leftGuards", value: LeftGuards.fromPartial(object.row.value) };

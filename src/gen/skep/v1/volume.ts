@@ -108,12 +108,30 @@ export interface LeftFolders {
     | undefined;
   /** The path in the container, by the path on the host. */
   readonly targets: { [key: string]: string };
+  /** Absent: an earlier release wrote the row. */
+  readonly stack?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface LeftFolders_TargetsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A bind folder that a service could write. The row outlives the service. */
+export interface MountedFolder {
+  /** The folder's path. */
+  readonly id: string;
+  readonly meta:
+    | Meta
+    | undefined;
+  /** A file that has changed since then counts as written by a task. */
+  readonly since:
+    | Timestamp
+    | undefined;
+  /** Tasks had run on it, and no file had changed when the nodes last looked. */
+  readonly isOnlyRead: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -488,7 +506,7 @@ export const Volume = {
 };
 
 function createBaseLeftFolders(): LeftFolders {
-  return { id: "", meta: undefined, targets: {} };
+  return { id: "", meta: undefined, targets: {}, stack: undefined };
 }
 
 export const LeftFolders = {
@@ -502,6 +520,9 @@ export const LeftFolders = {
     Object.entries(message.targets).forEach(([key, value]) => {
       LeftFolders_TargetsEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).ldelim();
     });
+    if (message.stack !== undefined) {
+      writer.uint32(34).string(message.stack);
+    }
     writeUnknown(message, writer);
     return writer;
   },
@@ -537,6 +558,13 @@ export const LeftFolders = {
             message.targets[entry3.key] = entry3.value;
           }
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.stack = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -560,6 +588,7 @@ export const LeftFolders = {
       }
       return acc;
     }, {});
+    message.stack = object.stack ?? undefined;
     return message;
   },
 };
@@ -618,6 +647,88 @@ export const LeftFolders_TargetsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseMountedFolder(): MountedFolder {
+  return { id: "", meta: undefined, since: undefined, isOnlyRead: false };
+}
+
+export const MountedFolder = {
+  encode(message: MountedFolder, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.meta !== undefined) {
+      Meta.encode(message.meta, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.since !== undefined) {
+      Timestamp.encode(message.since, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.isOnlyRead !== false) {
+      writer.uint32(32).bool(message.isOnlyRead);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): MountedFolder {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseMountedFolder() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.meta = Meta.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.since = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isOnlyRead = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<MountedFolder>, I>>(base?: I): MountedFolder {
+    return MountedFolder.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<MountedFolder>, I>>(object: I): MountedFolder {
+    const message = createBaseMountedFolder() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.meta = (object.meta !== undefined && object.meta !== null) ? Meta.fromPartial(object.meta) : undefined;
+    message.since = (object.since !== undefined && object.since !== null)
+      ? Timestamp.fromPartial(object.since)
+      : undefined;
+    message.isOnlyRead = object.isOnlyRead ?? false;
     return message;
   },
 };

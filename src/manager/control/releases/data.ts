@@ -1,38 +1,29 @@
-// Tells what a rollback would do to the data of a service. Pure.
+// Tells whether the new tasks of a release may have written, so that a rollback would put their data at risk. Pure.
 
 import { millis } from "../../../base/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { type Mount, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  type DataFacts,
   isTerminal,
   isUnhealthyError,
   replacesAllTasks,
-  singleWriterDataOf,
   stateOf,
   statusAtMs,
   writtenDataOf,
 } from "../../../model/index.js";
 import { taskSpecOf } from "../../../store/index.js";
+import { singleWriterData } from "../volumes/judge.js";
 import { isMinor, type Stack } from "./stack.js";
 
 /** @limit Stacks: time after which a new task of a database counts as having written */
 const writesAfterMs = 5_000;
 
-/** The volume or folder of a service that counts as a database: it has one writer, and no site has those files. */
-export function databaseOf(stack: Stack, spec: ServiceSpec): string | undefined {
-  const source = spec.sites ? undefined : singleWriterDataOf(spec);
-  if (source === undefined) return undefined;
+/** The data of a service that counts as a database: it has one writer that has written, and no site has those files. */
+export function databaseOf(stack: Stack, spec: ServiceSpec, facts: DataFacts): string | undefined {
   const sites = [...stack.services.values()].map((each) => stack.specOf(each)).filter(({ sites }) => sites);
-  const shared = sites.flatMap(dataMounts).map((mount) => mount.source);
-  return dataMounts(spec).find((mount) => !shared.includes(mount.source))?.source;
-}
-
-/** A volume or folder that the service writes now, and that the other spec replaces with other data. */
-export function swappedData(present: ServiceSpec, wanted: ServiceSpec): { from: string; to: string } | undefined {
-  const onlyIn = (one: ServiceSpec, other: ServiceSpec): string | undefined =>
-    dataMounts(one).find(({ source }) => !dataMounts(other).some((each) => each.source === source))?.source;
-  const from = onlyIn(present, wanted);
-  return from === undefined ? undefined : { from, to: onlyIn(wanted, present) ?? "the container's own files" };
+  const shared = sites.flatMap((each) => writtenDataOf(each)).map(({ id }) => id);
+  return singleWriterData(spec, facts).find((id) => !shared.includes(id));
 }
 
 /** Whether the service's present spec has had the time to write. A program that exits at its start has not. */
@@ -42,10 +33,6 @@ export function mayHaveWritten(stack: Stack, service: Service, nowMs: number): b
   return [...view.table("task").by("service", service.id)].some(
     (task) => !replacesAllTasks(taskSpecOf(view, task), stack.specOf(service)) && hasWorked(task, nowMs),
   );
-}
-
-export function dataMounts(spec: ServiceSpec): readonly Mount[] {
-  return writtenDataOf(spec).map(({ mount }) => mount);
 }
 
 function hasWorked(task: Task, nowMs: number): boolean {

@@ -5,18 +5,23 @@ import { type Service, type Task, UpdateState } from "../../../gen/skep/v1/objec
 import { type Release, type ReleasedService, RollbackStep } from "../../../gen/skep/v1/releases.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  type ChangeFinding,
   isActive,
   payloadUses,
   proxyPorts,
+  type Risk,
   replacesAllTasks,
   replicasOf,
   routeKey,
   siteClaimsOf,
+  writtenDataOf,
 } from "../../../model/index.js";
 import { revisionId } from "../../../store/index.js";
 import { servicesUsing } from "../payloads/users.js";
 import { versionsOf } from "../payloads/versions.js";
-import { databaseOf, dataMounts, mayHaveWritten, swappedData } from "./data.js";
+import type { NodeFacts } from "../volumes/facts.js";
+import { judgeDataChange } from "../volumes/judge.js";
+import { databaseOf, mayHaveWritten } from "./data.js";
 import { restoredSpec } from "./specs.js";
 import { memberOf, releaseChanges, type Stack } from "./stack.js";
 
@@ -25,7 +30,8 @@ export interface RollbackOptions {
   readonly to: number | undefined;
   /** The services that stay, with or without the stack's prefix. */
   readonly except: readonly string[];
-  readonly isForced: boolean;
+  /** The refusals that the user overrides. */
+  readonly allowed: readonly Risk[];
   /** A failed deploy asks, and no user has seen the plan. */
   readonly isAutomatic: boolean;
 }
@@ -34,21 +40,24 @@ export interface RollbackPlan {
   readonly target: Release;
   readonly steps: readonly PlannedStep[];
   readonly warnings: readonly string[];
+  /** The caller refuses the rollback if one of them says so. */
+  readonly findings: readonly ChangeFinding[];
 }
 
 /** `spec`: what an update gives the service. */
 type PlannedStep = RollbackStep & { readonly changes: readonly string[]; readonly spec?: ServiceSpec };
-type Part = Partial<Omit<RollbackPlan, "target">>;
+type Part = Partial<Pick<RollbackPlan, "steps" | "warnings">>;
 
 interface Inputs extends RollbackOptions {
   readonly stack: Stack;
   readonly target: Release;
+  readonly facts: NodeFacts;
   readonly nowMs: number;
 }
 
-export function planRollback(stack: Stack, options: RollbackOptions, nowMs: number): RollbackPlan {
+export function planRollback(stack: Stack, options: RollbackOptions, facts: NodeFacts, nowMs: number): RollbackPlan {
   const target = findTarget(stack, options.to);
-  const inputs = { ...options, stack, target, nowMs };
+  const inputs = { ...options, stack, target, facts, nowMs };
   const except = options.except.map((name) => fullName(inputs, name));
   const isIncluded = ({ name }: { name: string }): boolean => !except.includes(name);
   const added = [...stack.services.values()].filter(({ name }) => !memberOf(target, name));
@@ -62,7 +71,8 @@ export function planRollback(stack: Stack, options: RollbackOptions, nowMs: numb
     ...migrationWarnings(inputs),
     ...new Set(parts.flatMap(({ warnings = [] }) => warnings)),
   ];
-  return { target, warnings, steps: [...steps.values()].sort((a, b) => Number(a.isLast) - Number(b.isLast)) };
+  const findings = judgeSteps(inputs, [...steps.values()]);
+  return { target, warnings, findings, steps: [...steps.values()].sort((a, b) => Number(a.isLast) - Number(b.isLast)) };
 }
 
 function findTarget(stack: Stack, to: number | undefined): Release {
@@ -89,21 +99,12 @@ function fullName({ stack, target }: Inputs, given: string): string {
 }
 
 /** An added service goes last, because the new tasks may need it until they are replaced. */
-function planRemoval({ stack, target, isAutomatic, nowMs }: Inputs, service: Service): Part {
+function planRemoval({ stack, target }: Inputs, service: Service): Part {
   const { name, id } = service;
   if (stack.runsOnce(service) && [...stack.view.table("task").by("service", id)].some(isWorking))
     return { warnings: [`${name} stays, because it has not ended yet.`] };
   const spec = stack.specOf(service);
   const returning = target.services.filter((each) => stack.changesSince(target, each.name).length > 0);
-  const data = isAutomatic ? databaseOf(stack, spec) : undefined;
-  const heir = returning.find(
-    (each) => !stack.services.has(each.name) && dataMounts(stack.specOf(each)).some(({ source }) => source === data),
-  );
-  if (heir && mayHaveWritten(stack, service, nowMs))
-    throw new SwarmError(
-      "FailedPrecondition",
-      `${name} may have written to ${data}, which ${heir.name} would get back. Nothing was rolled back.`,
-    );
   const isLast = !returning.some((each) => isInTheWay(spec, stack.specOf(each), stack.services.has(each.name)));
   return { steps: [step({ action: "remove", name, id, isLast })] };
 }
@@ -115,7 +116,7 @@ function isInTheWay(spec: ServiceSpec, returning: ServiceSpec, exists: boolean):
   const holdings = (each: ServiceSpec): readonly (string | number)[] => [
     ...(each.endpoint?.ports.flatMap(({ publishedPort }) => publishedPort || []) ?? []),
     ...(each.sites && !(spec.sites && returning.sites) ? proxyPorts : []),
-    ...dataMounts(each).map(({ source }) => source),
+    ...writtenDataOf(each).map(({ id }) => id),
   ];
   const { memoryBytes, nanoCpus } = spec.task?.resources?.reservations ?? {};
   return (
@@ -141,15 +142,19 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
   const state = service.updateStatus?.state;
   if (changes.length === 0 && state !== UpdateState.PAUSED && state !== UpdateState.ROLLBACK_PAUSED)
     return { steps, warnings };
-  const risk = dataRisk(inputs, service, spec);
-  if (risk && inputs.isAutomatic) return { warnings: [risk] };
+  const data = inputs.isAutomatic ? dataAtRisk(inputs, service, spec) : undefined;
+  if (data !== undefined) {
+    const command = `skep stack rollback --to ${inputs.target.number} ${stack.name}`;
+    const text = `${name} stays as it is, because its new task may have written to ${data}. '${command}' rolls it back too.`;
+    return { warnings: [text] };
+  }
   const own =
     present.mode?.$case === spec.mode?.$case
       ? [step({ ...fields, action: "update", spec, after: [...after, ...routeTakers(inputs, name, present)] }, changes)]
       : [step({ action: "remove", name, id: service.id, after }), step({ ...fields, action: "create" })];
   return {
     steps: [...steps, ...own],
-    warnings: [...warnings, ...(risk ? [risk] : []), ...tagWarnings(name, present, spec)],
+    warnings: [...warnings, ...tagWarnings(name, present, spec)],
   };
 }
 
@@ -197,30 +202,52 @@ function planPayloads({ view, services }: Stack, released: ServiceSpec, spec: Se
   return { steps, warnings };
 }
 
-/** A warning about the service's data. @throws if the service would lose sight of what it has written */
-function dataRisk(inputs: Inputs, service: Service, spec: ServiceSpec): string | undefined {
-  const { stack, target, isAutomatic, isForced, nowMs } = inputs;
-  const [{ name }, present] = [service, stack.specOf(service)];
-  const swap = swappedData(present, spec);
-  const data = swap?.from ?? databaseOf(stack, present);
-  if (data === undefined || !replacesAllTasks(present, spec) || !mayHaveWritten(stack, service, nowMs))
-    return undefined;
-  if (isAutomatic) {
-    const command = `skep stack rollback --to ${target.number} ${stack.name}`;
-    return `${name} stays as it is, because its new task may have written to ${data}. '${command}' rolls it back too.`;
-  }
-  if (swap === undefined) {
-    const isSameProgram = present.task?.container?.image === spec.task?.container?.image;
-    return isSameProgram
-      ? undefined
-      : `${name} returns to its earlier image, which must read what the newer image wrote to ${data}.`;
-  }
-  const text = `${name} has its data in ${swap.from}, and release ${target.number} uses ${swap.to} instead`;
-  if (isForced) return `${text}.`;
-  throw new SwarmError(
-    "FailedPrecondition",
-    `${text}: leave the service as it is with --except ${name}, or use --force`,
+/** The data for which an automatic rollback leaves a service alone: that of a database, or data that it would lose. */
+function dataAtRisk(inputs: Inputs, service: Service, spec: ServiceSpec): string | undefined {
+  const { stack, facts, nowMs } = inputs;
+  const present = stack.specOf(service);
+  if (!replacesAllTasks(present, spec) || !mayHaveWritten(stack, service, nowMs)) return undefined;
+  const found = judgeDataChange(
+    stack.view,
+    { cause: "rollback", before: [present], after: [spec], staying: [] },
+    facts,
   );
+  return found.find(({ risk }) => risk)?.data ?? databaseOf(stack, present, facts);
+}
+
+/** Asks the judge about the stack before and after all steps. */
+function judgeSteps(
+  { stack, target, facts, isAutomatic, nowMs }: Inputs,
+  steps: readonly PlannedStep[],
+): readonly ChangeFinding[] {
+  const namesOf = (...actions: readonly string[]) =>
+    steps.flatMap(({ action, name }) => (actions.includes(action) ? name : []));
+  const specsOf = (isChanged: boolean) =>
+    [...stack.services.values()]
+      .filter(({ name }) => namesOf("update", "remove").includes(name) === isChanged)
+      .map((each) => stack.specOf(each));
+  const after = namesOf("update", "create").flatMap((name) => stack.specIn(target, name) ?? []);
+  const change = {
+    cause: "rollback",
+    release: target.number,
+    before: specsOf(true),
+    after,
+    staying: specsOf(false),
+  } as const;
+  return judgeDataChange(stack.view, change, facts).flatMap((finding): ChangeFinding | readonly [] => {
+    const { service: name, data } = finding;
+    const writer = stack.services.get(finding.formerService ?? "");
+    if (writer === undefined) return finding;
+    // What a program wrote before it failed at its start must not stand in the way.
+    if (!mayHaveWritten(stack, writer, nowMs)) return finding.risk ? { ...finding, remedies: undefined } : [];
+    if (!isAutomatic || (!finding.risk && databaseOf(stack, stack.specOf(writer), facts) === undefined)) return finding;
+    const text = `${writer.name} may have written to ${data}, which ${name} would ${finding.risk ? "not get" : "get back"}, so nothing was rolled back`;
+    return {
+      service: name,
+      text,
+      remedies: ["deploy a release that works", `see 'skep stack rollback --plan ${stack.name}'`],
+    };
+  });
 }
 
 function migrationWarnings({ stack, target }: Inputs): readonly string[] {

@@ -8,9 +8,10 @@ import {
   StackLock,
   type StartedDeploy,
 } from "../../../gen/skep/v1/releases.js";
-import { lockLeaseMs, releasedServicesMax } from "../../../model/index.js";
+import { acceptFindings, lockLeaseMs, releasedServicesMax, withAllowed } from "../../../model/index.js";
 import { mayWrite, requireWritable, type Transaction, type View } from "../../../store/index.js";
 import { lookAgainAtSites } from "../certificates/look-again.js";
+import type { NodeFacts } from "../volumes/facts.js";
 import type { PartModules } from "../write.js";
 import { planRollback, type RollbackOptions, type RollbackPlan } from "./plan.js";
 import { endLock, openRelease, recordWrite } from "./record.js";
@@ -83,18 +84,19 @@ export class Releases {
   }
 
   /** Fails as the rollback would, also for a deployer's rights. Nothing is written. */
-  planRollback(stack: string, options: RollbackOptions): RollbackPlan {
+  planRollback(stack: string, options: RollbackOptions, facts: NodeFacts): RollbackPlan {
     const { store, writes, clock } = this.#modules;
     requireWritable(store, "release", "the rollback of a stack");
-    const plan = planRollback(new Stack(store, stack), options, clock.now());
+    const plan = planRollback(new Stack(store, stack), options, facts, clock.now());
     return { ...plan, steps: store.dryRun((draft) => trySteps(writes.guard(draft), stack, plan.steps, this.#modules)) };
   }
 
   /** Stores the steps in the stack's lock, where the leader's loop finds them. `release` is 0 if there are no steps. */
-  async rollBack(requestId: string, name: string, request: RollbackRequest) {
+  async rollBack(requestId: string, name: string, request: RollbackRequest, facts: NodeFacts) {
     const { writes, random } = this.#modules;
     const { token, author, message, caller, wasConverged } = request;
-    const plan = this.planRollback(name, request);
+    const plan = this.planRollback(name, request, facts);
+    acceptFindings(withAllowed(plan.findings, request.allowed));
     const planned = new Stack(this.#modules.store, name);
     const { target, steps } = plan;
     const number = await writes.once(requestId, (tx) => {

@@ -159,8 +159,3 @@ function withVolume(spec: ServiceSpec, folder: string, source: string): ServiceS
 function refusal(folder: string, reason: string): SwarmError {
   return new SwarmError("FailedPrecondition", `folder ${folder} cannot become a volume: ${reason}`);
 }
-
-/** Finds the folder from which a volume was made. */
-export function formerFolderOf(view: View, volume: string): string | undefined {
-  return [...view.table("volume").all()].find(({ convertedTo }) => convertedTo === volume)?.id;
-}

@@ -1,28 +1,12 @@
 // Checks and completes what a spec says about its data.
 
-import { SwarmError, shellQuote } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { stackOf, withPin } from "../../../model/index.js";
-import { keyOf, mayWrite, requireNoRival, type View } from "../../../store/index.js";
+import { keyOf, mayWrite, type View } from "../../../store/index.js";
 
 /** Stores the pin if the swarm can. An older manager would not keep the replicas together. @compat 0.4 */
 export function withStoredPin(view: View, spec: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
   return mayWrite(view, "revision.spec.isPinned") ? withPin(spec, stored) : spec;
-}
-
-/** Refuses mounts that would cost data. `before`: the spec that this spec replaces. */
-export function checkMountedData(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
-  requireNoRival(view, spec, before);
-  for (const { source } of spec.task?.container?.mounts ?? []) {
-    const volume = view.table("volume").get(source)?.convertedTo;
-    if (volume === undefined) continue;
-    const lines = [
-      `the folder ${source} has become the volume ${volume}, and lacks all later writes. Mount that volume instead.`,
-      ...composeLinesFor([spec], source, volume),
-      `'skep volume dismiss ${shellQuote(source)}' allows the old files again.`,
-    ];
-    throw new SwarmError("FailedPrecondition", lines.join("\n"));
-  }
 }
 
 /** The lines of a Compose file that mount the volume in place of the folder. */
@@ -39,4 +23,9 @@ export function composeLinesFor(specs: readonly ServiceSpec[], folder: string, v
     ),
   ]);
   return ["services:", ...services, "volumes:", `  ${key}:`, ...(key === volume ? [`    name: ${volume}`] : [])];
+}
+
+/** Finds the folder from which a volume was made. */
+export function formerFolderOf(view: View, volume: string): string | undefined {
+  return [...view.table("volume").all()].find(({ convertedTo }) => convertedTo === volume)?.id;
 }

@@ -4,7 +4,7 @@ import { plural, wallTime } from "../../../base/index.js";
 import type { ExplainedWait, PlacedTasks, Plan, PlannedData } from "../../../docker/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, newTask, singleWriterDataOf } from "../../../model/index.js";
+import { effectiveUpdateConfig, newTask, singleWriterDataOf, updatesReaders } from "../../../model/index.js";
 import { type NodeSet, type PlannedPlacement, placementRequest } from "../../../scheduler/index.js";
 import { networkIdsOf, type Transaction, type View } from "../../../store/index.js";
 import { isRollingBack } from "../../orchestrator/index.js";
@@ -49,7 +49,7 @@ export function* planPlacements(
   const needingNodes = [...data.move(service, spec, diff.added), ...replaced];
   data.moveIdle(service, spec);
   const tried = tasksToPlace(draft, change, needingNodes.slice(0, placedMax));
-  const { order, isDefaultOrder } = effectiveUpdateConfig(spec, isRollingBack(service));
+  const { order, isDefaultOrder } = effectiveUpdateConfig(spec, isRollingBack(service), updatesReaders(service));
   const startFirst = order === UpdateOrder.START_FIRST;
   // Under start-first, the new tasks need room beside the old ones, for as many slots as change at a time.
   const crowded = startFirst ? placeSurgeTasks(draft, change, nodes, nowMs).filter(isUnplaced) : [];
@@ -78,7 +78,7 @@ export function* planPlacements(
       blockedSurge: blockedSurge.length,
       makesRoom: isDefaultOrder && crowded.length > 0,
       startFirst,
-      mayStartFirst: singleWriterDataOf(spec) === undefined,
+      mayStartFirst: updatesReaders(service) || singleWriterDataOf(spec) === undefined,
       requested: needingNodes.length,
     }),
   };

@@ -101,6 +101,7 @@ export function* planChange(
         ...specWarnings(spec, {
           before: previous && specOf(before, previous),
           hasHome: (id) => !!before.table("volume").get(id)?.home,
+          mayOverlap: request.options.data?.mayOverlap,
         }),
         ...adminSocketWarnings(spec),
         ...openingWarnings(from, to),

@@ -10,6 +10,7 @@ import {
   isReady,
   nodeName,
   rollsBackOnFailure,
+  updatesReaders,
 } from "../../../model/index.js";
 import { type NodeInfo, placementRequest } from "../../../scheduler/index.js";
 import { networkIdsOf, rollbackObstacle, type View } from "../../../store/index.js";
@@ -21,7 +22,7 @@ import type { TaskDiff } from "./tasks-between.js";
 export const roomMax = 10;
 
 export function rolloutOf(view: View, service: Service, spec: ServiceSpec, diff: TaskDiff): PlannedRollout {
-  const config = effectiveUpdateConfig(spec, isRollingBack(service));
+  const config = effectiveUpdateConfig(spec, isRollingBack(service), updatesReaders(service));
   const startFirst = config.order === UpdateOrder.START_FIRST;
   return {
     Slots: diff.replaced.length,

@@ -7,7 +7,7 @@
 
 import type { Planned } from "../../../docker/index.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, isJob } from "../../../model/index.js";
+import { effectiveUpdateConfig, isJob, updatesReaders } from "../../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet } from "../../../scheduler/index.js";
 import type { Transaction } from "../../../store/index.js";
 import type { Control, StackRequest } from "../../control/index.js";
@@ -151,7 +151,7 @@ class StackPlanner {
 }
 
 function startsFirst({ service, spec }: ServiceChange): boolean {
-  return effectiveUpdateConfig(spec, isRollingBack(service)).order === UpdateOrder.START_FIRST;
+  return effectiveUpdateConfig(spec, isRollingBack(service), updatesReaders(service)).order === UpdateOrder.START_FIRST;
 }
 
 function stopsFirst(change: ServiceChange): boolean {

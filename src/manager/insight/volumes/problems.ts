@@ -17,7 +17,15 @@ import {
   pinRemedy,
   sharedDataOf,
 } from "../../../model/index.js";
-import { nameKey, nodeNameById, rivalOf, rivalRemedies, specOf, type View } from "../../../store/index.js";
+import {
+  isContested,
+  nameKey,
+  nodeNameById,
+  rivalRemedies,
+  rivalsOf,
+  specOf,
+  type View,
+} from "../../../store/index.js";
 import { nodesWriting } from "../../control/index.js";
 import { areBackupsOn } from "../backups/backups.js";
 import { isAccepted, unsavedOfService } from "../backups/unsaved-data.js";
@@ -46,11 +54,13 @@ export const serviceDataKinds = {
     },
   },
   "data-shared": {
-    about: "The same service of two stacks writes one folder or volume.",
+    about: "Services of two stacks write one folder or volume.",
     find({ service, spec }: Subject, { view }: Rows) {
-      const rival = rivalOf(view, spec);
-      const message = `${service.name} and ${rival?.service} both write the ${dataName(rival?.id ?? "")}. That destroys a database.`;
-      return rival && { severity: "failure", message, remedies: rivalRemedies(rival) };
+      const rivals = rivalsOf(view, spec).filter((each) => isContested(view, each));
+      const rival = rivals.find(({ isSameService }) => isSameService) ?? rivals[0];
+      if (rival === undefined) return undefined;
+      const message = `${service.name} and ${rival.service} both write the ${dataName(rival.id)}. That destroys a database.`;
+      return { severity: rival.isSameService ? "failure" : "warning", message, remedies: rivalRemedies(rival) };
     },
   },
   "data-unsaved": {

@@ -2,7 +2,7 @@
 
 import type { Task } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, isWanted } from "../../../model/index.js";
+import { effectiveUpdateConfig, isWanted, updatesReaders } from "../../../model/index.js";
 import { isRollingBack, mayStay, type ServiceContext } from "../service-context.js";
 
 /** False if two tasks of the slot would write to its only copy. */
@@ -12,7 +12,10 @@ export function mayOverlap(context: ServiceContext, slot: readonly Task[]): bool
 
 /** `isRollback`: whether the order set for rollbacks counts. */
 export function startsFirst(context: ServiceContext, slot: readonly Task[], isRollback = false): boolean {
-  return effectiveUpdateConfig(context.spec, isRollback).order === UpdateOrder.START_FIRST && mayOverlap(context, slot);
+  return (
+    effectiveUpdateConfig(context.spec, isRollback, updatesReaders(context.service)).order ===
+      UpdateOrder.START_FIRST && mayOverlap(context, slot)
+  );
 }
 
 /** The order for the tasks that the slot has now. A drain uses the order of updates, even during a rollback. */

@@ -17,6 +17,7 @@ import {
   stateOf,
   statusAtMs,
   tlsOnlyText,
+  updatesReaders,
 } from "../../../model/index.js";
 import type { Step } from "../action.js";
 import { isCreatedByUpdate, isRollingBack, isUpdating, type ServiceContext } from "../service-context.js";
@@ -50,7 +51,8 @@ function siteDeadlineOf(context: ServiceContext, task: Task): number | undefined
   const lacksNode = stateOf(task) === TaskState.PENDING && fitsNoNode(task.wait?.reason);
   if (!lacksNode) return task.status?.container?.closedPorts && closedRouteWaitMs(task, spec, context.isDown());
   // Under start-first the wait began while the old task still had the room.
-  return effectiveUpdateConfig(spec, false).order === UpdateOrder.STOP_FIRST && context.isDown()
+  return effectiveUpdateConfig(spec, false, updatesReaders(service)).order === UpdateOrder.STOP_FIRST &&
+    context.isDown()
     ? siteDownWaitMs
     : undefined;
 }

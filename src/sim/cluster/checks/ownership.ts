@@ -70,6 +70,7 @@ const owners: Readonly<
       schedule: ["control", "cron"],
       notes: ["cron", "rebalancer", "control", "orchestrator", "autoscaler", "traffic"],
       stoppedAt: ["control"],
+      onlyReadVersion: ["control"],
       autoscaledReplicas: ["autoscaler", "control", "orchestrator"],
     },
   },
@@ -142,6 +143,7 @@ const owners: Readonly<
     deletes: ["control"],
     fields: { result: ["control"], error: ["control"], services: ["control"], changed: ["control"] },
   },
+  mountedFolder: { creates: ["control"], deletes: ["control"], fields: { isOnlyRead: ["control"] } },
   leftFolders: { creates: ["control"], deletes: ["control"], fields: {} },
   leftGuards: { creates: ["control"], deletes: ["control"], fields: { routes: ["control"] } },
   protection: {

@@ -356,7 +356,11 @@ describe("a change between the check and the write", () => {
     await serveExecs(swarm);
     await update(admin, service("shop_web", volume("shop_data")));
     await runTask(swarm, shop.service, 2);
-    worker.onList = async () => void (await update(admin, service("shop_web", privileged)));
+    worker.onList = async () => {
+      // The update asks the nodes too.
+      worker.onList = async () => {};
+      await update(admin, service("shop_web", privileged));
+    };
     expect(await ci("POST /skep/v1/services/shop_web/exec", command)).toMatchObject(refused("privileged"));
   });
 });
@@ -372,5 +376,10 @@ test("a deployer learns nothing about a folder without its grant, and converts n
   const client = await (await twoStacks()).deployer(["shop"]);
   const { message } = await client("POST /skep/v1/folders/inspect", { Names: ["/srv/data"] });
   expect(message).toContain("needs the grant bind=/srv/data");
+  const Mounts = [{ Type: "bind", Source: "/srv/data", Target: "/data" }];
+  const planData = (stack: string, name: string) =>
+    client(`POST /skep/v1/stacks/${stack}/data-plan`, { Services: [service(name, { Mounts })] });
+  expect(await planData("shop", "shop_db")).toMatchObject(refused("needs the grant bind=/srv/data"));
+  expect([(await planData("blog", "blog_db")).status, (await planData("shop", "blog_db")).status]).toEqual([403, 400]);
   expect((await client("POST /skep/v1/volumes/%2Fsrv%2Fdata/convert")).message).toContain("admin");
 });

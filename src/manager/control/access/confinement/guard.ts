@@ -19,6 +19,7 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
   revision: () => undefined,
   // The same transaction writes the row of the service.
   leftFolders: () => undefined,
+  mountedFolder: () => undefined,
   leftGuards: () => undefined,
   // The same transaction writes the service of the route, or checks the rights to the site.
   protection: () => undefined,

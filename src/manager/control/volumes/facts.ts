@@ -1,0 +1,161 @@
+// Gives the judge what the nodes say about volumes and folders. The judge is pure, so it runs again until it has asked
+// nothing new. Until then, each answer is the one that protects data.
+
+import { type Clock, millis } from "../../../base/index.js";
+import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
+import { NodeState, TaskState } from "../../../gen/skep/v1/objects.js";
+import {
+  type DataFacts,
+  isBindFolder,
+  isBlankFolder,
+  isFolderPath,
+  isVolumeName,
+  type NodeCopies,
+  type NodeVolumes,
+  stateOf,
+  withParents,
+} from "../../../model/index.js";
+import type { RealPathOf, View } from "../../../store/index.js";
+import { mountedSinceMs, servicesWriting } from "./mounted-folders.js";
+import { formerFolderOf } from "./mounts.js";
+
+/** @limit Volumes: a node's time to look at the folders and volumes of a change */
+const lookTimeoutMs = 8_000;
+/** @limit Volumes: a node's time to search them for changed files; a larger folder counts as written */
+const searchTimeoutMs = 14_000;
+
+export class NodeFacts implements DataFacts {
+  readonly #view: View;
+  readonly #answers = new Map<string, readonly NodeCopies[]>();
+  /** Undefined: a node that may have the files did not answer. */
+  readonly #written = new Map<string, boolean | undefined>();
+  readonly #open = { looks: new Set<string>(), searches: new Set<string>() };
+
+  constructor(view: View) {
+    this.#view = view;
+  }
+
+  /** Resolves with the result of `judge`, once the nodes have answered all that it asks. */
+  async settle<T>(volumes: Pick<NodeVolumes, "list">, clock: Clock, judge: () => T): Promise<T> {
+    for (;;) {
+      const result = judge();
+      const [names, searched] = [[...this.#open.looks], [...this.#open.searches]];
+      if (names.length + searched.length === 0) return result;
+      for (const open of Object.values(this.#open)) open.clear();
+      const answers = names.length === 0 ? [] : await volumes.list({ names, withinMs: lookTimeoutMs });
+      for (const name of names) this.#answers.set(name, answers);
+      if (searched.length > 0) await this.#search(searched, volumes, clock);
+    }
+  }
+
+  contentOf(id: string): ReturnType<DataFacts["contentOf"]> {
+    const answers = this.#answersOn(id);
+    if (answers === undefined) return "unknown";
+    const copies = copiesIn(answers, id);
+    if (copies.some((copy) => !isBlankFolder(copy))) return "files";
+    const home = this.#view.table("volume").get(id)?.home;
+    const isUnknown = home
+      ? !answers.some(({ node, unanswered }) => node.id === home && !unanswered)
+      : answers.some(
+          ({ node, unanswered }) => unanswered && node.description?.engine && node.status?.state !== NodeState.DOWN,
+        );
+    return isUnknown ? "unknown" : copies.length > 0 ? "blank" : "missing";
+  }
+
+  realPathOf(id: string): string {
+    return copiesIn(this.#answersOn(id), id).find((copy) => !isBlankFolder(copy))?.realPath ?? id;
+  }
+
+  /** How each node with a link on the way sees these paths. */
+  linksOn(paths: readonly string[]): readonly RealPathOf[] {
+    const answers = [...new Set(paths.flatMap(withParents).flatMap((path) => this.#answersOn(path) ?? []))];
+    return answers.flatMap(({ copies = [] }) => (copies.some(({ realPath }) => realPath) ? realPathsIn(copies) : []));
+  }
+
+  isFile(id: string): boolean {
+    return copiesIn(this.#answersOn(id), id).some(({ isFile }) => isFile);
+  }
+
+  isWritten(id: string): boolean {
+    const content = this.contentOf(id);
+    if (content !== "files") return content === "unknown";
+    if (!this.#written.has(id)) this.#open.searches.add(id);
+    return this.#written.get(id) ?? true;
+  }
+
+  /** Whether the tasks only read the folder. An empty folder is there to be written, and a task needs to have run. */
+  isOnlyRead(id: string): boolean {
+    if (!isBindFolder(id) || this.hasHome(id) || this.contentOf(id) !== "files") return false;
+    const hasRun = (serviceId: string): boolean =>
+      [...this.#view.table("task").by("service", serviceId)].some(
+        (task) => stateOf(task) >= TaskState.RUNNING && task.status?.container?.containerId,
+      );
+    return servicesWriting(this.#view, id).every((service) => hasRun(service.id)) && !this.isWritten(id);
+  }
+
+  hasHome(id: string): boolean {
+    return Boolean(this.#view.table("volume").get(id)?.home);
+  }
+
+  formerFolderOf(id: string): string | undefined {
+    return formerFolderOf(this.#view, id);
+  }
+
+  /** The result of each search so far: true if the tasks only read the folder. */
+  get searchedFolders(): ReadonlyMap<string, boolean> {
+    return new Map(
+      [...this.#written].flatMap(([id, found]) =>
+        isBindFolder(id) && found !== undefined ? [[id, this.isOnlyRead(id)]] : [],
+      ),
+    );
+  }
+
+  #answersOn(id: string): readonly NodeCopies[] | undefined {
+    if (!this.#answers.has(id) && (isFolderPath(id) || isVolumeName(id))) this.#open.looks.add(id);
+    return this.#answers.get(id);
+  }
+
+  async #search(names: readonly string[], volumes: Pick<NodeVolumes, "list">, clock: Clock): Promise<void> {
+    const nodeIds = [...new Set(names.flatMap((id) => this.#nodesThatMayHave(id)))];
+    const askedMs = clock.now();
+    const answers = await volumes.list({ names, nodeIds, measure: true, withinMs: searchTimeoutMs });
+    for (const id of names) {
+      const own = this.#nodesThatMayHave(id);
+      const isSilent = answers.some(({ node, unanswered }) => unanswered && own.includes(node.id));
+      const sinceMs = isBindFolder(id) ? mountedSinceMs(this.#view, id) : undefined;
+      const hasChanged = (copy: VolumeCopy) => lastChangeMs(copy, askedMs, clock.now()) >= (sinceMs ?? 0);
+      this.#written.set(id, copiesIn(answers, id).some(hasChanged) || (isSilent ? undefined : false));
+    }
+  }
+
+  #nodesThatMayHave(id: string): readonly string[] {
+    const tasks = servicesWriting(this.#view, id).flatMap((each) => [
+      ...this.#view.table("task").by("service", each.id),
+    ]);
+    const having = (this.#answers.get(id) ?? []).filter((answer) => copiesIn([answer], id).length > 0);
+    const home = this.#view.table("volume").get(id)?.home;
+    return [home, ...tasks.map(({ nodeId }) => nodeId), ...having.map(({ node }) => node.id)].flatMap(
+      (each) => each || [],
+    );
+  }
+}
+
+function copiesIn(answers: readonly NodeCopies[] | undefined, id: string): readonly VolumeCopy[] {
+  return answers?.flatMap(({ copies = [] }) => copies.filter(({ name }) => name === id)) ?? [];
+}
+
+/** The newest change of a file, by the leader's clock. The node answered between the two times. */
+function lastChangeMs({ usage }: VolumeCopy, askedMs: number, answeredMs: number): number {
+  if (usage?.files === 0 && !usage.isPartial) return Number.NEGATIVE_INFINITY;
+  if (!usage?.lastChange || usage.isPartial) return Number.POSITIVE_INFINITY;
+  const nodeNowMs = usage.idleMs ? millis(usage.lastWrite) + usage.idleMs : askedMs;
+  return millis(usage.lastChange) + Math.min(Math.max(nodeNowMs, askedMs), answeredMs) - nodeNowMs;
+}
+
+function realPathsIn(copies: readonly VolumeCopy[]): RealPathOf {
+  const real = new Map(copies.map(({ name, realPath }) => [name, realPath ?? name]));
+  return (id) => {
+    const known = isBindFolder(id) ? withParents(id).find((path) => real.has(path)) : undefined;
+    return known === undefined ? id : real.get(known) + id.slice(known.length);
+  };
+}

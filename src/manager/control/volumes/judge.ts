@@ -1,0 +1,175 @@
+// The one judge of what a change does to data. Deploys, updates, rollbacks and their plans ask it. Pure.
+
+import { shellQuote } from "../../../base/index.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  bringsSettings,
+  type ChangeFinding,
+  convertCommand,
+  type DataChange,
+  type DataFacts,
+  type DataFinding,
+  dataName,
+  dataUsesOf,
+  isBindFolder,
+  isJob,
+  judgeLeftData,
+  replacesAllTasks,
+  stackOf,
+  writtenDataOf,
+} from "../../../model/index.js";
+import { foldersToResolve, newRivalsOf, rivalRemedies, specOf, type View } from "../../../store/index.js";
+import type { NodeFacts } from "./facts.js";
+import { leftFoldersOf, mountedSinceMs } from "./mounted-folders.js";
+import { composeLinesFor } from "./mounts.js";
+
+/** What the judge has found before the write of one service. */
+export interface DataVerdict {
+  readonly findings: readonly ChangeFinding[];
+  readonly mayOverlap: boolean;
+  readonly searched: ReadonlyMap<string, boolean>;
+}
+
+export function judgeDataChange(view: View, change: DataChange, facts: NodeFacts): readonly DataFinding[] {
+  const { cause, before, after } = change;
+  const earlierOf = (spec: ServiceSpec) => before.find((old) => nameOf(old) === nameOf(spec));
+  const added = after.filter((spec) => !earlierOf(spec) && writtenDataOf(spec).length > 0);
+  const stack = cause === "deploy" ? stackOf(added[0]) : undefined;
+  const removed = added.length > 0 && cause !== "rollback" ? leftFoldersOf(view, stack, added.map(nameOf)) : [];
+  const left = judgeLeftData(change, removed, facts);
+  return [
+    ...left,
+    ...after.flatMap((spec) => judgeMounts(view, spec, earlierOf(spec), facts)),
+    ...secondWriters(change, added, facts),
+    ...(cause === "rollback" || cause === "return" ? olderImages(change, facts) : []),
+    ...(cause === "deploy" ? newFolders(view, change, facts) : []),
+  ];
+}
+
+/** The change of one service, beside the other services of its stack. */
+export function changeOfService(
+  view: View,
+  spec: ServiceSpec,
+  before: ServiceSpec | undefined,
+  isRollback = false,
+): DataChange {
+  const stack = before && writtenDataOf(before).length > 0 ? stackOf(spec) : undefined;
+  const others = stack === undefined ? [] : [...view.table("service").all()].map((service) => specOf(view, service));
+  const staying = others.filter((each) => stackOf(each) === stack && nameOf(each) !== nameOf(spec));
+  return { cause: isRollback ? "return" : "update", before: before ? [before] : [], after: [spec], staying };
+}
+
+/** Judges the data that a spec gets. Without `facts` only the rows count, so that the write itself can ask again. */
+export function judgeMounts(
+  view: View,
+  spec: ServiceSpec,
+  before?: ServiceSpec,
+  facts?: NodeFacts,
+): readonly ChangeFinding[] {
+  const service = nameOf(spec);
+  const links = facts?.linksOn(foldersToResolve(view, spec, before)) ?? [];
+  const rivals = [undefined, ...links].flatMap((realPathOf) => newRivalsOf(view, spec, before, realPathOf));
+  const shared = rivals.flatMap((rival): ChangeFinding | readonly [] => {
+    const { service: other, id, ids, target, hasHome, isSameService } = rival;
+    if (!hasHome && (!isSameService || (facts?.isOnlyRead(ids[1]) ?? true))) return [];
+    const [writes, remedies] = [`${other} already writes the ${dataName(id)}`, rivalRemedies(rival)];
+    // A user's own edit looks like a task's write, so a name that suggests settings gets only the warning.
+    if (isSameService && !bringsSettings(target))
+      return { service, text: `${writes}, and ${service} would change or destroy its data`, remedies };
+    return {
+      service,
+      text: `${writes}, and ${service} gets it too. Two servers destroy a database. If you mean ${remedies.at(-1)}`,
+    };
+  });
+  const converted = dataUsesOf(spec).flatMap(({ id }): ChangeFinding | readonly [] => {
+    const volume = view.table("volume").get(id)?.convertedTo;
+    if (volume === undefined) return [];
+    const remedies = [
+      ["mount that volume instead", ...composeLinesFor([spec], id, volume)].join("\n"),
+      `'skep volume dismiss ${shellQuote(id)}' allows the old files again`,
+    ];
+    return { service, text: `the folder ${id} has become the volume ${volume}, and lacks all later writes`, remedies };
+  });
+  return [...shared, ...converted];
+}
+
+/** Whether the new tasks may start beside the old tasks, because those only read all that they could write. */
+export function onlyReads(view: View, before: ServiceSpec, after: ServiceSpec, facts: NodeFacts): boolean {
+  const [old = [], next = []] = [before, after].map((spec) => writtenDataOf(spec));
+  const isFolder = [...old, ...next].every(
+    ({ id, mount }) => isBindFolder(id) && id === mount.source && !facts.hasHome(id),
+  );
+  if (old.length === 0 || !isFolder || !replacesAllTasks(before, after)) return false;
+  // Each folder is asked for at once, so that the nodes search them together.
+  return !next
+    .concat(old)
+    .map(({ id }) => mountedSinceMs(view, id) === undefined || facts.isOnlyRead(id))
+    .includes(false);
+}
+
+/** A service with a new name gets the data of a service that stays, at the same path. */
+function secondWriters({ before, staying }: DataChange, added: readonly ServiceSpec[], facts: NodeFacts) {
+  return staying
+    .filter((spec) => before.includes(spec) && !isJob(spec))
+    .flatMap((orphan) =>
+      added.flatMap((spec) => {
+        const data = isJob(spec) ? undefined : sharedSingleWriterData(orphan, spec, facts);
+        const text = `${nameOf(orphan)} is not in the file, and goes on writing the ${dataName(data ?? "")} beside ${nameOf(spec)}. Two servers destroy a database. --prune removes it`;
+        return data === undefined ? [] : { service: nameOf(spec), text };
+      }),
+    );
+}
+
+/** A rollback gives the written data to an earlier program. */
+function olderImages({ before, after }: DataChange, facts: NodeFacts): readonly DataFinding[] {
+  const isIn = (specs: readonly ServiceSpec[], spec: ServiceSpec) =>
+    specs.some((each) => nameOf(each) === nameOf(spec));
+  return after.flatMap((spec) =>
+    before.flatMap((newer) => {
+      const isPair = nameOf(newer) === nameOf(spec) || !(isIn(before, spec) || isIn(after, newer));
+      const isOlder = isPair && newer.task?.container?.image !== spec.task?.container?.image;
+      const data = isOlder ? sharedSingleWriterData(newer, spec, facts) : undefined;
+      const text = `${nameOf(spec)} returns to its earlier image, which must read what the newer image wrote to ${data}`;
+      return data === undefined ? [] : { service: nameOf(spec), formerService: nameOf(newer), data, text };
+    }),
+  );
+}
+
+function sharedSingleWriterData(writer: ServiceSpec, other: ServiceSpec, facts: DataFacts): string | undefined {
+  const ids = writtenDataOf(other).map(({ id }) => id);
+  return ids.length === 0 ? undefined : singleWriterData(writer, facts).find((id) => ids.includes(id));
+}
+
+/** The data that one task at a time may write, and that a task has written. A template stands for unknown data. */
+export function singleWriterData(spec: ServiceSpec, facts: DataFacts): readonly string[] {
+  return writtenDataOf(spec)
+    .filter(
+      ({ id, mount, writers, scope }) =>
+        writers === "slot" && scope !== "task" && (id !== mount.source || facts.isWritten(id)),
+    )
+    .map(({ id }) => id);
+}
+
+/** Names each folder of the project that the stack begins to write. */
+function newFolders(view: View, { before, after, ends }: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
+  const old = before.flatMap((spec) => writtenDataOf(spec)).map(({ id }) => id);
+  return after.flatMap((spec) =>
+    writtenDataOf(spec).flatMap(({ id, mount }) => {
+      const end = ends?.get(id);
+      if (end === undefined || old.some((path) => path.endsWith(end)) || view.table("volume").get(id)?.convertedTo)
+        return [];
+      if (
+        bringsSettings(mount.target) ||
+        facts.isFile(id) ||
+        (mountedSinceMs(view, id) !== undefined && facts.isOnlyRead(id))
+      )
+        return [];
+      const text = `the folder ${id} cannot move to another node, and is lost if someone deletes the project. ${convertCommand(id)} turns it into a named volume`;
+      return { service: nameOf(spec), text };
+    }),
+  );
+}
+
+function nameOf({ annotations }: ServiceSpec): string {
+  return annotations?.name ?? "";
+}

@@ -1,0 +1,91 @@
+// Remembers since when tasks could write a folder, and which folders a removed service had. Many folders have no home,
+// so no other row would tell.
+
+import { millis, wallTime } from "../../../base/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  type HeldData,
+  hasOneSlot,
+  isBindFolder,
+  isFolderPath,
+  stackOf,
+  withPlainSlashes,
+  writtenDataOf,
+} from "../../../model/index.js";
+import { mayWrite, specOf, type Transaction, type View, writtenBy } from "../../../store/index.js";
+import { makeRoom } from "../make-room.js";
+
+/** @limit Volumes: removed services whose folders Skep remembers */
+const servicesMax = 1_000;
+/** @limit Volumes: folders that Skep remembers of a removed service */
+const foldersMax = 20;
+/** @limit Volumes: folders of which Skep remembers since when they are mounted */
+const mountedMax = 5_000;
+
+/** The time from which a changed file may be a task's. Undefined: no service is known to have had the folder. */
+export function mountedSinceMs(view: View, path: string): number | undefined {
+  const row = view.table("mountedFolder").get(withPlainSlashes(path));
+  if (row) return millis(row.since);
+  const times = servicesWriting(view, path).map(({ meta }) => millis(meta?.createdAt));
+  return times.length === 0 ? undefined : Math.min(...times);
+}
+
+export function servicesWriting(view: View, id: string): readonly Service[] {
+  const writes = (spec: ServiceSpec) =>
+    writtenDataOf(spec).some((use) => withPlainSlashes(use.id) === withPlainSlashes(id));
+  return [...view.table("service").all()].filter((service) => !service.oneOffOf && writes(specOf(view, service)));
+}
+
+export interface FolderChange {
+  readonly before?: ServiceSpec | undefined;
+  readonly after?: ServiceSpec | undefined;
+  /** The nodes have just searched these folders. True: the tasks only read the folder. */
+  readonly searched?: ReadonlyMap<string, boolean> | undefined;
+}
+
+/** Call it before the service's row changes. `sinceMs`: the time for a folder that no service has had. */
+export function recordFolders(tx: Transaction, { before, after, searched }: FolderChange, sinceMs: number): void {
+  if (!mayWrite(tx, "mountedFolder")) return;
+  const foldersOf = (spec: ServiceSpec | undefined) =>
+    (spec ? writtenDataOf(spec) : []).map(({ id }) => id).filter(isFolderPath);
+  const [old, next] = [foldersOf(before), foldersOf(after)];
+  for (const path of new Set([...old, ...next, ...(searched?.keys() ?? [])])) {
+    const id = withPlainSlashes(path);
+    const [row, isOnlyRead] = [tx.table("mountedFolder").get(id), searched?.get(path)];
+    // A later checkout in the same place has newer files, which no task wrote.
+    if (isOnlyRead && old.includes(path) && !next.includes(path) && servicesWriting(tx, path).length <= 1) {
+      if (row) tx.delete("mountedFolder", id);
+    } else if (row === undefined || row.isOnlyRead !== (isOnlyRead ?? row.isOnlyRead)) {
+      const wasLeft = [...tx.table("leftFolders").all()].some(({ targets }) => Object.hasOwn(targets, id));
+      const since = wallTime(mountedSinceMs(tx, path) ?? (wasLeft || tx.table("volume").get(path) ? 0 : sinceMs));
+      if (!row && tx.table("mountedFolder").size >= mountedMax) makeRoom(tx, "mountedFolder", mountedMax);
+      tx.put("mountedFolder", { id, meta: row?.meta, since, isOnlyRead: isOnlyRead ?? false });
+    }
+  }
+}
+
+/** Notes the folders that a removed service wrote. */
+export function recordLeftFolders(tx: Transaction, name: string, spec: ServiceSpec): void {
+  const folders = [...writtenBy(spec)].filter((paths) => paths.every(isFolderPath)).slice(0, foldersMax);
+  if (folders.length === 0 || !hasOneSlot(spec) || !mayWrite(tx, "leftFolders")) return;
+  makeRoom(tx, "leftFolders", servicesMax);
+  tx.put("leftFolders", { id: name, meta: undefined, targets: Object.fromEntries(folders), stack: stackOf(spec) });
+}
+
+/** The folders of the stack's removed services, and of removed services with these names. */
+export function leftFoldersOf(view: View, stack: string | undefined, names: readonly string[]): readonly HeldData[] {
+  const left = [...view.table("leftFolders").all()]
+    .filter((row) => names.includes(row.id) || (stack !== undefined && row.stack === stack))
+    .flatMap(({ id: service, targets }) => Object.entries(targets).map(([id, target]) => ({ service, id, target })));
+  const homed = [...view.table("volume").all()]
+    .filter(
+      ({ id, home, service }) =>
+        home && isBindFolder(id) && names.includes(service) && !left.some((each) => each.id === id),
+    )
+    .map(({ id, service }) => ({ service, id, target: "" }));
+  const isForgotten = (id: string): boolean => view.table("volume").get(id)?.home === "";
+  return [...left, ...homed].filter(
+    ({ id, target }) => !isForgotten(id) && (target || servicesWriting(view, id).length === 0),
+  );
+}

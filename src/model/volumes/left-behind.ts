@@ -1,0 +1,270 @@
+// Finds the data that a change would take from its service. It compares a stack as a whole, so a service with a new
+// name is still that service. `./data` has another path in each checkout, and a deploy keeps the path with the data. Pure.
+
+import { shellQuote } from "../../base/index.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { stackOf } from "../access/confinement/stacks.js";
+import type { ChangeFinding } from "../findings.js";
+import { isJob } from "../services/policy.js";
+import { dataName, isBindFolder } from "./data.js";
+import { bringsSettings, isWithin, lastNameOf, withPlainSlashes } from "./folders.js";
+import { type DataUse, dataUsesOf, writtenDataOf } from "./uses.js";
+
+export interface DataChange {
+  /** `return` is the rollback of one service, and `rollback` that of a stack. */
+  readonly cause: "deploy" | "update" | "return" | "rollback";
+  /** The services that the change replaces or removes. */
+  readonly before: readonly ServiceSpec[];
+  readonly after: readonly ServiceSpec[];
+  /** The stack's other services. A deploy without `--prune` has its orphans here and in `before`. */
+  readonly staying: readonly ServiceSpec[];
+  /** The release to which a rollback returns. */
+  readonly release?: number;
+  /** In a deploy: each path that depends on the checkout, with the end that it has in every checkout. */
+  readonly ends?: ReadonlyMap<string, string>;
+}
+
+/** What the nodes and the rows say about a volume or a folder. */
+export interface DataFacts {
+  /** `blank`: a folder is empty, or has only files such as `.gitkeep`. `unknown`: a node that may have it is silent. */
+  contentOf(id: string): "files" | "blank" | "missing" | "unknown";
+  realPathOf(id: string): string;
+  /** False: it has no files, or none has changed since a task got it. */
+  isWritten(id: string): boolean;
+  hasHome(id: string): boolean;
+  /** The folder from which `volume convert` made this volume. */
+  formerFolderOf(id: string): string | undefined;
+}
+
+/** Data that a service writes, or wrote until it was removed. */
+export interface HeldData {
+  readonly service: string;
+  readonly id: string;
+  /** Empty: it is not known any more. */
+  readonly target: string;
+  /** Absent: the service was removed. */
+  readonly writer?: { readonly spec: ServiceSpec; readonly use: DataUse };
+}
+
+export interface DataFinding extends ChangeFinding {
+  /** The deploy mounts the folder `from` in place of `to`, which the file names. */
+  readonly keeps?: { readonly from: string; readonly to: string };
+  /** In a rollback: the data at risk, and the service that writes it now. */
+  readonly data?: string;
+  readonly formerService?: string;
+}
+
+/** `removed`: the data of the stack's removed services. */
+export function judgeLeftData(
+  change: DataChange,
+  removed: readonly HeldData[],
+  facts: DataFacts,
+): readonly DataFinding[] {
+  const held = change.before.flatMap((spec) =>
+    writtenDataOf(spec)
+      .filter(({ scope }) => scope !== "task")
+      .map((use): HeldData => ({ service: nameOf(spec), id: use.id, target: use.mount.target, writer: { spec, use } })),
+  );
+  // A pre_start step has the mounts of its service.
+  const isStep = ({ id, writer }: HeldData) =>
+    writer && isJob(writer.spec) && held.some((each) => each.id === id && each.writer && !isJob(each.writer.spec));
+  return [...held.filter((data) => !isStep(data)), ...removed].flatMap((data) => {
+    const heirs = heirsOf(change, data);
+    const mounts = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => id === data.id);
+    if (heirs.some(mounts)) return judgeTarget(data, heirs, facts) ?? [];
+    const had = [...held, ...removed].filter(({ service }) => service === data.service).map(({ id }) => id);
+    const swaps = heirs.flatMap((heir) =>
+      writtenDataOf(heir).flatMap((use) =>
+        had.includes(use.id) ? [] : (swapOf(change, data, heir, use, facts) ?? []),
+      ),
+    );
+    const swap = swaps.findLast(({ kind }) => kind === "checkout") ?? swaps.at(-1);
+    const covers = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => isWithin(data.id, id));
+    const isHeir = heirs.some((heir) => nameOf(heir) === data.service);
+    const isStillSeen = (change.cause === "rollback" && isHeir ? heirs : [...change.after, ...change.staying]).some(
+      covers,
+    );
+    if (swap === undefined && (isStillSeen || !data.writer)) return [];
+    // Another service of the file goes on with the data, so the user has not lost sight of it.
+    const isNamed = change.after.some((spec) => writtenDataOf(spec).some(({ id }) => id === data.id));
+    return judge(change, data, swap && isNamed ? { ...swap, kind: "other" } : swap, facts) ?? [];
+  });
+}
+
+/** A program that gets its files at another path may not find them. */
+function judgeTarget(
+  { id, target, service, writer }: HeldData,
+  heirs: readonly ServiceSpec[],
+  facts: DataFacts,
+): DataFinding | undefined {
+  const uses = heirs.filter((heir) => nameOf(heir) === service).flatMap((heir) => dataUsesOf(heir));
+  const targets = uses.filter((use) => use.id === id).map(({ mount }) => withPlainSlashes(mount.target));
+  if (!writer || targets.length === 0 || targets.includes(withPlainSlashes(target)) || !facts.isWritten(id))
+    return undefined;
+  const text = `${service} gets the files of the ${dataName(id)} at ${targets[0]}, and no longer at ${target}. If its program does not look there, it starts empty`;
+  return { service, text };
+}
+
+/** The service of the same name, or else the new services. */
+function heirsOf({ before, after }: DataChange, { service, writer }: HeldData): readonly ServiceSpec[] {
+  const added = after.filter((spec) => !before.some((old) => nameOf(old) === nameOf(spec)));
+  const same = after.find((spec) => nameOf(spec) === service);
+  return same === undefined ? added : writer || added.includes(same) ? [same] : [];
+}
+
+interface Swap {
+  /**
+   * `checkout`: the file has the same path, in another folder. `moved`: the same, as far as absolute paths can tell.
+   * `deeper`: the new folder lies in the old folder, or beside it with the stack's name at its end. `volume`: a volume
+   * takes a folder's place. `converted`: a folder takes the place of the volume that was made from a folder.
+   */
+  readonly kind: "checkout" | "moved" | "deeper" | "volume" | "converted" | "other";
+  readonly heir: string;
+  readonly to: string;
+}
+
+/** Undefined: the heir's data does not take the place of the held data. */
+function swapOf(
+  change: DataChange,
+  data: HeldData,
+  spec: ServiceSpec,
+  use: DataUse,
+  facts: DataFacts,
+): Swap | undefined {
+  const [from, to, heir] = [data.id, use.id, nameOf(spec)];
+  const swap = (kind: Swap["kind"]): Swap => ({ kind, heir, to });
+  const relation = change.ends && pathRelation(change.ends, stackOf(spec) ?? "", from, to);
+  const isSameTarget = data.target === use.mount.target;
+  if (relation === "checkout" || (relation && (isSameTarget || !data.target))) return swap(relation);
+  const isSameService = heir === data.service;
+  if (!data.writer && !isSameService) return undefined;
+  // A major release of a database may keep its files one folder higher.
+  const isNear = data.writer && (isWithin(data.target, use.mount.target) || isWithin(use.mount.target, data.target));
+  if (!isSameTarget) return isNear ? swap("other") : undefined;
+  if (change.cause === "deploy" && data.writer && isSameService && isBindFolder(from) !== isBindFolder(to)) {
+    if (isBindFolder(from) && use.place === "local" && !use.mount.volume?.driver?.options["device"])
+      return swap("volume");
+    // The judge refuses the very folder that was converted in any case.
+    if (isBindFolder(to) && (facts.formerFolderOf(from) ?? to) !== to) return swap("converted");
+  }
+  const isMoved = [from, to].every(isBindFolder) && lastNameOf(from) === lastNameOf(to) && !isWithin(to, from);
+  return swap(isMoved && isSameService && [data.writer, { spec, use }].every(writesAlone) ? "moved" : "other");
+}
+
+function writesAlone(writer: HeldData["writer"]): boolean {
+  return (
+    !writer ||
+    (stackOf(writer.spec) !== undefined &&
+      !isJob(writer.spec) &&
+      writer.use.scope === "slot" &&
+      writer.use.writers !== "many")
+  );
+}
+
+function pathRelation(ends: ReadonlyMap<string, string>, stack: string, from: string, to: string) {
+  if (!isBindFolder(from) || isWithin(from, to)) return undefined;
+  const end = ends.get(to);
+  // The earlier path of ./db/data also ends with /data.
+  const [longest] = [...ends.values()].filter((each) => from.endsWith(each)).sort((a, b) => b.length - a.length);
+  if (end !== undefined && end === longest) return "checkout";
+  const stem = to.endsWith(`-${stack}`) ? (end ?? to).slice(0, -stack.length - 1) : undefined;
+  const earlier = [stem, stem && `${stem}/${stack}`, end?.replace(/\/[^/]*$/, "")];
+  const isBelow = longest === undefined && earlier.some((each) => each && from.endsWith(each));
+  return isBelow || isWithin(to, from) ? "deeper" : undefined;
+}
+
+function judge(change: DataChange, data: HeldData, swap: Swap | undefined, facts: DataFacts): DataFinding | undefined {
+  const { id: from, writer } = data;
+  const { heir: service = data.service, to, kind } = swap ?? {};
+  // The nodes cannot be asked for each name that a template gives.
+  const isTemplate = writer?.use.mount.source.includes("{{") ?? false;
+  const [old, next] = [
+    isTemplate ? "unknown" : facts.contentOf(from),
+    to === undefined ? "missing" : facts.contentOf(to),
+  ];
+  const mayHaveFiles = old === "files" || old === "unknown";
+  // A folder that has vanished is kept too, so that the task waits for its data.
+  if (to && kind === "checkout" && next !== "files" && (writer || mayHaveFiles)) {
+    const text = `${service} keeps its data in ${from}, and does not get ${to}. Do not delete that folder. ${convertCommand(from)} makes the data independent of any checkout`;
+    return { service, text, keeps: { from, to } };
+  }
+  if (!mayHaveFiles || (to && facts.realPathOf(from) === facts.realPathOf(to))) return undefined;
+  const isWritten = isTemplate || facts.isWritten(from);
+  if (!isWritten && (!to || next === "files" || !isBindFolder(from))) return undefined;
+  const stays = change.after.some((spec) => nameOf(spec) === service);
+  if (change.cause === "rollback" && isWritten && stays) {
+    const instead = `${service === data.service ? "" : `${service} of `}release ${change.release} uses ${to ?? "the container's own files"}`;
+    const except = [...new Set([data.service, service])].map((name) => `--except ${name}`).join(" ");
+    const text = `${data.service} has its data in ${from}, and ${instead} instead`;
+    return {
+      service,
+      formerService: data.service,
+      data: from,
+      text,
+      remedies: [`leave it as it is with ${except}`],
+      risk: "data",
+    };
+  }
+  const isKnown = old === "files" || facts.hasHome(from);
+  // A user's own edit looks like a task's write. So a name that suggests settings turns a refusal into a warning.
+  const mayRefuse = isWritten && change.cause !== "return" && !bringsSettings(data.target);
+  const refusal = swap && mayRefuse ? refusalOf(data, swap, next, isKnown) : undefined;
+  if (refusal) return { service, ...refusal };
+  if (!to)
+    return {
+      service,
+      text: `${service} ${stays ? "no longer mounts" : "leaves"} the ${dataName(from)}. Its files stay on their node`,
+    };
+  const risk = next === "files" ? "" : ", and may start empty";
+  return {
+    service,
+    text: `${service} gets the ${dataName(to)} in place of the ${dataName(from)}${risk}. The old data stays, and a rollback returns to it`,
+  };
+}
+
+/** The swaps that nobody means. `isKnown`: the old data exists for certain. */
+function refusalOf(
+  { id: from, writer }: HeldData,
+  { kind, heir, to }: Swap,
+  next: ReturnType<DataFacts["contentOf"]>,
+  isKnown: boolean,
+) {
+  const refuse = (text: string, ...remedies: readonly string[]) => ({ text, remedies });
+  const startsEmpty = `${heir} would start empty, because its data is in ${from} and not in ${to}`;
+  const stay = `to keep the data, deploy from its checkout, or write ${from} into the file`;
+  const convert = writer ? [`keep the data in a named volume: ${convertCommand(from)}`] : [];
+  const isNew = next === "missing" || next === "unknown";
+  const remove = `run 'skep service rm ${heir}' first`;
+  if (kind === "checkout")
+    return refuse(
+      `${heir} has its data in ${from}, but ${to} holds files too`,
+      stay,
+      `to switch to the other files, stop ${heir}, and rename ${from}`,
+      "if the files come with the project, mount them read-only",
+    );
+  if (kind === "moved" && next !== "files" && isKnown)
+    return refuse(startsEmpty, stay, ...convert, `to start empty, rename ${from} on its node while no task runs`);
+  if (kind === "deeper" && isNew)
+    return refuse(
+      startsEmpty,
+      `stop ${heir}, and move its files into ${to}`,
+      ...convert,
+      `to start empty, make the folder ${to} on its node`,
+    );
+  if (kind === "volume" && isNew)
+    return refuse(startsEmpty, `keep the data: ${convertCommand(from, to)}`, `to start empty, ${remove}`);
+  if (kind !== "converted") return undefined;
+  return refuse(
+    `the data of ${heir} is now in the volume ${from}, and not in ${to}`,
+    "mount that volume in the file",
+    `to give it up, ${remove}`,
+  );
+}
+
+export function convertCommand(...names: readonly string[]): string {
+  return `'skep volume convert ${names.map(shellQuote).join(" ")}'`;
+}
+
+function nameOf({ annotations }: ServiceSpec): string {
+  return annotations?.name ?? "";
+}

@@ -1,0 +1,208 @@
+// What deploys, updates and rollbacks say about data, on a server in memory that has files.
+import { describe, expect, test } from "vitest";
+import { startServer } from "./server.js";
+
+const site = 'deploy: {labels: {skep.http: "http://shop.test:80"}}';
+const service = (key: string, image: string, mounts: string, rest = "") =>
+  `${key}: {image: ${image}, volumes: [${mounts}], ${rest}}`;
+const quiet = { exit: 0, err: expect.not.stringMatching(/data|folder|stop-first/) };
+
+describe("files of the project without :ro", () => {
+  test.each([
+    ["only reads app.json", "app.json", false, "at least 1 stay"],
+    ["has written app.json", "app.json", true, "at least 0 stay"],
+    ["has written nginx.conf", "nginx.conf", true, "at least 0 stay"],
+  ])("a site that %s", async (_, name, writes, order) => {
+    const { cluster, write, deploy, run, taskWrites } = await startServer();
+    const web = (image: string) => [service("web", image, `./${name}:/${name}`, site)];
+    await write(`/shop/${name}`);
+    await deploy("/shop", web("a"));
+    if (writes) await taskWrites("shop_web", `/${name}`, "");
+    expect((await run("plan", "/shop", web("b"))).out).toContain(order);
+    const counts = new Set<number>();
+    for (let atMs = 0; atMs < 20_000; atMs += 5)
+      cluster.clock.after(atMs, () => counts.add(cluster.running("shop_web").length));
+    expect((await deploy("/shop", web("b"))).exit).toBe(0);
+    expect([counts.has(0), counts.has(2)]).toEqual([writes, !writes]);
+  });
+
+  test("follow each checkout and each rollback, also into a folder that was cloned again", async () => {
+    const { write, deploy, skep, mountsOf } = await startServer();
+    const web = [service("web", "a", "./html:/www")];
+    await write("/releases/1/html/index");
+    await deploy("/releases/1", web);
+    for (const folder of ["/releases/2", "/releases/1", "/releases/2"]) {
+      await write(`${folder}/html/index`);
+      expect(await deploy(folder, web)).toMatchObject({ exit: 0, err: "" });
+    }
+    expect(await skep("stack rollback shop")).toMatchObject(quiet);
+    expect(mountsOf("shop_web")).toMatchObject([{ folder: "/releases/1/html" }]);
+  });
+
+  test("stay once a task has written there, also after a new name and a removal", async () => {
+    const { write, deploy, skep, taskWrites } = await startServer();
+    await write("/1/html/index", "/2/html/index");
+    await deploy("/1", [service("web", "a", "./html:/www")]);
+    await taskWrites("shop_web", "/www");
+    await deploy("/1", [service("app", "a", "./html:/www")]);
+    const refusal = { exit: 1, err: expect.stringContaining("has its data in /1/html, but /2/html holds files too") };
+    expect(await deploy("/2", [service("app", "a", "./html:/www")])).toMatchObject(refusal);
+    await skep("stack rm shop");
+    expect(await deploy("/2", [service("site", "a", "./html:/www")])).toMatchObject(refusal);
+  });
+
+  test.each([-3_600_000, 3_600_000])("are judged right on a node whose clock is off by %i ms", async (offsetMs) => {
+    const { cluster, host, write, deploy, taskWrites } = await startServer();
+    host.clock.now = () => cluster.clock.now() + offsetMs;
+    const web = [service("web", "a", "./html:/www")];
+    await write("/1/html/index", "/2/html/index");
+    await deploy("/1", web);
+    expect((await deploy("/2", web)).exit).toBe(0);
+    await taskWrites("shop_web", "/www");
+    expect((await deploy("/1", web)).exit).toBe(1);
+  });
+});
+
+describe("two stacks", () => {
+  const app = [service("app", "a", "./certs:/certs, /etc/ssl/certs:/ssl, ./app.json:/app.json")];
+  const files = ["/shop/certs/key", "/etc/ssl/certs/ca", "/shop/app.json"];
+
+  test("share files that no task writes, until a task does", async () => {
+    const { cluster, write, deploy, problems, taskWrites } = await startServer();
+    await write(...files);
+    await deploy("/shop", app, "prod");
+    expect([await deploy("/shop", app, "staging"), problems()]).toMatchObject([quiet, []]);
+    await taskWrites("staging_app", "/certs");
+    await cluster.advance(90_000);
+    expect(problems()).toContainEqual(
+      expect.stringContaining("staging_app and prod_app both write the folder /shop/certs"),
+    );
+  });
+
+  test("do not share a folder that the first has written, or on which it has not run yet", async () => {
+    const { write, deploy, run, taskWrites } = await startServer();
+    await write(...files);
+    await run("deploy -d", "/shop", [service("app", "a", "./certs:/certs", "deploy: {replicas: 0}")], "prod");
+    const refusal = { exit: 1, err: expect.stringContaining("prod_app already writes the folder /shop/certs") };
+    expect(await deploy("/shop", app, "staging")).toMatchObject(refusal);
+    await deploy("/shop", app, "prod");
+    await taskWrites("prod_app", "/certs");
+    expect(await deploy("/shop", app, "staging")).toMatchObject(refusal);
+  });
+
+  test("with different programs on data with a home get a warning and a problem, until one allows it", async () => {
+    const { deploy, problems } = await startServer();
+    await deploy("/shop", [service("db", "postgres", "/srv/data:/data")]);
+    const maps = (rest = "") =>
+      deploy("/maps", [service("database", "postgis/postgis", "/srv/data:/data", rest)], "maps");
+    const { exit, err } = await maps();
+    expect([exit, err.match(/shop_db already writes the folder \/srv\/data/g)?.length]).toEqual([0, 1]);
+    expect(problems()).toContainEqual(expect.stringContaining("maps_database and shop_db both write"));
+    await maps("deploy: {labels: {skep.data.writers: many}}");
+    expect(problems()).toEqual([]);
+  });
+});
+
+describe("findings", () => {
+  test("the first deploy names each folder", async () => {
+    const { deploy } = await startServer();
+    const { err } = await deploy("/git", [
+      service("db", "a", "./postgres:/d"),
+      service("web", "a", "./repos:/r, ./log:/l"),
+    ]);
+    expect(err.match(/(?<=the folder )\S+(?= cannot move)/g)).toEqual(["/git/postgres", "/git/repos", "/git/log"]);
+  });
+
+  test("a plan and a deploy print all of them, and the same", async () => {
+    const { deploy, run, taskWrites, write } = await startServer();
+    await deploy("/1", ["a", "b"].map((key) => service(key, "a", `./${key}:/d`)).concat(service("c", "a", "data:/d")));
+    for (const key of ["a", "b", "c"]) await taskWrites(`shop_${key}`, "/d");
+    await write("/2/a/file");
+    const next = [service("a", "a", "./a:/d"), service("b", "a", "cache:/d"), service("c", "a", "data17:/d")];
+    const [plan, refusal] = [await run("plan", "/2", next), await deploy("/2", next)];
+    expect(plan).toEqual(refusal);
+    expect(refusal.err).toMatchInlineSnapshot(`
+      "WARNING: shop_c gets the volume shop_data17 in place of the volume shop_data, and may start empty. The old data stays, and a rollback returns to it.
+      /2/compose.yaml:2: services.a: shop_a has its data in /1/a, but /2/a holds files too. Choose one:
+        - to keep the data, deploy from its checkout, or write /1/a into the file
+        - to switch to the other files, stop shop_a, and rename /1/a
+        - if the files come with the project, mount them read-only
+      /2/compose.yaml:3: services.b: shop_b would start empty, because its data is in /1/b and not in shop_cache. Choose one:
+        - keep the data: 'skep volume convert /1/b shop_cache'
+        - to start empty, run 'skep service rm shop_b' first
+      Nothing was changed.
+      "
+    `);
+  });
+
+  test("an update and a rollback of one service name the volume that they leave, if it has files", async () => {
+    const { skep, taskWrites } = await startServer();
+    const swap = (name: string) => skep(`service update --mount-add src=${name},dst=/d db`);
+    await skep("service create --no-resolve-image --name db --mount src=first,dst=/d db");
+    expect(await swap("data")).toMatchObject(quiet);
+    await taskWrites("db", "/d");
+    expect((await swap("dta")).err).toContain(
+      "db gets the volume dta in place of the volume data, and may start empty",
+    );
+    await taskWrites("db", "/d");
+    expect((await skep("service rollback db")).err).toContain("db gets the volume data in place of the volume dta.");
+  });
+
+  test("a new name without --prune warns of two writers", async () => {
+    const { deploy, run, taskWrites } = await startServer();
+    await deploy("/1", [service("db", "a", "data:/d")]);
+    await taskWrites("shop_db", "/d");
+    const { err } = await run("deploy", "/1", [service("postgres", "a", "data:/d")]);
+    expect(err).toContain("shop_db is not in the file, and goes on writing the volume shop_data beside shop_postgres");
+  });
+});
+
+describe("a rollback", () => {
+  test("warns of the older image of a site that has written, and not of a settings file", async () => {
+    const { write, deploy, skep, taskWrites } = await startServer();
+    await write("/1/a.conf");
+    for (const image of ["a", "b"])
+      await deploy("/1", [service("git", image, "data:/d", site), service("proxy", image, "./a.conf:/a.conf")]);
+    await taskWrites("shop_git", "/d");
+    expect((await skep("stack rollback --plan shop")).err).toBe(
+      "WARNING: shop_git returns to its earlier image, which must read what the newer image wrote to shop_data.\n",
+    );
+  });
+
+  test.each(["/d", "/d/17"])("after a new name does not leave the newer volume at %s", async (target) => {
+    const { deploy, skep, taskWrites, mountsOf } = await startServer();
+    await deploy("/1", [service("db", "a", "data:/d")]);
+    await deploy("/1", [service("postgres", "b", `data17:${target}`)]);
+    await taskWrites("shop_postgres", target);
+    const text = "shop_postgres has its data in shop_data17, and shop_db of release 1 uses shop_data instead";
+    expect(await skep("stack rollback shop")).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
+    expect(await skep("stack rollback --force shop")).toMatchObject({ exit: 0, err: `WARNING: ${text}.\n` });
+    expect(mountsOf("shop_db")).toMatchObject([{ name: "shop_data" }]);
+  });
+
+  test("lists all that --force would override, and --allow overrides only its part", async () => {
+    const { deploy, skep, taskWrites } = await startServer();
+    await skep("node update --label-add disk=ssd w1");
+    const onSsd = "worker: {image: a, deploy: {placement: {constraints: [node.labels.disk==ssd]}}}";
+    await deploy("/1", [service("db", "a", "data:/d"), onSsd]);
+    await deploy("/1", [service("db", "a", "data17:/d"), "worker: {image: b}"]);
+    await taskWrites("shop_db", "/d");
+    await skep("node update --label-rm disk w1");
+    const refusal = await skep("stack rollback shop");
+    expect(await skep("stack rollback --plan shop")).toEqual(refusal);
+    expect(refusal.err).toMatchInlineSnapshot(`
+      "Error response from daemon: shop_db has its data in shop_data17, and release 1 uses shop_data instead. Choose one:
+        - leave it as it is with --except shop_db
+        - go on with --allow data, or use --force to override all that is listed here
+      the rollback would stop running tasks, but no node can take 1 task of shop_worker: no suitable node (1 node not available for new tasks; scheduling constraints not satisfied on 1 node). Choose one:
+        - mend the nodes
+        - leave it as it is with --except shop_worker
+        - go on with --allow room, or use --force to override all that is listed here
+      WARNING: shop_db was released without a digest, so it gets what a:latest names today. That may be the newer image.
+      "
+    `);
+    expect((await skep("stack rollback --plan --allow data shop")).exit).toBe(1);
+    expect((await skep("stack rollback --plan --allow data,room shop")).exit).toBe(0);
+    expect((await skep("stack rollback --allow all shop")).err).toContain('Allow must list data or room, not "all"');
+  });
+});

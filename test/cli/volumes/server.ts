@@ -1,0 +1,98 @@
+// A cluster in memory whose only host has files. Users check projects out there, and tasks write to their mounts.
+import { wallTime } from "../../../src/base/index.js";
+import { scan } from "../../../src/manager/insight/problems/scan.js";
+import { isWithin } from "../../../src/model/index.js";
+import { SimCluster } from "../../../src/sim/cluster/index.js";
+import type { HostFiles } from "../../../src/worker/volumes/copies.js";
+import { type CommandOptions, commandLineOf } from "../support/cluster.js";
+
+export interface ServerOptions {
+  /** Bends the time that the host reports for the last change in a folder. */
+  readonly reportedChangeMs?: (trueMs: number) => number;
+}
+
+export async function startServer({ reportedChangeMs = (ms) => ms }: ServerOptions = {}) {
+  const cluster = await SimCluster.start({ hosts: 1 });
+  const [host] = cluster.hosts;
+  if (host === undefined) throw new Error("the cluster has a host");
+  /** The time of each file's last change, by its path. */
+  const files = new Map<string, number>();
+  const folders = new Set<string>();
+  const below = (path: string) => [...files].filter(([file]) => isWithin(file, path));
+
+  /** The folders of the host that the service's running container has, by their paths in it. */
+  function mountsOf(service: string) {
+    const ids = cluster.running(service).map(({ taskId }) => taskId);
+    return (host?.engine.containers ?? [])
+      .filter(({ config }) => ids.includes(config.Labels?.["com.docker.swarm.task.id"] ?? ""))
+      .flatMap(({ config }) => config.HostConfig.Mounts ?? [])
+      .filter(({ Type }) => Type !== "tmpfs")
+      .map(({ Type, Source = "", Target, ReadOnly = false }) => ({
+        folder: Type === "bind" ? Source : `/var/lib/docker/volumes/${Source}/_data`,
+        name: Source,
+        target: Target,
+        isReadOnly: ReadOnly,
+      }));
+  }
+
+  const disk: HostFiles = {
+    async look(path) {
+      // The engine creates the folders that a container mounts.
+      for (const { config } of host.engine.containers)
+        for (const { Source = "" } of config.HostConfig.Mounts ?? []) folders.add(Source);
+      if (files.has(path)) return { isEmpty: false, isShared: false, isFile: true };
+      const isEmpty = below(path).length === 0;
+      return isEmpty && !folders.has(path) ? undefined : { isEmpty, isShared: false };
+    },
+    async measure(path) {
+      const times = below(path).map(([, ms]) => ms);
+      const last = (ms: number) => (times.length > 0 ? wallTime(ms) : undefined);
+      const newestMs = Math.max(0, ...times);
+      const lastChange = last(reportedChangeMs(newestMs));
+      return { bytes: times.length, files: times.length, lastWrite: last(newestMs), lastChange, isPartial: false };
+    },
+  };
+  host.files = disk;
+  host.killDaemon();
+  host.startDaemon();
+  await cluster.advance(5_000);
+  const skep = commandLineOf(cluster);
+
+  async function write(...paths: readonly string[]): Promise<void> {
+    for (const path of paths) files.set(path, host?.clock.now() ?? 0);
+    await cluster.advance(1_000);
+  }
+
+  /** `services`: lines of a Compose file in this folder. */
+  function run(
+    command: string,
+    folder: string,
+    services: readonly string[],
+    stack = "shop",
+    options: CommandOptions = {},
+  ) {
+    // The simulator's checks take a service's first mount for a named volume.
+    const lines = services.map((line) => line.replace("volumes: [", "volumes: [{type: tmpfs, target: /t}, "));
+    const text = `services:\n  ${lines.join("\n  ")}\nvolumes: {data: , data17: , cache: , db1: , db2: , web1: , web2: }`;
+    const file = `${folder}/compose.yaml`;
+    return skep(`stack ${command} --resolve-image=never -c ${file} ${stack}`, { ...options, files: { [file]: text } });
+  }
+
+  return {
+    cluster,
+    host,
+    skep,
+    files,
+    write,
+    mountsOf,
+    has: (service: string) => [...cluster.store.table("service").by("name", service)].length > 0,
+    run,
+    deploy: (folder: string, services: readonly string[], stack?: string) =>
+      run("deploy --prune", folder, services, stack),
+    /** Lets the service's task write a file at this path in its container. */
+    taskWrites: (service: string, target: string, file = "/rows") =>
+      write(`${mountsOf(service).find((mount) => mount.target === target)?.folder}${file}`),
+    problems: () =>
+      scan({ view: cluster.store, managers: new Map(), nowMs: cluster.clock.now() }).map(({ message }) => message),
+  };
+}

@@ -1,0 +1,131 @@
+// Random files, mounts, names, checkouts, deploys and rollbacks. Two promises hold after each command:
+// 1. A file that a task wrote is still seen by its service, unless the command failed or named it beforehand.
+// 2. A command is refused only for data that a task has written.
+import { expect, test } from "vitest";
+import { isWithin } from "../../src/model/index.js";
+import { SeededRandom } from "../../src/sim/index.js";
+import { type ServerOptions, startServer } from "../cli/volumes/server.js";
+
+const seeds = Number(process.env["SIM_SEEDS"] ?? 6);
+const stepsPerSeed = 10;
+
+/** Each service has its own sources. The checkout brings the first three. */
+const sourcesOf = (role: string) => [
+  `./${role}/html`,
+  `./${role}/app.json`,
+  `./${role}/nginx.conf`,
+  `./${role}/data`,
+  `./${role}/data/shop`,
+  `/srv/${role}/data`,
+  `${role}1`,
+  `${role}2`,
+];
+
+interface Member {
+  key: string;
+  image: number;
+  /** By the path in the container. */
+  readonly mounts: Map<string, string>;
+}
+
+/** Returns the broken promises. */
+async function play(seed: number, options: ServerOptions = {}): Promise<readonly string[]> {
+  const random = new SeededRandom(seed);
+  const pick = <T>(items: readonly T[]): T => random.pick(items) ?? expect.unreachable();
+  const server = await startServer(options);
+  const roles = ["db", "web"];
+  const members = new Map(roles.map((role): [string, Member] => [role, { key: role, image: 1, mounts: new Map() }]));
+  const [checkouts, written, story] = [[] as string[], [] as string[], [] as string[]];
+  let folder = "";
+
+  const namesOf = (role: string) => [`shop_${role}`, `shop_new${role}`].filter((name) => server.has(name));
+  const mountsOf = (role: string) => namesOf(role).flatMap((name) => server.mountsOf(name));
+  /** Each written file that its service sees, with the name of the volume or folder. */
+  const seen = () =>
+    new Map(
+      roles
+        .flatMap(mountsOf)
+        .flatMap(({ folder, name }) => written.filter((file) => isWithin(file, folder)).map((file) => [file, name])),
+    );
+
+  async function checkOut(): Promise<void> {
+    checkouts.push((folder = `/ci/${checkouts.length + 1}`));
+    await server.write(
+      ...roles.flatMap((role) => ["html/index", "app.json", "nginx.conf"].map((name) => `${folder}/${role}/${name}`)),
+    );
+  }
+
+  function remount(role: string, { mounts }: Member): void {
+    const [target, source] = [pick(["/a", "/b.conf"]), pick(sourcesOf(role))];
+    for (const [each, used] of mounts)
+      if (used.replace(":ro", "").replace("/shop", "") === source.replace("/shop", "")) mounts.delete(each);
+    mounts.set(target, source);
+  }
+
+  const edits: readonly ((role: string, member: Member) => unknown)[] = [
+    remount,
+    remount,
+    checkOut,
+    checkOut,
+    () => (folder = pick(checkouts)),
+    (_, member) => member.image++,
+    (role, member) => (member.key = member.key === role ? `new${role}` : role),
+    (_, { mounts }) => mounts.delete(pick(["/a", "/b.conf"])),
+  ];
+
+  const file = () =>
+    [...members.values()].map(({ key, image, mounts }) => {
+      const volumes = [...mounts].map(([target, source]) => `${source}:${target}`).join(", ");
+      return `${key}: {image: 'app:${image}', volumes: [${volumes}], deploy: {update_config: {monitor: 1ms}}}`;
+    });
+
+  /** What the command says before it acts. A rollback says it in its plan. */
+  async function command(): Promise<{ readonly exit: number; readonly said: string }> {
+    const role = pick(roles);
+    if (story.length > 1 && random.next() < 0.3) {
+      story.push("stack rollback");
+      const plan = await server.skep("stack rollback --plan shop");
+      return { exit: (await server.skep("stack rollback shop")).exit, said: plan.err };
+    }
+    for (let count = 1 + random.int(2); count > 0; count--)
+      await pick(edits)(role, members.get(role) ?? expect.unreachable());
+    story.push(`deploy from ${folder}: ${file().join("; ")}`);
+    const { exit, out } = await server.run("deploy --prune", folder, file(), "shop", { isMerged: true });
+    return { exit, said: out.split(/^(?:Updating|Creating|Removing) service/m)[0] ?? "" };
+  }
+
+  await checkOut();
+  for (const [role, member] of members) for (let count = 0; count < 2; count++) remount(role, member);
+  for (let step = 0; step < stepsPerSeed; step++) {
+    const mount = random.next() < 0.4 ? random.pick(roles.flatMap(mountsOf)) : undefined;
+    if (mount && !mount.isReadOnly) {
+      written.push(server.files.has(mount.folder) ? mount.folder : `${mount.folder}/row${step}`);
+      story.push(`a task writes ${written.at(-1)}`);
+      await server.write(...written.slice(-1));
+    }
+    const before = seen();
+    const { exit, said } = await command();
+    const words = said.split(/[\s,']+/).map((word) => word.replace(/\.$/, ""));
+    const lost = [...before].find(([file, name]) => !seen().has(file) && !(exit === 0 && words.includes(name)));
+    if (lost) return [`lost ${lost[0]}`, ...story, said];
+    const hasReason = [...before.values(), ...written].some((name) =>
+      words.some((word) => word === name || (word.startsWith("/") && isWithin(name, word))),
+    );
+    if (exit !== 0 && !hasReason && !said.includes("no earlier release")) return ["refused", ...story, said];
+  }
+  return [];
+}
+
+test.each(Array.from({ length: seeds }, (_, at) => at + 1))("seed %i keeps both promises", async (seed) => {
+  expect(await play(seed)).toEqual([]);
+});
+
+test.each([
+  ["overlooks what tasks write", () => 0, /^lost/],
+  ["takes the files of a checkout for written", () => Number.MAX_SAFE_INTEGER / 1e3, /^refused/],
+])("a node that %s breaks a promise", async (_, reportedChangeMs, fault) => {
+  const faults: string[] = [];
+  for (let seed = 1; seed <= 20 && faults.length === 0; seed++)
+    faults.push(...(await play(seed, { reportedChangeMs })));
+  expect(faults[0]).toMatch(fault);
+});
