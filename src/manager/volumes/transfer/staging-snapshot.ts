@@ -1,7 +1,7 @@
 // Has a node copy a volume into a staging copy beside it. The writers run during the first passes, and are paused for
 // the last pass. If that pause cannot keep its bound, they are stopped for the last pass instead.
 
-import { isKind, messageOf, newId, type Random, SwarmError } from "../../../base/index.js";
+import { isKind, newId, type Random, SwarmError } from "../../../base/index.js";
 import { Quiesce, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.js";
 import { longPauseError, pauseMsMax } from "../../../model/index.js";
 import type { ProgressReporter } from "./events.js";
