@@ -253,7 +253,8 @@ describe("system restore", () => {
       {
         "POST /skep/v1/restore": ({ headers }) => {
           keys.push(headers["Skep-Unlock-Key"]);
-          return keys.length === 1 ? answer(400, { message: locked }) : answer(200, '"n1"\n');
+          const code = { "skep-error": "needs-unlock-key" };
+          return keys.length === 1 ? answer(400, { message: locked }, code) : answer(200, '"n1"\n');
         },
       },
       { files, stdin: `${key}\n` },

@@ -12,7 +12,7 @@ import {
 } from "../../../docker/index.js";
 import { declaredRulesOf } from "../../../model/index.js";
 import type { Client } from "../../client.js";
-import { DaemonError } from "../../errors.js";
+import { DaemonError, hasCode } from "../../errors.js";
 import type { ServiceChange } from "./service-change.js";
 import { withSiteNotesOf } from "./site-trial.js";
 import { wholeSpecPrefix } from "./specs.js";
@@ -39,8 +39,8 @@ export async function planTogether(
         : change;
     });
   } catch (error) {
-    // The stack is too large for one request.
-    if (!(error instanceof DaemonError && error.status === 413)) throw error;
+    // Docker's own swarm (SKEP_ALLOW_ENGINE) lacks the route, and a large stack does not fit one request.
+    if (!hasCode(error, "unknown-route") && !(error instanceof DaemonError && error.status === 413)) throw error;
     return changes.map((change) => ({ ...change, mayFitLater: mayFitLater(change, changes, pruned) }));
   }
 }
