@@ -12,6 +12,7 @@ import { HostRestic } from "../restic/host/index.js";
 import {
   devicesOf,
   Haproxy,
+  HostLaidFolders,
   HostPauseGuard,
   HostSentCopies,
   HostVolumeFiles,
@@ -86,6 +87,7 @@ export async function openHostModules(
       sentCopies: remoteSentCopies,
       payloadFolder,
     };
+  const laidFolders = new HostLaidFolders(`${dataDir}/laid-files`);
   return {
     ...shared,
     ...openHostNetwork(dataDir),
@@ -94,7 +96,8 @@ export async function openHostModules(
     roleSockets,
     readHostCounters,
     apiSocket: () => findApiSocket(options),
-    files: new RealFiles(),
+    files: new RealFiles(laidFolders),
+    laidFolders,
     sentCopies: new HostSentCopies(`${dataDir}/${folders.sentFiles}`, readSentFiles),
     marks: new HostVolumeMarks(`${dataDir}/removed-volumes`, systemRandom),
     volumeFiles: new HostVolumeFiles(`${dataDir}/${folders.transfers}`, inMemory("skep-transfers-")),

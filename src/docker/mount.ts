@@ -3,7 +3,19 @@
 import { SwarmError } from "../base/index.js";
 import type { MountType as TypeModel } from "../gen/skep/v1/specs.js";
 import { enumName, mountTypeNames, parseEnum } from "./enum-names.js";
-import { custom, flag, ignoredBefore, int, map, object, oneOf, smallCount, text } from "./fields.js";
+import {
+  custom,
+  flag,
+  ignoredBefore,
+  int,
+  map,
+  object,
+  omitEmptyText,
+  oneOf,
+  skepOnly,
+  smallCount,
+  text,
+} from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { type JsonOf, table } from "./table.js";
 
@@ -47,6 +59,8 @@ export const mount = table("mount.Mount", {
   VolumeOptions: object("volume", volumeOptions, { isAtomic: true }),
   ImageOptions: object("image", imageOptions, { since: "1.48" }),
   TmpfsOptions: object("tmpfs", tmpfsOptions),
+  /** For a bind mount: the stored image whose files the node lays over the source. */
+  Files: omitEmptyText("files", skepOnly),
 });
 
 export type Mount = JsonOf<typeof mount>;

@@ -14,12 +14,16 @@ export interface PathQuestion {
 /** Counts the nodes that satisfy the constraints. For a deployer that may not mount the path, all of them lack it. */
 export interface PathPresence {
   readonly Name: string;
-  /** The nodes that have a file there, or a folder with files. */
+  /** The nodes that have a file there, or a folder with files. Sent files count once somebody has changed them. */
   readonly Having: number;
   /** The nodes on which a task would find nothing. A drained node does not count. */
   readonly Lacking: number;
   /** The nodes that did not answer. */
   readonly Unknown: number;
+  /** Whether a node has laid sent files at that path. */
+  readonly Laid: boolean;
+  /** The stacks that send their files to that path. */
+  readonly Stacks: readonly string[];
   /** Why files cannot be sent to these nodes. */
   readonly Obstacle?: string;
 }

@@ -1,9 +1,9 @@
 // The files of a project that a deploy has sent. The managers store each path as an image with one layer, a tar archive.
-// A read-only mount names that image as its source.
+// A read-only mount names that image as its source. A bind mount names it in `files`, and stays a folder of its node.
 
 import { isStoredImage, storedImageId } from "../base/index.js";
 import type { Image } from "../gen/skep/v1/images.js";
-import { type Mount, MountType } from "../gen/skep/v1/specs.js";
+import { type Mount, MountType, type Platform } from "../gen/skep/v1/specs.js";
 
 /** @limit Stacks: size of the files that a deploy sends for one mount */
 export const sentBytesMax = 100 * 1024 * 1024;
@@ -12,11 +12,19 @@ export const sentEntriesMax = 10_000;
 
 /** The archive's first entry, which is the mounted folder or file. */
 export const sentRootName = "files";
-/** Tells sent files from an image that an engine can run. */
-export const sentPlatform = { architecture: "files", os: "none" } as const;
+const sentArchitecture = "files";
+
+/** Tells sent files from an image that an engine can run, and a single file from a folder. */
+export function sentPlatform(isFolder: boolean): Platform {
+  return { architecture: sentArchitecture, os: isFolder ? "folder" : "file" };
+}
 
 export function holdsSentFiles({ platforms }: Pick<Image, "platforms">): boolean {
-  return platforms.length === 1 && platforms[0]?.architecture === sentPlatform.architecture;
+  return platforms.length === 1 && platforms[0]?.architecture === sentArchitecture;
+}
+
+export function holdsOneFile(image: Pick<Image, "platforms">): boolean {
+  return holdsSentFiles(image) && image.platforms[0]?.os === sentPlatform(false).os;
 }
 
 /** Whether the node mounts its own read-only copy of sent files. Its engine never sees the image. */
@@ -26,5 +34,5 @@ export function mountsSentFiles({ type, source }: Pick<Mount, "type" | "source">
 
 /** The id of the image with the files that the mount gets. */
 export function sentFilesOf(mount: Mount): string | undefined {
-  return mountsSentFiles(mount) ? storedImageId(mount.source) : undefined;
+  return mountsSentFiles(mount) ? storedImageId(mount.source) : mount.files || undefined;
 }

@@ -152,6 +152,8 @@ export const additions = {
   "task.status.container.prePulled": 5,
   "task.status.container.closedPorts.isStalled": 5,
   "task.status.container.closedPorts.isTlsOnly": 5,
+  "task.status.container.keptFiles": 6,
+  "revision.spec.task.container.mounts.files": 6,
   journal: 3,
   credential: 3,
   "enum AccessRole.ACCESS_ROLE_UNSPECIFIED": 3,

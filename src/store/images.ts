@@ -4,7 +4,7 @@ import { append, isStoredImage, parseImage, storedImageDomain, storedImageId } f
 import type { Image } from "../gen/skep/v1/images.js";
 import type { Revision } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { sentFilesOf } from "../model/index.js";
+import { holdsOneFile, sentFilesOf } from "../model/index.js";
 import type { View } from "./view.js";
 
 /** By its digest, or else by its tag. */
@@ -35,4 +35,11 @@ export function revisionsByImage(view: View): ReadonlyMap<string, readonly Revis
   for (const revision of view.table("revision").all())
     for (const id of imageIdsOf(revision.spec)) append(users, id, revision);
   return users;
+}
+
+/** Whether the spec has a single sent file laid at this path. */
+export function laysOneFile(view: View, spec: ServiceSpec, path: string): boolean {
+  const id = spec.task?.container?.mounts.find(({ source, files }) => files && source === path)?.files;
+  const image = id === undefined ? undefined : view.table("image").get(id);
+  return image !== undefined && holdsOneFile(image);
 }

@@ -35,12 +35,14 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
   const answers = names.length === 0 ? [] : await requireNodeVolumes(call).list({ names, withinMs: lookTimeoutMs });
   const found = questions.map((question): PathPresence => {
     const known = names.includes(question.path) ? answers : undefined;
-    const { having, lacking, unknown, obstacle } = countPath(call.control.view, question, known);
+    const { having, lacking, unknown, isLaid, stacks, obstacle } = countPath(call.control.view, question, known);
     return {
       Name: question.path,
       Having: having,
       Lacking: lacking,
       Unknown: unknown,
+      Laid: isLaid,
+      Stacks: stacks,
       ...(obstacle && { Obstacle: obstacle }),
     };
   });

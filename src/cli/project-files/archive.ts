@@ -20,7 +20,8 @@ const pieceBytes = 1024 * 1024;
 export async function pack(root: string, entries: readonly Entry[]): Promise<Archive> {
   const layer = await tarOf(root, entries);
   const layers = [digestOf(layer)];
-  const json = Buffer.from(JSON.stringify({ ...sentPlatform, rootfs: { type: "layers", diff_ids: layers } }));
+  const platform = sentPlatform(entries[0]?.stats.isDirectory() === true);
+  const json = Buffer.from(JSON.stringify({ ...platform, rootfs: { type: "layers", diff_ids: layers } }));
   const config = digestOf(json);
   const opened = {
     digests: [config, ...layers],

@@ -18,6 +18,20 @@ export function allEntries(root: string): readonly Entry[] {
   return bounded(walk(root, { name: "", stats: statSync(root) }));
 }
 
+/** The entries with these names that exist, and their folders. @throws TooLarge */
+export function namedEntries(root: string, names: readonly string[]): readonly Entry[] {
+  const found = new Map([["", statSync(root)]]);
+  const add = (name: string): Stats | undefined => {
+    if (found.has(name)) return found.get(name);
+    const isReachable = add(name.slice(0, Math.max(0, name.lastIndexOf("/"))))?.isDirectory();
+    const stats = isReachable ? lstatSync(join(root, name), { throwIfNoEntry: false }) : undefined;
+    if (stats) found.set(name, stats);
+    return stats;
+  };
+  for (const name of names) add(name);
+  return bounded([...found].map(([name, stats]) => ({ name, stats })));
+}
+
 function* walk(root: string, entry: Entry): Generator<Entry> {
   yield entry;
   if (!entry.stats.isDirectory()) return;

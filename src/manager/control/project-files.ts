@@ -2,26 +2,30 @@
 
 import { listSome, messageOf, rpcError, truncate } from "../../base/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
-import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { MountType, NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   type Constraint,
   holdsSentFiles,
   isBlankFolder,
+  isFolderPath,
   isWithin,
   mountsSentFiles,
   type NodeCopies,
   nodeName,
   satisfiesAll,
   sentFilesOf,
+  stackOf,
   writtenDataOf,
 } from "../../model/index.js";
 import { agentCan, firstLevels, imageIdsOf, requireLevel, specOf, type View } from "../../store/index.js";
 
 /** Refuses files that no node could fetch. `current`: the spec that this spec replaces. */
 export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSpec | undefined): void {
-  for (const mount of spec.task?.container?.mounts.filter(mountsSentFiles) ?? []) {
+  for (const mount of spec.task?.container?.mounts.filter((each) => each.files || mountsSentFiles(each)) ?? []) {
     const refusal = (kind: "InvalidArgument" | "NotFound" | "FailedPrecondition", fault: string) =>
       rpcError(kind, `mount ${truncate(mount.target, 300)}: ${fault}`);
+    if (mount.files && (mount.type !== MountType.BIND || !isFolderPath(mount.source) || mount.source.includes("{{")))
+      throw refusal("InvalidArgument", "Files needs a bind mount of a plain path");
     const id = sentFilesOf(mount);
     const image = id === undefined ? undefined : view.table("image").get(id);
     if (id === undefined || (image && !holdsSentFiles(image)))
@@ -40,6 +44,8 @@ export interface PathCounts {
   readonly having: number;
   readonly lacking: number;
   readonly unknown: number;
+  readonly isLaid: boolean;
+  readonly stacks: readonly string[];
   readonly obstacle: string | undefined;
 }
 
@@ -52,10 +58,12 @@ export function countPath(
   const eligible = eligibleNodes(view, constraints);
   const undrained = eligible.filter(({ spec }) => spec?.availability !== NodeAvailability.DRAIN);
   const active = undrained.length > 0 ? undrained : eligible;
-  const stateOf = ({ id }: Node): "having" | "lacking" | "unknown" => {
-    const copies = answers ? answers.find(({ node }) => node.id === id)?.copies : [];
+  const copiesOn = ({ id }: Node) =>
+    (answers ? answers.find(({ node }) => node.id === id)?.copies : [])?.filter(({ name }) => name === path);
+  const stateOf = (node: Node): "having" | "lacking" | "unknown" => {
+    const copies = copiesOn(node);
     if (copies === undefined) return "unknown";
-    return copies.some((copy) => copy.name === path && !isBlankFolder(copy)) ? "having" : "lacking";
+    return copies.some((copy) => !isBlankFolder(copy) && !copy.laid?.isUnchanged) ? "having" : "lacking";
   };
   const count = (nodes: readonly Node[], state: ReturnType<typeof stateOf>): number =>
     nodes.filter((node) => stateOf(node) === state).length;
@@ -65,6 +73,8 @@ export function countPath(
     // A reader of data follows its writer.
     lacking: having > 0 && isWritten(view, path) ? 0 : count(active, "lacking"),
     unknown: count(eligible, "unknown"),
+    isLaid: eligible.some((node) => copiesOn(node)?.[0]?.laid),
+    stacks: answers ? stacksLayingAt(view, path) : [],
     obstacle: obstacleOf(view, active),
   };
 }
@@ -74,6 +84,14 @@ function eligibleNodes(view: View, constraints: readonly Constraint[]): readonly
   const all = [...view.table("node").all()].filter(({ description }) => description?.engine);
   const eligible = all.filter((node) => satisfiesAll(node, constraints));
   return eligible.length > 0 ? eligible : all;
+}
+
+function stacksLayingAt(view: View, path: string): readonly string[] {
+  const specs = [...view.table("service").all()].map((service) => specOf(view, service));
+  const laying = specs.filter(({ task }) =>
+    task?.container?.mounts.some(({ source, files }) => files && source === path),
+  );
+  return [...new Set(laying.flatMap((spec) => stackOf(spec) ?? []))];
 }
 
 function isWritten(view: View, path: string): boolean {

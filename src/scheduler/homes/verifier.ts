@@ -20,11 +20,13 @@ import {
 import {
   agentCan,
   boundVolumesOf,
+  laysOneFile,
   mayWrite,
   nodeNameById,
   type RowChange,
   revisionId,
   type Transaction,
+  taskSpecOf,
 } from "../../store/index.js";
 import type { LocatorModules } from "./locator.js";
 import { type DataWarning, putRow } from "./record.js";
@@ -187,7 +189,9 @@ export class Verifier {
     const isRejected = stateOf(task) === TaskState.REJECTED && previous?.status?.state !== TaskState.REJECTED;
     const hasStarted = hasRun(task) && (previous === undefined || stateOf(previous) < TaskState.RUNNING);
     if (!hasNewContainer && !hasStarted && !isRejected) return;
-    for (const row of boundVolumesOf(this.#modules.store, task)) {
+    const { store } = this.#modules;
+    for (const row of boundVolumesOf(store, task)) {
+      if (hasStarted && laysOneFile(store, taskSpecOf(store, task), row.id)) this.#due.add(row.id);
       // The engine makes a volume with the container, but a bind folder only at its start.
       const isUsed = isBindFolder(row.id) ? hasStarted : hasNewContainer;
       if (row.home !== task.nodeId || (isUsed ? row.copy && !mayStartEmpty(row) : !isRejected)) continue;
@@ -269,8 +273,9 @@ export class Verifier {
     const copy = answer.copies.find(({ name }) => name === row.id);
     if (nodeId !== row.home) return putRow(tx, withOlderCopy(tx, row, nodeId, copy, nowMs), wallTime(nowMs));
     if (!answer.keepsData) return [];
-    // Every node reaches data on a network file system, so it needs no home.
-    if (copy?.isShared) {
+    // Every node reaches data on a network file system, so it needs no home. Nor has a sent file the home of the empty
+    // folder that it replaced.
+    if (copy?.isShared || (copy?.isFile && copy.laid)) {
       tx.delete("volume", row.id);
       return [];
     }

@@ -59,7 +59,7 @@ export class DumpLoader {
       const plain = containerConfig(task, node());
       const own = (await payloads?.mountedIn(plain, signal)) ?? plain;
       const config = loadContainer(own, { ...copy, Target: command.path }, { [loaderLabel]: nodeId });
-      const id = await engine.create(name, (await files?.mountedIn(config, signal)) ?? config, signal);
+      const id = await engine.create(name, (await files?.mountedIn(config, signal, true)) ?? config, signal);
       await engine.start(id, signal);
       await this.#untilListening(id, signal);
       await this.#feed(id, command.argv, read, signal);

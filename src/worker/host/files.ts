@@ -5,6 +5,7 @@ import { lstat, opendir, readFile, realpath, stat } from "node:fs/promises";
 import { SwarmError, wallTime } from "../../base/index.js";
 import type { CopyUsage } from "../../gen/skep/v1/copies.js";
 import { folderPlaceholders } from "../../model/index.js";
+import type { HostLaidFolders } from "../project-files/host/folders.js";
 import { Semaphore } from "../tasks/semaphore.js";
 import type { FolderFacts, HostFiles } from "../volumes/copies.js";
 import { type HostMount, isOnSharedFileSystem, mountsBelow } from "../volumes/file-systems.js";
@@ -22,8 +23,18 @@ export class RealFiles implements HostFiles {
   /** A folder on a file system that hangs takes one thread, however often the leader asks. */
   readonly #checks = new Map<string, Promise<FolderFacts | undefined>>();
 
+  readonly #laid: Pick<HostLaidFolders, "describe"> | undefined;
+
+  constructor(laid?: Pick<HostLaidFolders, "describe">) {
+    this.#laid = laid;
+  }
+
   look(path: string): Promise<FolderFacts | undefined> {
-    const check = (): Promise<FolderFacts | undefined> => factsOf(path).catch(goneIsUndefined);
+    const check = async (): Promise<FolderFacts | undefined> => {
+      const facts = await factsOf(path).catch(goneIsUndefined);
+      const laid = facts && (await this.#laid?.describe(facts.realPath ?? path).catch(() => undefined));
+      return facts && laid ? { ...facts, laid } : facts;
+    };
     const answer =
       this.#checks.get(path) ??
       this.#reads.run(-1, check, new AbortController().signal).finally(() => this.#checks.delete(path));

@@ -15,7 +15,7 @@ import { pauseReportStep } from "./pause-report.js";
 import { payloadsStep } from "./payloads.js";
 import { prePullReportStep } from "./pre-pull-report.js";
 import { probeStep } from "./probe.js";
-import { projectFilesStep } from "./project-files.js";
+import { laidFilesStep, projectFilesStep } from "./project-files.js";
 import { quiesceStep } from "./quiesce.js";
 import { requiredDataStep } from "./required-data.js";
 import { routedPortsStep } from "./routed-ports.js";
@@ -36,6 +36,8 @@ export const taskSteps: readonly MakeTaskStep[] = [
   confinedImagesStep,
   // It comes after the steps that may wait, so that the engine acts right after the check.
   requiredDataStep,
+  // It comes after that check, or it would put a new folder in the place of lost data.
+  laidFilesStep,
   confinedMountsStep,
   canaryStep,
   connectionDrainingStep,

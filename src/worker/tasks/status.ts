@@ -71,7 +71,12 @@ function containerStatus(
 ): ContainerStatus | undefined {
   if ("kind" in container) return previous;
   const anonymousVolumes = anonymousVolumesIn(container) ?? previous?.anonymousVolumes;
-  return { containerId: container.id, ...pidAndExitCode(container.state), anonymousVolumes };
+  return {
+    containerId: container.id,
+    ...pidAndExitCode(container.state),
+    anonymousVolumes,
+    keptFiles: previous?.keptFiles,
+  };
 }
 
 /** The status of a running task that release 0.3 started, with what it did not store. */

@@ -40,7 +40,7 @@ export interface HostFiles {
 
 export type FolderFacts = Pick<
   VolumeCopy,
-  "isShared" | "isEmpty" | "hasOnlyPlaceholders" | "isFile" | "realPath" | "mark"
+  "isShared" | "isEmpty" | "hasOnlyPlaceholders" | "isFile" | "realPath" | "mark" | "laid"
 >;
 
 interface Modules {

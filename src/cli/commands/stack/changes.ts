@@ -87,12 +87,10 @@ export async function stackChanges(
   const resources = await resourceChanges(stack, parts);
   const images = new Images({ resolve, sendsAuth: flags["with-registry-auth"] === true }, parts);
   const known = new Map(members.map((service) => [objectName(service), service]));
-  const files = new ProjectFiles(members, { isPlan: flags.isPlan === true, isQuiet: flags.quiet === true }, parts);
-  const {
-    stack: kept,
-    warnings,
-    denial,
-  } = await judgeData(await files.withCopies(stack), members, flags.prune === true, parts);
+  const files = new ProjectFiles({ read: stack, members, isPlan: !!flags.isPlan, isQuiet: !!flags.quiet }, parts);
+  const withCopies = await files.withCopies(stack);
+  const { stack: judged, warnings, denial } = await judgeData(withCopies, members, flags.prune === true, parts);
+  const kept = await files.withLaidFiles(judged);
   const candidates = await Promise.all(kept.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));

@@ -78,7 +78,11 @@ export interface VolumeCopy {
     | boolean
     | undefined;
   /** The bind folder's path without links. Absent: it has no links. */
-  readonly realPath?: string | undefined;
+  readonly realPath?:
+    | string
+    | undefined;
+  /** Absent: the node has laid no sent files at the bound path. */
+  readonly laid?: LaidFiles | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -91,6 +95,12 @@ export interface VolumeCopy_OptionsEntry {
 export interface VolumeCopy_LabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface LaidFiles {
+  /** The path holds nothing else, and nobody has written them. */
+  readonly isUnchanged: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -365,6 +375,7 @@ function createBaseVolumeCopy(): VolumeCopy {
     hasOnlyPlaceholders: undefined,
     isFile: undefined,
     realPath: undefined,
+    laid: undefined,
   };
 }
 
@@ -411,6 +422,9 @@ export const VolumeCopy = {
     }
     if (message.realPath !== undefined) {
       writer.uint32(1218).string(message.realPath);
+    }
+    if (message.laid !== undefined) {
+      LaidFiles.encode(message.laid, writer.uint32(5122).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -527,6 +541,13 @@ export const VolumeCopy = {
 
           message.realPath = reader.string();
           continue;
+        case 640:
+          if (tag !== 5122) {
+            break;
+          }
+
+          message.laid = LaidFiles.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -568,6 +589,7 @@ export const VolumeCopy = {
     message.hasOnlyPlaceholders = object.hasOnlyPlaceholders ?? undefined;
     message.isFile = object.isFile ?? undefined;
     message.realPath = object.realPath ?? undefined;
+    message.laid = (object.laid !== undefined && object.laid !== null) ? LaidFiles.fromPartial(object.laid) : undefined;
     return message;
   },
 };
@@ -684,6 +706,53 @@ export const VolumeCopy_LabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseLaidFiles(): LaidFiles {
+  return { isUnchanged: false };
+}
+
+export const LaidFiles = {
+  encode(message: LaidFiles, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.isUnchanged !== false) {
+      writer.uint32(8).bool(message.isUnchanged);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LaidFiles {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLaidFiles() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.isUnchanged = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<LaidFiles>, I>>(base?: I): LaidFiles {
+    return LaidFiles.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<LaidFiles>, I>>(object: I): LaidFiles {
+    const message = createBaseLaidFiles() as any;
+    copyUnknown(object, message);
+    message.isUnchanged = object.isUnchanged ?? false;
     return message;
   },
 };

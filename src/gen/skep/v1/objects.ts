@@ -655,7 +655,19 @@ export interface ContainerStatus {
     | string
     | undefined;
   /** For a task of a site: the last pull for its replacement that has ended on this node, as `prePullKey` names it. */
-  readonly prePulled?: string | undefined;
+  readonly prePulled?:
+    | string
+    | undefined;
+  /** Absent: all sent files have reached their folders. */
+  readonly keptFiles?: KeptFiles | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The files that were changed on the node, and so did not get the project's new content. */
+export interface KeptFiles {
+  /** The first few, as paths of the node. */
+  readonly paths: readonly string[];
+  readonly count: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4589,6 +4601,7 @@ function createBaseContainerStatus(): ContainerStatus {
     closedPorts: undefined,
     health: undefined,
     prePulled: undefined,
+    keptFiles: undefined,
   };
 }
 
@@ -4614,6 +4627,9 @@ export const ContainerStatus = {
     }
     if (message.prePulled !== undefined) {
       writer.uint32(2642).string(message.prePulled);
+    }
+    if (message.keptFiles !== undefined) {
+      KeptFiles.encode(message.keptFiles, writer.uint32(5122).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4675,6 +4691,13 @@ export const ContainerStatus = {
 
           message.prePulled = reader.string();
           continue;
+        case 640:
+          if (tag !== 5122) {
+            break;
+          }
+
+          message.keptFiles = KeptFiles.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4701,6 +4724,67 @@ export const ContainerStatus = {
       : undefined;
     message.health = object.health ?? undefined;
     message.prePulled = object.prePulled ?? undefined;
+    message.keptFiles = (object.keptFiles !== undefined && object.keptFiles !== null)
+      ? KeptFiles.fromPartial(object.keptFiles)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseKeptFiles(): KeptFiles {
+  return { paths: [], count: 0 };
+}
+
+export const KeptFiles = {
+  encode(message: KeptFiles, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.paths) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.count !== 0) {
+      writer.uint32(16).uint32(message.count);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): KeptFiles {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseKeptFiles() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.paths.push(reader.string());
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.count = reader.uint32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<KeptFiles>, I>>(base?: I): KeptFiles {
+    return KeptFiles.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<KeptFiles>, I>>(object: I): KeptFiles {
+    const message = createBaseKeptFiles() as any;
+    copyUnknown(object, message);
+    message.paths = object.paths?.map((e) => e) || [];
+    message.count = object.count ?? 0;
     return message;
   },
 };

@@ -576,7 +576,11 @@ export interface Mount {
   readonly bind: BindOptions | undefined;
   readonly volume: VolumeOptions | undefined;
   readonly tmpfs: TmpfsOptions | undefined;
-  readonly image: ImageOptions | undefined;
+  readonly image:
+    | ImageOptions
+    | undefined;
+  /** For a bind mount: the id of an image with sent files. The node lays them over the source before a task starts. */
+  readonly files?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4938,6 +4942,7 @@ function createBaseMount(): Mount {
     volume: undefined,
     tmpfs: undefined,
     image: undefined,
+    files: undefined,
   };
 }
 
@@ -4969,6 +4974,9 @@ export const Mount = {
     }
     if (message.image !== undefined) {
       ImageOptions.encode(message.image, writer.uint32(74).fork()).ldelim();
+    }
+    if (message.files !== undefined) {
+      writer.uint32(5122).string(message.files);
     }
     writeUnknown(message, writer);
     return writer;
@@ -5044,6 +5052,13 @@ export const Mount = {
 
           message.image = ImageOptions.decode(reader, reader.uint32());
           continue;
+        case 640:
+          if (tag !== 5122) {
+            break;
+          }
+
+          message.files = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5076,6 +5091,7 @@ export const Mount = {
     message.image = (object.image !== undefined && object.image !== null)
       ? ImageOptions.fromPartial(object.image)
       : undefined;
+    message.files = object.files ?? undefined;
     return message;
   },
 };

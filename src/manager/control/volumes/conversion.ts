@@ -150,7 +150,7 @@ function withVolume(spec: ServiceSpec, folder: string, source: string): ServiceS
   const volume = stack === undefined ? undefined : { labels: { [stackLabel]: stack } };
   const mounts = task.container.mounts.map((mount) =>
     mount.source === folder
-      ? Mount.fromPartial({ ...mount, type: MountType.VOLUME, source, bind: undefined, volume })
+      ? Mount.fromPartial({ ...mount, type: MountType.VOLUME, source, bind: undefined, files: undefined, volume })
       : mount,
   );
   return { ...spec, task: { ...task, container: { ...task.container, mounts } } };

@@ -123,7 +123,8 @@ export class NodeFacts implements DataFacts {
       const own = this.#nodesThatMayHave(id);
       const isSilent = answers.some(({ node, unanswered }) => unanswered && own.includes(node.id));
       const sinceMs = isBindFolder(id) ? mountedSinceMs(this.#view, id) : undefined;
-      const hasChanged = (copy: VolumeCopy) => lastChangeMs(copy, askedMs, clock.now()) >= (sinceMs ?? 0);
+      const hasChanged = (copy: VolumeCopy) =>
+        !copy.laid?.isUnchanged && lastChangeMs(copy, askedMs, clock.now()) >= (sinceMs ?? 0);
       this.#written.set(id, copiesIn(answers, id).some(hasChanged) || (isSilent ? undefined : false));
     }
   }

@@ -18,6 +18,7 @@ import { diskWaitWarnings } from "../disk-waits.js";
 import { closedPortHints } from "../networks/closed-ports.js";
 import { portConflictWarnings } from "../networks/warnings.js";
 import { withProbation } from "../probation.js";
+import { keptFileWarnings } from "../project-files.js";
 import { closedRouteOf, idleHttpLabelText, pullWaitWarnings } from "../sites/notes.js";
 import { unconfirmedWarnings } from "../unconfirmed.js";
 
@@ -33,6 +34,7 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
   const FinalWarnings = [
     ...unconfirmedWarnings(view, service),
     ...portConflictWarnings(view, service),
+    ...keptFileWarnings(view, service),
     ...[idleHttpLabelText(specOf(view, service)) ?? []].flat(),
   ];
   const Hints = closedPortHints(view, service);

@@ -47,8 +47,9 @@ export function judgeDrain(context: ServiceContext, task: Task, slot: readonly T
 
 /** Whether the task keeps running on its drained node, because no other node may have its folder. */
 export function needsFolder(context: ServiceContext, task: Task): boolean {
-  if (task.filledFolders.length === 0 || roleOf(task) !== "replica" || stateOf(task) !== TaskState.RUNNING)
-    return false;
+  // The node fills the path of sent files after the task's placement.
+  const hasFolder = task.filledFolders.length > 0 || context.spec.task?.container?.mounts.some(({ files }) => files);
+  if (!hasFolder || roleOf(task) !== "replica" || stateOf(task) !== TaskState.RUNNING) return false;
   return !mayStay(context, task) && replicasOf(context.spec) !== undefined && context.hasSingleWriter(task.slot);
 }
 

@@ -276,9 +276,11 @@ const mountFields: Decisions<Mount> = {
   tmpfs: ({ options }) =>
     options.flatMap((each) => needIf(!plainTmpfsOption.test(each), `the tmpfs option ${each}`, "volume-options")),
   image: harmless,
+  // The mount then counts as writable, and control decides on the image.
+  files: harmless,
 };
 
-export function sourceNeeds({ type, source, readOnly, bind }: Mount): readonly Need[] {
+export function sourceNeeds({ type, source, readOnly, bind, files }: Mount): readonly Need[] {
   if (type === MountType.TMPFS) return [];
   if (type === MountType.IMAGE) return imageNeeds(source, /^(?:sha\d+:)?[0-9a-f]+$|\{\{/);
   if (type === MountType.VOLUME || type === MountType.CLUSTER)
@@ -286,7 +288,8 @@ export function sourceNeeds({ type, source, readOnly, bind }: Mount): readonly N
   const path = source.replace(/(?<=.)\/$/, "");
   if (dockerSocketPaths.includes(path)) return [{ what: `the socket ${path}`, grant: "socket=admin" }];
   // A mount that the host makes later propagates into the container, and is writable there.
-  const access = readOnly && !bind?.readOnlyNonRecursive && !/slave/i.test(bind?.propagation ?? "") ? ":ro" : "";
+  const access =
+    readOnly && !files && !bind?.readOnlyNonRecursive && !/slave/i.test(bind?.propagation ?? "") ? ":ro" : "";
   return [{ what: `the bind mount of ${source}`, grant: `bind=${isCleanPath(path) ? path : "*"}${access}` }];
 }
 

@@ -1,0 +1,59 @@
+// Asks which nodes have the paths of a project, and whether this machine has them.
+
+import { readdirSync, statSync } from "node:fs";
+import type { FolderContent, PathPresence, PathQuestion } from "../../../docker/index.js";
+import { folderPlaceholders } from "../../../model/index.js";
+import type { Client } from "../../client.js";
+import { DaemonError, hasCode } from "../../errors.js";
+import type { ProjectPath } from "./project-paths.js";
+
+/** Resolves with a function that gives the answers for a path, one for each set of constraints among its services. */
+export async function locatePaths(
+  paths: readonly ProjectPath[],
+  client: Client,
+): Promise<(path: ProjectPath) => readonly PathPresence[]> {
+  const asked = paths.flatMap((each) => {
+    const lists = each.services.map(({ spec }) => spec.TaskTemplate.Placement?.Constraints ?? []);
+    return [...new Map(lists.map((list) => [list.join("\n"), list])).values()].map((list) => ({ each, list }));
+  });
+  const Paths = asked.map(({ each, list }) => ({ Name: each.source, Constraints: list }));
+  const ask = () =>
+    client
+      .post<readonly PathPresence[]>("/skep/v1/folders/locate", { body: { Paths } })
+      .catch((error: unknown) =>
+        hasCode(error, "unknown-route") ? askOlderLeader(Paths, client) : Promise.reject(error),
+      );
+  const answers = asked.length === 0 ? [] : await ask();
+  return (path) => answers.filter((_, at) => asked[at]?.each === path);
+}
+
+/** It only knows whether any node has a path. @compat 0.5 */
+async function askOlderLeader(paths: readonly PathQuestion[], client: Client): Promise<readonly PathPresence[]> {
+  const found = await client
+    .post<readonly FolderContent[]>("/skep/v1/folders/inspect", { body: { Names: paths.map(({ Name }) => Name) } })
+    .catch((error: unknown) => (error instanceof DaemonError ? [] : Promise.reject(error)));
+  const Obstacle = "sending files needs a newer Skep on every manager";
+  return paths.map(({ Name }) => {
+    const Having = Number(found.some((each) => each.Name === Name && each.Content === "files"));
+    return { Name, Having, Lacking: 1 - Having, Unknown: 0, Laid: false, Stacks: [], Obstacle };
+  });
+}
+
+/** A folder that this user may not read counts too. */
+export function hasLocalFiles(path: string): boolean {
+  try {
+    const kind = localKindOf(path);
+    return kind === "folder" ? readdirSync(path).some((name) => !folderPlaceholders.has(name)) : kind === "file";
+  } catch {
+    return true;
+  }
+}
+
+export function localKindOf(path: string): "file" | "folder" | undefined {
+  try {
+    const stats = statSync(path);
+    return stats.isDirectory() ? "folder" : stats.isFile() ? "file" : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,170 @@
+// Writable mounts of a project that no node has, in the situations that users of other products have reported.
+
+import { join } from "node:path";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { startBucket } from "../support/bucket.js";
+import { DataSwarm } from "../support/data-swarm.js";
+import { busybox } from "../support/index.js";
+import { Laptop } from "../support/laptop.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { serviceContainers } from "../support/swarm.js";
+
+let swarm: DataSwarm;
+
+const service = (name: string, volumes: string, more = "") => `  ${name}:
+    image: ${busybox.name}
+    command: [sleep, 1d]
+    stop_signal: SIGKILL
+    network_mode: none
+    volumes: [${volumes}]
+    deploy: { update_config: { monitor: 1ms }, rollback_config: { monitor: 1ms } }
+    ${more}
+`;
+
+async function projectOf(stack: string, services: string, files: Readonly<Record<string, string>>) {
+  const laptop = new Laptop(swarm.h(1), stack);
+  await laptop.add({ "compose.yaml": `services:\n${services}`, ...files });
+  /** Expects success, and returns the output. */
+  const run = async (words: string, options: Parameters<Laptop["stack"]>[1] = {}): Promise<string> => {
+    const { code, text } = await laptop.stack(words, { checkout: stack, ...options });
+    console.log(`$ skep stack ${words} ${stack}\n${text}`);
+    expect(code, text).toBe(0);
+    return text;
+  };
+  return { laptop, run };
+}
+
+async function containerOf(name: string) {
+  return swarm.until(`${name} has one container`, async () => {
+    const found = await serviceContainers(swarm.hosts, name);
+    return found.length === 1 ? found[0] : undefined;
+  });
+}
+
+async function sh(name: string, script: string): Promise<string> {
+  const { host, id } = await containerOf(name);
+  return (await swarm.engine(swarm.h(Number(host.slice(1))), `exec ${id} sh -ec`, script)).stdout.trim();
+}
+
+onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
+  describe(...needs(["git", "restic", "weed", "rsync"], "with backups"), () => {
+    beforeAll(async () => {
+      swarm = await DataSwarm.start(3, [busybox]);
+      await swarm.skep("swarm update --dispatcher-heartbeat 30s");
+      const { url, envFile } = await startBucket(swarm.hosts);
+      await swarm.skep(
+        `backup init ${url} --env-file ${envFile} --recovery-key-file ${join(swarm.hosts.run.path, "key")}`,
+      );
+    });
+    afterEach(() => swarm.reset());
+    afterAll(() => swarm?.hosts.end());
+
+    // github.com/Dokploy/dokploy/issues/474
+    test("a folder keeps what its task added through other checkouts, a rollback, a restore and a removal", async () => {
+      const files = { "storage/seed": "1", "storage/old": "1", "storage/list": "1" };
+      const { laptop, run } = await projectOf("npm", service("app", "./storage:/s"), files);
+      const seen = () => sh("npm_app", "cd /s; grep -r . * | xargs");
+      await run("deploy");
+      await sh("npm_app", "mkdir /s/pkg; echo task > /s/pkg/a; echo task > /s/list");
+      await laptop.add({ "storage/seed": "2", "storage/old": undefined, "storage/list": "2" });
+      expect(await run("plan", { checkout: "ci" })).toContain("./storage has new content");
+      const warnings = (await run("deploy", { checkout: "ci" })).match(/^WARNING.*/gm);
+      expect(warnings).toEqual([
+        expect.stringContaining("did not get the project's version of /srv/npm/storage/list,"),
+      ]);
+      expect(await seen()).toBe("list:task pkg/a:task seed:2");
+      expect(await run("rollback")).not.toContain("did not get");
+      expect(await seen()).toBe("list:task old:1 pkg/a:task seed:1");
+
+      await swarm.skep("backup run");
+      await sh("npm_app", "rm -r /s/pkg");
+      await swarm.skep("backup restore --yes /srv/npm/storage");
+      expect(await seen()).toBe("list:task old:1 pkg/a:task seed:1");
+
+      await swarm.skep("stack rm npm");
+      await swarm.untilGone("npm_app");
+      await laptop.add({ "storage/seed": "3", "storage/list": "task\n" });
+      await run("deploy", { checkout: "later" });
+      expect(await seen()).toBe("list:task pkg/a:task seed:3");
+    });
+
+    // github.com/coollabsio/coolify/issues/5474
+    test("a single file arrives as a file, stays on a drained node, and runs anywhere with :ro", async () => {
+      const web = (mode: string) => service("web", `./web:/html${mode}, ./default.conf:/etc/default.conf${mode}`);
+      const { laptop, run } = await projectOf("site", web(""), { "web/index.html": "page", "default.conf": "1" });
+      await run("deploy");
+      expect(await sh("site_web", "cat /html/index.html /etc/default.conf")).toBe("page1");
+      await laptop.add({ "default.conf": "2" });
+      await run("deploy");
+      expect(await sh("site_web", "cat /etc/default.conf")).toBe("2");
+      const backup = await swarm.attempt("backup run");
+      expect(backup).toMatchObject({ code: 0 });
+      const before = await containerOf("site_web");
+      await swarm.skep(`node update --availability drain ${before.host}`);
+      await laptop.add({ "compose.yaml": `services:\n${web(":ro")}` });
+      expect(await containerOf("site_web")).toEqual(before);
+      expect(await run("deploy")).not.toContain("WARNING");
+      expect((await containerOf("site_web")).host).not.toBe(before.host);
+      expect(await sh("site_web", "cat /html/index.html /etc/default.conf")).toBe("page2");
+    });
+
+    test("the empty folders of an earlier deploy get their files", async () => {
+      const { run } = await projectOf("old", service("web", "./a.conf:/a.conf, ./conf:/conf"), {
+        "a.conf": "a",
+        "conf/b": "b",
+      });
+      const text = await run("deploy", { script: "rm -rf .git" });
+      expect(text).toContain("./conf is not sent, so it is empty on a node that lacks it: only files that Git tracks");
+      expect(await sh("old_web", "find /a.conf /conf -type d | xargs")).toBe("/a.conf /conf");
+      await run("deploy");
+      expect(await sh("old_web", "cat /a.conf /conf/b")).toBe("ab");
+      expect(await swarm.attempt("backup run")).toEqual({ code: 0, text: expect.stringContaining("/srv/old/conf") });
+    });
+
+    // github.com/basecamp/kamal/issues/1735
+    test("a key keeps its mode, and belongs to the service's user", async () => {
+      const db = service("db", "./mongo.key:/ro.key:ro, ./keys:/keys", 'user: "999:998"');
+      const { run } = await projectOf("mongo", db, { "mongo.key": "k", "keys/a.key": "k" });
+      await run("deploy", { script: "chmod 400 mongo.key keys/a.key" });
+      expect(
+        await sh("mongo_db", "cat /ro.key /keys/a.key > /keys/new; stat -c %a:%u:%g /ro.key /keys/a.key | xargs"),
+      ).toBe("400:999:998 400:999:998");
+    });
+
+    // github.com/portainer/portainer/issues/13003 and 10446
+    test("a read-only folder outlives another service's update, and a restart of the daemon and the engine", async () => {
+      const services = service("proxy", "./lists:/lists:ro") + service("other", "./other:/other:ro");
+      const { laptop, run } = await projectOf("edge", services, { "lists/a": "a", "other/b": "1" });
+      await run("deploy");
+      const before = await containerOf("edge_proxy");
+      await laptop.add({ "other/b": "2" });
+      await run("deploy", { checkout: "clone" });
+      expect([await containerOf("edge_proxy"), await sh("edge_proxy", "cat /lists/a")]).toEqual([before, "a"]);
+      await swarm.h(Number(before.host.slice(1))).reboot("power cut");
+      expect(await swarm.until("it runs again", () => sh("edge_proxy", "cat /lists/a"))).toBe("a");
+    });
+
+    test("the laptop's data stays there, and a reader gets the folder that another service writes", async () => {
+      const services = service("db", "./data:/data") + service("reader", "./data:/data:ro");
+      const { run } = await projectOf("pg", services, {
+        ".gitignore": "data/*\n!.gitkeep",
+        "data/.gitkeep": "",
+        "data/rows": "laptop",
+      });
+      expect(await run("deploy")).toContain("Files ./data: not sent, because Git ignores them");
+      expect(await sh("pg_db", "ls -A /data; echo server > /data/rows")).toBe("");
+      expect(await sh("pg_reader", "cat /data/rows")).toBe("server");
+    });
+
+    test("a preview from the same folder does not change the files of production", async () => {
+      const { laptop, run } = await projectOf("prod", service("web", "./a.conf:/a.conf"), { "a.conf": "prod" });
+      await run("deploy");
+      await laptop.add({ "a.conf": "preview" });
+      const { text } = await laptop.stack("deploy", { checkout: "prod", stack: "preview" });
+      console.log(text);
+      expect(text).toContain("mount it with :ro");
+      expect(await sh("prod_web", "cat /a.conf")).toBe("prod");
+    });
+  });
+});

@@ -1,0 +1,47 @@
+// A Git repository, and fresh clones of it in folders that only the deploying machine sees.
+
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { writeTree } from "../../support/project-files.js";
+import { skepProgram } from "./daemon.js";
+import type { Host } from "./host.js";
+
+export class Laptop {
+  /** Each command runs in a new copy of this folder. */
+  readonly folder: string;
+  readonly #host: Host;
+  readonly #stack: string;
+
+  /** The CLI runs on `host`, with a /srv of its own. */
+  constructor(host: Host, stack: string) {
+    this.folder = join(host.folder, `project-${stack}`);
+    this.#host = host;
+    this.#stack = stack;
+  }
+
+  /** Undefined removes a file. Git tracks all that .gitignore allows. */
+  async add(files: Readonly<Record<string, string | undefined>>): Promise<void> {
+    for (const [name, text] of Object.entries(files))
+      if (text === undefined) rmSync(join(this.folder, name));
+      else writeTree(this.folder, { [name]: text });
+    await this.#host.exec(["sh", "-ec", 'cd "$0"; git init -q; git add -A', this.folder]);
+  }
+
+  /** Runs `skep stack WORDS STACK` in /srv/CHECKOUT. `script` runs there first. */
+  async stack(words: string, { checkout = "a", script = ":", stack = this.#stack } = {}) {
+    const prepare = `mount -t tmpfs tmpfs /srv; cp -a "$0" /srv/${checkout}; cd /srv/${checkout}; ${script}; exec "$@"`;
+    const flags = /^(deploy|plan)/.test(words) ? ["--resolve-image=never"] : [];
+    const skep = [
+      ...skepProgram,
+      "-H",
+      `unix://${this.#host.daemon.socketPath}`,
+      "stack",
+      ...words.split(" "),
+      ...flags,
+      stack,
+    ];
+    const command = ["unshare", "--mount", "--propagation", "private", "sh", "-ec", prepare, this.folder, ...skep];
+    const { code, stdout, stderr } = await this.#host.exec(command, { timeoutMs: 400_000, mayFail: true });
+    return { code, text: stderr + stdout };
+  }
+}
