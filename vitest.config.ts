@@ -4,6 +4,8 @@ import { defineConfig } from "vitest/config";
 
 // No daemon of a test has a default ACME authority, so none can reach a public one.
 process.env["SKEP_ACME_DIRECTORY"] = "";
+// Tests compare the modes of files that they write.
+process.umask(0o022);
 
 /**
  * Ends a test or a hook that hangs. It does not measure speed, because a busy machine may take minutes. Scenarios have

@@ -1,9 +1,6 @@
 // For each kind of problem, a change of the store that causes it. A kind without a row fails a test.
 // A feature can keep its rows in a file of its own in the folder rows.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { wallTime } from "../../../src/base/index.js";
 import { BackupRecord } from "../../../src/gen/skep/v1/backup_record.js";
 import { AcmeAccount, SiteCertificate } from "../../../src/gen/skep/v1/certificates.js";
@@ -28,8 +25,8 @@ import type { problemKinds } from "../../../src/manager/insight/index.js";
 import { type ProxyFacts, portConflictWarning } from "../../../src/model/index.js";
 import type { Transaction } from "../../../src/store/index.js";
 import { workerId } from "../../api/fixture.js";
+import { loneCertificate } from "../../support/lone-certificate.js";
 import { aService, aTask, putService, type ServiceOptions, type TaskOptions } from "../../support/memory.js";
-import { namingIssuer, SiteAuthority } from "../../support/site-certificates.js";
 
 type Kinds = typeof problemKinds;
 type KindName = { [Type in keyof Kinds]: keyof Kinds[Type] }[keyof Kinds];
@@ -55,6 +52,8 @@ export interface Row {
 }
 
 export type Rows = Partial<Record<KindName, Row>>;
+
+const withoutIssuer = await loneCertificate("shop.test");
 
 export const rows = {
   "most-nodes-silent": {
@@ -316,10 +315,7 @@ export const rows = {
   "certificate-incomplete": {
     says: "The certificate of shop.test comes without that of its issuer",
     cause(scene) {
-      const folder = mkdtempSync(join(tmpdir(), "skep-chain-"));
-      const { certificate, key } = new SiteAuthority(folder).issue(["shop.test"], namingIssuer);
-      rmSync(folder, { recursive: true });
-      const spec = { annotations: { name: "tls" }, data: Buffer.from(certificate + key) };
+      const spec = { annotations: { name: "tls" }, data: Buffer.from(withoutIssuer) };
       scene.tx.put("secret", Payload.fromPartial({ id: "tls", number: 1, spec }));
       const labels = { "skep.http": "shop.test:80", "skep.http.certificate": "tls" };
       putWeb(scene, { spec: { annotations: { name: "web", labels }, sites: { certificate: "tls" } } });
