@@ -21,13 +21,14 @@ export interface Difference extends Ran {
 /** The proxy learns of a change a moment after the API does. So a step that only reads gets further tries. */
 const readsMax = 6;
 
-/** Throws at the first difference that is not allowed. Returns the steps that ran. */
+/** Returns the steps that ran. Throws if a difference is not allowed. */
 export async function compare(
   name: string,
   script: readonly Step[],
   [release, checkout]: readonly [Server, Server],
 ): Promise<readonly Ran[]> {
   const earlier: Ran[] = [];
+  const faults: string[] = [];
   const onBoth = async (step: Step): Promise<Ran> => {
     const [was, is] = await Promise.all([release.run(name, step), checkout.run(name, step)]);
     return { step, was, is };
@@ -35,20 +36,26 @@ export async function compare(
   for (const step of script) {
     let ran = await onBoth(step);
     const entryFor = (each: Ran) => allowed.find(({ covers }) => covers({ ...each, earlier }));
-    for (let reads = 1; step.reads && reads < readsMax && differs(ran) && !entryFor(ran); reads++) {
+    const isFault = () => differs(ran) && !entryFor(ran);
+    for (let reads = 1; step.reads && reads < readsMax && faults.length === 0 && isFault(); reads++) {
       console.log(`${name}: repeats, because the results differ: ${step.line}`);
       await sleep(reads * 1000);
       ran = await onBoth(step);
     }
-    const entry = differs(ran) ? entryFor(ran) : undefined;
-    if (differs(ran) && !entry) throw new Error(`${summary(ran)}\n\n${transcript([...earlier, ran])}`);
-    if (entry) console.log(`${name}: allowed: ${summary(ran)}\n  ${entry.wrongResult}`);
+    if (isFault()) faults.push(summary(ran));
+    else if (differs(ran)) console.log(`${name}: allowed: ${summary(ran)}\n  ${entryFor(ran)?.wrongResult}`);
     earlier.push(ran);
-    // From here on, the two swarms differ.
-    if (entry && !step.reads) break;
+    if (partsWays(ran)) break;
   }
+  if (faults.length > 0) throw new Error(`${faults.join("\n")}\n\n${transcript(earlier)}`);
   if (process.env["SKEP_TRANSCRIPT"]) console.log(`# ${name}\n${transcript(earlier)}`);
   return earlier;
+}
+
+/** Whether the swarms differ from now on. Docker's CLI sends a stack's services in a random order, until one fails. */
+function partsWays(ran: Ran): boolean {
+  const { step, was } = ran;
+  return !step.reads && (differs(ran) || (was.code !== 0 && step.line.includes("docker stack deploy")));
 }
 
 function differs(ran: Ran): boolean {
@@ -80,9 +87,8 @@ function summary(ran: Ran): string {
 function transcript(steps: readonly Ran[]): string {
   const said = (who: string, { code, stdout, stderr }: Result) =>
     `  ${who}: exit ${code}\n${stdout}${stderr}`.trimEnd().replaceAll("\n", "\n    ");
-  const shown = steps.map(({ step, was, is }, at) => {
-    const isQuiet = step.reads && at < steps.length - 1;
-    if (isQuiet) return `$ ${step.line}    # exit ${was.code}, ${is.code}`;
+  const shown = steps.map(({ step, was, is }) => {
+    if (step.reads && !differs({ step, was, is })) return `$ ${step.line}    # exit ${was.code}, ${is.code}`;
     return [step.setUp ?? [], `$ ${step.line}`, said("release", was), said("checkout", is)].flat().join("\n");
   });
   return shown.join("\n");
