@@ -416,7 +416,7 @@ describe.skipIf(!hasRelease(thirdRelease))(`managers of ${thirdRelease}, which a
     await all.untilHealthy([h1, h2, h3]);
     await follower.http.ok("POST", "/services/create", { body: web });
 
-    // The join of 0.2 does not name its release, so the refusal comes with its first session. The join keeps waiting.
+    // The join of 0.3 does not name its release, so the refusal comes with its first session. The join keeps waiting.
     const joins = Promise.allSettled([all.join(h4, h1, "Worker"), all.join(h5, h1, "Manager")]);
     for (const { name, skep } of [h4, h5]) await waitFor(`${name} logs the way`, () => skep.log(200).includes(way));
     await waitFor("h1 names both nodes", async () =>

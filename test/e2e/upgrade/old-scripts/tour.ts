@@ -43,7 +43,7 @@ END`;
 export const tour: readonly Step[] = [
   ...rows.map((line) => ({ kind: "create", stack, line })),
   { kind: "deploy", stack, setUp: oddFile, line: `skep stack deploy ${stack}` },
-  { kind: "deploy", stack, line: `skep stack config > all.yaml && skep stack deploy -c - ${stack} < all.yaml` },
+  { kind: "plan", stack, line: `skep stack config | skep stack plan -c - ${stack}`, reads: "exit code" },
   ...tables.flatMap((table): Step[] => [
     { kind: "table", stack, line: `skep ${table}`, reads: "table" },
     { kind: "json", stack, line: `skep ${table} --format json`, reads: "json" },
