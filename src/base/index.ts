@@ -25,6 +25,7 @@ export * from "./image.js";
 export * from "./invariant.js";
 export * from "./ip.js";
 export * from "./json.js";
+export * from "./kept-volume.js";
 export * from "./log.js";
 export * from "./maps.js";
 export * from "./merged-stream.js";

@@ -238,6 +238,8 @@ export interface Plan extends PlannedData {
   readonly UnplacedWhy?: ExplainedWait;
   /** What features would do with the service. Absent: it uses none. */
   readonly Notes?: readonly ExplainedNote[];
+  /** The warnings about written files that the new tasks would not get. A deploy prints them before it acts. */
+  readonly Losses?: readonly string[];
   /** Each warning is a whole sentence. */
   readonly Warnings: readonly string[];
   readonly WouldHelp: readonly string[];

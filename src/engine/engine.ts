@@ -190,8 +190,12 @@ export interface AnonymousMount {
   readonly name: string;
   /** In the container. */
   readonly path: string;
+  /** The volume's folder on the host. */
+  readonly folder: string;
   /** Whether it is below a mount with a source. */
   readonly isNested: boolean;
+  /** Whether Skep has given it a name, so that it outlives the container. */
+  readonly isKept: boolean;
 }
 
 export interface ContainerEndpoint {
@@ -325,6 +329,8 @@ export interface Engine {
   info(signal: AbortSignal): Promise<EngineInfo>;
   /** Whether the engine has the image. Uses no network. */
   hasImage(image: string, signal: AbortSignal): Promise<boolean>;
+  /** The paths that an image of this engine declares with VOLUME. Absent: containers have no files. */
+  imageVolumes?(image: string, signal: AbortSignal): Promise<readonly string[]>;
   /**
    * Pulls an image. `registryAuth` is the base64url JSON of X-Registry-Auth ("" = none). Fails with the registry's
    * text. Progress is reported, so that a slow pull is not mistaken for one that hangs.

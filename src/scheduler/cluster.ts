@@ -22,6 +22,7 @@ import type { Needs } from "./decide/needs.js";
 import type { NodeInfo } from "./decide/node-info.js";
 import { NodeSet } from "./decide/node-set.js";
 import type { Group } from "./decide/place.js";
+import { mayFollowUnnamed } from "./homes/history.js";
 import { LocalDataQueue } from "./homes/local-data-queue.js";
 import { Reservations } from "./homes/reservations.js";
 import { needsWithNetworks, nodesInFullNetworks } from "./networks.js";
@@ -233,7 +234,7 @@ export class ClusterState {
     if (task === undefined) return;
     if (!isWanted(task)) this.reservations.noteRemoved(task);
     else if (hasLocalMounts(taskSpecOf(this.#view, task))) this.reservations.noteSlot(task);
-    if (hasStarted(task) && this.#requirementsOf(task).hasLocalMounts) this.#onStarted(taskId);
+    if (hasStarted(task) && this.#hasData(task)) this.#onStarted(taskId);
   }
 
   #syncPlacement(taskId: string, task: Task | undefined): void {
@@ -252,8 +253,13 @@ export class ClusterState {
     }
   }
 
+  /** A revision gets local mounts later if its service keeps a volume. */
+  #hasData(task: Task): boolean {
+    return this.#requirementsOf(task).hasLocalMounts || hasLocalMounts(taskSpecOf(this.#view, task));
+  }
+
   #addWaiting(task: Task): void {
-    if (this.#requirementsOf(task).hasLocalMounts) this.localDataQueue.add(task.id);
+    if (this.#hasData(task) || mayFollowUnnamed(this.#view, task)) this.localDataQueue.add(task.id);
     else this.enqueue(task);
   }
 

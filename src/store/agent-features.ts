@@ -40,6 +40,7 @@ export const firstLevels = {
   testRestores: 5,
   eraseVolumes: 5,
   sentFiles: 6,
+  takeOverVolumes: 6,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

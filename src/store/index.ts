@@ -89,7 +89,6 @@ export {
   anonymousVolumesOf,
   nestedVolumes,
   rowsWithAnonymousPaths,
-  runningAnonymousPaths,
 } from "./volumes/anonymous.js";
 export {
   boundVolumesOf,
@@ -102,6 +101,8 @@ export {
   slotsWithData,
   slotWithHome,
 } from "./volumes/homes.js";
+export { recordUnnamedVolumes, rowsForChange, startedTasksOf, unnamedVolumesOf } from "./volumes/keeping.js";
+export { type KeptVolume, keptVolumesOf, withKeptVolumes } from "./volumes/kept.js";
 export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./volumes/moves.js";
 export * from "./volumes/rivals.js";
 export type { Batch, Reader, RowChange } from "./watch.js";

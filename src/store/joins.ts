@@ -15,10 +15,11 @@ import {
 import { mayWrite } from "./format.js";
 import { revisionId, slotKey } from "./schema.js";
 import type { View } from "./view.js";
+import { withKeptVolumes } from "./volumes/kept.js";
 
-/** The current spec of a service, with the autoscaler's count. */
+/** The current spec of a service, with the autoscaler's count and the kept volumes. */
 export function specOf(view: View, service: Service): ServiceSpec {
-  return scaledSpecOf(view, service, revisionOf(view, service.id, service.revision).spec);
+  return withKeptVolumes(view, scaledSpecOf(view, service, revisionOf(view, service.id, service.revision).spec));
 }
 
 /** Adds autoscaling. An older manager ignores the labels of autoscaling, so all managers do until it is upgraded. */
@@ -35,7 +36,7 @@ export function autoscaledReplicasAfterRollback(view: View, service: Service, ta
 
 /** The spec a task was made from; its annotations are the service's name and labels of that time. */
 export function taskSpecOf(view: View, task: Task): ServiceSpec {
-  return revisionOf(view, task.serviceId, task.revision).spec;
+  return withKeptVolumes(view, revisionOf(view, task.serviceId, task.revision).spec);
 }
 
 /**

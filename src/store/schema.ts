@@ -90,7 +90,7 @@ export interface Indexes {
   acmeAccount: never;
   certificate: never;
   /** `home`: a node's id. `move`: the id of a move that is under way. */
-  volume: "home" | "move";
+  volume: "home" | "move" | "keeper";
   backup: never;
   journal: never;
   audit: never;
@@ -157,7 +157,11 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   outbox: {},
   acmeAccount: {},
   certificate: {},
-  volume: { home: byField((volume) => volume.home), move: byField((volume) => volume.move?.id ?? "") },
+  volume: {
+    home: byField((volume) => volume.home),
+    move: byField((volume) => volume.move?.id ?? ""),
+    keeper: byField((volume) => volume.keptAt?.service ?? ""),
+  },
   backup: {},
   journal: {},
   audit: {},

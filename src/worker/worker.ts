@@ -124,6 +124,7 @@ export class Worker {
         reporter: this.#reporter,
         setAnonymousAside,
         projectFiles,
+        anonymous: keeper,
         contact,
         onWriteErrorChange: () => this.#diskWatch.update(),
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),

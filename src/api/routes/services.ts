@@ -19,11 +19,13 @@ import {
   protectionWarnings,
   specOf,
   type UpdateOptions,
+  unnamedLosses,
   type View,
 } from "../../manager/control/index.js";
 import {
   acceptFindings,
   attemptsMax,
+  findingText,
   ignoredReplicasWarning,
   isScheduled,
   isStaged,
@@ -173,6 +175,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     options.rollback && now ? specOf(control.view, now) : spec,
     { before: stored, mayOverlap: data.mayOverlap },
     ...found,
+    ...(now ? unnamedLosses(control.view, stored, specOf(control.view, now)).map(findingText) : []),
     ignored ?? scheduleNotice(updated),
     staged,
     lockedStackWarning(control.view, stackOf(stored), query.get("lock")),

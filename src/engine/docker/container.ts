@@ -1,5 +1,6 @@
 // Turns the engine's JSON for containers and events into this area's types.
 
+import { keptPathLabel } from "../../base/index.js";
 import type {
   Container,
   ContainerEndpoint,
@@ -30,12 +31,12 @@ export function parseContainer(value: unknown): Container {
   };
 }
 
-/** Finds the anonymous volumes. A volume is anonymous if the container's configuration does not name it. */
+/** Finds the anonymous volumes. A volume is anonymous if the container's configuration does not name it, or only Skep does. */
 function parseAnonymous(json: ReturnType<typeof object>): Pick<Container, "anonymous"> {
   const host = object(json["HostConfig"]);
-  const named = items(host["Mounts"])
-    .map(object)
-    .filter((mount) => text(mount["Source"]) !== "");
+  const all = items(host["Mounts"]).map(object);
+  const kept = all.filter((mount) => keptPathLabel in object(object(mount["VolumeOptions"])["Labels"]));
+  const named = all.filter((mount) => text(mount["Source"]) !== "" && !kept.includes(mount));
   const sources = [
     ...named.map((mount) => mount["Source"]),
     ...items(host["Binds"]).map((bind) => text(bind).split(":")[0]),
@@ -44,8 +45,12 @@ function parseAnonymous(json: ReturnType<typeof object>): Pick<Container, "anony
   const mounts = items(json["Mounts"])
     .map(object)
     .filter((mount) => mount["Type"] === "volume" && mount["RW"] === true && !sources.includes(mount["Name"]))
-    .map((mount) => ({ name: text(mount["Name"]), path: text(mount["Destination"]) }))
-    .map((mount) => ({ ...mount, isNested: folders.some((folder) => mount.path.startsWith(folder)) }));
+    .map((mount) => ({ name: text(mount["Name"]), path: text(mount["Destination"]), folder: text(mount["Source"]) }))
+    .map((mount) => ({
+      ...mount,
+      isNested: folders.some((folder) => mount.path.startsWith(folder)),
+      isKept: kept.some(({ Source }) => Source === mount.name),
+    }));
   if (mounts.length === 0) return {};
   const msOf = (time: unknown): number => Date.parse(text(time)) || 0;
   return {

@@ -115,6 +115,12 @@ export class DockerEngine implements Engine {
     );
   }
 
+  async imageVolumes(image: string, signal: AbortSignal): Promise<readonly string[]> {
+    const request = { what: `image ${image}`, signal, quick: true };
+    const answer = await ignoreNotFound(this.#send("GET", path`/images/${lookupName(image)}/json`, request));
+    return Object.keys(object(object(object(answer && tryParseJson(answer.body))["Config"])["Volumes"]));
+  }
+
   pull(
     image: string,
     registryAuth: string,

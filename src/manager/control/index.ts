@@ -74,6 +74,7 @@ export { NodeFacts } from "./volumes/facts.js";
 export { changeOfService, type DataVerdict, judgeDataChange, onlyReads } from "./volumes/judge.js";
 export { formerFolderOf } from "./volumes/mounts.js";
 export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
+export { unnamedLosses } from "./volumes/unnamed.js";
 export { nodesWriting, type VolumeUser, volumeUsers } from "./volumes/users.js";
 export { SharedFolderWatcher } from "./volumes/watcher.js";
 export type { CallWebhook, Webhooks } from "./webhooks.js";

@@ -1,7 +1,8 @@
 // Removes a service, and keeps the facts that protect its successor.
 
 import type { Service } from "../../gen/skep/v1/objects.js";
-import { specOf, type Transaction } from "../../store/index.js";
+import { stackOf } from "../../model/index.js";
+import { keptVolumesOf, specOf, type Transaction } from "../../store/index.js";
 import { keepLabelProtection } from "./sites/protection-by-labels.js";
 import { recordFolders, recordLeftFolders } from "./volumes/mounted-folders.js";
 
@@ -10,5 +11,8 @@ export function removeService(tx: Transaction, service: Service): void {
   keepLabelProtection(tx, { serviceId: service.id, before: spec });
   recordFolders(tx, { before: spec }, 0);
   tx.delete("service", service.id);
+  // Outside a stack, the next service of this name has nothing to do with this service.
+  if (stackOf(spec) === undefined)
+    for (const row of keptVolumesOf(tx, spec)) tx.put("volume", { ...row, keptAt: undefined });
   recordLeftFolders(tx, service.name, spec);
 }

@@ -3,11 +3,13 @@
 
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { withKeptMounts } from "../../model/index.js";
 import { revisionId, revisionOf, type Transaction, type View } from "../../store/index.js";
 import { requireStorableSpec } from "./storable.js";
 
 /** Writes `spec` as a new revision of the service; the caller points to it. */
-export function putRevision(tx: Transaction, serviceId: string, number: number, spec: ServiceSpec): void {
+export function putRevision(tx: Transaction, serviceId: string, number: number, given: ServiceSpec): void {
+  const spec = withKeptMounts(given, []);
   const revision = { id: revisionId(serviceId, number), meta: undefined, serviceId, number, spec, author: tx.author };
   requireStorableSpec(tx, spec);
   tx.put("revision", revision);

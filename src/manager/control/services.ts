@@ -32,6 +32,7 @@ import { type UpdateOptions, updateService } from "./update.js";
 import { type DataVerdict, judgeMounts } from "./volumes/judge.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
 import { withStoredPin } from "./volumes/mounts.js";
+import { keepUnnamedVolumes } from "./volumes/unnamed.js";
 import type { PartModules } from "./write.js";
 
 /** How often a free name is looked for; after that the name gets a number. */
@@ -213,6 +214,7 @@ export function createService(
   // Docker's tasks may have written at any time.
   recordFolders(tx, { after: spec, searched: data?.searched }, running ? 0 : millis(now));
   putRevision(tx, id, 1, spec);
+  keepUnnamedVolumes(tx, id, spec);
   if (tx.table("leftFolders").get(name)) tx.delete("leftFolders", name);
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
   tx.put("service", withJobState(tx, Service.fromPartial(row), spec, millis(now)));

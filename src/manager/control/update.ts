@@ -42,6 +42,7 @@ import { checkVersion } from "./version.js";
 import { type DataVerdict, judgeMounts } from "./volumes/judge.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
 import { withStoredPin } from "./volumes/mounts.js";
+import { keepUnnamedVolumes } from "./volumes/unnamed.js";
 
 export interface UpdateOptions {
   /** Whether to go back to the spec before this one. Then the spec in the request does not count. */
@@ -126,6 +127,7 @@ export function putSpec(
   const touched = { ...service, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
   const put = (row: Service): void =>
     tx.put("service", withRunningUpdate(tx, service, hasCanaries ? withRollout(tx, service, row) : row));
+  keepUnnamedVolumes(tx, service.id, spec);
   if (deepEqual(stored, spec)) return put(touched);
   const revision = service.lastRevision + 1;
   putRevision(tx, service.id, revision, spec);
@@ -153,6 +155,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkEndpoint(tx, service.id, spec);
   keepLabelProtection(tx, { serviceId: service.id, before: specOf(tx, service), after: spec });
   recordFolders(tx, { before: specOf(tx, service), after: spec }, millis(now));
+  keepUnnamedVolumes(tx, service.id, spec);
   const returned = withLastGood(tx, service, {
     ...service,
     specVersion: tx.version + 1,

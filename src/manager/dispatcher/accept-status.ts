@@ -44,6 +44,11 @@ export function acceptStatus(
 function withoutNews(status: TaskStatus): TaskStatus {
   return {
     ...status,
-    container: status.container && { ...status.container, closedPorts: undefined, prePulled: undefined },
+    container: status.container && {
+      ...status.container,
+      closedPorts: undefined,
+      prePulled: undefined,
+      unnamed: undefined,
+    },
   };
 }

@@ -2,7 +2,13 @@
 
 import { type Clock, type Counter, type Metrics, wallTime } from "../../base/index.js";
 import { StatusReport } from "../../gen/skep/v1/dispatcher.js";
-import { mayWrite, rowsWithAnonymousPaths, type Transaction, type Writer } from "../../store/index.js";
+import {
+  mayWrite,
+  recordUnnamedVolumes,
+  rowsWithAnonymousPaths,
+  type Transaction,
+  type Writer,
+} from "../../store/index.js";
 import { acceptStatus } from "./accept-status.js";
 
 /** Statuses in one transaction; one report alone may hold more. */
@@ -87,6 +93,8 @@ export class StatusReports {
         const answer = acceptStatus(tx.table("task").get(taskId), from.nodeId, status, now);
         if (answer.kind === "accepted") tx.setStatus(taskId, answer.status);
         if (answer.kind === "accepted" || answer.why === "same") rememberAnonymousPaths(tx, taskId);
+        const task = answer.kind === "accepted" && status.container?.unnamed && tx.table("task").get(taskId);
+        if (task) recordUnnamedVolumes(tx, task, now);
         const result = answer.kind === "accepted" ? "accepted" : answer.why;
         results.set(result, (results.get(result) ?? 0) + 1);
       }

@@ -3,9 +3,14 @@
 import type { TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { TaskSpec } from "../../gen/skep/v1/specs.js";
+import { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
+  cleanPath,
   isWanted,
+  keepsUnnamed,
+  keptMountsOf,
   loginAuthFor,
+  mountAt,
   roleOf,
   routedPortsOf,
   shownSlot,
@@ -15,7 +20,7 @@ import {
   withSocketPlaceholders,
   withTaggedImage,
 } from "../../model/index.js";
-import { confinementOf, openPortsOf, serviceConfinement, taskSpecOf, type View } from "../../store/index.js";
+import { confinementOf, mayWrite, openPortsOf, serviceConfinement, taskSpecOf, type View } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
 import { taskData } from "./task-data.js";
 
@@ -40,7 +45,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
   const spec = taskSpecOf(view, task);
   const stacks = serviceConfinement(view, task.serviceId)?.stacks;
   const isOfDeployer = stacks !== undefined;
-  const taskSpec = isOfDeployer ? withTaggedImage(spec.task) : spec.task;
+  const taskSpec = isOfDeployer ? withTaggedImage(withKept(spec)) : withKept(spec);
   const confinement = isOfDeployer ? confinementOf(view, task.serviceId, spec) : undefined;
   return {
     id: task.id,
@@ -66,6 +71,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     restart: task.restart?.backoffMs ? task.restart : undefined,
     data: taskData(view, task, spec),
     ...(roleOf(task) === "canary" && { isCanary: true }),
+    ...(keepsUnnamed(spec) && mayWrite(view, "volume.keptAt") && { keepsUnnamed: true }),
     ...(confinement && { confinement }),
     ...(isOfDeployer &&
       stacks.length > 0 && { deployerStacks: { names: [...new Set([stacks, stackOf(spec) ?? []].flat())] } }),
@@ -77,6 +83,14 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
       },
     }),
   };
+}
+
+/** For a node, the kept volumes are ordinary mounts. Each replaces a mount without a source at its path. */
+function withKept(spec: ServiceSpec): TaskSpec | undefined {
+  const [{ task }, kept] = [spec, keptMountsOf(spec)];
+  if (kept.length === 0 || task?.container === undefined) return task;
+  const own = task.container.mounts.filter(({ target }) => !mountAt(kept, cleanPath(target)));
+  return { ...task, container: { ...task.container, mounts: [...own, ...kept] } };
 }
 
 function mayPull(task: Task): boolean {

@@ -4,6 +4,7 @@ import type { TaskData } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import {
+  allMountsOf,
   dataWriters,
   effectiveUpdateConfig,
   isOnNode,
@@ -18,6 +19,7 @@ import {
 import {
   boundVolumesOf,
   isSingleWriterSlot,
+  keptVolumesOf,
   mayWrite,
   rivalFoldersOf,
   specOf,
@@ -27,13 +29,16 @@ import {
 
 /** Undefined: the task has no mounts, or will not start. */
 export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | undefined {
-  if (!spec.task?.container?.mounts.length || !isWanted(task)) return undefined;
+  if (allMountsOf(spec).length === 0 || !isWanted(task)) return undefined;
   const onlyCopies = dataOf(view, task).flatMap(({ id, isOwn, isOnlyCopy }) => (isOwn && isOnlyCopy ? [id] : []));
   return {
     startsFirst: startsFirst(view, task),
     onlyCopies,
-    ...(spec.task.isOneOff && dataWriters.of(spec) !== "many" && { writesAlone: true }),
+    ...(spec.task?.isOneOff && dataWriters.of(spec) !== "many" && { writesAlone: true }),
     rivalFolders: rivalFoldersOf(view, spec),
+    takeovers: Object.fromEntries(
+      keptVolumesOf(view, spec).flatMap(({ id, keptAt }) => (keptAt.from.length > 0 ? [[id, keptAt]] : [])),
+    ),
     required: requiredData(view, task),
     stoppingTasks: onlyCopies.length === 0 ? [] : stoppingTasks(view, task, onlyCopies),
   };

@@ -4,7 +4,7 @@ import { listSome, messageOf, splitCommand } from "../../base/index.js";
 import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type CronPattern, parsePattern } from "../jobs/schedule/pattern.js";
 import { bringsSettings } from "../volumes/folders.js";
-import { writtenDataOf } from "../volumes/uses.js";
+import { withKeptMounts, writtenDataOf } from "../volumes/uses.js";
 import { defineLabel, type SkepLabel } from "./label.js";
 import { oneOfWords, parseDurationMs } from "./values.js";
 
@@ -114,7 +114,7 @@ export const backupLabels = [backupSchedule, backupKeep, backupReplicas, backupD
 
 /** The mounts that a dump without a path may stand for: the written volumes, or else the written folders. */
 export function dumpableMounts(spec: ServiceSpec): readonly Mount[] {
-  const mounts = writtenDataOf(spec).map(({ mount }) => mount);
+  const mounts = writtenDataOf(withKeptMounts(spec, [])).map(({ mount }) => mount);
   const volumes = mounts.filter(({ type }) => type === MountType.VOLUME);
   return volumes.length > 0 ? volumes : mounts.filter(({ target }) => !bringsSettings(target));
 }

@@ -1,8 +1,10 @@
-// The anonymous volumes of a task. They come from the image's VOLUME, or from a mount without a source. Each task gets
-// new ones, so a named mount above one lacks the files that its user expects there.
+// The volumes without a name that Skep does not keep. Each task gets new ones, so
+// a named mount above one lacks the files that its user expects there.
 
 import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { cleanPath } from "../access/task-socket.js";
 import { parseCopyName } from "./copies.js";
+import { isUnnamedAt, mountAt, nameFromPath } from "./unnamed.js";
 
 /** @limit Volumes: days that the set-aside copy of an anonymous volume stays */
 export const anonymousKeptDays = 7;
@@ -17,24 +19,8 @@ export interface NestedVolume {
   readonly target: string;
   /** The volumes or folders that the source stands for. */
   readonly ids: readonly string[];
-  /** The hostnames of nodes whose release deletes the anonymous volume with its task. */
-  readonly olderNodes: readonly string[];
-}
-
-/** `imagePaths`: the VOLUME paths of the image. A mount at the same path takes the place of such a volume. */
-export function anonymousPathsOf(spec: ServiceSpec, imagePaths: readonly string[]): readonly string[] {
-  const mounts = mountsOf(spec);
-  const declared = mounts.filter(isAnonymousMount).map(({ target }) => cleanPath(target));
-  return [...new Set([...declared, ...withoutMounted(spec, imagePaths)])].sort();
-}
-
-/** The paths at which the spec mounts nothing. */
-export function withoutMounted(spec: ServiceSpec, paths: readonly string[]): readonly string[] {
-  return paths.filter((path) => mountAt(spec, path) === undefined);
-}
-
-export function mountAt(spec: ServiceSpec, path: string): Mount | undefined {
-  return mountsOf(spec).find(({ target }) => cleanPath(target) === path);
+  /** Whether one task has it, so that a volume that is named later gets its files. */
+  readonly isFollowed: boolean;
 }
 
 /**
@@ -42,11 +28,12 @@ export function mountAt(spec: ServiceSpec, path: string): Mount | undefined {
  * to hide a part of that folder, so it has none.
  */
 export function namedMountAbove(spec: ServiceSpec, path: string): Mount | undefined {
-  const [above] = mountsOf(spec)
-    .filter((mount) => isBelow(path, mount.target) && !isAnonymousMount(mount))
+  const mounts = spec.task?.container?.mounts ?? [];
+  const [above] = mounts
+    .filter((mount) => isBelow(path, mount.target) && !isUnnamedAt(mounts, cleanPath(mount.target)))
     .sort((a, b) => cleanPath(b.target).length - cleanPath(a.target).length);
   if (above === undefined || above.readOnly) return undefined;
-  const isFromImage = mountAt(spec, path) === undefined;
+  const isFromImage = mountAt(mounts, path) === undefined;
   return above.type === MountType.VOLUME || (above.type === MountType.BIND && isFromImage) ? above : undefined;
 }
 
@@ -59,26 +46,12 @@ export function nestedText({ service, path, source, target }: NestedVolume): str
   return `${service} keeps ${path} in an anonymous volume, so ${source} at ${target} lacks those files, and each new task starts without them`;
 }
 
-export function nestedRemedy({ service, path, source, olderNodes }: NestedVolume): string {
+export function nestedRemedy({ service, path, source, isFollowed }: NestedVolume): string {
   const name = `${source.startsWith("/") ? service : source}-${nameFromPath(path.slice(path.lastIndexOf("/")))}`;
-  return `add the mount type=volume,source=${name},target=${path}. ${rescueText(service, name, olderNodes)}`;
-}
-
-/** For a change that mounts a named volume in the place of an anonymous volume. */
-export function replacedText(service: string, path: string, source: string): string {
-  return `${source} will not get the files that ${service} has in its anonymous volume at ${path}. ${rescueText(service, source, [])}.`;
-}
-
-/** The steps that save the data. The scale to 0 sets the anonymous volume aside. */
-function rescueText(service: string, volume: string, olderNodes: readonly string[]): string {
-  const steps = [
-    ...(olderNodes.length > 0 ? [`upgrade Skep on ${olderNodes.join(", ")}`] : []),
-    `'skep service scale ${service}=0'`,
-    "find the set-aside COPY and its NODE in 'skep volume ls'",
-    "'skep volume backup COPY -o FILE'",
-    `'skep volume restore ${volume} -i FILE --node NODE --yes'`,
-  ];
-  return `To keep the files, first do this: ${steps.join(", then ")}`;
+  const files = isFollowed
+    ? "The volume then gets the files"
+    : `The old files stay for ${anonymousKeptDays} days as a set-aside copy`;
+  return `add the mount type=volume,source=${name},target=${path}. ${files}`;
 }
 
 export function nestedWarning(nested: NestedVolume): string {
@@ -98,6 +71,8 @@ export const anonymousCopyLabels = {
   /** The engine's name of the anonymous volume. */
   source: "skep.anonymous.source",
   service: "skep.anonymous.service",
+  /** Not the label of a stack, which a restore would pass on to another volume. */
+  stack: "skep.anonymous.stack",
   path: "skep.anonymous.path",
   atMs: "skep.anonymous.set-aside-ms",
   bytes: "skep.anonymous.bytes",
@@ -108,22 +83,4 @@ export const anonymousCopyLabels = {
 
 export function isAnonymousCopy(name: string, labels: Readonly<Record<string, string>>): boolean {
   return parseCopyName(name)?.kind === "aside" && labels[anonymousCopyLabels.name] === name;
-}
-
-/** `/db/data` gives `db-data`. */
-export function nameFromPath(path: string): string {
-  return path.match(/[a-zA-Z0-9_]+/g)?.join("-") ?? "data";
-}
-
-function mountsOf({ task }: ServiceSpec): readonly Mount[] {
-  return task?.container?.mounts ?? [];
-}
-
-function isAnonymousMount({ type, source, readOnly, volume }: Mount): boolean {
-  return type === MountType.VOLUME && source === "" && !readOnly && volume?.driver?.options["type"] !== "tmpfs";
-}
-
-/** As the engine reports a mount's target. */
-function cleanPath(path: string): string {
-  return path.replace(/\/+(\.(\/+|$))*/g, "/").replace(/\/$/, "");
 }

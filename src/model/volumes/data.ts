@@ -5,7 +5,7 @@ import type { Cluster } from "../../gen/skep/v1/objects.js";
 import { MountType, type PortConfig, PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
-import { dataUsesOf, hasOneSlot, holdsData, isLocalMount } from "./uses.js";
+import { allMountsOf, dataUsesOf, hasOneSlot, holdsData, isLocalMount } from "./uses.js";
 
 /** The service label that says what happens when a task cannot stay with its data. */
 export const dataLabel = "skep.data";
@@ -144,7 +144,7 @@ export function withReplicas(spec: ServiceSpec, replicas: number): ServiceSpec {
 }
 
 export function hasLocalMounts(spec: ServiceSpec): boolean {
-  return spec.task?.container?.mounts.some(isLocalMount) ?? false;
+  return allMountsOf(spec).some(isLocalMount);
 }
 
 /** `volume db`, or `folder /srv/db`. */

@@ -23,23 +23,45 @@ export interface DataUse {
 
 /** Describes each named volume and each bind folder of one slot. The slot of a global service is 0. */
 export function dataUsesOf(spec: ServiceSpec, serviceId = "SERVICE", slot = 1): readonly DataUse[] {
-  return (spec.task?.container?.mounts ?? []).filter(isNamed).flatMap((mount): DataUse | readonly [] => {
-    const nameIn = (number: number, node = "NODE", task = "TASK") =>
-      sourceOfSlot(spec, mount.source, { serviceId, slot: number, node, task });
-    const id = nameIn(slot);
-    if (!id) return [];
-    const isOwn = hasOneSlot(spec) || (slot > 0 && id !== nameIn(slot + 1));
-    const isByNode = id !== nameIn(slot, "");
-    const isAlone = isOwn || spec.mode?.$case === "global";
-    return {
-      id,
-      mount,
-      kind: isDataMount(mount) && holdsData(id) ? "data" : "input",
-      place: isLocalMount(mount) ? "local" : "shared",
-      scope: id !== nameIn(slot, "NODE", "") ? "task" : isByNode ? "node" : isOwn ? "slot" : "service",
-      writers: dataWriters.of(spec) === "many" ? "many" : isAlone ? "slot" : "replicas",
-    };
-  });
+  return allMountsOf(spec)
+    .filter(isNamed)
+    .flatMap((mount): DataUse | readonly [] => {
+      const nameIn = (number: number, node = "NODE", task = "TASK") =>
+        sourceOfSlot(spec, mount.source, { serviceId, slot: number, node, task });
+      const id = nameIn(slot);
+      if (!id) return [];
+      const isOwn = hasOneSlot(spec) || (slot > 0 && id !== nameIn(slot + 1));
+      const isByNode = id !== nameIn(slot, "");
+      const isAlone = isOwn || spec.mode?.$case === "global";
+      return {
+        id,
+        mount,
+        kind: isDataMount(mount) && holdsData(id) ? "data" : "input",
+        place: isLocalMount(mount) ? "local" : "shared",
+        scope: id !== nameIn(slot, "NODE", "") ? "task" : isByNode ? "node" : isOwn ? "slot" : "service",
+        writers: dataWriters.of(spec) === "many" ? "many" : isAlone ? "slot" : "replicas",
+      };
+    });
+}
+
+/** A symbol, so that the kept mounts reach no comparison, no answer and no disk. */
+const kept = Symbol("kept mounts");
+
+/** The spec with the volumes that its service keeps at paths where it names none. */
+export function withKeptMounts(spec: ServiceSpec, mounts: readonly Mount[]): ServiceSpec {
+  return mounts.length + keptMountsOf(spec).length === 0 ? spec : Object.assign({}, spec, { [kept]: mounts });
+}
+
+export function keptMountsOf(spec: ServiceSpec & { readonly [kept]?: readonly Mount[] }): readonly Mount[] {
+  return spec[kept] ?? none;
+}
+
+const none: readonly Mount[] = [];
+
+/** The spec's mounts, and its kept volumes. */
+export function allMountsOf(spec: ServiceSpec): readonly Mount[] {
+  const own = spec.task?.container?.mounts ?? none;
+  return keptMountsOf(spec).length === 0 ? own : [...own, ...keptMountsOf(spec)];
 }
 
 export const dataWriters = defineLabel({
@@ -60,7 +82,7 @@ const singleWriterData = new WeakMap<ServiceSpec, readonly DataUse[]>();
 
 /** The first data that two tasks of a slot must never write at once, on any driver. */
 export function singleWriterDataOf(spec: ServiceSpec): string | undefined {
-  if (!spec.task?.container?.mounts.length) return undefined;
+  if (allMountsOf(spec).length === 0) return undefined;
   const find = () => writtenDataOf(spec).filter(({ writers, scope }) => writers === "slot" && scope !== "task");
   return getOrInsert(singleWriterData, spec, find)[0]?.id;
 }

@@ -2,8 +2,8 @@
 
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { createdAtMs, isOnNode, isWanted, replacedIdOf, stateOf } from "../../model/index.js";
-import { slotKey, type View } from "../../store/index.js";
+import { createdAtMs, isOnNode, isWanted, keepsUnnamed, replacedIdOf, stateOf } from "../../model/index.js";
+import { slotKey, taskSpecOf, unnamedVolumesOf, type View } from "../../store/index.js";
 
 /** The youngest other task of the slot that got a node. A task that its node rejected wrote nothing there. */
 export function lastPlacedTask(
@@ -18,6 +18,11 @@ export function lastPlacedTask(
     if (last === undefined || createdAtMs(other) > createdAtMs(last) || replacedIdOf(other) === last.id) last = other;
   }
   return last;
+}
+
+/** Whether the slot's last task has a volume that it may still write. The next task then prefers that node. */
+export function mayFollowUnnamed(view: View, task: Task): boolean {
+  return keepsUnnamed(taskSpecOf(view, task)) && unnamedVolumesOf(lastPlacedTask(view, task)).length > 0;
 }
 
 /** The node of the row's successor, while that task may still start. */

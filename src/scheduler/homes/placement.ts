@@ -10,8 +10,10 @@ import {
   isBindFolder,
   isCopyLost,
   isGlobal,
+  isKeptMount,
   isResponsive,
   isStaged,
+  keptMountsOf,
   type LocalData,
   placementConstraints,
   predecessorWait,
@@ -321,12 +323,20 @@ class Decision {
     for (const row of homed.toSorted((a, b) => Number(b.home === last) - Number(a.home === last))) {
       const found = this.#tryHome(row, forgotten);
       if (!("cause" in found)) return { kind: "node", info: found };
-      if (!mayLeave || this.#isTransient(found, row.home)) return waiting(found.cause, row.id, found.text);
+      const isGivenUp = (found.cause === "down" || found.cause === "removed") && this.#namesNone(homed);
+      if (!(mayLeave || isGivenUp) || this.#isTransient(found, row.home))
+        return waiting(found.cause, row.id, found.text);
       this.inputs.obstacle ??= found;
     }
     // The users of a volume stay together.
     const next = this.#context.nodes.get(successorNode(this.#context.view, first) ?? "");
     return next !== undefined && this.#failedFilter(next) === undefined ? { kind: "node", info: next } : undefined;
+  }
+
+  /** Whether only Skep has named these volumes. Nobody has asked that the service waits for them. */
+  #namesNone(rows: readonly Volume[]): boolean {
+    const kept = keptMountsOf(this.#user.spec).filter(isKeptMount);
+    return rows.every(({ id }) => kept.some(({ source }) => source === id));
   }
 
   /** Whether a drain must wait. An upgraded swarm fails over as before, but its drains leave no data behind. */

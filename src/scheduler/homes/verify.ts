@@ -32,7 +32,9 @@ export interface HomeAnswer {
 export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isNamed: boolean): HomeCopy | undefined {
   const { copy, isRemoved, wasUsed } = answer;
   const known = row.copy?.mark ?? "";
-  const isFree = isRemoved || (mayStartEmpty(row) && !(wasUsed && isNamed));
+  // The task that has the files still mounts another volume.
+  const awaitsFiles = !!row.keptAt?.from.length;
+  const isFree = isRemoved || (mayStartEmpty(row) && !(wasUsed && isNamed && !awaitsFiles));
   // An earlier release did not note when the last service left.
   const isOldOrphan = row.copy === undefined && !isNamed;
   if (copy === undefined) {

@@ -13,7 +13,9 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
       onCall(verb, what);
       return fn();
     });
+  const imageVolumes = engine.imageVolumes?.bind(engine);
   return {
+    ...(imageVolumes && { imageVolumes: (image, signal) => program.call(() => imageVolumes(image, signal)) }),
     get slackMs() {
       return engine.slackMs;
     },

@@ -16,6 +16,7 @@ import {
   type ProbeResult,
   type SendProbes,
   timerPauseGuard,
+  type VolumeFiles,
   Worker,
 } from "../../worker/index.js";
 import type { SimDisk } from "../disk.js";
@@ -113,6 +114,8 @@ export class SimHost {
   diskUsedPercent: number | undefined;
   /** The bind folders. A daemon sees them only if this is set when it starts. */
   files: HostFiles | undefined;
+  /** Replaces some of the ways in which the next daemon changes volumes. */
+  volumeFiles: Partial<VolumeFiles> = {};
   /** A daemon keeps the lines of failed tasks only if this is set when it starts. */
   logDisk: SimDisk | undefined;
   /** The sockets of each of its containers. Undefined: they cannot be read. */
@@ -425,7 +428,10 @@ export class SimHost {
           stop: () => program.call(() => this.proxy.stop()),
           watch: () => {},
         },
-        volumeFiles: disk ? simVolumeFiles(disk, program) : memoryVolumeFiles(program.clock),
+        volumeFiles: {
+          ...(disk ? simVolumeFiles(disk, program) : memoryVolumeFiles(program.clock)),
+          ...this.volumeFiles,
+        },
         ...(this.diskUsedPercent !== undefined && { disks: simDisks(program, () => this.diskUsedPercent ?? 0) }),
         ...(this.#modules.backupTarget && { restic: this.#modules.backupTarget.resticOf(program, disk) }),
         ...(disk && { marks: disk.marks, files: disk.files }),

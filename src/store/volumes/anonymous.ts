@@ -2,24 +2,28 @@
 // paths below it, because a scale to 0 deletes the tasks.
 
 import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { Mount, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
-  anonymousPathsOf,
   deepEqual,
-  isOnNode,
+  hasOneTask,
+  isDataMount,
+  isWanted,
+  keepsUnnamed,
+  keptMountsOf,
   localDataOf,
   mountAt,
   type NestedVolume,
   namedMountAbove,
-  nodeName,
   sourceOfSlot,
   stateOf,
-  withoutMounted,
+  unnamedPathsOf,
 } from "../../model/index.js";
-import { agentCan } from "../agent-features.js";
+import { mayWrite } from "../format.js";
 import { specOf, taskSpecOf } from "../joins.js";
 import type { View } from "../view.js";
+import { unnamedVolumesOf } from "./keeping.js";
+import { withKeptVolumes } from "./kept.js";
 
 export interface ServiceAnonymousVolumes {
   readonly nested: readonly NestedVolume[];
@@ -36,7 +40,14 @@ export function anonymousVolumesOf(
   const tasks = [...view.table("task").by("service", service.id)];
   const nested: NestedVolume[] = [];
   const others: string[] = [];
-  for (const path of anonymousPathsOf(spec, imagePathsOf(view, service, spec, tasks))) {
+  const isFollowed = hasOneTask(spec) && tasks.some((task) => isWanted(task) && unnamedVolumesOf(task).length > 0);
+  const seen = imagePathsOf(view, service, spec, tasks);
+  const kept = keptMountsOf(withKeptVolumes(view, spec));
+  // Until a task has shown otherwise, Skep expects to keep a mount without a source.
+  const mayKeep = keepsUnnamed(spec) && mayWrite(view, "volume.keptAt");
+  const isAnonymous = (path: string): boolean =>
+    !mountAt(kept, path) && (!mayKeep || [...seen, ...tasks.flatMap(reportedPaths)].includes(path));
+  for (const path of unnamedPathsOf(ownMounts(spec), seen).filter(isAnonymous)) {
     const mount = namedMountAbove(spec, path);
     if (mount === undefined) {
       others.push(path);
@@ -44,16 +55,9 @@ export function anonymousVolumesOf(
     }
     const { source, target } = mount;
     const ids = new Set(slotsOf(view, service, tasks).map((slot) => idOf(spec, source, service.id, slot)));
-    nested.push({ service: service.name, path, source, target, ids: [...ids], olderNodes: olderNodesOf(view, tasks) });
+    nested.push({ service: service.name, path, source, target, ids: [...ids], isFollowed });
   }
   return { nested, others };
-}
-
-export function runningAnonymousPaths(view: View, service: Service): readonly string[] {
-  const running = [...view.table("task").by("service", service.id)].filter(
-    (task) => stateOf(task) === TaskState.RUNNING,
-  );
-  return [...new Set(running.flatMap(reportedPaths))];
 }
 
 /** Finds the anonymous volumes below named volumes. It reads every service. */
@@ -79,7 +83,7 @@ export function rowsWithAnonymousPaths(view: View, task: Task): readonly Volume[
     const own = reported.flatMap((path) => {
       const source = namedMountAbove(spec, path)?.source;
       if (source === undefined || idOf(spec, source, task.serviceId, task.slot) !== id) return [];
-      return { service, path, isFromImage: mountAt(spec, path) === undefined };
+      return { service, path, isFromImage: mountAt(ownMounts(spec), path) === undefined };
     });
     const isOwn = (each: { service: string }): boolean => each.service === service;
     if (deepEqual(own, row.anonymous.filter(isOwn))) return [];
@@ -93,7 +97,7 @@ const rememberedMax = 32;
 /** The tasks that run know best. Without one, the ended tasks of the same image and the rows tell. */
 function imagePathsOf(view: View, service: Service, spec: ServiceSpec, tasks: readonly Task[]): readonly string[] {
   const pathsOf = (task: Task): readonly string[] =>
-    reportedPaths(task).length === 0 ? [] : withoutMounted(taskSpecOf(view, task), reportedPaths(task));
+    reportedPaths(task).filter((path) => !mountAt(ownMounts(taskSpecOf(view, task)), path));
   const running = tasks.filter((task) => stateOf(task) === TaskState.RUNNING);
   if (running.length > 0) return running.flatMap(pathsOf);
   const hasImage = (task: Task): boolean =>
@@ -108,8 +112,12 @@ function reportedPaths({ status }: Task): readonly string[] {
   return status?.container?.anonymousVolumes?.paths ?? [];
 }
 
-function hasNamedMount({ task }: ServiceSpec): boolean {
-  return task?.container?.mounts.some(({ source, readOnly }) => source !== "" && !readOnly) ?? false;
+function ownMounts({ task }: ServiceSpec): readonly Mount[] {
+  return task?.container?.mounts ?? [];
+}
+
+function hasNamedMount(spec: ServiceSpec): boolean {
+  return ownMounts(spec).some(isDataMount);
 }
 
 function slotsOf(view: View, { name }: Service, tasks: readonly Task[]): readonly number[] {
@@ -121,9 +129,4 @@ function slotsOf(view: View, { name }: Service, tasks: readonly Task[]): readonl
 function idOf(spec: ServiceSpec, source: string, serviceId: string, slot: number): string {
   const [a, b] = ["a", "b"].map((each) => sourceOfSlot(spec, source, { serviceId, slot, node: each, task: each }));
   return a && a === b ? a : source;
-}
-
-function olderNodesOf(view: View, tasks: readonly Task[]): readonly string[] {
-  const nodes = new Set(tasks.filter(isOnNode).flatMap(({ nodeId }) => view.table("node").get(nodeId) ?? []));
-  return [...nodes].filter((node) => !agentCan(node, "keepAnonymousVolumes")).map(nodeName);
 }

@@ -6,6 +6,7 @@ import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
 import {
   dataPolicyOf,
   hasChosenPrefer,
+  hasLocalMounts,
   isBindFolder,
   isCopyLost,
   isJob,
@@ -28,7 +29,7 @@ export function volumesToMove(
   spec: ServiceSpec,
   { serviceId, slot }: Pick<Task, "serviceId" | "slot">,
 ): readonly Volume[] {
-  if (slot === 0 || !spec.task?.container?.mounts.length) return [];
+  if (slot === 0 || !hasLocalMounts(spec)) return [];
   const policy = dataPolicyOf(spec, view.cluster);
   if (policy === "pin" || hasChosenPrefer(spec, view.cluster)) return [];
   const user = dataUserForSpec(view, { serviceId, slot }, spec);

@@ -21,6 +21,7 @@ import { requiredDataStep } from "./required-data.js";
 import { routedPortsStep } from "./routed-ports.js";
 import { apiSocketStep, roleSocketStep } from "./sockets.js";
 import type { MakeTaskStep } from "./task-step.js";
+import { unnamedVolumesStep } from "./unnamed-volumes.js";
 import { writeGateStep } from "./write-gate.js";
 
 export const taskSteps: readonly MakeTaskStep[] = [
@@ -34,6 +35,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   apiSocketStep,
   hostPortsStep,
   confinedImagesStep,
+  unnamedVolumesStep,
   // It comes after the steps that may wait, so that the engine acts right after the check.
   requiredDataStep,
   // It comes after that check, or it would put a new folder in the place of lost data.

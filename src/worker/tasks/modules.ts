@@ -15,6 +15,7 @@ import type { Joining } from "../network/index.js";
 import type { ProbeResult, RunProbe } from "../probe/probe.js";
 import type { ProjectFiles } from "../project-files/project-files.js";
 import { type ContainerMemo } from "../state.js";
+import type { AnonymousKeeper } from "../volumes/anonymous/keeper.js";
 import type { QuiescedVolumes } from "../volumes/quiesced.js";
 import type { RequiredDataModules } from "../volumes/required-data.js";
 import type { WriteGate } from "../volumes/write-gate.js";
@@ -53,6 +54,8 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   /** Undefined: the engine has no real containers, so they need no real files. */
   readonly projectFiles?: ProjectFiles | undefined;
   readonly awaitingClient?: AwaitingClient | undefined;
+  /** Undefined: the engine's volumes are out of reach. */
+  readonly anonymous?: AnonymousKeeper | undefined;
   readonly gate: WriteGate;
   readonly quiesced: QuiescedVolumes;
   /** Creates and starts. Their bound suits the engine. */

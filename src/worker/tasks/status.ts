@@ -1,7 +1,7 @@
 // Makes the statuses that this node gives its tasks.
 
 import { wallTime } from "../../base/index.js";
-import type { Container, PullProgress } from "../../engine/index.js";
+import type { AnonymousMount, Container, PullProgress } from "../../engine/index.js";
 import { type ContainerStatus, TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
 import { portStatus } from "../container/ports.js";
 import type { ObservedContainer, Report } from "./step.js";
@@ -76,6 +76,7 @@ function containerStatus(
     ...pidAndExitCode(container.state),
     anonymousVolumes,
     keptFiles: previous?.keptFiles,
+    unnamed: previous?.unnamed,
   };
 }
 
@@ -87,8 +88,13 @@ export function withAnonymousVolumes(status: TaskStatus, container: ObservedCont
 }
 
 function anonymousVolumesIn({ anonymous }: Container): ContainerStatus["anonymousVolumes"] {
-  const paths = anonymous?.mounts.map(({ path }) => path).filter(({ length }) => length <= pathLengthMax);
-  return paths && { paths: paths.sort().slice(0, anonymousPathsMax) };
+  const paths = reportedMounts(anonymous).flatMap(({ path, isKept }) => (isKept ? [] : path));
+  return anonymous && { paths };
+}
+
+export function reportedMounts(anonymous: Container["anonymous"]): readonly AnonymousMount[] {
+  const mounts = anonymous?.mounts.filter(({ path }) => path.length <= pathLengthMax) ?? [];
+  return mounts.sort((a, b) => (a.path < b.path ? -1 : 1)).slice(0, anonymousPathsMax);
 }
 
 function pidAndExitCode(state: Container["state"]): Pick<ContainerStatus, "pid" | "exitCode"> {

@@ -74,6 +74,7 @@ export interface TasksModules extends World {
   readonly projectFiles?: TaskModules["projectFiles"];
   readonly marks?: TaskModules["marks"];
   readonly setAnonymousAside?: TaskModules["setAnonymousAside"];
+  readonly anonymous?: TaskModules["anonymous"];
   readonly apiSocket?: TaskModules["apiSocket"];
   readonly roleSockets?: TaskModules["roleSockets"];
   readonly reporter: Reporter;
@@ -267,6 +268,7 @@ export class Tasks {
       awaitingClient: this.#modules.awaitingClient,
       countProbe: (result) => probes.add(1, { result }),
       setAnonymousAside: this.#modules.setAnonymousAside,
+      anonymous: this.#modules.anonymous,
       apiSocket: this.#modules.apiSocket,
       roleSockets: this.#modules.roleSockets,
       contact: this.#modules.contact,

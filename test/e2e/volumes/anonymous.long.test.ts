@@ -1,4 +1,4 @@
-// Anonymous volumes on two hosts. Each test has its own service, and h1 runs the tasks.
+// Anonymous volumes outside a stack, on two hosts. Each test has its own service, and h1 runs the tasks.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { skepProgram } from "../support/daemon.js";
@@ -15,15 +15,6 @@ const database: Image = {
   name: "database:1",
   changes: ["VOLUME /db/data", "VOLUME /bin", 'CMD ["sh", "-c", "date > /db/data/started; exec sleep 9999"]'],
 };
-const stack = `
-services:
-  db:
-    image: database:1
-    stop_grace_period: 0s
-    volumes: ["rows:/db"]
-volumes:
-  rows:
-`;
 
 let hosts: Hosts;
 
@@ -52,7 +43,7 @@ onRealHosts("anonymous volumes", () => {
       expect(stdout + stderr, command).toContain(mount);
     }
     const mended = await skep(`service plan --mount-add ${mount} db`);
-    expect(mended.stdout + mended.stderr).toContain("rows-data will not get the files");
+    expect(mended.stdout + mended.stderr).not.toContain("without");
     expect((await skep("volume ls")).stdout).toMatch(/rows +h1 +warning .*db keeps \/db\/data in an anonymous volume/);
     const metrics = await hosts.host(1).exec(["busybox", "wget", "-Y", "off", "-qO-", "http://127.0.0.1:9323/metrics"]);
     expect(metrics.stdout).toContain('skep_volume_problems{kind="anonymous_volume"} 1');
@@ -75,16 +66,13 @@ onRealHosts("anonymous volumes", () => {
     expect(await backup()).toMatchObject({ code: 0 });
   });
 
-  test("a stack's deploy names the mount, and its removal does not allow an incomplete backup", {
+  test("the removal of a service does not allow an incomplete backup", {
     timeout,
   }, async () => {
-    const deployed = await hosts
-      .host(1)
-      .skep(["stack", "deploy", "-c", "-", "s"], { input: stack, timeoutMs: withinMs });
-    await skep("stack rm --detach=false s");
+    await create("s_db --mount source=s_rows,target=/db");
+    await skep("service rm s_db");
     await untilNoContainer("s_db");
     expect(await attempt("volume backup s_rows -o /run/s.tar")).toMatchObject({ code: 1 });
-    expect(deployed.stderr).toContain("type=volume,source=s_rows-data,target=/db/data");
     expect(await copiesOf("s_db")).toEqual([expect.stringMatching(/^s_db-anonymous-db-data\./)]);
     await skep("volume dismiss s_rows");
     await skep("volume backup s_rows -o /run/s.tar");
@@ -103,8 +91,8 @@ onRealHosts("anonymous volumes", () => {
       .exec(["sh", "-c", `cat ${await volumesFolder()}/app*/_data/rows`], { mayFail: true });
     expect(found.stdout).toBe("42\n");
 
-    for (const { stdout, stderr } of [explained, planned])
-      expect(stdout + stderr).toContain("app keeps /bin, /db/data, /empty in anonymous volumes");
+    expect(explained.stdout).toContain("app keeps /bin, /db/data, /empty in anonymous volumes");
+    expect((planned.stdout + planned.stderr).match(/(?<=that it wrote at )[\w/]+/g)).toEqual(["/db/data"]);
     const copies = await copiesOf("app");
     expect(copies.length).toBeGreaterThan(1);
     expect(copies.length).toBeLessThanOrEqual(4);

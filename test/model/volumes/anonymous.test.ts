@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { MountType } from "../../../src/gen/skep/v1/specs.js";
-import { anonymousPathsOf, namedMountAbove } from "../../../src/model/index.js";
+import { namedMountAbove, unnamedPathsOf } from "../../../src/model/index.js";
 import { aServiceSpec } from "../../support/memory.js";
 
 const volume = (source: string, target: string, readOnly = false) => ({
@@ -26,9 +26,11 @@ test.for([
   ["a mount that hides a part of a bind folder", [folder, volume("", "/db/data")], ["/db/data"]],
 ] as const)("the anonymous volumes of an image with VOLUME /db/data: %s", ([, mounts, expected]) => {
   const spec = aServiceSpec({ spec: { task: { container: { mounts: [...mounts] } } } });
-  const described = anonymousPathsOf(spec, ["/db/data"]).map((path) => {
-    const above = namedMountAbove(spec, path);
-    return above ? `${path} in ${above.source}` : path;
-  });
+  const described = unnamedPathsOf(spec.task?.container?.mounts ?? [], ["/db/data", "/tmp", "/var/cache/db"]).map(
+    (path) => {
+      const above = namedMountAbove(spec, path);
+      return above ? `${path} in ${above.source}` : path;
+    },
+  );
   expect(described).toEqual(expected);
 });

@@ -79,7 +79,11 @@ function aNode() {
         endpoints: [],
         labels: containerLabels(anAssignment(), theNode),
         state: { kind: "exited", exitCode: 0, oomKilled: false, error: "" },
-        anonymous: { mounts: [{ name: text, path: "/data", isNested: false }], createdMs, startedMs: createdMs + 500 },
+        anonymous: {
+          mounts: [{ name: text, path: "/data", folder: text, isNested: false, isKept: false }],
+          createdMs,
+          startedMs: createdMs + 500,
+        },
       });
     },
     async remove(text: string): Promise<void> {

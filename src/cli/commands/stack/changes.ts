@@ -114,7 +114,8 @@ export async function stackChanges(
   );
   const takeover = await stack.takeover(present);
   for (const warning of takeover.warnings) parts.world.stderr.write(`WARNING: ${warning}\n`);
-  return { resources, takeover, services, orphans, warnings };
+  const losses = services.flatMap(({ action, plan }) => (action === "keep" ? [] : (plan.Losses ?? [])));
+  return { resources, takeover, services, orphans, warnings: [...warnings, ...losses] };
 }
 
 /** Checks the right to remove a service by asking for a plan, which needs the same rights. */

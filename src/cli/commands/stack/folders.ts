@@ -46,7 +46,10 @@ export async function judgeData<S extends Stack>(
   { client, world }: CommandContext,
 ): Promise<JudgedStack<S>> {
   const specs = [...members.map(({ Spec }) => Spec), ...stack.services.map(({ spec }) => spec)];
-  if (!specs.some(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts?.length)) return { stack, warnings: [] };
+  // Only the leader knows the volumes of an image.
+  const removes = prunes && members.some(({ Spec }) => !stack.services.some(({ name }) => name === Spec.Name));
+  if (!removes && !specs.some(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts?.length))
+    return { stack, warnings: [] };
   const first = await askJudge(stack, members, prunes, client).catch((error: unknown) =>
     error instanceof DaemonError && error.status === 403 ? error : Promise.reject(error),
   );

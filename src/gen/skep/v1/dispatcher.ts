@@ -26,6 +26,7 @@ import {
 import { AccessLogAnswer, AccessLogRequest, SiteChange, SiteReport } from "./sites.js";
 import { EndpointSpec, GenericResource, LogDriver, PortProtocol, TaskSpec } from "./specs.js";
 import { TransferOrder, TransferReport } from "./transfer.js";
+import { KeptAt } from "./volume.js";
 
 export const protobufPackage = "skep.v1";
 
@@ -442,7 +443,11 @@ export interface TaskAssignment {
     | DeployerStacks
     | undefined;
   /** Absent: the task has no routes. The task runs only once it listens on these ports. */
-  readonly routed?: RoutedTask | undefined;
+  readonly routed?:
+    | RoutedTask
+    | undefined;
+  /** The node names each volume of the image that has no files, so that the next task gets it too. */
+  readonly keepsUnnamed?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -471,12 +476,20 @@ export interface TaskData {
   /** Set for a `service run` that never writes beside another task. */
   readonly writesAlone?: boolean | undefined;
   readonly rivalFolders: readonly RivalFolder[];
+  /** The volumes that get the files of other volumes before the task starts, by name. */
+  readonly takeovers: { [key: string]: KeptAt };
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface TaskData_RequiredEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TaskData_TakeoversEntry {
+  readonly key: string;
+  readonly value: KeptAt | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3295,6 +3308,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     confinement: undefined,
     deployerStacks: undefined,
     routed: undefined,
+    keepsUnnamed: undefined,
   };
 }
 
@@ -3362,6 +3376,9 @@ export const TaskAssignment = {
     }
     if (message.routed !== undefined) {
       RoutedTask.encode(message.routed, writer.uint32(2002).fork()).ldelim();
+    }
+    if (message.keepsUnnamed !== undefined) {
+      writer.uint32(5360).bool(message.keepsUnnamed);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3524,6 +3541,13 @@ export const TaskAssignment = {
 
           message.routed = RoutedTask.decode(reader, reader.uint32());
           continue;
+        case 670:
+          if (tag !== 5360) {
+            break;
+          }
+
+          message.keepsUnnamed = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3582,6 +3606,7 @@ export const TaskAssignment = {
     message.routed = (object.routed !== undefined && object.routed !== null)
       ? RoutedTask.fromPartial(object.routed)
       : undefined;
+    message.keepsUnnamed = object.keepsUnnamed ?? undefined;
     return message;
   },
 };
@@ -3703,6 +3728,7 @@ function createBaseTaskData(): TaskData {
     required: {},
     writesAlone: undefined,
     rivalFolders: [],
+    takeovers: {},
   };
 }
 
@@ -3726,6 +3752,9 @@ export const TaskData = {
     for (const v of message.rivalFolders) {
       RivalFolder.encode(v!, writer.uint32(1210).fork()).ldelim();
     }
+    Object.entries(message.takeovers).forEach(([key, value]) => {
+      TaskData_TakeoversEntry.encode({ key: key as any, value }, writer.uint32(5362).fork()).ldelim();
+    });
     writeUnknown(message, writer);
     return writer;
   },
@@ -3782,6 +3811,16 @@ export const TaskData = {
 
           message.rivalFolders.push(RivalFolder.decode(reader, reader.uint32()));
           continue;
+        case 670:
+          if (tag !== 5362) {
+            break;
+          }
+
+          const entry670 = TaskData_TakeoversEntry.decode(reader, reader.uint32());
+          if (entry670.value !== undefined) {
+            message.takeovers[entry670.key] = entry670.value;
+          }
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3808,6 +3847,15 @@ export const TaskData = {
     }, {});
     message.writesAlone = object.writesAlone ?? undefined;
     message.rivalFolders = object.rivalFolders?.map((e) => RivalFolder.fromPartial(e)) || [];
+    message.takeovers = Object.entries(object.takeovers ?? {}).reduce<{ [key: string]: KeptAt }>(
+      (acc, [key, value]) => {
+        if (value !== undefined) {
+          acc[key] = KeptAt.fromPartial(value);
+        }
+        return acc;
+      },
+      {},
+    );
     return message;
   },
 };
@@ -3866,6 +3914,66 @@ export const TaskData_RequiredEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseTaskData_TakeoversEntry(): TaskData_TakeoversEntry {
+  return { key: "", value: undefined };
+}
+
+export const TaskData_TakeoversEntry = {
+  encode(message: TaskData_TakeoversEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== undefined) {
+      KeptAt.encode(message.value, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TaskData_TakeoversEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTaskData_TakeoversEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = KeptAt.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<TaskData_TakeoversEntry>, I>>(base?: I): TaskData_TakeoversEntry {
+    return TaskData_TakeoversEntry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TaskData_TakeoversEntry>, I>>(object: I): TaskData_TakeoversEntry {
+    const message = createBaseTaskData_TakeoversEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = (object.value !== undefined && object.value !== null)
+      ? KeptAt.fromPartial(object.value)
+      : undefined;
     return message;
   },
 };

@@ -659,7 +659,11 @@ export interface ContainerStatus {
     | string
     | undefined;
   /** Absent: all sent files have reached their folders. */
-  readonly keptFiles?: KeptFiles | undefined;
+  readonly keptFiles?:
+    | KeptFiles
+    | undefined;
+  /** Absent: the container has no volume that its spec does not name, or the node runs an older release. */
+  readonly unnamed?: UnnamedVolumes | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -668,6 +672,30 @@ export interface KeptFiles {
   /** The first few, as paths of the node. */
   readonly paths: readonly string[];
   readonly count: number;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface UnnamedVolumes {
+  readonly volumes: readonly UnnamedVolume[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A volume that the task's spec does not name, or that was to get the files of such a volume. */
+export interface UnnamedVolume {
+  /** The path in the container. */
+  readonly path: string;
+  /** The engine's name of the volume. */
+  readonly name: string;
+  readonly isWritten: boolean;
+  /** Whether the image has files at the path. The node looks once the volume is written. */
+  readonly hasImageFiles: boolean;
+  /** Present once the node has carried out the volume's takeover: the volumes whose files could not come along. */
+  readonly left?: VolumeNames | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface VolumeNames {
+  readonly names: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4602,6 +4630,7 @@ function createBaseContainerStatus(): ContainerStatus {
     health: undefined,
     prePulled: undefined,
     keptFiles: undefined,
+    unnamed: undefined,
   };
 }
 
@@ -4630,6 +4659,9 @@ export const ContainerStatus = {
     }
     if (message.keptFiles !== undefined) {
       KeptFiles.encode(message.keptFiles, writer.uint32(5122).fork()).ldelim();
+    }
+    if (message.unnamed !== undefined) {
+      UnnamedVolumes.encode(message.unnamed, writer.uint32(5362).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4698,6 +4730,13 @@ export const ContainerStatus = {
 
           message.keptFiles = KeptFiles.decode(reader, reader.uint32());
           continue;
+        case 670:
+          if (tag !== 5362) {
+            break;
+          }
+
+          message.unnamed = UnnamedVolumes.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4726,6 +4765,9 @@ export const ContainerStatus = {
     message.prePulled = object.prePulled ?? undefined;
     message.keptFiles = (object.keptFiles !== undefined && object.keptFiles !== null)
       ? KeptFiles.fromPartial(object.keptFiles)
+      : undefined;
+    message.unnamed = (object.unnamed !== undefined && object.unnamed !== null)
+      ? UnnamedVolumes.fromPartial(object.unnamed)
       : undefined;
     return message;
   },
@@ -4785,6 +4827,193 @@ export const KeptFiles = {
     copyUnknown(object, message);
     message.paths = object.paths?.map((e) => e) || [];
     message.count = object.count ?? 0;
+    return message;
+  },
+};
+
+function createBaseUnnamedVolumes(): UnnamedVolumes {
+  return { volumes: [] };
+}
+
+export const UnnamedVolumes = {
+  encode(message: UnnamedVolumes, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.volumes) {
+      UnnamedVolume.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): UnnamedVolumes {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseUnnamedVolumes() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.volumes.push(UnnamedVolume.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<UnnamedVolumes>, I>>(base?: I): UnnamedVolumes {
+    return UnnamedVolumes.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<UnnamedVolumes>, I>>(object: I): UnnamedVolumes {
+    const message = createBaseUnnamedVolumes() as any;
+    copyUnknown(object, message);
+    message.volumes = object.volumes?.map((e) => UnnamedVolume.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseUnnamedVolume(): UnnamedVolume {
+  return { path: "", name: "", isWritten: false, hasImageFiles: false, left: undefined };
+}
+
+export const UnnamedVolume = {
+  encode(message: UnnamedVolume, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.path !== "") {
+      writer.uint32(10).string(message.path);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.isWritten !== false) {
+      writer.uint32(24).bool(message.isWritten);
+    }
+    if (message.hasImageFiles !== false) {
+      writer.uint32(32).bool(message.hasImageFiles);
+    }
+    if (message.left !== undefined) {
+      VolumeNames.encode(message.left, writer.uint32(42).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): UnnamedVolume {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseUnnamedVolume() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.path = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isWritten = reader.bool();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.hasImageFiles = reader.bool();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.left = VolumeNames.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<UnnamedVolume>, I>>(base?: I): UnnamedVolume {
+    return UnnamedVolume.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<UnnamedVolume>, I>>(object: I): UnnamedVolume {
+    const message = createBaseUnnamedVolume() as any;
+    copyUnknown(object, message);
+    message.path = object.path ?? "";
+    message.name = object.name ?? "";
+    message.isWritten = object.isWritten ?? false;
+    message.hasImageFiles = object.hasImageFiles ?? false;
+    message.left = (object.left !== undefined && object.left !== null)
+      ? VolumeNames.fromPartial(object.left)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseVolumeNames(): VolumeNames {
+  return { names: [] };
+}
+
+export const VolumeNames = {
+  encode(message: VolumeNames, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): VolumeNames {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseVolumeNames() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<VolumeNames>, I>>(base?: I): VolumeNames {
+    return VolumeNames.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<VolumeNames>, I>>(object: I): VolumeNames {
+    const message = createBaseVolumeNames() as any;
+    copyUnknown(object, message);
+    message.names = object.names?.map((e) => e) || [];
     return message;
   },
 };

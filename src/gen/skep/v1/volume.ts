@@ -95,7 +95,27 @@ export interface Volume {
   /** The ids of the nodes in `stale` on which a replica has written a copy of its own. The home lacks those files. */
   readonly split: readonly string[];
   /** The named volume that has taken this folder's place. No task starts on the folder. */
-  readonly convertedTo?: string | undefined;
+  readonly convertedTo?:
+    | string
+    | undefined;
+  /** Present: a service gets this volume at a path whenever its spec names no volume there. */
+  readonly keptAt?:
+    | KeptAt
+    | undefined;
+  /** The stack whose removed service had this volume as its own, and not as an external volume. */
+  readonly stack?: string | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface KeptAt {
+  /** The name of the service. */
+  readonly service: string;
+  /** The path in the container. */
+  readonly path: string;
+  /** The volumes on the home that still have the files. The service's next task moves them into this volume. */
+  readonly from: readonly string[];
+  /** Empty: the service has no stack. The stacks `a` and `a_b` can both have a service `a_b_c`. */
+  readonly stack: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -242,6 +262,8 @@ function createBaseVolume(): Volume {
     anonymous: [],
     split: [],
     convertedTo: undefined,
+    keptAt: undefined,
+    stack: undefined,
   };
 }
 
@@ -306,6 +328,12 @@ export const Volume = {
     }
     if (message.convertedTo !== undefined) {
       writer.uint32(1210).string(message.convertedTo);
+    }
+    if (message.keptAt !== undefined) {
+      KeptAt.encode(message.keptAt, writer.uint32(5362).fork()).ldelim();
+    }
+    if (message.stack !== undefined) {
+      writer.uint32(5370).string(message.stack);
     }
     writeUnknown(message, writer);
     return writer;
@@ -458,6 +486,20 @@ export const Volume = {
 
           message.convertedTo = reader.string();
           continue;
+        case 670:
+          if (tag !== 5362) {
+            break;
+          }
+
+          message.keptAt = KeptAt.decode(reader, reader.uint32());
+          continue;
+        case 671:
+          if (tag !== 5370) {
+            break;
+          }
+
+          message.stack = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -501,6 +543,90 @@ export const Volume = {
     message.anonymous = object.anonymous?.map((e) => AnonymousPath.fromPartial(e)) || [];
     message.split = object.split?.map((e) => e) || [];
     message.convertedTo = object.convertedTo ?? undefined;
+    message.keptAt = (object.keptAt !== undefined && object.keptAt !== null)
+      ? KeptAt.fromPartial(object.keptAt)
+      : undefined;
+    message.stack = object.stack ?? undefined;
+    return message;
+  },
+};
+
+function createBaseKeptAt(): KeptAt {
+  return { service: "", path: "", from: [], stack: "" };
+}
+
+export const KeptAt = {
+  encode(message: KeptAt, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.service !== "") {
+      writer.uint32(10).string(message.service);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    for (const v of message.from) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.stack !== "") {
+      writer.uint32(34).string(message.stack);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): KeptAt {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseKeptAt() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.service = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.path = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.from.push(reader.string());
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.stack = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<KeptAt>, I>>(base?: I): KeptAt {
+    return KeptAt.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<KeptAt>, I>>(object: I): KeptAt {
+    const message = createBaseKeptAt() as any;
+    copyUnknown(object, message);
+    message.service = object.service ?? "";
+    message.path = object.path ?? "";
+    message.from = object.from?.map((e) => e) || [];
+    message.stack = object.stack ?? "";
     return message;
   },
 };

@@ -16,12 +16,21 @@ import {
   judgeLeftData,
   replacesAllTasks,
   stackOf,
+  withKeptMounts,
   writtenDataOf,
 } from "../../../model/index.js";
-import { foldersToResolve, newRivalsOf, rivalRemedies, specOf, type View } from "../../../store/index.js";
+import {
+  foldersToResolve,
+  newRivalsOf,
+  rivalRemedies,
+  specOf,
+  type View,
+  withKeptVolumes,
+} from "../../../store/index.js";
 import type { NodeFacts } from "./facts.js";
 import { leftFoldersOf, mountedSinceMs } from "./mounted-folders.js";
 import { composeLinesFor } from "./mounts.js";
+import { unnamedLosses } from "./unnamed.js";
 
 /** What the judge has found before the write of one service. */
 export interface DataVerdict {
@@ -36,12 +45,16 @@ export function judgeDataChange(view: View, change: DataChange, facts: NodeFacts
   const added = after.filter((spec) => !earlierOf(spec) && writtenDataOf(spec).length > 0);
   const stack = cause === "deploy" ? stackOf(added[0]) : undefined;
   const removed = added.length > 0 && cause !== "rollback" ? leftFoldersOf(view, stack, added.map(nameOf)) : [];
-  const left = judgeLeftData(change, removed, facts);
+  const withKept = (spec: ServiceSpec) => withKeptVolumes(view, spec);
+  const kept = { ...change, before: before.map(withKept), after: after.map(withKept) };
+  // The volumes without a name have findings of their own.
+  const left = judgeLeftData({ ...kept, before: before.map((spec) => withKeptMounts(spec, [])) }, removed, facts);
   return [
     ...left,
     ...after.flatMap((spec) => judgeMounts(view, spec, earlierOf(spec), facts)),
+    ...unnamedLeft(view, kept),
     ...secondWriters(change, added, facts),
-    ...(cause === "rollback" || cause === "return" ? olderImages(change, facts) : []),
+    ...(cause === "rollback" || cause === "return" ? olderImages(kept, facts) : []),
     ...(cause === "deploy" ? newFolders(view, change, facts) : []),
   ];
 }
@@ -105,6 +118,14 @@ export function onlyReads(view: View, before: ServiceSpec, after: ServiceSpec, f
     .concat(old)
     .map(({ id }) => mountedSinceMs(view, id) === undefined || facts.isOnlyRead(id))
     .includes(false);
+}
+
+/** Only the stored spec tells whether an update replaces a task. So its plan and its answer have those findings. */
+function unnamedLeft(view: View, { cause, before, after, staying }: DataChange): readonly ChangeFinding[] {
+  return before.flatMap((spec) => {
+    const next = [...after, ...staying].find((each) => nameOf(each) === nameOf(spec));
+    return next === undefined || cause === "rollback" ? unnamedLosses(view, spec, next) : [];
+  });
 }
 
 /** A service with a new name gets the data of a service that stays, at the same path. */

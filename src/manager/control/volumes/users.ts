@@ -4,7 +4,7 @@ import { append } from "../../../base/index.js";
 import { type Service, type Task } from "../../../gen/skep/v1/objects.js";
 import { MountType } from "../../../gen/skep/v1/specs.js";
 import { expandSource, isOnNode, isWanted, localDataOf, taskName } from "../../../model/index.js";
-import { dataUserOf, slotsWithData, specOf, type View } from "../../../store/index.js";
+import { dataUserOf, keptVolumesOf, slotsWithData, specOf, type View } from "../../../store/index.js";
 
 export interface VolumeUser {
   readonly service: Service;
@@ -47,6 +47,7 @@ function namedBy(view: View, service: Service): ReadonlyMap<string, boolean> {
     };
     for (const template of templates) named.set(expandSource(template, facts) ?? template, false);
   }
+  for (const id of keptVolumesOf(view, spec).flatMap(({ keptAt }) => keptAt.from)) named.set(id, true);
   // A service that is scaled to 0 still needs the data of all its slots.
   for (const slot of tasks.length === 0 ? slotsWithData(view, service) : new Set(tasks.map(({ slot }) => slot))) {
     for (const { id, isOnlyCopy } of localDataOf(spec, service.id, slot)) named.set(id, isOnlyCopy);

@@ -21,7 +21,14 @@ import {
   pinRemedy,
   writtenDataOf,
 } from "../../../model/index.js";
-import { anonymousVolumesOf, type BackupPlan, savesFolder, specOf, type View } from "../../../store/index.js";
+import {
+  anonymousVolumesOf,
+  type BackupPlan,
+  keptVolumesOf,
+  savesFolder,
+  specOf,
+  type View,
+} from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
 interface Unsaved {
@@ -66,7 +73,15 @@ export function unsavedOfService(view: View, service: Service): readonly Unsaved
     reason: "it is an anonymous volume",
     remedies: [`mount a named volume at ${name}`],
   }));
-  return [...named, ...anonymous];
+  const awaited = keptVolumesOf(view, spec)
+    .filter(({ keptAt }) => keptAt.from.length > 0)
+    .map(({ id, keptAt }) => ({
+      name: id,
+      target: keptAt.path,
+      reason: "it gets its files only when a new task starts",
+      remedies: [`'skep service update --force ${service.name}'`],
+    }));
+  return [...named, ...anonymous, ...awaited];
 }
 
 /** Whether the service's labels accept that no backup holds the data. A settings file comes with the project. */

@@ -4,10 +4,16 @@
 import type { Planned } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { isJob, isWanted, specWarnings } from "../../../model/index.js";
+import { findingText, isJob, isWanted, specWarnings } from "../../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet } from "../../../scheduler/index.js";
 import { heldSpecOf, specOf, type Transaction, type View } from "../../../store/index.js";
-import { type Control, openingWarnings, protectionWarnings, type ServiceRequest } from "../../control/index.js";
+import {
+  type Control,
+  openingWarnings,
+  protectionWarnings,
+  type ServiceRequest,
+  unnamedLosses,
+} from "../../control/index.js";
 import { dryRun } from "../../orchestrator/index.js";
 import { type MoveFacts, noFacts } from "../../volumes/mover/index.js";
 import { adminSocketWarnings } from "../access.js";
@@ -83,6 +89,7 @@ export function* planChange(
   const previous = before.table("service").get(service.id);
   const rollout = diff.replaced.length === 0 ? undefined : rolloutOf(draft, service, spec, diff);
   const places = yield* planPlacements(draft, { service, spec, diff }, nodes, nowMs, facts);
+  const Losses = previous ? unnamedLosses(before, specOf(before, previous), spec).map(findingText) : [];
   const Notes = plannedNotes(draft, service, nowMs);
   const [from, to] = [previous && heldSpecOf(before, previous), heldSpecOf(draft, service, spec)];
   return {
@@ -96,7 +103,9 @@ export function* planChange(
       ...(rollout === undefined ? {} : { Rollout: rollout }),
       ...places,
       ...(Notes.length > 0 && { Notes }),
+      ...(Losses.length > 0 && { Losses }),
       Warnings: [
+        ...Losses,
         ...warningsOf(previous, service, spec),
         ...specWarnings(spec, {
           before: previous && specOf(before, previous),

@@ -2,17 +2,8 @@
 
 import type { Convergence } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import { MountType } from "../../../gen/skep/v1/specs.js";
-import {
-  anonymousText,
-  hasOneSlot,
-  isJob,
-  mountAt,
-  type Note,
-  nestedWarning,
-  replacedText,
-} from "../../../model/index.js";
-import { anonymousVolumesOf, runningAnonymousPaths, specOf, type View } from "../../../store/index.js";
+import { anonymousText, hasOneSlot, isJob, type Note, nestedWarning } from "../../../model/index.js";
+import { anonymousVolumesOf, specOf, type View } from "../../../store/index.js";
 import { convergenceOf } from "../convergence.js";
 import { diskWaitWarnings } from "../disk-waits.js";
 import { closedPortHints } from "../networks/closed-ports.js";
@@ -49,14 +40,7 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
 
 /** `before`: the view without the change, whose tasks know the image's volumes. */
 export function anonymousPlanWarnings(before: View, draft: View, service: Service): readonly string[] {
-  const spec = specOf(draft, service);
-  const { nested, others } = anonymousVolumesOf(before, service, spec);
-  const isNamed = others.length > 0 && hasOneSlot(spec) && !isJob(spec);
-  const replaced = runningAnonymousPaths(before, service).flatMap((path) => {
-    const { type, source = "" } = mountAt(spec, path) ?? {};
-    return type === MountType.VOLUME && source !== "" ? replacedText(service.name, path, source) : [];
-  });
-  return [...nested.map(nestedWarning), ...replaced, ...(isNamed ? [anonymousText(service.name, others)] : [])];
+  return anonymousVolumesOf(before, service, specOf(draft, service)).nested.map(nestedWarning);
 }
 
 /** The notes on anonymous volumes. One below a volume with a row is that volume's problem instead. */

@@ -21,6 +21,7 @@ import {
   isJob,
   isWanted,
   localDataOf,
+  withKeptMounts,
 } from "../../../model/index.js";
 import { anonymousVolumesOf, nestedVolumes, specOf, type View } from "../../../store/index.js";
 import { volumeUsers } from "../../control/index.js";
@@ -104,7 +105,7 @@ export function summarizeData(view: View): { summary: DataSummary; warnings: rea
 /** The services whose only copy stays behind when their node fails. */
 function servicesAtRisk(view: View): readonly Service[] {
   const hasOnlyCopy = (spec: ServiceSpec, { id }: Service): boolean =>
-    localDataOf(spec, id, 1).some(
+    localDataOf(withKeptMounts(spec, []), id, 1).some(
       (data) => data.isOnlyCopy && (!isBindFolder(data.id) || view.table("volume").get(data.id) !== undefined),
     );
   return [...view.table("service").all()]

@@ -61,6 +61,9 @@ function groupObstacle(view: View, { home, volumes, users }: Group): string | un
   const folder = volumes.find(({ id }) => isBindFolder(id));
   if (folder === volumes[0]) return "bind folders are never copied";
   if (folder) return `a task uses it together with the bind folder ${folder.id}, and bind folders are never copied`;
+  const { service, path } = volumes.find(({ keptAt }) => keptAt?.from.length)?.keptAt ?? {};
+  if (service)
+    return `the files of ${service} at ${path} get into it when a new task starts: 'skep service update --force ${service}' starts one`;
   const [nested] = users.flatMap(({ service, spec }) => anonymousVolumesOf(view, service, spec).nested);
   if (nested) return `${nestedText(nested)} ('skep service explain ${nested.service}' has the remedy)`;
   const everywhere = users.find(({ slot, task }) => slot === 0 && task !== undefined);

@@ -4,7 +4,7 @@
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { HomeCopyState, MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
-import { isOnNode } from "../../../model/index.js";
+import { isOnNode, keptMountsOf } from "../../../model/index.js";
 import { mayWrite, type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
 
 const slotTemplate = "{{.Task.Slot}}";
@@ -48,7 +48,7 @@ export function isSwitching(task: Task, view: View): boolean {
 /** Whether the slot alone writes its volume, or kept the volume's home when its service grew. */
 export function hasOneWriter(task: Task, view: View): boolean {
   const spec = currentSpec(task, view);
-  const mount = spec.task?.container?.mounts[0];
+  const mount = keptMountsOf(spec)[0] ?? spec.task?.container?.mounts[0];
   if (!mount?.source || mount.readOnly || spec.annotations?.labels["skep.data.writers"] === "many") return false;
   if (volumeUse(task, view, spec)?.isTogether) return false;
   const row = view.table("volume").get(mount.source);
@@ -88,7 +88,8 @@ function placementProblem(task: Task, view: View): string | undefined {
   if (row === undefined) return needsHome ? `its volume ${use.name} got no home` : undefined;
   const home = homeOf(task, view);
   if (home === undefined || home === task.nodeId) return undefined;
-  const hasWarning = policyOf(task, view) === "prefer" && row.warning !== undefined;
+  const isGivenUp = row.keptAt !== undefined && !use.spec.task?.container?.mounts.length && isOutOfReach(row, view);
+  const hasWarning = (policyOf(task, view) === "prefer" || isGivenUp) && row.warning !== undefined;
   return hasWarning ? undefined : `its volume ${use.name} is on ${home}`;
 }
 
@@ -108,7 +109,7 @@ interface VolumeUse {
 }
 
 function volumeUse(task: Task, view: View, mounting = taskSpecOf(view, task)): VolumeUse | undefined {
-  const mount = mounting.task?.container?.mounts[0];
+  const mount = keptMountsOf(mounting)[0] ?? mounting.task?.container?.mounts[0];
   if (!mount?.source) return undefined;
   const spec = currentSpec(task, view);
   const { mode } = spec;

@@ -191,8 +191,8 @@ const owners: Readonly<
     fields: { spec: ["control"], number: ["control"], removedAt: ["control"] },
   },
   volume: {
-    creates: ["scheduler", "mover", "control"],
-    deletes: ["control", "scheduler", "mover"],
+    creates: ["scheduler", "mover", "control", "dispatcher"],
+    deletes: ["control", "scheduler", "mover", "dispatcher"],
     fields: {
       copy: ["scheduler", "mover", "control"],
       abandoned: ["scheduler", "mover", "control"],
@@ -200,6 +200,8 @@ const owners: Readonly<
       anonymous: ["dispatcher", "control"],
       split: ["scheduler", "control"],
       convertedTo: ["control"],
+      stack: ["control"],
+      keptAt: ["dispatcher", "control"],
       staleWrites: ["scheduler"],
       home: ["scheduler", "mover", "control"],
       stale: ["scheduler", "mover", "control"],
@@ -211,7 +213,7 @@ const owners: Readonly<
       hostname: ["scheduler", "mover", "control"],
       isUnverified: ["scheduler", "control"],
       unasked: ["scheduler", "mover", "control"],
-      warning: ["scheduler", "mover", "control"],
+      warning: ["scheduler", "mover", "control", "dispatcher"],
     },
   },
   // A move passes the source on, and a restore raises the generation.

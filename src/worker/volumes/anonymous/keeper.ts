@@ -1,7 +1,16 @@
 // Sets the written anonymous volumes of a task's container aside before the engine deletes them with the container.
 // The files are renamed into a named volume, whose labels are all the state. The copy expires after some days.
 
-import { type Counter, getOrInsert, type Metrics, messageOf, millis, sleep } from "../../../base/index.js";
+import {
+  type Counter,
+  getOrInsert,
+  keptPathLabel,
+  type Metrics,
+  messageOf,
+  millis,
+  SwarmError,
+  sleep,
+} from "../../../base/index.js";
 import type { AnonymousMount, AnonymousMounts, Container, EngineVolume } from "../../../engine/index.js";
 import type { CopyUsage } from "../../../gen/skep/v1/copies.js";
 import {
@@ -11,12 +20,13 @@ import {
   anonymousCopyLabels as label,
   nameFromPath,
   parseCopyName,
+  stackIn,
 } from "../../../model/index.js";
 import { taskFromLabels } from "../../container/names.js";
 import type { EngineModules } from "../../engine-modules.js";
 import { Semaphore } from "../../tasks/semaphore.js";
-import type { HostFiles } from "../copies.js";
-import type { VolumeMarks } from "../marks.js";
+import { type HostFiles, toCopyUser } from "../copies.js";
+import { removeOnPurpose, type VolumeMarks } from "../marks.js";
 import type { VolumeFiles } from "../transfer/files.js";
 import { type AnonymousCopy, surplusCopies } from "./surplus.js";
 
@@ -25,6 +35,8 @@ const keptMs = anonymousKeptDays * 24 * 3_600_000;
 const sweepMs = 10 * 60_000;
 /** @limit Volumes: measuring an anonymous volume before its removal; a larger volume counts as written */
 const measureMs = 20_000;
+/** Enough to find a first file. */
+const glanceMs = 500;
 /** The times of files come from a coarse clock. */
 const tickMs = 20;
 /** A volume's name is the name of a folder, and a backup appends to it. */
@@ -33,7 +45,7 @@ const groupLengthMax = 120;
 export interface AnonymousKeeperModules extends EngineModules {
   readonly metrics: Metrics;
   readonly files: HostFiles;
-  readonly volumeFiles: Pick<VolumeFiles, "setAside">;
+  readonly volumeFiles: Pick<VolumeFiles, "setAside" | "merge">;
   readonly marks?: VolumeMarks | undefined;
 }
 
@@ -62,18 +74,61 @@ export class AnonymousKeeper {
     const container = await this.#modules.engine.inspect(containerId, signal);
     const anonymous = container?.anonymous;
     if (container === undefined || anonymous === undefined || container.state.kind === "created") return;
-    for (const mount of anonymous.mounts) {
+    for (const mount of anonymous.mounts.filter(({ isKept }) => !isKept)) {
       const [volume] = await this.#modules.engine.describeVolumes(signal, mount.name);
-      const usage = volume && isPlainAndUnshared(volume) ? await this.#measure(volume, signal) : undefined;
-      if (volume === undefined || usage === undefined || !wasWritten(usage, anonymous)) continue;
+      const usage = volume && isPlainAndUnshared(volume) ? await this.#measure(volume.mountpoint, signal) : undefined;
+      if (volume === undefined || usage === undefined || !(usage.isPartial || wasWritten(usage, anonymous))) continue;
       await this.#turns.run(0, () => this.#keep({ container, anonymous, mount, volume, usage }, signal), signal);
     }
   }
 
-  async #measure({ mountpoint }: EngineVolume, signal: AbortSignal): Promise<CopyUsage | undefined> {
+  /** Whether a task has written to the volume, as far as a search of `withinMs` can tell. */
+  async isWritten(
+    mount: AnonymousMount,
+    times: AnonymousMounts,
+    signal: AbortSignal,
+    withinMs = measureMs,
+  ): Promise<boolean> {
+    if (mount.isKept) return this.hasFiles(mount.folder, signal);
+    const usage = await this.#measure(mount.folder, signal, withinMs);
+    return usage !== undefined && wasWritten(usage, times);
+  }
+
+  /** Empty folders and a `.gitkeep` do not count. */
+  async hasFiles(folder: string, signal: AbortSignal): Promise<boolean> {
+    const facts = await this.#modules.files.look(folder);
+    if (facts === undefined || facts.isEmpty || facts.hasOnlyPlaceholders) return false;
+    const usage = await this.#measure(folder, signal, glanceMs);
+    return usage !== undefined && (usage.files > 0 || usage.isPartial);
+  }
+
+  /** The volume that has the files of this volume: itself, or its set-aside copy. Undefined: the node has no files. */
+  async holderOf(name: string, signal: AbortSignal): Promise<EngineVolume | undefined> {
+    const { engine } = this.#modules;
+    for (const each of [name, ...(await engine.volumes({ [label.source]: name }, signal))]) {
+      const [volume] = await engine.describeVolumes(signal, each);
+      const isOwn = volume && (each === name || isAnonymousCopy(each, volume.labels));
+      if (isOwn && (await this.hasFiles(volume.mountpoint, signal))) return volume;
+    }
+    return undefined;
+  }
+
+  /** Moves the files of a volume into `target`. False: they stay, because `target` has files of the same names. */
+  takeOver(name: string, target: EngineVolume, signal: AbortSignal): Promise<boolean> {
+    const move = async (): Promise<boolean> => {
+      const source = await this.holderOf(name, signal);
+      if (source === undefined) return true;
+      const user = source.containers.map(toCopyUser).find(({ isRunning }) => isRunning);
+      if (user) throw new SwarmError("FailedPrecondition", `${user.name} still writes the files for ${target.name}`);
+      return isPlain(target) && (await this.#modules.volumeFiles.merge?.(source, target)) === true;
+    };
+    return this.#turns.run(0, move, signal);
+  }
+
+  async #measure(folder: string, signal: AbortSignal, withinMs = measureMs): Promise<CopyUsage | undefined> {
     const limit = new AbortController();
-    const timer = this.#modules.clock.after(measureMs, () => limit.abort());
-    const usage = await this.#modules.files.measure(mountpoint, limit.signal).finally(() => timer.cancel());
+    const timer = this.#modules.clock.after(withinMs, () => limit.abort());
+    const usage = await this.#modules.files.measure(folder, limit.signal).finally(() => timer.cancel());
     signal.throwIfAborted();
     return usage;
   }
@@ -81,6 +136,8 @@ export class AnonymousKeeper {
   async #keep(written: Written, signal: AbortSignal): Promise<void> {
     const { engine, volumeFiles, clock, log } = this.#modules;
     const { container, mount, volume } = written;
+    // The next task may have taken the files over since they were measured.
+    if ((await this.#modules.files.look(volume.mountpoint))?.isEmpty) return;
     // An earlier try may have made the copy, and ended before it renamed the files.
     const [earlier] = await engine.volumes({ [label.source]: volume.name }, signal);
     const name = earlier ?? (await this.#create(written, signal));
@@ -102,7 +159,9 @@ export class AnonymousKeeper {
     const time = new Date(clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");
     const name = copyName(group, "aside", `${time}${volume.name.slice(0, 6)}`);
     const lastWriteMs = Math.max(millis(usage.lastChange), anonymous.createdMs);
+    const stack = stackIn(container.labels);
     const labels = {
+      ...(stack && { [label.stack]: stack }),
       [label.name]: name,
       [label.source]: volume.name,
       [label.service]: serviceName,
@@ -120,6 +179,7 @@ export class AnonymousKeeper {
   async #sweep(signal: AbortSignal): Promise<void> {
     const { engine, log } = this.#modules;
     try {
+      await this.#removeEmpty(signal);
       const volumes = await this.#unusedCopies(signal);
       const expired = volumes.filter((volume) => this.#hasExpired(volume));
       const surplus = surplusCopies(volumes.filter((volume) => !expired.includes(volume)).map(copyOf));
@@ -133,6 +193,23 @@ export class AnonymousKeeper {
     } catch (error) {
       // @log The engine did not answer, or refused. Skep retries in 10 minutes.
       if (!signal.aborted) log.warn("removing old copies of anonymous volumes failed", { error: messageOf(error) });
+    }
+  }
+
+  /** Removes the volumes that Skep has named in vain, or whose files another volume has taken over. */
+  async #removeEmpty(signal: AbortSignal): Promise<void> {
+    const { engine, marks } = this.#modules;
+    for (const name of await engine.volumes({ [keptPathLabel]: "" }, signal)) {
+      const [volume] = await engine.describeVolumes(signal, name);
+      if (
+        !volume ||
+        volume.containers.length > 0 ||
+        parseCopyName(name) ||
+        (await this.hasFiles(volume.mountpoint, signal))
+      )
+        continue;
+      const remove = () => engine.removeVolume(name, signal).then(() => ({ isRemoved: true }));
+      await removeOnPurpose(name, remove, { engine, marks }, signal);
     }
   }
 
@@ -165,8 +242,12 @@ interface Written {
 }
 
 /** Whether the volume is local and unshared. The engine does not delete a volume that another container uses. */
-function isPlainAndUnshared({ driver, options, containers }: EngineVolume): boolean {
-  return driver === "local" && Object.keys(options).length === 0 && containers.length <= 1;
+function isPlainAndUnshared(volume: EngineVolume): boolean {
+  return isPlain(volume) && volume.containers.length <= 1;
+}
+
+function isPlain({ driver, options }: EngineVolume): boolean {
+  return driver === "local" && Object.keys(options).length === 0;
 }
 
 /**
@@ -174,8 +255,7 @@ function isPlainAndUnshared({ driver, options, containers }: EngineVolume): bool
  * The time of the last change finds a program that also keeps old times. It is not enough, because some engines note
  * the start after the first writes.
  */
-function wasWritten({ isPartial, files, lastWrite, lastChange }: CopyUsage, times: AnonymousMounts): boolean {
-  if (isPartial) return true;
+function wasWritten({ files, lastWrite, lastChange }: CopyUsage, times: AnonymousMounts): boolean {
   return files > 0 && (millis(lastWrite) >= times.createdMs - tickMs || millis(lastChange) >= times.startedMs);
 }
 

@@ -79,6 +79,8 @@ export interface VolumeFiles {
   erase(volume: EngineVolume, staging: EngineVolume, signal: AbortSignal): Promise<void>;
   /** Moves all files into an empty volume. */
   setAside(volume: EngineVolume, aside: EngineVolume): Promise<void>;
+  /** Moves all files into a volume that may be in use. False: a name is in both, so nothing has moved. */
+  merge?(volume: EngineVolume, target: EngineVolume): Promise<boolean>;
   install(installation: Installation, step: Step): Promise<void>;
   /** Undefined unless the volume's files came from this move. */
   installed(volume: EngineVolume, key: TransferKey): Promise<{ pass: string; aside: string } | undefined>;

@@ -15,4 +15,8 @@ export const allowed: readonly Allowed[] = [
     covers: ({ step, is, earlier }) =>
       step.kind === "settings" && is.code === 0 && earlier.some((ran) => ran.step.deploys?.folder === "laptop"),
   },
+  {
+    wrongResult: "A new task started without the files that the task before it had written to its image's VOLUME.",
+    covers: ({ step, is }) => step.kind === "data" && step.line.endsWith(" /uploads/upload") && is.code === 0,
+  },
 ];

@@ -261,6 +261,21 @@ export class HostVolumeFiles implements VolumeFiles {
     await mkdir(mountpoint);
   }
 
+  /** Each entry is in one of the two folders at any time, so a second call finishes an interrupted one. */
+  async merge({ mountpoint: from }: EngineVolume, { mountpoint: to }: EngineVolume): Promise<boolean> {
+    const taken = new Set(await readdir(to, "latin1"));
+    const names = await readdir(from, "latin1");
+    if (names.some((name) => taken.has(name))) return false;
+    const { uid, gid, mode } = await stat(from);
+    await chown(to, uid, gid);
+    await chmod(to, mode);
+    const entry = (folder: string, name: string) =>
+      Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(name, "latin1")]);
+    for (const name of names) await rename(entry(from, name), entry(to, name));
+    for (const folder of [to, from]) await flush(folder);
+    return true;
+  }
+
   async install({ staging, target, aside }: Installation, { order, signal }: Step): Promise<void> {
     const committed = await readNote<Committed>(committedPath(staging));
     if (committed === undefined) throw new SwarmError("Aborted", `the staging copy ${staging.name} is incomplete`);

@@ -1,0 +1,91 @@
+// What a change of a service does to the files that it wrote without naming a volume.
+
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  allMountsOf,
+  anonymousKeptDays,
+  type ChangeFinding,
+  dataLabel,
+  dataPolicy,
+  hasOneTask,
+  isDisposable,
+  isJob,
+  isUnnamedAt,
+  keptMountsOf,
+  nodeName,
+  replacesAllTasks,
+  replicasOf,
+} from "../../../model/index.js";
+import {
+  agentCan,
+  type KeptVolume,
+  keptVolumesOf,
+  mayWrite,
+  nameKey,
+  rowsForChange,
+  startedTasksOf,
+  type Transaction,
+  taskSpecOf,
+  unnamedVolumesOf,
+  type View,
+  withKeptVolumes,
+} from "../../../store/index.js";
+
+/** Lets the files follow the service into this spec. */
+export function keepUnnamedVolumes(tx: Transaction, serviceId: string, spec: ServiceSpec): void {
+  for (const row of rowsForChange(tx, serviceId, spec)) tx.put("volume", row);
+}
+
+/**
+ * Warns of each path whose written files the service would no longer see. `after` is the spec as it is stored, and
+ * undefined for a removal. The view may have the change already.
+ */
+export function unnamedLosses(view: View, before: ServiceSpec, after?: ServiceSpec): readonly ChangeFinding[] {
+  const service = before.annotations?.name ?? "";
+  const [{ id = "" } = {}] = view.table("service").by("name", nameKey(service));
+  if (isJob(before) || dataPolicy.of(after ?? before) === "prefer") return [];
+  const changed = after ? rowsForChange(view, id, after) : [];
+  const rows = [
+    ...keptVolumesOf(view, before).filter((row) => !changed.some((each) => each.id === row.id)),
+    ...changed,
+  ].filter((row): row is KeptVolume => row.keptAt !== undefined);
+  const mounted = after ? allMountsOf(withKeptVolumes(view, after, rows)).map(({ source }) => source) : [];
+  const used = rows.filter((row) => mounted.includes(row.id));
+  const followed = new Set([...mounted, ...used.flatMap(({ keptAt }) => keptAt.from)]);
+  const texts = new Map<string, string>();
+  const loses = `${service} ${after ? "will start without" : "leaves behind"}`;
+  for (const { source, target } of keptMountsOf(before).filter((mount) => !followed.has(mount.source)))
+    texts.set(
+      target,
+      `${loses} the files that it wrote at ${target}. They stay in the volume ${source}. ${remedy(after, target)}`,
+    );
+  for (const task of startedTasksOf(view, id)) {
+    if (after && replicasOf(after) !== 0 && !replacesAllTasks(taskSpecOf(view, task), after)) continue;
+    const node = view.table("node").get(task.nodeId);
+    for (const path of task.status?.container?.anonymousVolumes?.paths ?? []) {
+      const volume = unnamedVolumesOf(task).find((each) => each.path === path);
+      const isOld = !mayWrite(view, "volume.keptAt") || !node || !agentCan(node, "takeOverVolumes");
+      if (isDisposable(path) || !(volume ? volume.isWritten && !followed.has(volume.name) : isOld)) continue;
+      const place = `They stay${node ? ` on ${nodeName(node)}` : ""} for ${anonymousKeptDays} days, as a set-aside copy in 'skep volume ls'`;
+      const why = volume?.hasImageFiles ? ", because the image has its own files there" : "";
+      const how = isOld ? "To keep them, first upgrade Skep on all nodes" : remedy(after, path);
+      texts.set(path, `${loses} ${volume ? "the" : "any"} files that it wrote at ${path}${why}. ${place}. ${how}`);
+    }
+  }
+  for (const { id: name, keptAt, copy } of used)
+    if (keptAt.from.length > 0 && copy?.mark && !allMountsOf(before).some(({ source }) => source === name))
+      texts.set(
+        keptAt.path,
+        `the volume ${name} is not new. If it has files of the same names, ${loses} the files that it wrote at ${keptAt.path}. To be sure, mount a new volume there`,
+      );
+  return [...texts.values()].map((text) => ({ service, text }));
+}
+
+function remedy(after: ServiceSpec | undefined, path: string): string {
+  const first = "To keep them, first mount a new named volume there";
+  if (after === undefined) return `${first}, in a deploy of its own`;
+  const accept = `The label ${dataLabel}=prefer accepts the loss`;
+  if (!hasOneTask(after)) return `${first}, while one replica runs without canaries and autoscaling. ${accept}`;
+  if (!isUnnamedAt(after.task?.container?.mounts ?? [], path)) return "To keep them, mount a new local volume instead";
+  return `To keep them, mount a new named volume there. ${accept}`;
+}

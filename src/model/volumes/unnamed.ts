@@ -1,0 +1,67 @@
+// The volumes that a spec does not name: an image's VOLUME, or a mount without a source. Skep names them for a stack's
+// single task, as long as the image has no files there. All others are anonymous, and go with their container.
+
+import { keptPathLabel } from "../../base/index.js";
+import { Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { stackLabel, stackOf } from "../access/confinement/stacks.js";
+import { cleanPath } from "../access/task-socket.js";
+import { autoscalingOf } from "../labels/autoscale.js";
+import { canaryCount } from "../labels/canary.js";
+import { networkRowHash } from "../networks/rows.js";
+import { hasOneSlot } from "./uses.js";
+
+/** Whether one task follows the other, so that a volume can pass from each to the next. */
+export function hasOneTask(spec: ServiceSpec): boolean {
+  const isReplicated = (spec.mode?.$case ?? "replicated") === "replicated";
+  return isReplicated && hasOneSlot(spec) && autoscalingOf(spec) === undefined && canaryCount.of(spec) === undefined;
+}
+
+/** Outside a stack, each task gets new volumes, as in Docker's swarm mode. */
+export function keepsUnnamed(spec: ServiceSpec): boolean {
+  return stackOf(spec) !== undefined && hasOneTask(spec);
+}
+
+/** The mount of the volume that Skep names for a path. Users' volumes have this name, so it must never change. */
+export function keptMount(service: string, stack: string | undefined, path: string): Mount {
+  // The hash tells `/a/b` from `/a-b`, and one stack's service from another's of the same name.
+  const hash = networkRowHash(new TextEncoder().encode(`${stack} ${service} ${path}`)).toString(36);
+  const source = `${service}.${nameFromPath(path).slice(-60)}.${hash.slice(-4)}`;
+  const labels = { ...(stack && { [stackLabel]: stack }), [keptPathLabel]: path };
+  return Mount.fromPartial({ type: MountType.VOLUME, source, target: path, volume: { labels } });
+}
+
+export function isKeptMount({ volume }: Mount): boolean {
+  return volume?.labels[keptPathLabel] !== undefined;
+}
+
+/** The paths that get a volume without a name, and may hold data. `imagePaths`: the image's VOLUME paths. */
+export function unnamedPathsOf(mounts: readonly Mount[], imagePaths: readonly string[]): readonly string[] {
+  const paths = new Set([...mounts.map(({ target }) => target), ...imagePaths].map(cleanPath));
+  return [...paths].filter((path) => !isDisposable(path) && isUnnamedAt(mounts, path)).sort();
+}
+
+export function isUnnamedAt(mounts: readonly Mount[], path: string): boolean {
+  const mount = mountAt(mounts, path);
+  return mount === undefined || (mount.source === "" && isPlainMount(mount));
+}
+
+export function mountAt(mounts: readonly Mount[], path: string): Mount | undefined {
+  return mounts.find(({ target }) => cleanPath(target) === path);
+}
+
+/** Whether a task writes a whole volume of the local driver through this mount. */
+export function isPlainMount({ type, source, readOnly, volume }: Mount): boolean {
+  const { name = "", options = {} } = volume?.driver ?? {};
+  const isPlain = (name === "" || name === "local") && Object.keys(options).length === 0;
+  return type === MountType.VOLUME && !readOnly && isPlain && !volume?.subpath && !source.includes("{{");
+}
+
+/** The Filesystem Hierarchy Standard lets a system delete what is in these folders. */
+export function isDisposable(path: string): boolean {
+  return /^\/(tmp|run|dev\/shm|var\/(tmp|run|lock|cache))(\/|$)/.test(path);
+}
+
+/** `/db/data` gives `db-data`. */
+export function nameFromPath(path: string): string {
+  return path.match(/[a-zA-Z0-9_]+/g)?.join("-") ?? "data";
+}

@@ -1,0 +1,113 @@
+// Decides which volume keeps the files that a task has written without naming a volume.
+//
+// Files pass to another volume in three steps:
+// 1. The next volume's row gets the path, and lists the volumes that have the files in `from`.
+// 2. The next task moves the files on its node before it starts, and reports that.
+// 3. The row's list is cleared, and the rows of the emptied volumes go.
+
+import type { WallTime } from "../../base/index.js";
+import { type Task, TaskState, type UnnamedVolume } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  hasOneTask,
+  isOnNode,
+  isPlainMount,
+  isUnnamedAt,
+  isWanted,
+  keepsUnnamed,
+  keptMount,
+  mountAt,
+  optionalCopy,
+  stackOf,
+  stateOf,
+} from "../../model/index.js";
+import type { Transaction } from "../draft.js";
+import { mayWrite } from "../format.js";
+import { nodeNameById, specOf } from "../joins.js";
+import type { View } from "../view.js";
+import { type KeptVolume, keptVolumesOf } from "./kept.js";
+
+export function unnamedVolumesOf(task: Task | undefined): readonly UnnamedVolume[] {
+  return task?.status?.container?.unnamed?.volumes ?? [];
+}
+
+/** The tasks whose containers have the service's latest files. */
+export function startedTasksOf(view: View, serviceId: string): readonly Task[] {
+  const hasStarted = (task: Task): boolean => isOnNode(task) && stateOf(task) >= TaskState.STARTING && !task.outage;
+  return [...view.table("task").by("service", serviceId)].filter(hasStarted);
+}
+
+/** The rows to write when a service gets this spec, or when `task` reports. */
+export function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): readonly Volume[] {
+  if (!mayWrite(view, "volume.keptAt") || !hasOneTask(spec)) return [];
+  const service = spec.annotations?.name ?? "";
+  const mounts = spec.task?.container?.mounts ?? [];
+  const [rows, reported] = [keptVolumesOf(view, spec), unnamedVolumesOf(task)];
+  const paths = new Set([...rows.map(({ keptAt }) => keptAt.path), ...reported.map(({ path }) => path)]);
+  return [...paths].flatMap((path): readonly Volume[] => {
+    const ownName = keptMount(service, stackOf(spec), path).source;
+    const row = rows.find(({ keptAt }) => keptAt.path === path);
+    const volume = reported.find((each) => each.path === path);
+    const mount = mountAt(mounts, path);
+    const keptBy = (id: string, home: string, from: readonly string[]): readonly KeptVolume[] => {
+      const hostname = view.table("node").get(home)?.description?.hostname ?? "";
+      const copy = from.length > 0 ? optionalCopy : undefined;
+      const next = view.table("volume").get(id) ?? Volume.fromPartial({ id, home, hostname, service, slot: 1, copy });
+      return next.home === home && !next.keptAt && !next.move
+        ? [{ ...next, keptAt: { service, stack: stackOf(spec) ?? "", path, from } }]
+        : [];
+    };
+    if (isUnnamedAt(mounts, path)) {
+      if (row || !task || !volume?.isWritten || volume.hasImageFiles || !keepsUnnamed(spec)) return [];
+      return keptBy(ownName, task.nodeId, volume.name === ownName ? [] : [volume.name]);
+    }
+    if (!mount || !isPlainMount(mount) || mount.source === ownName) return [];
+    if (row) {
+      const [next] =
+        row.id === ownName && !row.move ? keptBy(mount.source, row.home, [...row.keptAt.from, row.id]) : [];
+      return next ? [next, { ...row, keptAt: undefined }] : [];
+    }
+    // A volume that Skep has named began without files, so it may follow before its first write is known.
+    const follows = task && volume && volume.name !== mount.source && (volume.isWritten || volume.name === ownName);
+    return follows ? keptBy(mount.source, task.nodeId, [volume.name]) : [];
+  });
+}
+
+/** The same for a change of the service. Of several tasks, none has the service's files. */
+export function rowsForChange(view: View, serviceId: string, spec: ServiceSpec): readonly Volume[] {
+  const tasks = hasOneTask(spec) ? startedTasksOf(view, serviceId).filter(isWanted) : [];
+  return rowsForKeeping(view, spec, tasks.length === 1 ? tasks[0] : undefined);
+}
+
+/** Follows the new status of a task. */
+export function recordUnnamedVolumes(tx: Transaction, task: Task, at: WallTime): void {
+  const service = tx.table("service").get(task.serviceId);
+  if (service === undefined || unnamedVolumesOf(task).length === 0) return;
+  for (const { name, left } of unnamedVolumesOf(task)) if (left) endTakeover(tx, task, name, left.names, at);
+  const wanted = [...tx.table("task").by("service", service.id)].filter(isWanted);
+  if (wanted.some(({ slot }) => slot !== task.slot)) return;
+  const next = wanted.includes(task) ? undefined : wanted.find(({ nodeId }) => nodeId !== "" && nodeId !== task.nodeId);
+  for (const row of rowsForKeeping(tx, specOf(tx, service), task))
+    tx.put("volume", next && row.keptAt ? leftBehind(tx, row, next, at) : row);
+}
+
+function endTakeover(tx: Transaction, task: Task, name: string, left: readonly string[], at: WallTime): void {
+  const row = tx.table("volume").get(name);
+  if (!row?.keptAt?.from.length) return;
+  for (const id of row.keptAt.from) {
+    const { home, stale = [] } = tx.table("volume").get(id) ?? {};
+    if (home === task.nodeId && stale.length === 0 && !left.includes(id)) tx.delete("volume", id);
+  }
+  const { service, path } = row.keptAt;
+  const message = `${service} started without its former files at ${path}, because volume ${name} has files of the same names. They stay on ${nodeNameById(tx, task.nodeId)}, in a volume or a set-aside copy that 'skep volume ls' lists`;
+  const warning = left.length > 0 ? { message, at } : row.warning;
+  tx.put("volume", { ...row, keptAt: { ...row.keptAt, from: [] }, warning });
+}
+
+/** The first write came after the next task had got another node. */
+function leftBehind(view: View, row: Volume, { nodeId }: Task, at: WallTime): Volume {
+  const [from, to] = [nodeNameById(view, row.home), nodeNameById(view, nodeId)];
+  const message = `${row.keptAt?.service} was placed on ${to} without its data: its last task wrote to ${row.keptAt?.path} on ${from} as it ended`;
+  return { ...row, home: nodeId, hostname: to, stale: [row.home], copy: optionalCopy, warning: { message, at } };
+}

@@ -1,0 +1,171 @@
+// The node's part in keeping the volumes that a spec does not name. It names them before the container exists, moves in
+// the files that the leader has promised, and reports the first write.
+
+import { SwarmError, sleep } from "../../base/index.js";
+import type { Container, CreateContainer, EngineMount } from "../../engine/index.js";
+import { TaskState, UnnamedVolume } from "../../gen/skep/v1/objects.js";
+import {
+  cleanPath,
+  dataLabel,
+  deepEqual,
+  isDisposable,
+  isKeptMount,
+  keptMount,
+  stackIn,
+  unnamedPathsOf,
+} from "../../model/index.js";
+import { containerMounts } from "../container/mounts.js";
+import type { LocalTask } from "../tasks/local-task.js";
+import type { TaskModules } from "../tasks/modules.js";
+import { Semaphore } from "../tasks/semaphore.js";
+import { reportedMounts } from "../tasks/status.js";
+import { hasEnded } from "../tasks/step.js";
+import { pathsWithImageFiles } from "../volumes/anonymous/image-files.js";
+import type { AnonymousKeeper } from "../volumes/anonymous/keeper.js";
+import type { MakeTaskStep, TaskStep } from "./task-step.js";
+
+/**
+ * The pause is also 100 times as long as the last search took, so a large volume costs little.
+ * @limit Volumes: the shortest time between two searches for a task's first write to a volume without a name
+ */
+const pauseMinMs = 1_000;
+/** The report of a task's end waits this long for the search in one volume. */
+const lastSearchMs = 2_000;
+
+export const unnamedVolumesStep: MakeTaskStep = (task, modules) => {
+  const { anonymous, engine } = modules;
+  return anonymous && engine.imageVolumes && !task.assignment.spec?.isOneOff
+    ? new UnnamedVolumes(task, { ...modules, anonymous })
+    : undefined;
+};
+
+type Modules = TaskModules & { readonly anonymous: AnonymousKeeper };
+
+class UnnamedVolumes implements TaskStep {
+  readonly #task: LocalTask;
+  readonly #modules: Modules;
+  /** Two checks of the image would give their containers one name. */
+  readonly #checks = new Semaphore(() => 1);
+  /** The container as it was last inspected. */
+  #container: Container | undefined;
+  /** The container whose end was searched. */
+  #searched: Container | undefined;
+
+  constructor(task: LocalTask, modules: Modules) {
+    this.#task = task;
+    this.#modules = modules;
+  }
+
+  async prepare(config: CreateContainer): Promise<CreateContainer> {
+    const { assignment, calls } = this.#task;
+    const { serviceName, serviceLabels, keepsUnnamed, data } = assignment;
+    const given = assignment.spec?.container?.mounts ?? [];
+    const declared = keepsUnnamed ? await this.#modules.engine.imageVolumes?.(config.Image, calls) : undefined;
+    const kept = given.filter(isKeptMount).map(({ target }) => target);
+    const fresh = declared ? unnamedPathsOf(given, declared) : [];
+    const filled = await this.#withImageFiles(config.Image, [...kept, ...fresh], calls);
+    const clash = kept.find((path) => filled.includes(path));
+    if (clash && serviceLabels[dataLabel] !== "prefer") throw clashError(clash);
+    const paths = fresh.filter((path) => !filled.includes(path));
+    const isReplaced = ({ Target }: EngineMount): boolean =>
+      paths.includes(cleanPath(Target)) || (kept.includes(Target) && filled.includes(Target));
+    const named = containerMounts(paths.map((path) => keptMount(serviceName, stackIn(serviceLabels), path))).Mounts;
+    const Mounts: EngineMount[] = [];
+    for (const mount of [...(config.HostConfig.Mounts ?? []).filter((each) => !isReplaced(each)), ...named]) {
+      // The image's files would be in the way of the files that come.
+      const sources = data?.takeovers[mount.Source ?? ""]?.from ?? [];
+      const holders = await Promise.all(sources.map((name) => this.#modules.anonymous.holderOf(name, calls)));
+      Mounts.push(
+        holders.some(Boolean) ? { ...mount, VolumeOptions: { ...mount.VolumeOptions, NoCopy: true } } : mount,
+      );
+    }
+    return Mounts.length + kept.length === 0 ? config : { ...config, HostConfig: { ...config.HostConfig, Mounts } };
+  }
+
+  async beforeStart(): Promise<void> {
+    const { engine, anonymous } = this.#modules;
+    const { assignment, calls, name: own } = this.#task;
+    for (const [name, { path, from }] of Object.entries(assignment.data?.takeovers ?? {})) {
+      const [target] = await engine.describeVolumes(calls, name);
+      // The container that has the files gets the same order when it starts again after a reboot.
+      if (!target?.containers.some((each) => each.name === own) || this.#reported(path)?.left) continue;
+      const names: string[] = [];
+      for (const source of from) if (!(await anonymous.takeOver(source, target, calls))) names.push(source);
+      this.#report({ path, name, left: { names } });
+    }
+  }
+
+  follow(signal: AbortSignal): Promise<void> | undefined {
+    const { container, status, isRemoved } = this.#task;
+    const { observed } = container;
+    if (isRemoved || status.state > TaskState.RUNNING || "kind" in observed || !observed.anonymous) return undefined;
+    if (observed.state.kind === "created") return undefined;
+    const isNew = this.#container === undefined;
+    this.#container = observed;
+    for (const { path, name } of this.#unwritten) this.#report({ path, name });
+    if (isNew) this.#watch().catch((error: unknown) => (this.#task.waits.aborted ? undefined : Promise.reject(error)));
+    if (!hasEnded(observed) || this.#searched === observed) return undefined;
+    // Some programs first write when they stop. The next task must get that too.
+    this.#searched = observed;
+    return this.#search(signal, lastSearchMs);
+  }
+
+  async #watch(): Promise<void> {
+    const { clock } = this.#modules;
+    const task = this.#task;
+    while (this.#unwritten.length > 0 && task.status.state <= TaskState.RUNNING) {
+      const startMs = clock.monotonic();
+      await this.#search(task.waits);
+      await sleep(clock, Math.max(pauseMinMs, 100 * (clock.monotonic() - startMs)), task.waits);
+    }
+  }
+
+  /** Rejects only with the signal's reason. */
+  async #search(signal: AbortSignal, withinMs?: number): Promise<void> {
+    const { anonymous: times, image = "" } = this.#container ?? {};
+    try {
+      for (const mount of this.#unwritten) {
+        if (!times || !(await this.#modules.anonymous.isWritten(mount, times, signal, withinMs))) continue;
+        const { path, name, isKept } = mount;
+        // The answer matters only in a stack, and `prepare` has it for the volumes that it named.
+        const asks = !isKept && stackIn(this.#task.assignment.serviceLabels) !== undefined;
+        const filled = asks ? await this.#withImageFiles(image, [path], signal) : [];
+        this.#report({ path, name, isWritten: true, hasImageFiles: filled.length > 0 });
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#modules.log.debug("searching a volume for writes failed", { task: this.#task.name, error });
+    }
+  }
+
+  get #unwritten() {
+    const mounts = reportedMounts(this.#container?.anonymous);
+    return mounts.filter(({ path }) => !isDisposable(path) && !this.#reported(path)?.isWritten);
+  }
+
+  #withImageFiles(image: string, paths: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+    const check = () => pathsWithImageFiles({ image, paths, taskId: this.#task.id }, this.#modules, signal);
+    return this.#checks.run(0, check, signal);
+  }
+
+  #reported(path: string): UnnamedVolume | undefined {
+    return this.#task.status.container?.unnamed?.volumes.find((each) => each.path === path);
+  }
+
+  #report(facts: Pick<UnnamedVolume, "path"> & Partial<UnnamedVolume>): void {
+    const { status } = this.#task;
+    const before = this.#reported(facts.path);
+    const volume = UnnamedVolume.fromPartial({ ...before, ...facts });
+    if (!status.container || deepEqual(before, volume)) return;
+    const volumes = [...(status.container.unnamed?.volumes.filter((each) => each !== before) ?? []), volume];
+    const next = { ...status, container: { ...status.container, unnamed: { volumes } } };
+    this.#task.report({ state: next.state, message: next.message }, next);
+  }
+}
+
+function clashError(path: string): SwarmError {
+  return new SwarmError(
+    "FailedPrecondition",
+    `the image has files at ${path}, where the service has written its own. To keep the service's files, mount a named volume there. To get the image's files, set the label ${dataLabel}=prefer`,
+  );
+}

@@ -1,0 +1,55 @@
+// A stack whose image has a VOLUME, on a cluster in memory with two hosts.
+import { SimCluster } from "../../../src/sim/cluster/index.js";
+import { commandLineOf } from "../support/cluster.js";
+import { addImageVolumes, type Images, type PlantedBugs } from "./image-volumes.js";
+
+const images: Images = {
+  "blog:1": { "/www": [], "/tmp": [] },
+  "blog:2": { "/www": [] },
+  "plain:1": {},
+  "filled:1": { "/www": ["index"] },
+};
+
+export interface App {
+  readonly name?: string;
+  readonly image?: string;
+  readonly volumes?: readonly string[];
+  readonly replicas?: number;
+  readonly order?: string;
+  readonly labels?: readonly string[];
+}
+
+export async function startBlog(bugs?: PlantedBugs) {
+  const cluster = await SimCluster.start({ hosts: 2 });
+  const foldersAt = await addImageVolumes(cluster, images, bugs);
+  const run = commandLineOf(cluster);
+  const skep = (line: string, files = {}) => run(line, { files, isMerged: true });
+  let deploys = 0;
+  return {
+    cluster,
+    skep,
+    /** Each deploy replaces the tasks. */
+    deploy({
+      name = "app",
+      image = "blog:1",
+      volumes = [],
+      replicas = 1,
+      order = "stop-first",
+      labels = [],
+    }: App = {}) {
+      const deploy = { replicas, labels, update_config: { order, monitor: "1s" } };
+      const service = { image, volumes, deploy, environment: [`DEPLOY=${++deploys}`] };
+      const text = JSON.stringify({ services: { [name]: service }, volumes: { site: {}, other: {} } });
+      return skep("stack deploy --prune --resolve-image=never -c blog.yaml blog", { "blog.yaml": text });
+    },
+    /** Returns false if no task has a volume at the path. */
+    async write(file: string, { service = "blog_app", path = "/www", waitMs = 2_000 } = {}): Promise<boolean> {
+      const folders = foldersAt(service, path);
+      for (const folder of folders) folder.set(file, cluster.clock.now());
+      await cluster.advance(waitMs);
+      return folders.length > 0;
+    },
+    seen: (service = "blog_app") => foldersAt(service, "/www").flatMap((folder) => [...folder.keys()]),
+    rows: () => [...cluster.store.table("volume").all()].map(({ id }) => id.replace(/\.\w{4}$/, "")),
+  };
+}

@@ -1,0 +1,122 @@
+// Gives the hosts of a cluster in memory what a real engine has: images with VOLUME, anonymous volumes, and their files.
+import { getOrInsert, keptPathLabel, wallTime } from "../../../src/base/index.js";
+import type { AnonymousMounts, Engine, EngineMount } from "../../../src/engine/index.js";
+import type { SimCluster } from "../../../src/sim/cluster/index.js";
+
+/** The VOLUME paths of each image, with the files that it has there. */
+export type Images = Readonly<Record<string, Readonly<Record<string, readonly string[]>>>>;
+
+/** The time of each file's last write, by its name. */
+type Folder = Map<string, number>;
+
+export interface PlantedBugs {
+  readonly mergesNothing?: boolean;
+  /** The files of an image look as if a task had written them. */
+  readonly imageFilesLookNew?: boolean;
+}
+
+export async function addImageVolumes(cluster: SimCluster, images: Images, bugs: PlantedBugs = {}) {
+  const disks = new Set<Map<string, Folder>>();
+  const hosts = cluster.hosts.map((host) => addToHost(host, disks, images, bugs));
+  await cluster.advance(5_000);
+  /** The folder that each running container of the service has at this path. */
+  return (service: string, path: string): readonly Folder[] => hosts.flatMap((foldersAt) => foldersAt(service, path));
+}
+
+function addToHost(
+  host: SimCluster["hosts"][number],
+  disks: Set<Map<string, Folder>>,
+  images: Images,
+  bugs: PlantedBugs,
+) {
+  const { engine } = host;
+  const folders = new Map<string, Folder>();
+  disks.add(folders);
+  const anonymous = new Map<string, AnonymousMounts>();
+  const folderOf = (name: string): Folder => getOrInsert(folders, name, () => new Map());
+  const folderAt = (path: string): Folder => folderOf(path.split("/").at(-2) ?? "");
+  const volumesOf = (image: string) => images[image.replace(/@.*/, "")] ?? {};
+  const [create, inspect] = [engine.create.bind(engine), engine.inspect.bind(engine)];
+  const [remove, removeVolume] = [engine.remove.bind(engine), engine.removeVolume.bind(engine)];
+  let count = 0;
+
+  Object.assign(engine, {
+    imageVolumes: async (image) => Object.keys(volumesOf(image)),
+    async create(name, config, signal) {
+      const given = config.HostConfig.Mounts ?? [];
+      const declared = Object.keys(volumesOf(config.Image)).filter(
+        (path) => !given.some(({ Target }) => Target === path),
+      );
+      const asked = [...given, ...declared.map((Target): EngineMount => ({ Type: "volume", Target }))];
+      const newName = (): string => `${++count}${host.name.slice(-1)}`.padEnd(64, "f");
+      const Mounts = asked.map((mount) =>
+        mount.Type === "volume" && !mount.Source ? { ...mount, Source: newName() } : mount,
+      );
+      const id = await create(name, { ...config, HostConfig: { ...config.HostConfig, Mounts } }, signal);
+      const createdMs = engine.clock.now();
+      const mounts = Mounts.flatMap((mount) => {
+        const { Type, Source = "", Target: path, VolumeOptions } = mount;
+        if (Type !== "volume") return [];
+        if (folderOf(Source).size === 0 && !VolumeOptions?.["NoCopy"])
+          for (const file of volumesOf(config.Image)[path] ?? [])
+            folderOf(Source).set(file, bugs.imageFilesLookNew ? createdMs : 0);
+        const isKept = Object.hasOwn(VolumeOptions?.["Labels"] ?? {}, keptPathLabel);
+        return isKept || !asked.includes(mount)
+          ? { name: Source, path, folder: `/${Source}/_data`, isNested: false, isKept }
+          : [];
+      });
+      if (mounts.length > 0) anonymous.set(id, { mounts, createdMs, startedMs: createdMs });
+      return id;
+    },
+    async inspect(idOrName, signal) {
+      const container = await inspect(idOrName, signal);
+      const mounts = anonymous.get(container?.id ?? "");
+      return container && mounts ? { ...container, anonymous: mounts } : container;
+    },
+    async remove(idOrName, signal) {
+      const mounts = anonymous.get((await inspect(idOrName, signal))?.id ?? "")?.mounts ?? [];
+      await remove(idOrName, signal);
+      for (const { name, isKept } of mounts) if (!isKept) await engine.removeVolume(name, signal).catch(() => {});
+    },
+    async removeVolume(name, signal) {
+      await removeVolume(name, signal);
+      folders.delete(name);
+    },
+  } satisfies Partial<Engine>);
+
+  const move = (from: Folder, to: Folder): void => {
+    for (const [file, ms] of from) to.set(file, ms);
+    from.clear();
+  };
+  host.volumeFiles = {
+    setAside: async (volume, aside) => move(folderOf(volume.name), folderOf(aside.name)),
+    // The cluster has two hosts, so a move comes from the other host.
+    async install({ target: { name } }) {
+      folders.set(name, new Map([...disks].find((disk) => disk !== folders)?.get(name)));
+    },
+    async merge(volume, target) {
+      const [from, to] = [folderOf(volume.name), folderOf(target.name)];
+      if ([...from.keys()].some((file) => to.has(file))) return false;
+      if (!bugs.mergesNothing) move(from, to);
+      return true;
+    },
+  };
+  host.files = {
+    look: async (path) => ({ isEmpty: folderAt(path).size === 0, isShared: false }),
+    async measure(path) {
+      const { size } = folderAt(path);
+      const last = size > 0 ? wallTime(Math.max(...folderAt(path).values())) : undefined;
+      return { bytes: size, files: size, lastWrite: last, lastChange: last, isPartial: false };
+    },
+  };
+  host.killDaemon();
+  host.startDaemon();
+
+  return (service: string, path: string): readonly Folder[] =>
+    engine.containers
+      .filter(
+        ({ config, phase }) => phase.kind === "running" && config.Labels["com.docker.swarm.service.name"] === service,
+      )
+      .flatMap(({ config }) => config.HostConfig.Mounts?.find(({ Target }) => Target === path)?.Source ?? [])
+      .map(folderOf);
+}

@@ -1,0 +1,100 @@
+// Volumes that a Compose file does not name, on whole clusters in memory.
+import { expect, test } from "vitest";
+import { keptMount } from "../../../src/model/index.js";
+import { startBlog } from "./blog.js";
+
+test("a volume becomes data with its first write, and a disposable path never does", async () => {
+  const { deploy, write, rows, seen } = await startBlog();
+  await deploy();
+  await write("pid", { path: "/tmp" });
+  expect(rows()).toEqual([]);
+  await write("upload");
+  expect([rows(), (await deploy({ image: "blog:2" })).out.includes("WARNING"), seen()]).toEqual([
+    ["blog_app.www"],
+    false,
+    ["upload"],
+  ]);
+});
+
+test("a written volume makes an update stop first, and an unwritten volume does not", async () => {
+  const { deploy, write, skep } = await startBlog();
+  await deploy({ order: "start-first" });
+  expect((await skep("service plan --force blog_app")).out).toContain("starting before the old task stops");
+  await write("upload");
+  expect((await skep("service plan --force blog_app")).out).toContain("at least 0 stay running");
+});
+
+test("a write in the last moment reaches the next task, also into a volume that the deploy names", async () => {
+  for (const volumes of [[], ["site:/www"]]) {
+    const { deploy, write, seen } = await startBlog();
+    await deploy();
+    await write("upload", { waitMs: 0 });
+    await deploy({ volumes });
+    expect(seen()).toEqual(["upload"]);
+  }
+});
+
+test("an image with files of its own fails on written files, until the user chooses between them", async () => {
+  const { deploy, write, seen } = await startBlog();
+  await deploy();
+  await write("upload");
+  const { exit, out } = await deploy({ image: "filled:1" });
+  expect([exit, out]).toEqual([
+    1,
+    expect.stringContaining("the image has files at /www, where the service has written"),
+  ]);
+  await deploy({ image: "filled:1", labels: ["skep.data=prefer"] });
+  expect(seen()).toEqual(["index"]);
+  await deploy({ image: "filled:1", volumes: ["site:/www"] });
+  expect(seen()).toEqual(["upload"]);
+});
+
+test("outside a stack an update warns of written files, and a new volume gets them", async () => {
+  const { skep, write, seen } = await startBlog();
+  await skep("service create --no-resolve-image --name db blog:1");
+  expect((await skep("service update --force db")).out).not.toContain("without");
+  await write("rows", { service: "db" });
+  expect((await skep("service update --force db")).out).toContain(
+    "db will start without the files that it wrote at /www",
+  );
+  await write("later", { service: "db" });
+  await skep("service update --mount-add source=rows,target=/www db");
+  expect(seen("db")).toEqual(["later"]);
+});
+
+test("the task of a lost node is replaced, unless it has a named volume too", async () => {
+  for (const [volumes, count] of [
+    [[], 1],
+    [["other:/db"], 0],
+  ] as const) {
+    const { cluster, deploy, write, skep } = await startBlog();
+    await deploy({ volumes });
+    await write("upload");
+    const home = cluster.hosts.find(({ nodeId }) => nodeId === cluster.running("blog_app")[0]?.nodeId);
+    home?.powerOff();
+    await cluster.advance(120_000);
+    expect(cluster.running("blog_app").filter(({ nodeId }) => nodeId !== home?.nodeId)).toHaveLength(count);
+    expect((await skep("volume ls")).out.includes("without its data")).toBe(count === 1);
+  }
+});
+
+test("a drain waits for files that are still in an anonymous volume, and its remedy lets them move", async () => {
+  const { cluster, skep, write, seen } = await startBlog();
+  await skep("service create --no-resolve-image --name blog_app blog:1");
+  await write("upload");
+  await skep("service update --label-add com.docker.stack.namespace=blog blog_app");
+  const home = cluster.running("blog_app")[0]?.nodeId;
+  await skep(`node update --availability drain ${home}`);
+  await cluster.advance(60_000);
+  expect([(await skep("volume ls")).out, seen()]).toEqual([
+    expect.stringContaining("service update --force blog_app"),
+    ["upload"],
+  ]);
+  expect([(await skep("service update --force blog_app")).exit, seen()]).toEqual([0, ["upload"]]);
+  await cluster.advance(120_000);
+  expect(cluster.running("blog_app").map(({ nodeId }) => nodeId === home)).toEqual([false]);
+});
+
+test("the name of a kept volume stays the same in every release", () => {
+  expect(keptMount("blog_wordpress", "blog", "/var/www/html").source).toBe("blog_wordpress.var-www-html.j5a3");
+});
