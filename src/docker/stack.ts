@@ -11,4 +11,6 @@ export interface NodeVolumesReport {
   readonly Hostname: string;
   readonly VolumesDeleted: readonly string[];
   readonly Errors: readonly string[];
+  /** Volumes that the stack has used and that stay, each with its reason. */
+  readonly Warnings?: readonly string[];
 }

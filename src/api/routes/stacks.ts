@@ -7,7 +7,8 @@ import { prunesStackVolumes } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
-import { requireNodeVolumes } from "../volumes/nodes.js";
+import { removeCopies, requireNodeVolumes, survey } from "../volumes/nodes.js";
+import { leftoversOf } from "../volumes/stack-leftovers.js";
 
 export const stackRoutes: readonly Route[] = [
   atLeader(
@@ -33,12 +34,24 @@ async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
   await control.volumeRecords.dropCopies(
     pruned.flatMap(({ node, removed }) => removed.map((name) => ({ name, nodeId: node.id }))),
   );
-  const reports = pruned.map(
-    ({ node, removed, errors }): NodeVolumesReport => ({
-      NodeID: node.id,
-      Hostname: node.description?.hostname || node.id,
-      VolumesDeleted: removed,
-      Errors: errors,
+  const removedNames = new Set(pruned.flatMap(({ removed }) => removed));
+  const { Volumes } = await survey(call, { measure: false });
+  const rest = leftoversOf(view, stack, Volumes, removedNames);
+  const reports = await Promise.all(
+    pruned.map(async ({ node, removed, errors }): Promise<NodeVolumesReport> => {
+      const onNode = rest.filter(({ copy }) => copy.Node.ID === node.id);
+      const { Removed, Errors } = await removeCopies(
+        call,
+        onNode.flatMap(({ copy, warning }) => (warning ? [] : copy)),
+      );
+      const Warnings = onNode.flatMap(({ warning }) => warning ?? []);
+      return {
+        NodeID: node.id,
+        Hostname: node.description?.hostname || node.id,
+        VolumesDeleted: [...removed, ...Removed.flatMap(({ Name, Presence }) => (Presence === "present" ? Name : []))],
+        Errors: [...errors, ...Errors],
+        ...(Warnings.length > 0 && { Warnings }),
+      };
     }),
   );
   return jsonText(toJson(reports));

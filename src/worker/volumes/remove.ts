@@ -2,6 +2,7 @@
 
 import { messageOf, SwarmError, sleep } from "../../base/index.js";
 import type { VolumePrune, VolumesPruned } from "../../gen/skep/v1/dispatcher.js";
+import { taskLabel } from "../container/names.js";
 import type { RemovalModules } from "../engine-modules.js";
 import { toCopyUser } from "./copies.js";
 
@@ -24,6 +25,7 @@ export async function pruneVolumes(
   const answer = { number: request.number, removed: [] as string[], errors: [] as string[] };
   const recordError = (error: unknown): undefined => void answer.errors.push(messageOf(error));
   const untilMs = clock.monotonic() + inUseWaitMs;
+  if (request.value !== "") await untilTasksAreGone(request, untilMs, modules, signal).catch(recordError);
   const names = (await resolveVolumes(request, modules, signal).catch(recordError)) ?? [];
   if (names.length > prunedVolumesMax) answer.errors.push(`one request removes at most ${prunedVolumesMax} volumes`);
   for (const name of names.toSorted().slice(0, prunedVolumesMax)) {
@@ -33,6 +35,17 @@ export async function pruneVolumes(
     }, recordError);
   }
   return answer;
+}
+
+/** The removal of a task's container may still set a volume aside, and the leader looks for such copies next. */
+async function untilTasksAreGone(
+  { label, value }: VolumePrune,
+  untilMs: number,
+  { engine, clock }: RemovalModules,
+  signal: AbortSignal,
+): Promise<void> {
+  while ((await engine.list({ [label]: value, [taskLabel]: "" }, signal)).length > 0 && clock.monotonic() < untilMs)
+    await sleep(clock, retryMs, signal);
 }
 
 /** Returns the names of the volumes that the request means, and that exist. */

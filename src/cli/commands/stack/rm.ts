@@ -76,6 +76,7 @@ async function removeVolumes(stack: string, { client, world }: CommandContext): 
     VolumesDeleted.map((name) => `${name} on ${Hostname}`),
   );
   for (const volume of removed) world.stdout.write(`Removing volume ${volume}\n`);
+  for (const text of nodes.flatMap(({ Warnings = [] }) => Warnings)) world.stderr.write(`WARNING: ${text}\n`);
   const errors = nodes.flatMap(({ Hostname, Errors }) =>
     Errors.map((text) => `Failed to remove volumes on ${Hostname}: ${text}\n`),
   );

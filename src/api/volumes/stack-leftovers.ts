@@ -1,0 +1,36 @@
+// Finds the copies of a removed stack that lack its label, for `stack rm --volumes`.
+
+import { shellQuote } from "../../base/index.js";
+import type { SwarmVolume, SwarmVolumeCopy } from "../../docker/index.js";
+import type { View } from "../../manager/control/index.js";
+import { anonymousCopyLabels, isAnonymousCopy, stackIn } from "../../model/index.js";
+import { isReachable } from "./removable.js";
+
+export interface Leftover {
+  readonly copy: SwarmVolumeCopy;
+  /** Present: the copy stays. */
+  readonly warning?: string;
+}
+
+/** `removed`: the names of the volumes that had the label. */
+export function leftoversOf(
+  view: View,
+  stack: string,
+  volumes: readonly SwarmVolume[],
+  removed: ReadonlySet<string>,
+): readonly Leftover[] {
+  return volumes.flatMap(({ Name, Copies, Services, Move }) =>
+    Copies.filter(isReachable).flatMap((copy): Leftover | readonly [] => {
+      const { Labels, Presence } = copy;
+      if (isAnonymousCopy(copy.Name, Labels)) return Labels[anonymousCopyLabels.stack] === stack ? { copy } : [];
+      const isOwn = view.table("volume").get(Name)?.stack === stack || (removed.has(Name) && copy.Name !== Name);
+      // The removal by label has reported what it could not remove.
+      if (!isOwn || Services.length > 0 || Move || stackIn(Labels) === stack) return [];
+      // A volume that the file names in full may be older than the stack, and serve others.
+      const isMadeForIt = Name.startsWith(`${stack}_`) && stackIn(Labels) === undefined;
+      if (isMadeForIt || Presence !== "present") return { copy };
+      const warning = `${copy.Name} on ${copy.Node.Hostname} stays, because the stack may not have created it. 'skep volume rm ${shellQuote(copy.Name)}' removes it`;
+      return { copy, warning };
+    }),
+  );
+}

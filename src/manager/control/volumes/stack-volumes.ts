@@ -1,0 +1,17 @@
+// Notes which volumes were a stack's own when its service goes. A volume that a restore made lacks the stack's label,
+// and one whose task never started has only a row.
+
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { dataUsesOf, stackIn, stackOf } from "../../../model/index.js";
+import { mayWrite, slotsWithData, type Transaction } from "../../../store/index.js";
+
+export function recordStackVolumes(tx: Transaction, service: Service, spec: ServiceSpec): void {
+  if (!mayWrite(tx, "volume.stack") || service.oneOffOf) return;
+  for (const { id, mount } of slotsWithData(tx, service).flatMap((slot) => dataUsesOf(spec, service.id, slot))) {
+    const row = tx.table("volume").get(id);
+    // The mount of an external volume has no label.
+    const stack = stackIn(mount.volume?.labels) === stackOf(spec) ? stackOf(spec) : undefined;
+    if (row && row.stack !== stack) tx.put("volume", { ...row, stack });
+  }
+}

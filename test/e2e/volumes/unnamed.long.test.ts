@@ -1,0 +1,192 @@
+// Volumes that a Compose file does not name, on two hosts. Each test has its own stack.
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { skepProgram } from "../support/daemon.js";
+import { busybox, eventually, type Hosts, type Image, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { fifthRelease, hasRelease, releasedProgram } from "../support/release.js";
+import { startSwarm } from "../support/swarm.js";
+
+const timeout = 600_000;
+const withinMs = 180_000;
+const imageWith = (name: string, script: string, ...volumes: readonly string[]): Image => ({
+  ...busybox,
+  name,
+  changes: [...volumes.map((path) => `VOLUME ${path}`), `CMD ["sh", "-c", "${script}"]`],
+});
+/** Like WordPress, it unpacks its files at the first start. Nobody writes to /spare. */
+const unpacks = "cp -n -p /bin/busybox /www/index; date > /tmp/pid; exec sleep 9999";
+const images = [
+  imageWith("blog:1", unpacks, "/www", "/spare", "/tmp"),
+  imageWith("blog:2", unpacks, "/www"),
+  // Like Redis, it first writes when it stops.
+  imageWith("cache:1", "trap 'echo saved >> /data/dump; exit' TERM; sleep 9999 & wait", "/data"),
+  imageWith("tools:1", "exec sleep 9999", "/bin"),
+];
+
+let hosts: Hosts;
+
+onRealHosts("volumes without a name", () => {
+  beforeAll(async () => {
+    hosts = await startHosts(2, { images });
+    await startSwarm(hosts);
+  }, timeout);
+  afterAll(() => hosts?.end());
+
+  test("uploads outlive a deploy, a new image, a drain, a name and its rollback", { timeout }, async () => {
+    await deploy("blog", { image: "blog:1" });
+    await inTask("blog", "echo photo > /www/upload; chown 33 /www");
+    const changed = await deploy("blog", { image: "blog:1", environment: ["A=1"] });
+    expect([await inTask("blog", "cat /www/upload"), changed.stderr]).toEqual(["photo\n", ""]);
+    await deploy("blog", { image: "blog:2" });
+    const [, volume = "", home = ""] = /(blog_app\.www\.\w+) +(h\d) +home .* blog_app/.exec(await listed()) ?? [];
+    await skep(`volume backup ${volume} -o /run/www.tar`);
+    expect((await hosts.host(1).exec(["tar", "-tf", "/run/www.tar"])).stdout).toContain("upload");
+
+    await skep(`node update --availability drain ${home}`);
+    await until("the task has moved", async () => ![home, ""].includes(await nodeOf("blog")));
+    await skep(`node update --availability active ${home}`);
+    expect(await inTask("blog", "cat /www/upload")).toBe("photo\n");
+
+    const named = await deploy("blog", { image: "blog:2", volumes: ["site:/www"] }, { site: {} });
+    expect([await inTask("blog", "cat /www/upload; stat -c %u /www"), named.stderr]).toEqual(["photo\n33\n", ""]);
+    await inTask("blog", "echo later >> /www/upload");
+    await skep("stack rollback blog");
+    expect(await inTask("blog", "cat /www/upload")).toBe("photo\nlater\n");
+    await skep("stack rm --volumes blog");
+    expect(await listed()).not.toContain("blog");
+  });
+
+  test("a first write during the stop reaches the next task", { timeout }, async () => {
+    await deploy("late", { image: "cache:1", stop_grace_period: "20s" });
+    expect(await listed()).not.toMatch(/late_app.* home/);
+    await deploy("late", { image: "cache:1", environment: ["A=1"] });
+    expect(await inTask("late", "cat /data/dump")).toBe("saved\n");
+    await skep("stack rm --volumes late");
+  });
+
+  test("a volume below or above a named volume keeps its files, and a scale-up warns", { timeout }, async () => {
+    const service = { image: "blog:2", volumes: ["rows:/db", "/db/data", "inner:/www/inner"] };
+    const volumes = { rows: {}, inner: {} };
+    const first = await deploy("db", service, volumes);
+    await inTask("db", "echo 1 > /db/data/rows; echo 2 > /www/rows");
+    const second = await deploy("db", { ...service, environment: ["A=1"] }, volumes);
+    expect([await inTask("db", "cat /db/data/rows /www/rows"), first.stderr, second.stderr]).toEqual([
+      "1\n2\n",
+      "",
+      "",
+    ]);
+    await skep("volume backup db_rows -o /run/rows.tar");
+    const scaled = await deploy("db", { ...service, deploy: { replicas: 2 } }, volumes);
+    expect(scaled.stderr).toContain("db_app will start without the files that it wrote at /db/data");
+    await skep("stack rm --volumes db");
+    expect(await listed()).not.toContain("db_");
+  });
+
+  test("where the image has files, the deploy warns first, and its remedy keeps the files", { timeout }, async () => {
+    await deploy("tools", { image: "tools:1" });
+    expect((await deploy("tools", { image: "tools:1", environment: ["A=1"] })).stderr).toBe("");
+    const write = async (): Promise<void> => {
+      await inTask("tools", "echo mine > /bin/own");
+      await until("the write is known", async () =>
+        JSON.stringify(await skep("service plan --force tools_app")).includes("that it wrote"),
+      );
+    };
+    await write();
+    const { stderr } = await deploy("tools", { image: "tools:1", environment: ["A=2"] });
+    expect(stderr).toMatch(/tools_app will start without the files that it wrote at \/bin.*mount a new named volume/);
+    expect(await inTask("tools", "ls /bin")).not.toMatch(/^own$/m);
+    await write();
+    const named = await deploy("tools", { image: "tools:1", volumes: ["bin:/bin"] }, { bin: {} });
+    expect([await inTask("tools", "cat /bin/own"), named.stderr]).toEqual(["mine\n", ""]);
+    await skep("stack rm --volumes tools");
+    expect(await listed()).not.toContain("tools");
+  });
+
+  test("stack rm --volumes removes a restored volume, set-aside copies and unused rows", { timeout }, async () => {
+    await hosts
+      .host(1)
+      .exec(["sh", "-c", "mkdir /run/files && echo 1 > /run/files/a && tar -C /run/files -cf /run/a.tar ."]);
+    for (const name of ["shop_site", "shop_outside", "common"])
+      await skep(`volume restore ${name} -i /run/a.tar --node h1 --yes`);
+    const volumes = { site: {}, db: {}, outside: { external: true, name: "shop_outside" }, common: { name: "common" } };
+    await deploy("shop", { image: "blog:2", volumes: ["site:/www", "db:/db", "outside:/a", "common:/b"] }, volumes);
+    await inTask("shop", "echo 1 > /db/rows");
+    await skep("volume restore shop_db -i /run/a.tar --yes");
+    expect(await listed()).toContain("shop_db.skep-aside-");
+    await deploy("never", { image: "absent:1", volumes: ["rows:/db"] }, { rows: {} }, "--detach");
+    await until("the volume has a home", async () => (await listed()).includes("never_rows"));
+    const { stderr } = await skep("stack rm --volumes shop never");
+    expect(
+      (await skep("volume ls -q")).stdout
+        .split("\n")
+        .filter((name) => /^(shop|never|common)/.test(name))
+        .sort(),
+    ).toEqual(["common", "shop_outside"]);
+    expect(stderr).toContain("common on h1 stays");
+  });
+
+  test("the task of a lost node is replaced, and a problem names what stayed behind", { timeout }, async () => {
+    await skep("node update --availability pause h1");
+    await deploy("lost", { image: "blog:2" });
+    await until("the volume has a home", async () => /lost_app\S+ +h2 +home/.test(await listed()));
+    await skep("node update --availability active h1");
+    await hosts.host(2).killDaemon("SIGKILL");
+    await until("the task is replaced", async () => (await nodeOf("lost")) === "h1");
+    expect((await skep("system status", true)).stdout).toMatch(
+      /lost_app.1 was placed on h1 without its data: volume lost_app\.www\.\w+ is on h2/,
+    );
+  });
+});
+
+onRealHosts("volumes without a name after an upgrade", () => {
+  afterAll(() => hosts?.end());
+
+  test.runIf(hasRelease(fifthRelease))("a task that 0.5 started hands its files over", { timeout }, async () => {
+    hosts = await startHosts(1, { images });
+    const host = hosts.host(1);
+    host.daemon.program = releasedProgram(fifthRelease);
+    await startSwarm(hosts);
+    await deploy("blog", { image: "blog:1" });
+    await inTask("blog", "echo photo > /www/upload");
+    await host.killDaemon("SIGTERM");
+    host.daemon.program = skepProgram;
+    await host.startDaemon();
+    await until("the volume has a home", async () => (await skep("volume ls", true)).stdout.includes("blog_app.www."));
+    const changed = await deploy("blog", { image: "blog:1", environment: ["A=1"] });
+    expect([await inTask("blog", "cat /www/upload"), changed.stderr]).toEqual(["photo\n", ""]);
+    expect(await listed()).toMatch(/blog_app\.www\.\w+ +h1 +home/);
+  });
+});
+
+function skep(command: string, mayFail = false) {
+  return hosts.host(1).skep(command.split(" "), { mayFail, timeoutMs: withinMs });
+}
+
+async function listed(): Promise<string> {
+  return (await skep("volume ls")).stdout;
+}
+
+function until(what: string, isDone: () => Promise<boolean>) {
+  return eventually(isDone, { what, withinMs, everyMs: 1_000 });
+}
+
+/** Deploys a stack whose only service is `app`. */
+function deploy(stack: string, service: object, volumes = {}, ...flags: readonly string[]) {
+  const app = { stop_grace_period: "0s", deploy: { update_config: { monitor: "1ms" } }, ...service };
+  const input = JSON.stringify({ services: { app }, volumes });
+  const args = ["stack", "deploy", "--resolve-image", "never", "--quiet", ...flags, "-c", "-", stack];
+  return hosts.host(1).skep(args, { input, timeoutMs: withinMs });
+}
+
+async function nodeOf(stack: string): Promise<string> {
+  const { stdout } = await skep(
+    `service ps -f desired-state=running --format {{.Node}}:{{.CurrentState}} ${stack}_app`,
+  );
+  return /^(h\d):Running/m.exec(stdout)?.[1] ?? "";
+}
+
+async function inTask(stack: string, script: string): Promise<string> {
+  const args = ["service", "exec", `${stack}_app`, "sh", "-c", script];
+  return (await hosts.host(1).skep(args, { timeoutMs: withinMs })).stdout;
+}

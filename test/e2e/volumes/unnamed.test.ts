@@ -1,0 +1,38 @@
+// An image's VOLUME that the Compose file does not name. unnamed.long.test.ts has the other cases.
+
+import { afterAll, expect, test } from "vitest";
+import { busybox, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { startSwarm } from "../support/swarm.js";
+
+let hosts: Hosts | undefined;
+
+onRealHosts("a volume without a name", () => {
+  afterAll(() => hosts?.end());
+
+  test("keeps an upload through a deploy and a later name, and goes with its stack", { timeout: 240_000 }, async () => {
+    const image = { ...busybox, name: "blog:1", changes: ["VOLUME /www", 'CMD ["sleep", "9999"]'] };
+    hosts = await startHosts(1, { images: [image] });
+    await startSwarm(hosts);
+    const host = hosts.host(1);
+    const inTask = async (script: string) =>
+      (await host.skep(["service", "exec", "blog_app", "sh", "-c", script])).stdout;
+    const deploy = (more: object) => {
+      const app = { image: "blog:1", stop_grace_period: "0s", deploy: { update_config: { monitor: "1ms" } }, ...more };
+      const input = JSON.stringify({ services: { app }, volumes: { site: {} } });
+      return host.skep(["stack", "deploy", "--resolve-image", "never", "-c", "-", "blog"], {
+        input,
+        timeoutMs: 90_000,
+      });
+    };
+
+    await deploy({});
+    await inTask("echo photo > /www/upload");
+    await deploy({ environment: ["A=1"] });
+    expect(await inTask("cat /www/upload")).toBe("photo\n");
+    await deploy({ volumes: ["site:/www"] });
+    expect(await inTask("cat /www/upload")).toBe("photo\n");
+    await host.skep(["stack", "rm", "--volumes", "blog"]);
+    expect((await host.skep(["volume", "ls", "-q"])).stdout).toBe("");
+  });
+});
