@@ -11,6 +11,11 @@ export interface Allowed {
 
 export const allowed: readonly Allowed[] = [
   {
+    wrongResult: "A deploy or a rollback was refused to protect project files that no task had written.",
+    covers: ({ was, is }) =>
+      is.code === 0 && /(its data (is )?in|already writes the \w+) \S+\/(html|conf|app\.json|certs)\b/.test(was.stderr),
+  },
+  {
     wrongResult: "A deploy from a machine that is no node mounted an empty folder in place of the project's files.",
     covers: ({ step, is, earlier }) =>
       step.kind === "settings" && is.code === 0 && earlier.some((ran) => ran.step.deploys?.folder === "laptop"),

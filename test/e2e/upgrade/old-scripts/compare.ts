@@ -21,7 +21,7 @@ export interface Difference extends Ran {
 /** The proxy learns of a change a moment after the API does. So a step that only reads gets further tries. */
 const readsMax = 6;
 
-/** Returns the steps that ran. Throws if a difference is not allowed. */
+/** Returns the steps that ran, up to the step after which the swarms differ. Throws if a difference is not allowed. */
 export async function compare(
   name: string,
   script: readonly Step[],
@@ -45,17 +45,18 @@ export async function compare(
     if (isFault()) faults.push(summary(ran));
     else if (differs(ran)) console.log(`${name}: allowed: ${summary(ran)}\n  ${entryFor(ran)?.wrongResult}`);
     earlier.push(ran);
-    if (partsWays(ran)) break;
+    // The checkout went on where the release refused by mistake, and then failed for another reason.
+    const wentOn = ran.was.code !== 0 && entryFor({ ...ran, is: { ...ran.is, code: 0 } }) !== undefined;
+    if (!step.reads && (differs(ran) || wentOn || isLeftToChance(ran))) break;
   }
   if (faults.length > 0) throw new Error(`${faults.join("\n")}\n\n${transcript(earlier)}`);
   if (process.env["SKEP_TRANSCRIPT"]) console.log(`# ${name}\n${transcript(earlier)}`);
   return earlier;
 }
 
-/** Whether the swarms differ from now on. Docker's CLI sends a stack's services in a random order, until one fails. */
-function partsWays(ran: Ran): boolean {
-  const { step, was } = ran;
-  return !step.reads && (differs(ran) || (was.code !== 0 && step.line.includes("docker stack deploy")));
+/** Docker's CLI sends a stack's services in a random order, until one is refused. */
+function isLeftToChance({ step, was }: Ran): boolean {
+  return was.code !== 0 && step.line.includes("docker stack deploy");
 }
 
 function differs(ran: Ran): boolean {
