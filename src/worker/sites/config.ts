@@ -138,7 +138,8 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean): readonly string[]
       // The thread that accepts a connection keeps it. Otherwise most requests would wake a second thread at the hop.
       "tune.listener.multi-queue off",
       // With the path of the process before it, a process would take over that socket and open none in its own folder.
-      `stats socket "unix@../\${${folderVariable}}/${controlFile}" mode 600 level operator expose-fd listeners ${onThreads(facts)}`,
+      // From version 3.3 on, a command for a map needs the level admin.
+      `stats socket "unix@../\${${folderVariable}}/${controlFile}" mode 600 level admin expose-fd listeners ${onThreads(facts)}`,
       "stats timeout 1m",
       "ssl-load-extra-files none",
       "ssl-default-bind-options ssl-min-ver TLSv1.2",

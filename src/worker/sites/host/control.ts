@@ -3,14 +3,30 @@
 
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { truncate } from "../../../base/index.js";
 
 /** The longest wait for an answer. Only seconds in which the daemon runs are counted. */
 const patienceSeconds = 10;
 const prompt = "\n> ";
 
+/** The answers that a command may get, by its first words. HAProxy sends a refusal as it sends any other text. */
+const answers: Readonly<Record<string, RegExp>> = {
+  prompt: /^\s*$/,
+  "show info": /^Pid: \d+$/m,
+  "show stat": /^# pxname,/,
+  "show backend": /^# name/,
+  "get var": /value=<|^Variable not found/,
+  "prepare map": /created: \d+/,
+  "add map": /^\s*$/,
+  "commit map": /^\s*$/,
+  "del map": /^\s*$|^Key not found/,
+};
+
 export class Control {
   /** Whether the process has left a command unanswered. */
   isFrozen = false;
+  /** Says which command has last got an answer that does not fit it. */
+  unexpected: string | undefined;
   readonly #socket: Socket;
   #text = "";
   #onInput: (() => void) | undefined;
@@ -44,8 +60,15 @@ export class Control {
     this.#socket.destroy();
   }
 
-  /** Sends a command. The first command must be `prompt`. Rejects when the process has ended or hangs. */
-  ask(command: string): Promise<string> {
+  /** Sends a command. The first command must be `prompt`. Rejects when the process has ended, hangs or refuses. */
+  async ask(command: string): Promise<string> {
+    const [kind, answer] = [command.split(" ", 2).join(" "), await this.#send(command)];
+    if (answers[kind]?.test(answer)) return answer;
+    this.unexpected = `haproxy answers '${kind}' with ${JSON.stringify(truncate(answer.trim(), 100))}`;
+    throw new Error(this.unexpected);
+  }
+
+  #send(command: string): Promise<string> {
     return new Promise((resolve, reject) => {
       let seconds = 0;
       const timer = setInterval(() => {

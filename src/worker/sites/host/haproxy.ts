@@ -22,7 +22,7 @@ import {
 import { liveFile, liveLines } from "../live.js";
 import { type ConnectOutcome, type LiveState, noSites, type Proxy, type SiteFaults, type SiteSet } from "../proxy.js";
 import { alertOf, refusedOf, takenPortText } from "../refusals.js";
-import { enforceable, hasPasswords } from "../rules/checks.js";
+import { enforceable, hasPasswords, withoutGuardedSites } from "../rules/checks.js";
 import { checkedSites } from "../site-checks.js";
 import { closingCommands, lacksBcrypt } from "./guards.js";
 import { placeholderIn } from "./placeholder.js";
@@ -58,6 +58,8 @@ export class Haproxy implements Proxy {
   #root: string | undefined;
   /** The stamp of a program that cannot check passwords. */
   #withoutBcrypt: string | undefined;
+  /** The stamp of a program whose last answers did not fit their commands. */
+  #disobeys: string | undefined = "";
   /** Why HAProxy refuses a certificate, by its text. */
   #refused = new Map<string, string>();
   /** The processes of release 0.4. @compat 0.4 */
@@ -86,15 +88,17 @@ export class Haproxy implements Proxy {
   async serve(set: SiteSet, signal: AbortSignal): Promise<SiteFaults> {
     const served = this.#served;
     const isSame = set === served?.set && !(await isReplaced(served.program));
-    if (isSame && (await this.#processes?.current()) !== undefined) return served.faults;
+    const unexpected = this.#processes?.takeUnexpected();
+    if (isSame && !unexpected && (await this.#processes?.current()) !== undefined) return served.faults;
     const root = await this.#options.open();
     try {
       const processes = (this.#processes ??= await this.#adopt(root));
       this.#served = undefined;
       await saveSites(root, set);
       const program = await findProgram(this.#options.programFolders ?? programFolders(), signal);
-      this.#served = { set, program, faults: await this.#enforce(set, { program, root, processes, signal }) };
-      return this.#served.faults;
+      const faults = await this.#enforceOrClose(set, unexpected, { program, root, processes, signal });
+      this.#served = { set, program, faults };
+      return faults;
     } catch (error) {
       if (!signal.aborted) await this.#closeUnguarded(set);
       throw error;
@@ -170,6 +174,22 @@ export class Haproxy implements Proxy {
     return processes;
   }
 
+  /** A program that does not obey could not close a site after a failed reload. So it gets no protected site. */
+  async #enforceOrClose(set: SiteSet, unexpected: string | undefined, reload: Reload): Promise<SiteFaults> {
+    const { processes, program } = reload;
+    let fault = unexpected;
+    if (!fault && this.#disobeys === program.stamp) fault = await processes.tryCommands();
+    if (!fault) {
+      const faults = await this.#enforce(set, reload);
+      fault = await processes.tryCommands();
+      this.#disobeys = "";
+      if (!fault) return faults;
+    }
+    this.#disobeys = program.stamp;
+    await this.#enforce(withoutGuardedSites(set), reload);
+    throw new Error(`${fault}, so the protected sites are closed there: install another version of haproxy`);
+  }
+
   /** Reloads with the rules that the program can enforce. */
   async #enforce(asked: SiteSet, reload: Reload): Promise<SiteFaults> {
     const { stamp = "" } = reload.program;
@@ -188,10 +208,9 @@ export class Haproxy implements Proxy {
   async #closeUnguarded(set: SiteSet): Promise<void> {
     const folder = await this.#processes?.current();
     if (folder === undefined) return;
-    for (const command of await closingCommands(folder, set)) {
-      await rm(join(folder, digestFile), { force: true });
-      await this.#processes?.ask(command);
-    }
+    const commands = await closingCommands(folder, set);
+    if (commands.length > 0) await rm(join(folder, digestFile), { force: true });
+    await this.#processes?.close(commands);
   }
 
   async #reload(set: SiteSet, { program, root, processes, signal }: Reload): Promise<SiteFaults> {

@@ -104,8 +104,32 @@ export class Processes {
     await this.#bound();
   }
 
+  /** Returns and forgets the last answer of the current process that did not fit its command. */
+  takeUnexpected(): string | undefined {
+    const control = this.#current?.control;
+    const text = control?.unexpected;
+    if (control) control.unexpected = undefined;
+    return text;
+  }
+
+  /** Tries the commands that the daemon relies on, without any effect. Returns what is wrong with an answer. */
+  async tryCommands(): Promise<string | undefined> {
+    for (const command of [`prepare map ${liveFile}`, "del map routes.map -", "show stat -1 1 -1", "get var proc.none"])
+      await this.#ask(command).catch(() => undefined);
+    return this.takeUnexpected();
+  }
+
+  /** Runs commands that close sites. A process that does not obey is ended, because it would leave them open. */
+  async close(commands: readonly string[]): Promise<void> {
+    try {
+      for (const command of commands) await this.#ask(command);
+    } catch {
+      if (this.#current) await this.#kill(this.#current);
+    }
+  }
+
   /** Runs a command in the current process. Rejects when there is none. */
-  async ask(command: string): Promise<string> {
+  async #ask(command: string): Promise<string> {
     if (!this.#current?.control) throw new Error("haproxy does not run");
     return await this.#current.control.ask(command);
   }
@@ -114,10 +138,9 @@ export class Processes {
   async setLive(lines: readonly string[]): Promise<void> {
     const [current, text] = [this.#current, lines.join("\n")];
     if (!current || current.live === text) return;
-    const version = /created: (\d+)/.exec(await this.ask(`prepare map ${liveFile}`))?.[1];
-    if (version === undefined) return;
-    for (const line of lines) await this.ask(`add map @${version} ${liveFile} ${line}`);
-    await this.ask(`commit map @${version} ${liveFile}`);
+    const version = /created: (\d+)/.exec(await this.#ask(`prepare map ${liveFile}`))?.[1];
+    for (const line of lines) await this.#ask(`add map @${version} ${liveFile} ${line}`);
+    await this.#ask(`commit map @${version} ${liveFile}`);
     current.live = text;
   }
 

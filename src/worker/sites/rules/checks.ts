@@ -40,6 +40,12 @@ export function guardLines({ sites, rules = [] }: SiteSet): readonly string[] {
   });
 }
 
+/** Takes the routes from each site that keeps visitors out. */
+export function withoutGuardedSites(set: SiteSet): SiteSet {
+  const names = new Set(guardLines(set).map((line) => line.split(" ")[0]));
+  return { ...set, sites: set.sites.map((site) => (names.has(site.name) ? { ...site, routes: [] } : site)) };
+}
+
 export function hasPasswords({ rules = [] }: SiteSet): boolean {
   return rules.some(({ passwords }) => passwords !== undefined);
 }

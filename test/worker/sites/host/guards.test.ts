@@ -1,6 +1,6 @@
 // The real HAProxy keeps out whom a password or an address list excludes.
 
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -187,6 +187,45 @@ describe(...needs(["haproxy"], "a site is closed"), () => {
     programFolders.push(dirname(root));
     expect(await serve(sites, withPassword)).toEqual({ "a.test": expect.stringContaining("cannot check bcrypt") });
     expect([await status("a.test"), await status("b.test")]).toEqual([404, 200]);
+  });
+
+  /** Starts a HAProxy whose control socket refuses each command for a map, while the file `refusing` exists. */
+  async function startRefusing() {
+    const programFolders: string[] = [];
+    const started = await start({ programFolders });
+    const folder = dirname(started.root);
+    const mark = join(folder, "refusing");
+    const script = `#!/bin/sh\n[ "$1" = -D -a -e ${mark} ] && sed -i 's/live[.]map/other.map/g; s/map_beg(routes.map/map_beg(.\\/routes.map/' "$3" && cp live.map other.map\nexec ${programPath("haproxy")} "$@"\n`;
+    const install = (refuses: boolean): void => {
+      if (refuses) writeFileSync(mark, "");
+      else rmSync(mark, { force: true });
+      writeFileSync(join(folder, "haproxy"), `${script}# ${refuses}\n`, { mode: 0o755 });
+    };
+    programFolders.push(folder);
+    install(true);
+    return { ...started, install };
+  }
+
+  test("and the fault is told while HAProxy refuses its commands", async () => {
+    const { serve, sites, status, install, pids } = await startRefusing();
+    const fault = /haproxy answers '\w+ map' with "Unknown map identifier.*the protected sites are closed there/;
+    await expect(serve(sites, withPassword)).rejects.toThrow(fault);
+    const before = await pids();
+    await expect(serve(sites, withPassword)).rejects.toThrow(fault);
+    expect([await status("a.test", "/", { headers: ann }), await status("b.test")]).toEqual([404, 200]);
+    expect(before).toEqual(expect.arrayContaining(await pids()));
+    install(false);
+    expect(await serve(sites, withPassword)).toEqual({});
+    expect(await status("a.test", "/", { headers: ann })).toBe(200);
+  });
+
+  test("by the end of a process that refuses to close it", async () => {
+    const { serve, sites, status, httpsPort, port } = await startRefusing();
+    await expect(serve(sites)).rejects.toThrow("haproxy answers");
+    await listen(createServer(), httpsPort);
+    const next = [...sites, site("c.test", [route(port, { isPlain: false, serviceId: "other" })])];
+    await expect(serve(next, withPassword)).rejects.toThrow("holds port");
+    await expect(status("a.test")).rejects.toThrow("ECONNREFUSED");
   });
 
   test("after an older daemon has saved its sealed routes without the rules", async () => {
