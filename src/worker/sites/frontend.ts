@@ -111,15 +111,16 @@ function forwardingRules(hasTrusted: boolean): readonly string[] {
     "del-header '^(forwarded$|x[-_]forwarded[-_]|x[-_]real[-_]ip$)' -m reg if !trusted",
     ...(hasTrusted
       ? [
-          `add-header x-real-ip %[req.hdr_ip(x-forwarded-for,-1)] if { ${count("x-real-ip")} eq 0 } { req.hdr_ip(x-forwarded-for,-1) -m found }`,
+          // A CDN passes on the visitor's own headers, except for the few that it sets itself.
+          "del-header '^(forwarded$|x_forwarded[-_]|x-forwarded_|x[-_]real[-_]ip$|x-forwarded-host$)' -m reg",
           `add-header x-forwarded-for %[src] if { ${count("x-forwarded-for")} gt 1 }`,
           `set-header x-forwarded-for "%[req.fhdr(x-forwarded-for)], %[src]" if { ${count("x-forwarded-for")} eq 1 }`,
           `add-header x-forwarded-port 443 if { ${count("x-forwarded-port")} eq 0 } { req.hdr(x-forwarded-proto,1) -i https }`,
         ]
       : []),
     unlessSent("x-forwarded-for", "%[src]"),
-    unlessSent("x-real-ip", "%[src]"),
-    unlessSent("x-forwarded-host", "%[req.fhdr(host)]"),
+    "add-header x-real-ip %[var(txn.client)]",
+    "add-header x-forwarded-host %[req.fhdr(host)]",
     unlessSent("x-forwarded-port", "%[dst_port]"),
     unlessSent("x-forwarded-proto", "%[ssl_fc,iif(https,http)]"),
   ];

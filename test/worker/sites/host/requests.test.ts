@@ -105,6 +105,15 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
       "x-forwarded-for": "192.0.2.1, 192.0.2.2, 127.0.0.9",
       "x-real-ip": "192.0.2.2",
     });
+    // A CDN and a balancer pass on what the visitor has sent.
+    const chosen = ["X-Real-IP", "X_Real_IP", "X-Forwarded-Host", "X_Forwarded_For", "Forwarded"].map((name) => [
+      name,
+      "evil",
+    ]);
+    const passed = { ...Object.fromEntries(chosen), "X-Forwarded-For": "192.0.2.1, 127.0.0.10" };
+    const behind = seen(await get("a.test", "/", { headers: passed, from: "127.0.0.9" }));
+    expect(behind).toMatchObject({ "x-real-ip": "192.0.2.1", "x-forwarded-host": "a.test" });
+    expect(JSON.stringify(behind)).not.toContain("evil");
   });
 
   test("binds certificates to their names, and leaves out only what is bad", async () => {
