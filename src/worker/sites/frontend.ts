@@ -10,7 +10,7 @@ import { healthRules } from "./live.js";
 import { clientRules } from "./rules/addresses.js";
 import { isServiceIn, type RulePart } from "./rules/part.js";
 import { trialRule } from "./rules/passwords.js";
-import { has, refuse, routeField } from "./syntax.js";
+import { cookieLines, has, refuse, routeField } from "./syntax.js";
 
 export interface SiteOptions {
   /** Absent: challenges go to the site. */
@@ -63,7 +63,7 @@ export function routingLines({ hasCanaries, hasPasswords, request, response }: R
   return [
     ...logLines,
     ...rules.map((rule) => `http-request ${rule}`),
-    ...(hasCanaries ? [cookieLine] : []),
+    ...(hasCanaries ? cookieLines(cookie, "new_draw") : []),
     ...response.map((rule) => `http-after-response ${rule}`),
     "use_backend %[var(txn.backend)]",
   ];
@@ -155,5 +155,3 @@ const canaryRules = [
   `set-var(txn.draw) var(txn.new_draw) if ${has("new_draw")}`,
   `set-var(txn.backend) ${routeField("canaryBackend")} if ${has("share")} { var(txn.draw),sub(txn.share) -m int lt 0 }`,
 ];
-
-const cookieLine = `http-response add-header set-cookie "${cookie}=%[var(txn.new_draw)]; Path=/; HttpOnly; SameSite=Lax" if ${has("new_draw")}`;

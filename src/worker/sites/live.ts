@@ -2,7 +2,7 @@
 // one map of the running process.
 
 import type { LiveState } from "./proxy.js";
-import { has, refuse } from "./syntax.js";
+import { cookieLines, has, refuse } from "./syntax.js";
 
 export const liveFile = "live.map";
 const isHealthCheck = "{ path /.well-known/skep/health }";
@@ -35,12 +35,11 @@ export function stickyLines(serviceId: string, hiddenPort: number): readonly str
     `set-var(txn.place) rand,mod(txn.count) if ${has("count")}`,
     `set-var(txn.new_task) ${find("/", "place")} if ${has("place")}`,
     `set-var(txn.port) ${find(":", "new_task")} if ${has("new_task")}`,
-    `set-var(txn.secure) str(;Secure) if { req.hdr(x-forwarded-proto,1) -i https }`,
     `set-dst-port var(txn.port) if ${has("port")}`,
   ];
   return [
     ...rules.map((rule) => `http-request ${rule}`),
-    `http-response add-header set-cookie "${cookie}=%[var(txn.new_task)]; Path=/; HttpOnly; SameSite=Lax%[var(txn.secure)]" if ${has("new_task")}`,
+    ...cookieLines(cookie, "new_task"),
     `use-server chosen if ${has("port")}`,
   ];
 }

@@ -8,6 +8,17 @@ export function refuse(status: number, text: string): string {
   return String.raw`return status ${status} content-type text/plain string "${text}\n"`;
 }
 
+/**
+ * Writes the rules of a cookie that keeps a browser on its tasks. It must also come in a POST from another site, as after
+ * a login or a payment. Browsers allow `SameSite=None` only over HTTPS.
+ */
+export function cookieLines(name: string, variable: string): readonly string[] {
+  return [
+    `http-request set-var(txn.cross_site) 'str(; Secure; SameSite=None)' if ${has(variable)} { req.hdr(x-forwarded-proto,1) -i https }`,
+    `http-response add-header set-cookie "${name}=%[var(txn.${variable})]; Path=/; HttpOnly%[var(txn.cross_site)]" if ${has(variable)}`,
+  ];
+}
+
 export function section(head: string, lines: readonly string[]): readonly string[] {
   return [head, ...lines.map((line) => `  ${line}`)];
 }

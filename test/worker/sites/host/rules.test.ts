@@ -156,6 +156,21 @@ describe(...needs(["haproxy"], "the rules of a site"), () => {
     expect([await ask("a"), await pids()]).toEqual(["b skep_task_web=b", before]);
   });
 
+  test("set cookies that also come in a POST from another site", async () => {
+    const [{ serve, get, proxy }, { port }] = await Promise.all([startProxy(), startTask("web")]);
+    await proxy.setLive({ isCutOff: false, tasks: new Map([[port, [{ cookie: "a", port }]]]) });
+    const canary = { port, share: 0.5 };
+    const sites = [site("a.test", [route(port, { canary }), route(port, { path: "/tls", isPlain: false, canary })])];
+    await serve(sites, { rules: [rulesOf("web", { isSticky: true })] });
+    const answers = [await get("a.test", "/tls", { sni: "a.test", isLax: true }), await get("a.test")];
+    expect(answers.map(({ headers }) => headers["set-cookie"]?.map((each) => each.replace(/^.*HttpOnly/, "")))).toEqual(
+      [
+        ["; Secure; SameSite=None", "; Secure; SameSite=None"],
+        ["", ""],
+      ],
+    );
+  });
+
   test("leave the health URL to a load balancer, under any name", async () => {
     const { serve, get, proxy } = await startProxy();
     await serve([site("a.test", [route(1)], { isInMaintenance: true })]);
