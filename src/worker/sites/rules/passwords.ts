@@ -3,7 +3,8 @@
 // the verdict until the next reload.
 
 import { groupBy } from "../../../base/index.js";
-import { parsePasswords } from "../../../model/index.js";
+import type { ProxySite } from "../../../gen/skep/v1/sites.js";
+import { isWildcard, parsePasswords } from "../../../model/index.js";
 import { has, refuse, section } from "../syntax.js";
 import { isServiceIn, type RuledSites, type RulePart } from "./part.js";
 
@@ -20,7 +21,16 @@ export const trialLogin = "trial:trial";
 const trialHash = "$2y$04$P9R0vfNKCQj8q7Em8k748uNwbXHZmkW5DDYzuL.jkZJMZGs9XlHTm";
 export const trialRule = `return status 204 if ${inChecker} !${has("host")} { http_auth(trial) }`;
 
-export function passwordPart({ rules }: RuledSites): RulePart {
+const isPreflight = "METH_OPTIONS { req.fhdr(origin) -m found } { req.fhdr(access-control-request-method) -m found }";
+
+/**
+ * A browser sends its CORS preflight without a login, so the proxy answers in place of the task. With the origin `*`, the
+ * browser adds no saved login and no cookie, so only a script that knows the password gets through.
+ */
+const preflight = (origin: string): string =>
+  `${refuse(200, "ok")} hdr access-control-allow-origin '${origin}' hdr access-control-allow-methods '%[req.fhdr(access-control-request-method)]' hdr access-control-allow-headers '%[req.fhdr(access-control-request-headers)]' hdr cache-control no-store`;
+
+export function passwordPart({ sites, rules }: RuledSites): RulePart {
   const guarded = [...rules.values()].filter(({ passwords }) => passwords !== undefined);
   if (guarded.length === 0) return {};
   const lists = [...groupBy(guarded, ({ passwords = "" }) => passwords)].map(([text, services], at) => {
@@ -37,7 +47,14 @@ export function passwordPart({ rules }: RuledSites): RulePart {
     section(`backend ${name}`, [`stick-table type string len 128 size 10k ${options}`]);
   return {
     request: [
-      `set-var(txn.login) req.fhdr(authorization,1),sha2,base64,concat(,txn.service) if ${isAsked}`,
+      `set-var(txn.is_preflight) bool(1) if ${isAsked} ${isPreflight}`,
+      ...lists.map(
+        ({ name }) =>
+          `${preflight("%[req.fhdr(origin)]")} hdr access-control-allow-credentials true if ${has("is_preflight")} ${isServiceIn(`${name}.list`)} { req.fhdr(origin) -m str -f ${name}-origins.list }`,
+      ),
+      `${preflight("*")} if ${has("is_preflight")}`,
+      // An application's own token is no guess of the password.
+      `set-var(txn.login) req.fhdr(authorization,1),sha2,base64,concat(,txn.service) if ${isAsked} { req.fhdr(authorization,1) -m reg -i '^basic ' }`,
       `${ask} if ${isAsked} !${has("login")} || { var(txn.login),in_table(wrong_logins) }`,
       `set-var(txn.is_new) bool(1) if ${has("login")} !{ var(txn.login),in_table(right_logins) }`,
       ...["set-log-level silent", `set-var(txn.backend) str(${checker})`, "allow"].map(
@@ -70,6 +87,17 @@ export function passwordPart({ rules }: RuledSites): RulePart {
     files: {
       "passwords.list": lists.flatMap(({ ids }) => ids),
       ...Object.fromEntries(lists.map(({ name, ids }) => [`${name}.list`, ids])),
+      ...Object.fromEntries(lists.map(({ name, ids }) => [`${name}-origins.list`, originsOf(sites, ids)])),
     },
   };
+}
+
+/** Returns the origins whose every page is behind the same passwords. Their scripts may use a saved login. */
+function originsOf(sites: readonly ProxySite[], serviceIds: readonly string[]): readonly string[] {
+  const ids = new Set(serviceIds);
+  return sites.flatMap(({ name, routes }) =>
+    !isWildcard(name) && routes.every(({ serviceId }) => ids.has(serviceId))
+      ? [...new Set(routes.map(({ isPlain }) => `${isPlain ? "http" : "https"}://${name}`))]
+      : [],
+  );
 }

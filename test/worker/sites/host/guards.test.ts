@@ -107,6 +107,39 @@ describe(...needs(["haproxy"], "a password"), () => {
     expect(await status("a.test", "/", { headers: ann, from: "127.0.0.2" })).toBe(200);
   });
 
+  test("does not count a bearer token as a guess", async () => {
+    const { serve, sites, status } = await start();
+    await serve(sites, withPassword);
+    for (const token of "abcdefghijkl")
+      expect(await status("a.test", "/", { headers: { authorization: `Bearer ${token}` } })).toBe(401);
+    expect(await status("a.test", "/", { headers: ann })).toBe(200);
+  });
+
+  test("lets the proxy answer a CORS preflight, with saved logins only for a site with the same users", async () => {
+    const { serve, sites, get, port } = await start();
+    await serve([...sites, site("app.test", [route(port)])], withPassword);
+    const asked = { "access-control-request-method": "PUT", "access-control-request-headers": "authorization,x-a" };
+    const ask = async (host: string, origin: string) => {
+      const { status, body, headers } = await get(host, "/", { method: "OPTIONS", headers: { ...asked, origin } });
+      const allowed = ["origin", "credentials", "methods", "headers"].map(
+        (each) => headers[`access-control-allow-${each}`],
+      );
+      return [status, body, ...allowed];
+    };
+    expect(await ask("a.test", "http://app.test")).toEqual([
+      200,
+      "ok\n",
+      "http://app.test",
+      "true",
+      "PUT",
+      "authorization,x-a",
+    ]);
+    expect(await ask("a.test", "http://b.test")).toEqual([200, "ok\n", "*", undefined, "PUT", "authorization,x-a"]);
+    expect((await ask("b.test", "http://app.test"))[1]).toBe("web");
+    expect((await get("a.test", "/", { method: "OPTIONS" })).status).toBe(401);
+    expect((await get("a.test", "/", { headers: { ...asked, origin: "http://app.test" } })).status).toBe(401);
+  });
+
   test("is hashed by one thread, which known users and other sites do not need", async () => {
     const { serve, sites, status, pids } = await start();
     await serve(sites, { rules: [rulesOf("web", { passwords: users.costlyAnn })] });

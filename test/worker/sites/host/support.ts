@@ -24,6 +24,7 @@ export interface Answer {
 
 interface Question {
   readonly headers?: Readonly<Record<string, string | string[]>>;
+  readonly method?: string;
   readonly sni?: string;
   /** The client accepts any certificate, as a CDN may. */
   readonly isLax?: boolean;
@@ -50,11 +51,16 @@ export async function startProxy(options: Partial<HaproxyOptions> = {}) {
   });
   let made: SiteAuthority | undefined;
   const authority = () => (made ??= new SiteAuthority(folder));
-  const get = (host: string, path = "/", { headers, sni, isLax, from, signal }: Question = {}): Promise<Answer> =>
+  const get = (
+    host: string,
+    path = "/",
+    { headers, method, sni, isLax, from, signal }: Question = {},
+  ): Promise<Answer> =>
     new Promise((resolve, reject) => {
       const common = {
         host: "127.0.0.1",
         path,
+        method,
         headers: { host, ...headers },
         agent: false,
         localAddress: from,
