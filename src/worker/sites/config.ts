@@ -6,6 +6,7 @@ import { holdSeconds } from "../../model/index.js";
 import { proxyUser } from "../network/uplink.js";
 import { ringLines, ringName } from "./access-log.js";
 import { canaryBackend, stableBackend } from "./backends.js";
+import { compressingLines, offerRules } from "./compression.js";
 import { drawMax, routingLines, siteLines } from "./frontend.js";
 import { sizeLines, timeoutLines } from "./limits.js";
 import { liveFile } from "./live.js";
@@ -65,6 +66,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
   const thumbprint = /^[\w-]{1,128}$/.exec(settings?.acmeThumbprint ?? "")?.[0];
   const waiting = sites.filter(awaitsCertificate);
   const hasTls = pems.length + waiting.length > 0 || routes.some(({ isPlain }) => !isPlain);
+  const compresses = set.rules?.some((each) => each.compresses) ?? false;
   const config = [
     ...headLines(facts, trusted.length > 0),
     ...section("frontend sites", [
@@ -75,6 +77,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       `maxconn ${facts.connectionsMax}`,
       "tcp-request connection expect-proxy layer4 if { src -f balancers.list }",
       ...siteLines({ thumbprint, hasTrusted: trusted.length > 0 }),
+      ...(compresses ? compressingLines : []),
       ...(filtersUploads(facts) ? ["use_backend uploads if !METH_GET"] : []),
       "default_backend hop",
     ]),
@@ -84,7 +87,12 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     ...section("frontend routes", [
       `${innerBind(facts, hopFile)} ${onThreads(facts)}`,
       `${innerBind(facts, checkerFile)} ${onThreads(facts, String(facts.threads + 1))} name ${checker}`,
-      ...routingLines({ ...parts, hasCanaries: routes.some(({ canary }) => canary), hasPasswords: hasPasswords(set) }),
+      ...routingLines({
+        ...parts,
+        request: [...parts.request, ...(compresses ? offerRules : [])],
+        hasCanaries: routes.some(({ canary }) => canary),
+        hasPasswords: hasPasswords(set),
+      }),
     ]),
     ...parts.sections,
     ...[...new Map(routes.flatMap((route) => backendsOf(route, rules.get(route.serviceId), facts)))].flatMap(

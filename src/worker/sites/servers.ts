@@ -2,6 +2,7 @@
 
 import type { ProxyRoute, ProxyRules } from "../../gen/skep/v1/sites.js";
 import { canaryBackend, fallbackServer, stableBackend } from "./backends.js";
+import { markingLines } from "./compression.js";
 import { grpcErrorLines } from "./grpc-errors.js";
 import { stickyLines } from "./live.js";
 import { timingLines } from "./timing.js";
@@ -33,13 +34,6 @@ const grpcLines = [
   `http-response set-status 204 if { status 200 } ${isGrpcStatus}`,
 ];
 
-/** Each type is a prefix. Event streams and lines of JSON are left out, because a compression may hold their end back. */
-const compressionLines = [
-  "compression algo gzip",
-  "compression type text/html text/css text/plain text/javascript text/xml text/csv image/svg+xml",
-  "compression type application/json application/javascript application/xml application/rss+xml application/wasm",
-];
-
 type Backend = readonly [name: string, lines: readonly string[]];
 
 export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, facts: ServerFacts): readonly Backend[] {
@@ -49,7 +43,7 @@ export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, fac
   // is the SNI, also without TLS.
   const poolName = `${facts.version >= 300 ? "pool-conn-name" : "sni"} date(0,ms),div(${reuseMs})`;
   const common = (port: number): readonly string[] => [
-    ...(route.isH2c ? grpcLines : rules?.compresses ? compressionLines : []),
+    ...(route.isH2c ? grpcLines : rules?.compresses ? markingLines(facts.version) : []),
     ...(rules?.isSticky ? [...stickyLines(route.serviceId, port), server("chosen", "+0", `weight 0 ${once}`)] : []),
     `use-server reused if { be_sess_rate gt ${facts.reuseRate ?? reuseRequestsPerSecond} }`,
     server("reused", port, `weight 0 pool-purge-delay 100ms ${poolName}`),

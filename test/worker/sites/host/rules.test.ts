@@ -1,7 +1,10 @@
 // The real HAProxy with headers, maintenance, sticky sessions, compression, stripped paths and the access log.
 
 import { once } from "node:events";
-import { get as httpGet } from "node:http";
+import { get as httpGet, type RequestListener } from "node:http";
+import { connect } from "node:http2";
+import { buffer } from "node:stream/consumers";
+import { constants, createGunzip, gunzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { parseAccessLine } from "../../../../src/model/index.js";
 import type { Proxy } from "../../../../src/worker/sites/proxy.js";
@@ -109,8 +112,9 @@ describe(...needs(["haproxy"], "the rules of a site"), () => {
   test("compress text, and pass each event of a stream at once", async () => {
     const { serve, get, httpPort } = await startProxy();
     const { port } = await startTask("", ({ url = "" }, response) => {
-      response.setHeader("content-type", `${url.slice(1)}; charset=utf-8`).write("data: a\n\n");
-      if (!url.endsWith("stream")) response.end();
+      response.setHeader("content-type", `${url.slice(1)}; charset=utf-8`);
+      if (url.endsWith("stream")) response.write("data: a\n\n");
+      else response.end("data: a\n\n");
     });
     const sites = [site("a.test", [route(port)]), site("b.test", [route(port, { serviceId: "other" })])];
     await serve(sites, { rules: [rulesOf("web", { compresses: true })] });
@@ -129,6 +133,68 @@ describe(...needs(["haproxy"], "the rules of a site"), () => {
     const [events] = await once(sent, "response");
     expect(String(await once(events, "data"))).toBe("data: a\n\n");
     events.destroy();
+  });
+
+  async function startCompressing(answer: RequestListener) {
+    const [started, { port }] = await Promise.all([startProxy(), startTask("", answer)]);
+    const sites = [site("a.test", [route(port), route(port, { path: "/tls", isPlain: false })])];
+    await started.serve(sites, { rules: [rulesOf("web", { compresses: true })] });
+    return started;
+  }
+  const gzip = { "accept-encoding": "gzip" };
+
+  test.each(["application/jsonl", "application/json", "text/plain"])(
+    "hold back no streamed line of %s",
+    async (type) => {
+      const { httpPort } = await startCompressing((_, response) =>
+        response.setHeader("content-type", type).write('{"a":1}\n'),
+      );
+      const [answer] = await once(
+        httpGet(`http://127.0.0.1:${httpPort}`, { headers: { ...gzip, host: "a.test" } }),
+        "response",
+      );
+      let seen = "";
+      const lines = answer.headers["content-encoding"] ? answer.pipe(createGunzip()) : answer;
+      lines.on("data", (data: Buffer) => (seen += String(data))).on("error", () => undefined);
+      await expect.poll(() => seen, { timeout: 10_000 }).toBe('{"a":1}\n');
+      expect(answer.headers["content-type"]).toBe(type);
+      answer.destroy();
+    },
+  );
+
+  test.each([2_000, 200_000])(
+    "let an HTTP/2 client notice that a compressed answer of %i bytes was cut",
+    async (bytes) => {
+      const { httpsPort } = await startCompressing(({ url }, response) => {
+        response.writeHead(200, { "content-type": "text/csv", "content-length": bytes });
+        if (url === "/tls/whole") response.end("a".repeat(bytes));
+        else response.write("a".repeat(bytes / 2), () => setTimeout(() => response.destroy(), 200));
+      });
+      const session = connect(`https://127.0.0.1:${httpsPort}`, { servername: "a.test", rejectUnauthorized: false });
+      session.on("error", () => undefined);
+      /** Returns the length of an answer that looks like a success. */
+      const download = async (path: string) => {
+        const stream = session.request({ ":path": path, ":authority": "a.test", ...gzip });
+        const [headers] = await once(stream, "response");
+        const body = await buffer(stream).catch(() => undefined);
+        if (headers[":status"] !== 200 || body === undefined || stream.rstCode) return "failed";
+        return (headers["content-encoding"] ? gunzipSync(body, { finishFlush: constants.Z_SYNC_FLUSH }) : body).length;
+      };
+      expect([await download("/tls/whole"), await download("/tls/cut")]).toEqual([bytes, "failed"]);
+      session.destroy();
+    },
+  );
+
+  test.each(['"1"', 'W/"1"'])("give the task its own ETag %s back after a compression", async (etag) => {
+    const { get } = await startCompressing(({ headers }, response) => {
+      const status = headers["if-none-match"] === etag ? 304 : (headers["if-match"] ?? etag) === etag ? 200 : 412;
+      response.writeHead(status, { etag, "content-type": "text/html" }).end("a");
+    });
+    const { etag: seen = "", "content-encoding": encoding } = (await get("a.test", "/", { headers: gzip })).headers;
+    const put = await get("a.test", "/", { method: "PUT", headers: { ...gzip, "if-match": seen } });
+    const again = await get("a.test", "/", { headers: { ...gzip, "if-none-match": seen } });
+    expect([encoding, put.status, again.status, again.headers.etag]).toEqual(["gzip", 200, 304, seen]);
+    expect((await get("a.test")).headers).toMatchObject({ etag, "content-type": "text/html" });
   });
 
   test("keep a client on its task while others come, and move it when its task goes", async () => {
