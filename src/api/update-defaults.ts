@@ -2,8 +2,10 @@
 // makes that CLI send all of Docker's defaults. If the spec has settings, the CLI changes only the flag's field.
 
 import { millis } from "../base/index.js";
+import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateConfig, UpdateFailureAction, UpdateOrder } from "../gen/skep/v1/specs.js";
-import { httpRoutes, stackOf } from "../model/index.js";
+import { revisionId, type View } from "../manager/control/index.js";
+import { effectiveUpdateConfig, httpRoutes, stackOf } from "../model/index.js";
 import type { ApiRequest } from "./http.js";
 
 /** They have the same effect as no settings. */
@@ -40,4 +42,18 @@ export function lostDefaultsWarning(request: ApiRequest, spec: ServiceSpec, stor
   ];
   if (flags.length === 0) return undefined;
   return `A bad update can take this site down: with any --update-… flag, Docker's CLI also sends its own defaults. Unless you chose them, run 'docker service update ${flags.join(" ")} ${spec.annotations?.name}'.`;
+}
+
+/**
+ * Shows a rollback that only Skep's default has caused as a pause, which Docker's default would have caused. Docker's
+ * CLI watches this state after an update, and exits with 0 after a rollback.
+ */
+export function withRollbackAsPause(view: View, service: Service): Service {
+  const { updateStatus: status, rolledBack, previousRevision = service.revision } = service;
+  const isRollback = status?.state === UpdateState.ROLLBACK_STARTED || status?.state === UpdateState.ROLLBACK_COMPLETED;
+  const failed = view.table("revision").get(revisionId(service.id, previousRevision))?.spec;
+  if (!isRollback || !rolledBack?.isAutomatic || !failed || !effectiveUpdateConfig(failed, false).isDefaultAction)
+    return service;
+  const message = "the update failed, and Skep rolls the site back to its last working version";
+  return { ...service, updateStatus: { ...status, state: UpdateState.PAUSED, message } };
 }

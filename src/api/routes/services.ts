@@ -52,7 +52,13 @@ import type { RowJsonCache } from "../rows.js";
 import { deploySinceOf, noteListing } from "../stack-deploys.js";
 import { invalid } from "../texts.js";
 import { refuseTopLevelChange } from "../top-level-networks.js";
-import { isDockerCli, lostDefaultsWarning, withBlankSettings, withoutBlankSettings } from "../update-defaults.js";
+import {
+  isDockerCli,
+  lostDefaultsWarning,
+  withBlankSettings,
+  withoutBlankSettings,
+  withRollbackAsPause,
+} from "../update-defaults.js";
 import { boundFolderWarnings } from "../volumes/bound-folders.js";
 import { judgeService } from "../volumes/judge.js";
 import { removedVolumeWarnings } from "../volumes/removed-volumes.js";
@@ -142,7 +148,9 @@ function inspect(call: LeaderCall): ApiResponse {
   const service = findService(control.view, id);
   const rows = rowsFor(call, service);
   if (!withDefaults && isDockerCli(call.request) && specOf(control.view, service).sites)
-    return objectResponse(rows.serviceWithDefaults(control.view, service, withBlankSettings));
+    return objectResponse(
+      rows.serviceWithDefaults(control.view, withRollbackAsPause(control.view, service), withBlankSettings),
+    );
   return objectResponse(
     withDefaults ? rows.serviceWithDefaults(control.view, service) : rows.service(control.view, service),
   );

@@ -75,7 +75,7 @@ export function clientsOf(cluster: SimCluster) {
     }
     return accepted;
   };
-  return { skep, deploy, deployWithDocker };
+  return { skep, deploy, deployWithDocker, askAsDocker: ask };
 }
 
 /** Finds the route and the rules as the proxy does. A test with the real HAProxy compares the two. */
