@@ -1,8 +1,10 @@
 // The rules of a service's sites, joined from its labels and its config.
 
+import { millis } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ProxyRules } from "../../gen/skep/v1/sites.js";
 import {
+  holdSeconds,
   httpCompress,
   httpHeaders,
   httpLog,
@@ -15,14 +17,18 @@ import {
   payloadName,
   replicasOf,
 } from "../../model/index.js";
-import { specOf } from "../joins.js";
+import { revisionOf, specOf } from "../joins.js";
 import { nameKey } from "../schema.js";
 import type { View } from "../view.js";
 
 /** The guards belong to the routes, and are left out. */
 export function siteRulesOf(view: View, service: Service): ProxyRules {
   const spec = specOf(view, service);
+  // A script may scale a site down for a moment. A page of its own shows that the user wants no wait.
+  const holds = replicasOf(spec) === 0 && !isStopped(service) && !spec.sites?.page;
+  const scaledMs = millis(revisionOf(view, service.id, service.revision).meta?.createdAt);
   return {
+    ...(holds && { holdsUntil: Math.ceil(scaledMs / 1000) + holdSeconds }),
     serviceId: service.id,
     allowed: [],
     headers: httpHeaders.of(spec) ?? "",

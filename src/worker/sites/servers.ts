@@ -5,6 +5,7 @@ import { canaryBackend, fallbackServer, stableBackend } from "./backends.js";
 import { markingLines } from "./compression.js";
 import { grpcErrorLines } from "./grpc-errors.js";
 import { stickyLines } from "./live.js";
+import { heldPageLine } from "./rules/maintenance.js";
 import { timingLines } from "./timing.js";
 
 export interface ServerFacts {
@@ -44,6 +45,7 @@ export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, fac
   const poolName = `${facts.version >= 300 ? "pool-conn-name" : "sni"} date(0,ms),div(${reuseMs})`;
   const common = (port: number): readonly string[] => [
     ...(route.isH2c ? grpcLines : rules?.compresses ? markingLines(facts.version) : []),
+    ...(rules?.isStopped ? [heldPageLine] : []),
     ...(rules?.isSticky ? [...stickyLines(route.serviceId, port), server("chosen", "+0", `weight 0 ${once}`)] : []),
     `use-server reused if { be_sess_rate gt ${facts.reuseRate ?? reuseRequestsPerSecond} }`,
     server("reused", port, `weight 0 pool-purge-delay 100ms ${poolName}`),

@@ -27,3 +27,15 @@ test.each([
     UpdateStatus: { State: "rollback_completed" },
   });
 });
+
+test("a site that is scaled to 0 holds requests for 90 s, unless it has a page of its own", async () => {
+  const { cluster, skep } = await start();
+  const heldSeconds = () => (cluster.hosts[0]?.proxy.served?.rules?.[0]?.holdsUntil ?? 0) - cluster.clock.now() / 1000;
+  await skep("service scale -d web=0");
+  await cluster.advance(1_000);
+  expect(heldSeconds()).toBeCloseTo(90, -1);
+  await skep("config create page -", { stdin: "<p>Soon" });
+  await skep("service update -d --http-maintenance-page page web");
+  await cluster.advance(1_000);
+  expect(heldSeconds()).toBeLessThan(0);
+});

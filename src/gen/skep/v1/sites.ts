@@ -59,6 +59,8 @@ export interface ProxyRules {
   readonly compresses: boolean;
   readonly stripsPath: boolean;
   readonly isUnlogged: boolean;
+  /** With `is_stopped`: a request that comes before this time waits for a task first. Seconds since 1970. */
+  readonly holdsUntil?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -435,6 +437,7 @@ function createBaseProxyRules(): ProxyRules {
     compresses: false,
     stripsPath: false,
     isUnlogged: false,
+    holdsUntil: undefined,
   };
 }
 
@@ -469,6 +472,9 @@ export const ProxyRules = {
     }
     if (message.isUnlogged !== false) {
       writer.uint32(80).bool(message.isUnlogged);
+    }
+    if (message.holdsUntil !== undefined) {
+      writer.uint32(88).uint64(message.holdsUntil);
     }
     writeUnknown(message, writer);
     return writer;
@@ -551,6 +557,13 @@ export const ProxyRules = {
 
           message.isUnlogged = reader.bool();
           continue;
+        case 11:
+          if (tag !== 88) {
+            break;
+          }
+
+          message.holdsUntil = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -576,6 +589,7 @@ export const ProxyRules = {
     message.compresses = object.compresses ?? false;
     message.stripsPath = object.stripsPath ?? false;
     message.isUnlogged = object.isUnlogged ?? false;
+    message.holdsUntil = object.holdsUntil ?? undefined;
     return message;
   },
 };

@@ -13,16 +13,25 @@ const defaultPage = `<!doctype html>
 <h1>Down for maintenance</h1>
 <p>Please try again in a few minutes.</p>`;
 
+const pageAnswer = (file: string): string =>
+  `status 503 content-type "text/html; charset=utf-8" file ${file} hdr retry-after ${retrySeconds} hdr cache-control no-store`;
+
+/** A line of the backend of a stopped service. A request that has waited in vain gets the page too. */
+export const heldPageLine = `http-error ${pageAnswer("page.html")}`;
+
 export function maintenancePart(ruled: RuledSites): RulePart {
   const sites = ruled.sites.filter(({ isInMaintenance }) => isInMaintenance);
   const stopped = servicesWith(ruled, ({ isStopped }) => isStopped);
   if (sites.length + stopped.length === 0) return {};
   const pages = [...ruled.rules.values()].filter(({ page }) => page !== "");
-  const answer = (file: string): string =>
-    `return status 503 content-type "text/html; charset=utf-8" file ${file} hdr retry-after ${retrySeconds} hdr cache-control no-store if ${has("closed")}`;
+  const answer = (file: string): string => `return ${pageAnswer(file)} if ${has("closed")}`;
   return {
     request: [
-      `set-var(txn.closed) bool(1) if { var(txn.site) -m str -f maintenance.list } || ${isServiceIn("stopped.list")}`,
+      `set-var(txn.closed) bool(1) if ${isServiceIn("stopped.list")}`,
+      ...[...ruled.rules.values()].flatMap(({ serviceId, holdsUntil }) =>
+        holdsUntil ? `unset-var(txn.closed) if ${isService(serviceId)} { date -m int lt ${holdsUntil} }` : [],
+      ),
+      "set-var(txn.closed) bool(1) if { var(txn.site) -m str -f maintenance.list }",
       ...pages.map(({ serviceId }) => `${answer(`page-${serviceId}.html`)} ${isService(serviceId)}`),
       answer("page.html"),
     ],

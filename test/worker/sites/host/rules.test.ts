@@ -10,7 +10,7 @@ import { parseAccessLine } from "../../../../src/model/index.js";
 import type { Proxy } from "../../../../src/worker/sites/proxy.js";
 import { needs } from "../../../support/programs.js";
 import { login, route, rulesOf, site, users } from "../support.js";
-import { never, startProxy, startTask } from "./support.js";
+import { freePorts, never, startProxy, startTask } from "./support.js";
 
 const hostile = String.raw`%[env(PATH)] %ci $PATH "a" 'b' \r\n # if { x }`;
 
@@ -83,6 +83,19 @@ describe(...needs(["haproxy"], "the rules of a site"), () => {
     expect((await get("a.test", "/.well-known/acme-challenge/a")).body).toBe("a.thumb");
     expect(await proxy.takeRequests()).toEqual([]);
     expect((await get("b.test")).body).toBe("web");
+  });
+
+  test("hold a request for a service that has just been scaled to 0, and show the page later", async () => {
+    const [{ serve, get }, [port = 0]] = await Promise.all([startProxy(), freePorts(1)]);
+    const now = Math.floor(Date.now() / 1000);
+    const rules = Object.entries({ web: now + 3_600, long: now - 1 }).map(([id, holdsUntil]) =>
+      rulesOf(id, { isStopped: true, holdsUntil }),
+    );
+    await serve([site("a.test", [route(port), route(port, { path: "/long", serviceId: "long" })])], { rules });
+    const held = get("a.test");
+    expect(await get("a.test", "/long")).toMatchObject({ status: 503, body: expect.stringContaining("maintenance") });
+    await startTask("web", undefined, port);
+    expect((await held).body).toBe("web");
   });
 
   test("strip only the route's path", async () => {
