@@ -101,7 +101,7 @@ export * from "./sites/routes.js";
 export * from "./sites/rules.js";
 export * from "./sites/sealed.js";
 export * from "./sites/sites.js";
-export { misplacedTraefikLabels, pinnedConnectionsHint } from "./sites/traefik.js";
+export { misplacedTraefikLabels, pinnedConnectionsHint, traefikProtectionFault } from "./sites/traefik.js";
 export {
   drainingSuffix,
   drainMsOf,

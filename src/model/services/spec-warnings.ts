@@ -6,7 +6,7 @@ import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import { labelWarnings } from "../labels/index.js";
 import { httpRoutes } from "../labels/sites.js";
 import { holdSeconds } from "../sites/closed-routes.js";
-import { misplacedTraefikLabels, traefikWarning } from "../sites/traefik.js";
+import { foreignMiddlewareWarning, misplacedTraefikLabels, traefikWarning } from "../sites/traefik.js";
 import { dataLabel, dataName, keepsReplicasTogether, localDataOf, withPin, withReplicas } from "../volumes/data.js";
 import { dataWriters, singleWriterDataOf } from "../volumes/uses.js";
 import { canaryWarning } from "./canary.js";
@@ -26,6 +26,7 @@ export function specWarnings(spec: ServiceSpec, history: SpecHistory = {}): read
     traefikWarning(spec),
     misplacedTraefikLabels(spec),
     ...(history.mayOverlap ? [] : [stopFirstWarning(spec), slowHealthcheckWarning(spec)]),
+    foreignMiddlewareWarning(spec, history.before),
     separateDataWarning(withPin(spec, history.before), history),
     canaryWarning(spec),
   ].filter((warning) => warning !== undefined);

@@ -1,9 +1,14 @@
-// Traefik asks for the addresses of a service's tasks only every 15 s. Until then it sends requests to tasks that an
-// update has stopped.
+// What the labels of Traefik mean for a service. Traefik asks for the addresses of a service's tasks only every 15 s.
+// Until then it sends requests to tasks that an update has stopped.
 
+import { truncate } from "../../base/index.js";
 import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { httpRoutes } from "../labels/sites.js";
 import { isJob } from "../services/policy.js";
 import { drainMsOf } from "../tasks/connection-draining.js";
+import { siteGuards } from "./protection.js";
+
+type Labels = Readonly<Record<string, string>>;
 
 /** Traefik's default `refreshSeconds`. */
 const pollMs = 15_000;
@@ -37,6 +42,43 @@ export function misplacedTraefikLabels({ annotations, task }: ServiceSpec): stri
     );
   if (first === undefined) return undefined;
   return `The containers of ${annotations?.name} have traefik.* labels, but in a swarm Traefik reads only the service's labels. Move them to deploy.labels, or use --label.`;
+}
+
+/** The middlewares that keep visitors out, each with the guards that can take its place. */
+const protecting = [
+  { kinds: ["basicauth", "digestauth"], guards: ["password"] },
+  { kinds: ["ipallowlist", "ipwhitelist"], guards: ["allow"] },
+  { kinds: ["forwardauth"], guards: ["password", "allow"] },
+] as const;
+
+/** Says why a service with these labels must not get its first route. Skep's proxy would ignore Traefik's protection. */
+export function traefikProtectionFault(labels: Labels = {}, containerLabels: Labels = {}): string | undefined {
+  const keys = [...Object.keys(labels), ...Object.keys(containerLabels)];
+  for (const { kinds, guards } of protecting) {
+    const pattern = new RegExp(String.raw`^traefik\.http\.middlewares\.[^.]{1,100}\.(${kinds.join("|")})(?=\.|$)`, "i");
+    const [found] = keys.flatMap((key) => pattern.exec(key)?.[0] ?? []);
+    const fitting = siteGuards.filter(({ key }) => guards.some((each) => each === key));
+    if (found === undefined || fitting.some(({ label }) => labels[label.name] !== undefined)) continue;
+    const names = fitting.map(({ label }) => label.name).join(" or ");
+    const opening = fitting.slice(-1).map(({ label, open }) => `${label.name}=${open}`);
+    return `the site would be public, because Skep's proxy ignores the label ${found}: set ${names}, or open the site with ${opening.join()}`;
+  }
+  return undefined;
+}
+
+/** Warns of a first route whose router uses a middleware from elsewhere. Only Traefik knows what that middleware does. */
+export function foreignMiddlewareWarning(spec: ServiceSpec, before: ServiceSpec | undefined): string | undefined {
+  const isNew = httpRoutes.textIn(spec) !== undefined && !(before && httpRoutes.textIn(before));
+  if (!isNew || siteGuards.some(({ label }) => label.textIn(spec) !== undefined)) return undefined;
+  const labels = [...labelsOf(spec)];
+  const isOwn = (name: string): boolean =>
+    labels.some(([key]) => key.startsWith(`traefik.http.middlewares.${name.toLowerCase().split("@")[0]}.`));
+  const [foreign] = labels
+    .flatMap(([key, value]) => (/^traefik\.http\.routers\.[^.]+\.middlewares$/.test(key) ? value.split(",") : []))
+    .map((name) => name.trim())
+    .filter((name) => name !== "" && !isOwn(name));
+  if (foreign === undefined) return undefined;
+  return `Skep's proxy ignores Traefik's middleware ${JSON.stringify(truncate(foreign, 64))}. If it kept visitors out of ${spec.annotations?.name}, set skep.http.password or skep.http.allow.`;
 }
 
 /** The likely reason why a new task gets no requests, as a sentence. */

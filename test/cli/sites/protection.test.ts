@@ -214,6 +214,39 @@ test("the maintenance page outlives a new name and a removal", async () => {
   expect(cluster.store.table("protection").size).toBe(0);
 });
 
+describe("a service that leaves Traefik", () => {
+  const middleware = (kind: string) => ({ [`traefik.http.middlewares.in.${kind}`]: "a" });
+
+  test.each([
+    ["basicAuth.users", office, noPassword],
+    ["ipallowlist.sourcerange", password, office],
+    ["forwardauth.address", {}, office],
+  ])("is refused with %s and %j, until it has %j", async (kind, wrong, right) => {
+    const { deploy } = await start();
+    const { exit, out } = await deploy({ web: { ...web, labels: { ...middleware(kind), ...wrong } } });
+    expect([exit, out]).toEqual([1, expect.stringContaining("the site would be public")]);
+    expect(await deploy({ web: { ...web, labels: { ...middleware(kind), ...right } } }, "-d")).toMatchObject({
+      exit: 0,
+    });
+  });
+
+  test("is refused before the deploy removes Traefik", async () => {
+    const { skep, deploy } = await start();
+    await skep(`${create} shop_traefik -l com.docker.stack.namespace=shop -p 80:80 a`);
+    const file = { web: { ...web, labels: middleware("basicauth.users") } };
+    expect((await deploy(file, "--prune")).out).toContain("the site would be public");
+    expect((await skep("service ls --format {{.Name}}")).out).toBe("shop_traefik\n");
+  });
+
+  test("gets a warning for a middleware that is defined elsewhere", async () => {
+    const { deploy } = await start();
+    const labels = { "traefik.http.routers.web.middlewares": "in, staff@file", ...middleware("compress") };
+    expect((await deploy({ web: { ...web, labels } }, "-d")).out).toContain(
+      `ignores Traefik's middleware "staff@file"`,
+    );
+  });
+});
+
 /** Lets a test write rows in control's next transaction. */
 function writer() {
   const writes: ((tx: Transaction) => void)[] = [];

@@ -14,6 +14,7 @@ import {
   proxyPorts,
   sitePayloads,
   stackIn,
+  traefikProtectionFault,
 } from "../../../model/index.js";
 import { CliError } from "../../errors.js";
 import type { ResourceChanges } from "./resources.js";
@@ -72,7 +73,7 @@ function changeOf({ payloads }: ResourceChanges, kind: PayloadKind, text: string
 }
 
 function routeTrial(
-  { Name, Labels }: ServiceSpec,
+  { Name, Labels, TaskTemplate }: ServiceSpec,
   present: ServiceSpec | undefined,
   changes: ResourceChanges,
   freed: ReadonlyMap<string, string>,
@@ -83,6 +84,9 @@ function routeTrial(
   const after = [...new Set(holders)].filter((name) => name !== Name);
   const without = (pattern: RegExp) => Object.fromEntries(Object.entries(labels).filter(([key]) => !pattern.test(key)));
   if (after.length > 0) {
+    // Otherwise the leader would refuse the site only when the old proxy is gone.
+    const fault = traefikProtectionFault(labels, TaskTemplate.ContainerSpec?.Labels ?? {});
+    if (fault) throw new CliError(`service ${Name}: ${fault}`);
     const pending = after.map((name) => `the ports of its sites come from ${name}`);
     return { labels: without(/^skep\.(http|canary|autoscale)\b/), pending, after };
   }

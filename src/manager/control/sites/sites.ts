@@ -31,6 +31,7 @@ import {
   sitePayloads,
   siteRuleLabels,
   stackOf,
+  traefikProtectionFault,
   validateLabels,
   withoutUnsetMarks,
 } from "../../../model/index.js";
@@ -71,6 +72,10 @@ export function withCheckedEndpoint(
       // A fault that the stored spec has too is no excuse once the labels have effect.
       validateLabels(spec, stored?.sites ? stored : undefined, [...httpLabels, ...siteRuleLabels]);
       checkEndpoint(view, serviceId, spec);
+      // The spec of a rollback has had its sites before.
+      const isFirst = stored?.sites === undefined && asked.sites === undefined;
+      const fault = isFirst && traefikProtectionFault(spec.annotations?.labels, spec.task?.container?.labels);
+      if (fault) throw rpcError("FailedPrecondition", fault);
       if (spec.sites.certificate !== stored?.sites?.certificate) checkCertificate(view, spec, nowMs);
       return spec;
     } catch (error) {
