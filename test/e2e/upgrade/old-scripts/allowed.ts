@@ -24,4 +24,44 @@ export const allowed: readonly Allowed[] = [
     wrongResult: "A new task started without the files that the task before it had written to its image's VOLUME.",
     covers: ({ step, is }) => step.kind === "data" && step.line.endsWith(" /uploads/upload") && is.code === 0,
   },
+  {
+    wrongResult: "A service that was added for a path below a password made that path public.",
+    covers: ({ step, was, earlier }) =>
+      step.line.endsWith(".test/api/") && was.code === 0 && hadPassword(earlier, "web") && hadEdit(earlier, "path"),
+  },
+  {
+    wrongResult: "A forced rollback took the password from a site, and a removed /admin became public below `none`.",
+    covers: ({ step, was, earlier }) =>
+      step.kind === "request" &&
+      was.code === 0 &&
+      (step.line.endsWith("/admin/") ? hadPassword(earlier, "") : hadPassword(earlier, "web") && hadForce(earlier)),
+  },
+  {
+    wrongResult: "After a forced rollback had opened a site, a file without the password's label was accepted.",
+    covers: ({ is, earlier }) => is.stderr.includes("skep.http.password is missing") && hadForce(earlier),
+  },
+  {
+    wrongResult: "A rollback was refused because it would have opened the site. Now the password stays.",
+    covers: ({ was, is }) => is.code === 0 && /would open the site|would serve its site without/.test(was.stderr),
+  },
+  {
+    wrongResult: "A user's own label below skep.http was refused, although 0.4 had accepted it.",
+    covers: ({ was, is }) => is.code === 0 && was.stderr.includes('"skep.http.owner" is unknown'),
+  },
 ];
+
+type Earlier = Difference["earlier"];
+
+/** Whether a deploy has given a password to a service whose name begins with `name`. */
+function hadPassword(earlier: Earlier, name: string): boolean {
+  const services = earlier.flatMap(({ step }) => step.deploys?.project.services ?? []);
+  return services.some((each) => each.name.startsWith(name) && each.labels["skep.http.password"] === "users");
+}
+
+function hadEdit(earlier: Earlier, edit: string): boolean {
+  return earlier.some(({ step }) => step.deploys?.edit === edit);
+}
+
+function hadForce(earlier: Earlier): boolean {
+  return earlier.some(({ step }) => step.kind === "stack rollback" && step.line.includes("--force"));
+}
