@@ -39,6 +39,7 @@ export class SimulatedWorker {
           answer({ number, copies: [], error: "", removedMarks: [], keepsData: false, copyObstacle: "" }),
         pruneVolumes: () => {},
         countTraffic: () => undefined,
+        findImage: ({ number }, { answer }) => answer({ number, hasImage: true }),
         readAccessLog: () => {},
         transfer: () => {},
       },

@@ -314,6 +314,12 @@ export interface Operations {
   "POST /images/platforms": { query: ForStack; body: { Constraints?: string[] }; answer: { Platforms: string[] } };
   /** Gives those configs and layers that the caller must upload, by the digests of their unpacked bytes. */
   "POST /images/missing": { query: ForStack; body: { Digests: string[] }; answer: { Digests: string[] } };
+  /** Says whether the engine of a node has an image. `unknown`: a node could not tell, or may pull with the swarm's login. */
+  "POST /images/presence": {
+    query: ForStack;
+    body: { Image: string };
+    answer: { Presence: "present" | "absent" | "unknown" };
+  };
   /** Sends the next bytes of a config or layer, in gzip. The caller chooses the id. */
   "POST /uploads/{id}/input": { query: OfBlob; body: Bytes; answer: { Offset: number } };
   /** Ends an upload. Repeat the request until the answer is true. */

@@ -34,6 +34,7 @@ import {
   type ArchiveEvent,
   type Execs,
   type ImageIntake,
+  type ImagePresence,
   type LogPart,
   type LogSelector,
   type NetworkAttacher,
@@ -200,6 +201,7 @@ export interface SwarmNode {
 export interface LeaderParts {
   readonly volumes: NodeVolumes;
   readonly accessLogs: { read(query: AccessLogQuery): Promise<SiteLog> };
+  readonly nodeImages: { find(image: string): Promise<ImagePresence> };
   readonly mover: VolumeMoves;
   readonly archives: VolumeArchives;
   readonly recovery: BackupRestores;

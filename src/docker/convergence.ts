@@ -52,6 +52,8 @@ export type ConvergenceReason =
   | "unhealthy"
   /** A task does not listen on the port of its route. `Error` has the details. */
   | "port-closed"
+  /** A task with data has not become healthy for long, and goes on. `Error` has the details. */
+  | "slow-start"
   | "restarting"
   | "updating"
   /** A slot has no task that could run. */
@@ -82,6 +84,8 @@ export interface Convergence extends Verdict {
   readonly Error?: string;
   /** Only while a task keeps failing, and its next try comes too late to wait for. Its restarts continue. */
   readonly CrashLoop?: { readonly FailedAgoMs: number };
+  /** Set while a task with data works on its start. It may be upgrading the data, so nothing should stop it. */
+  readonly StartsWithData?: boolean;
   /** Why the service may not work although its tasks run, in whole sentences. */
   readonly Hints?: readonly string[];
   /** What endangers the data of the tasks, or prolongs the wait, in whole sentences. */

@@ -284,6 +284,8 @@ export interface ContainerStats {
   /** Sums of all interfaces. They are 0 in the host's network. */
   readonly rxBytes: number;
   readonly txBytes: number;
+  /** Read from and written to all disks. Absent: the engine does not count them. */
+  readonly diskBytes?: number;
 }
 
 export interface PullProgress {

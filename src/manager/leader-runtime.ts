@@ -19,7 +19,7 @@ import {
   SharedFolderWatcher,
   VersionReaper,
 } from "./control/index.js";
-import { Dispatcher, taskAssignment } from "./dispatcher/index.js";
+import { Dispatcher, findOnNodes, taskAssignment } from "./dispatcher/index.js";
 import { ExecBroker, OneOffReaper } from "./exec/index.js";
 import type { ManagerFiles, ManagerHost } from "./host-modules.js";
 import { ImageKeeper, type ImageReplica, Intake } from "./images/index.js";
@@ -67,6 +67,7 @@ export class LeaderRuntime {
   readonly dispatcher: Dispatcher;
   readonly volumes: NodeVolumes;
   readonly accessLogs: AccessLogs;
+  readonly nodeImages: { find(image: string): ReturnType<typeof findOnNodes> };
   readonly ca: Ca;
   readonly members: Members;
   readonly logs: LogBroker;
@@ -97,6 +98,7 @@ export class LeaderRuntime {
     this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...agentSources, usageReported, disksReported });
     this.volumes = this.dispatcher.volumes;
     const proxies = this.dispatcher.sites;
+    this.nodeImages = { find: (image) => findOnNodes(modules.store, this.dispatcher.calls, image) };
     this.accessLogs = new AccessLogs(this.dispatcher.calls, proxies);
     this.transfers = new TransferJobs({ ...modules, calls: this.dispatcher.calls });
     this.copier = new Copier({ ...modules, jobs: this.transfers });

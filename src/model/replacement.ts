@@ -2,18 +2,9 @@
 // in manager/orchestrator/replacement/rules.ts.
 
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
-import { isOnNode, isReady, isWanted } from "./tasks/task.js";
+import { isLive, isOnNode, isReady, isWanted, stateOf } from "./tasks/task.js";
 
-export type ReplacementCause =
-  | "canary"
-  | "outage"
-  | "fallback"
-  | "move"
-  | "drain"
-  | "rebalance"
-  | "addresses"
-  | "update"
-  | "restart";
+export type ReplacementCause = "canary" | "outage" | "fallback" | "move" | "drain" | "rebalance" | "update" | "restart";
 
 export interface Replacement {
   /** The id of the old task. Its row may be gone. */
@@ -67,6 +58,18 @@ export function isRunning(task: Task): boolean {
   return isReady(task) && roleOf(task) !== "stranded";
 }
 
+/** Whether the task runs on, and stops once a delayed candidate among `slot` is prepared. */
+export function isGivingWay(task: Task, slot: Iterable<Task>): boolean {
+  if (!isServing(task)) return false;
+  for (const other of slot) if (other.desiredState === TaskState.READY && isLive(other)) return true;
+  return false;
+}
+
+/** Whether the task is a replica that runs and is meant to. It may be unhealthy. */
+export function isServing(task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING && task.desiredState === TaskState.RUNNING && roleOf(task) === "replica";
+}
+
 /** Undefined for the first task of a slot. */
 export function replacementOf(task: Task): Replacement | undefined {
   const cause = causeOf(task);
@@ -91,7 +94,8 @@ export function asReplacement(row: Task, replacement: Replacement): Task {
 }
 
 function causeOf(task: Task): ReplacementCause | undefined {
-  return (task.replacement?.cause as ReplacementCause | undefined) ?? inferredCause(task);
+  const stored = task.replacement?.cause as ReplacementCause | "addresses" | undefined;
+  return stored === "addresses" ? "update" : (stored ?? inferredCause(task));
 }
 
 /**
@@ -102,6 +106,5 @@ function inferredCause(task: Task): ReplacementCause | undefined {
   if (task.isCanary) return "canary";
   if (task.targetNodeId !== undefined) return "rebalance";
   if (!task.restart?.replaces) return undefined;
-  if (task.restart.backoffMs > 0) return "restart";
-  return task.desiredState === TaskState.READY ? "addresses" : "update";
+  return task.restart.backoffMs > 0 ? "restart" : "update";
 }

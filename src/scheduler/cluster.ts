@@ -7,13 +7,14 @@ import {
   deepEqual,
   hasLocalMounts,
   hasStaging,
+  isGivingWay,
   isOnNode,
   isTerminal,
   isWanted,
   stateOf,
   statusAtMs,
 } from "../model/index.js";
-import { type RowChange, revisionId, taskSpecOf, type View } from "../store/index.js";
+import { type RowChange, revisionId, servingTaskBeside, slotKeyOf, taskSpecOf, type View } from "../store/index.js";
 import { homesOf } from "./affinity/census.js";
 import { RuleIndex } from "./affinity/rule-index.js";
 import { failureTtlMs } from "./decide/failures.js";
@@ -221,6 +222,9 @@ export class ClusterState {
       this.#recordFailure(row);
     if (row === undefined && previous !== undefined) this.reservations.noteRemoved(previous);
     this.#syncTask(id);
+    const delayed = [row, previous].find((task) => task?.desiredState === TaskState.READY);
+    const old = delayed && servingTaskBeside(this.#view, delayed);
+    if (old) this.#syncPlacement(old.id, old);
   }
 
   /** Updates what is known of one task from its row. */
@@ -243,9 +247,11 @@ export class ClusterState {
     const known = before?.occupants.get(taskId);
     if (task !== undefined && info !== undefined) {
       const isActive = isWanted(task);
-      if (before === info && known?.isActive === isActive) return;
+      const givesWay = isGivingWay(task, this.#view.table("task").by("slot", slotKeyOf(task)));
+      if (before === info && known?.isActive === isActive && (known.isGivingWay ?? false) === givesWay) return;
       const { serviceId, assignedGeneric: generic } = task;
-      this.nodes.occupy(info, { taskId, serviceId, needs: this.#requirementsOf(task).needs, generic, isActive });
+      const { needs } = this.#requirementsOf(task);
+      this.nodes.occupy(info, { taskId, serviceId, needs, generic, isActive, isGivingWay: givesWay });
       if (before === info) this.freed.add(info);
     } else if (before !== undefined) {
       this.nodes.vacate(taskId);

@@ -41,6 +41,8 @@ export const firstLevels = {
   eraseVolumes: 5,
   sentFiles: 6,
   takeOverVolumes: 6,
+  pullForSuccessors: 6,
+  findImages: 6,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

@@ -58,6 +58,7 @@ export {
   predecessorOf,
   revisionOf,
   scaledSpecOf,
+  servingTaskBeside,
   specOf,
   taskSpecOf,
 } from "./joins.js";
@@ -83,6 +84,7 @@ export * from "./sites/protection-by-labels.js";
 export { sitePayloadOf, siteRulesOf } from "./sites/rules.js";
 export { claimsOfRevision, type ServiceClaim, type Site, sitesOf } from "./sites/sites.js";
 export { Store, type Writer } from "./store.js";
+export { lacksNode, type PullState, pullingNodeFor, pullStateOf, successorToPullFor } from "./successors.js";
 export { Turns } from "./turns.js";
 export type { View } from "./view.js";
 export {

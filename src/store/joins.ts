@@ -6,6 +6,7 @@ import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import {
   autoscalingOf,
   isOnNode,
+  isServing,
   isWanted,
   nodeName,
   replacedIdOf,
@@ -13,7 +14,7 @@ import {
   withAutoscaledReplicas,
 } from "../model/index.js";
 import { mayWrite } from "./format.js";
-import { revisionId, slotKey } from "./schema.js";
+import { revisionId, slotKey, slotKeyOf } from "./schema.js";
 import type { View } from "./view.js";
 import { withKeptVolumes } from "./volumes/kept.js";
 
@@ -40,17 +41,28 @@ export function taskSpecOf(view: View, task: Task): ServiceSpec {
 }
 
 /**
- * The task that this one waits for, with the spec it was made from and its node. It is the task that this one replaces
- * or, once that row is gone, one of the same slot that still has to stop.
+ * The task that this one waits for, with the spec it was made from and its node. It is the task that still serves in
+ * the slot of a delayed task, or else the task that this one replaces. Once that row is gone, it is a task of the same
+ * slot that still has to stop.
  */
 export function predecessorOf(
   view: View,
   task: Task,
 ): { readonly task: Task; readonly taskSpec: ServiceSpec; readonly node: Node | undefined } | undefined {
-  const replaced = view.table("task").get(replacedIdOf(task)) ?? stoppingTaskInSlot(view, task);
+  const replaced =
+    (task.desiredState === TaskState.READY ? servingTaskBeside(view, task) : undefined) ??
+    view.table("task").get(replacedIdOf(task)) ??
+    stoppingTaskInSlot(view, task);
   return (
     replaced && { task: replaced, taskSpec: taskSpecOf(view, replaced), node: view.table("node").get(replaced.nodeId) }
   );
+}
+
+/** The other task of the slot that runs and is meant to. */
+export function servingTaskBeside(view: View, task: Task): Task | undefined {
+  for (const other of view.table("task").by("slot", slotKeyOf(task)))
+    if (other.id !== task.id && isServing(other)) return other;
+  return undefined;
 }
 
 /**

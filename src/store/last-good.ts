@@ -24,6 +24,7 @@ export function lastGoodRevisionOf(view: View, service: Service): number | undef
 
 /** Whether the task runs, ran until a drain or a reboot ended it, or crashed only after a long time. */
 function hasServed(task: Task): boolean {
+  if (task.neverStarted) return false;
   const hasRun =
     stateOf(task) === TaskState.SHUTDOWN || endedInOutage(task) || statusAtMs(task) - createdAtMs(task) > longRunMs;
   return isReady(task) || (hasRun && !task.earlierFailures && Boolean(task.status?.container?.containerId));

@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from "vitest";
 import { wallTime } from "../../src/base/index.js";
-import { type Task, UpdateState, UpdateStatus } from "../../src/gen/skep/v1/objects.js";
+import { type Task, TaskWait, UpdateState, UpdateStatus, WaitStage } from "../../src/gen/skep/v1/objects.js";
 import { NodeAvailability, UpdateOrder } from "../../src/gen/skep/v1/specs.js";
 import { freshRecord } from "../../src/manager/orchestrator/restart/policy.js";
 import { supervise } from "../../src/manager/orchestrator/restart/supervise.js";
@@ -65,9 +65,8 @@ function look(tasks: readonly Task[], options: Options = {}) {
 // R-206: A drained node's tasks are replaced without a restart delay. A paused node keeps its tasks.
 describe("R-206 a task stops at once", () => {
   test.each<[string, Task, ServiceOptions["spec"] | undefined, string]>([
-    ["a stop-first task", old, {}, "t1 SHUTDOWN + create 1 READY r1"],
     [
-      "a start-first one that does not run",
+      "a task that does not run",
       task("t1", minute, { nodeId: "n1", state: "PREPARING" }),
       undefined,
       "t1 SHUTDOWN + create 1 READY r1",
@@ -84,7 +83,20 @@ describe("R-206 a task stops at once", () => {
 });
 
 // R-209†: A drain keeps a running start-first replica until its replacement runs or `node update --drain-timeout`
-// expires (10 minutes by default). Other tasks stop at once.
+// expires (10 minutes by default). A stop-first replica stays until the node of its replacement has the image. Other
+// tasks stop at once.
+test("R-209 a stop-first task that runs stops when its replacement is prepared, or finds no node", () => {
+  const beside = (options: TaskOptions) =>
+    look([old, task("t2", 0, { desired: "READY", ...options })], { spec: {} }).lines;
+  const unplaced = {
+    ...task("t2", 0, { desired: "READY", state: "PENDING", nodeId: "" }),
+    wait: TaskWait.fromPartial({ stage: WaitStage.SCHEDULER }),
+  };
+  expect(look([old], { spec: {} }).lines).toEqual(["create 1 READY r1"]);
+  expect([beside({ state: "PREPARING" }), beside({ state: "READY" })]).toEqual([[], ["t1 SHUTDOWN"]]);
+  expect(look([old, unplaced], { spec: {} }).lines).toEqual(["t1 SHUTDOWN"]);
+});
+
 describe("R-209 a start-first task that runs", () => {
   test("is replaced first", () => {
     expect(look([old])).toMatchObject({ lines: ["create 1 RUNNING r1"] });

@@ -192,7 +192,7 @@ describe("R-218 an update of a global service", () => {
   });
 
   test.each([
-    { order: UpdateOrder.STOP_FIRST, expected: "t-n1 SHUTDOWN + create n1 READY r2" },
+    { order: UpdateOrder.STOP_FIRST, expected: "create n1 READY r2" },
     { order: UpdateOrder.START_FIRST, expected: "create n1 RUNNING r2" },
   ])("takes the first node by id, in order $order", ({ order, expected }) => {
     const seen = context(global, options(order));
@@ -209,7 +209,7 @@ describe("R-218 an update of a global service", () => {
   });
 
   test.each([
-    { title: "is over: the task is replaced at once", state: 3, expected: ["t-n1 SHUTDOWN + create n1 READY r2"] },
+    { title: "is over: the task is replaced at once", state: 3, expected: ["create n1 READY r2"] },
     { title: "is under way: the update replaces the task later", state: 1, expected: [] },
     { title: "is paused: the task waits with the others", state: 2, expected: [] },
   ])("reaches a node that is active again, when the update $title", ({ state, expected }) => {

@@ -223,13 +223,13 @@ describe("R-206, R-207, R-208 the task of a node that", () => {
       title: "is drained: the new one waits",
       node: drained,
       restart: "ANY",
-      expected: ["t1 SHUTDOWN + create 1 READY r1"],
+      expected: ["create 1 READY r1"],
     },
     {
       title: "is drained, under condition none",
       node: drained,
       restart: "NONE",
-      expected: ["t1 SHUTDOWN + create 1 READY r1"],
+      expected: ["create 1 READY r1"],
     },
     {
       title: "is paused: stays",

@@ -194,9 +194,15 @@ describe("an update begins", () => {
 describe("one slot after the other", () => {
   const three = [task(1), task(2), task(3)];
 
-  // R-402: Stop-first starts the new task after the old task has stopped.
-  test("R-402 stop-first: the old task is told to stop, and the new task is delayed", () => {
-    expect(look(three, { updateStatus: status() }).lines).toEqual(["old1 SHUTDOWN + create 1 READY r2"]);
+  // R-402†: Stop-first starts the new task after the old task has stopped. The old task stops only when the node of the
+  // new task has the image.
+  test("R-402 stop-first: the new task is delayed, and the old task is told to stop when it is prepared", () => {
+    expect(look(three, { updateStatus: status() }).lines).toEqual(["create 1 READY r2"]);
+    const beside = (state: "PREPARING" | "READY") => {
+      const tasks = [task(1), updated(1, undefined, { state, desired: "READY" })];
+      return look(tasks, { updateStatus: status({ total: 1 }) }).lines;
+    };
+    expect([beside("PREPARING"), beside("READY")]).toEqual([[], ["old1 SHUTDOWN"]]);
   });
 
   test("R-402 stop-first: an old task without a container needs no wait", () => {
@@ -531,8 +537,9 @@ describe("R-416 the order becomes stop-first while two tasks of a slot are wante
     { title: "the one that runs stays", tasks: [task(1), beside({})], expected: ["new1 SHUTDOWN"] },
     { title: "a task that waits for a node is stopped", tasks: [task(1), beside({ state: "PENDING", nodeId: "" })] },
     {
-      title: "a task that is delayed is stopped",
+      title: "a task that is delayed stays, and the updater stops the old task",
       tasks: [task(1), beside({ state: "READY", desired: "READY" })],
+      expected: [],
     },
     { title: "the task in the later state stays", tasks: [task(1, { state: "STARTING" }), beside({ state: "READY" })] },
     {
@@ -564,13 +571,10 @@ describe("R-416 the order becomes stop-first while two tasks of a slot are wante
     expect(supervised([task(1), beside({})], options)).toEqual([]);
   });
 
-  test("on a drained node the running task stops, and the next task waits for both", () => {
+  test("on a drained node the task that would start is replaced by a delayed task", () => {
     const n1 = aNode({ id: "n1", node: { spec: { availability: NodeAvailability.DRAIN } } });
     const tasks = [task(1), beside({ nodeId: "n2" })];
-    expect(supervised(tasks, { nodes: [n1, aNode({ id: "n2" })] })).toEqual([
-      "new1 SHUTDOWN",
-      "old1 SHUTDOWN + create 1 READY r2",
-    ]);
+    expect(supervised(tasks, { nodes: [n1, aNode({ id: "n2" })] })).toEqual(["new1 SHUTDOWN", "create 1 READY r2"]);
   });
 });
 

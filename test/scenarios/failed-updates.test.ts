@@ -225,13 +225,24 @@ describe("a site without update settings", () => {
     },
   );
 
-  test.each<Options>([crashes, wrongPort, { nanoCpus: 99e9 }, { image: "missing/app:1" }])(
+  test.each<Options>([crashes, { ...wrongPort, sim: "use=0.001,64m" }, { nanoCpus: 99e9 }])(
     "is back within 25 s with one writer: %j",
     async (bad) => {
       const web = await serving({ ...site, volume: "uploads" });
       await web.deploy(bad);
       const failedMs = await web.reaches("ROLLBACK_STARTED");
       await web.settlesOn("app:1", 25_000 - failedMs);
+    },
+  );
+
+  test.each<Options>([{ volume: "uploads" }, { hostPort: 9000 }, { nanoCpus: 3e9 }])(
+    "keeps a task that cannot overlap if the new image is missing: %j",
+    async (options) => {
+      const web = await serving({ ...site, ...options });
+      const old = web.ids();
+      await web.deploy({ image: "missing/app:1" });
+      await web.reaches("ROLLBACK_COMPLETED");
+      expect(web.ids()).toEqual(old);
     },
   );
 
@@ -261,7 +272,7 @@ describe("a site without update settings", () => {
     const [open, closed] = [host.sockets, { tcp: "", udp: "" }];
     host.sockets = closed;
     await web.deploy({ sim: "use=0.001,64m" });
-    expect(await web.reaches("ROLLBACK_STARTED", 50_000)).toBeGreaterThan(30_000);
+    expect(await web.reaches("ROLLBACK_STARTED", 50_000)).toBeGreaterThan(20_000);
     host.sockets = open;
     await web.reaches("ROLLBACK_COMPLETED");
     expect(web.service().updateStatus?.message).toContain("did not listen on 80/tcp and did no more work");

@@ -250,7 +250,7 @@ describe("update --image", () => {
     for (const { engine } of cluster.hosts) engine.failPull("nginx:bad", { message: "manifest unknown" });
     await cluster.do(cluster.user.setImage("web", "nginx:bad"));
     await cluster.eventually("paused", () => updateState(cluster) === UpdateState.PAUSED);
-    expect(cluster.running("web")).toHaveLength(3);
+    expect(cluster.running("web")).toHaveLength(4);
     expect(cluster.tasks("web").map(({ status }) => status?.err)).toContain("manifest unknown");
     await cluster.do(cluster.user.rollback("web"));
     await cluster.eventually("rolled back", () => updateState(cluster) === UpdateState.ROLLBACK_COMPLETED);

@@ -297,7 +297,7 @@ describe("an update of the image", () => {
     await cluster(3);
     await create(o, { replicas: 3 });
     await o.clock.advance(100);
-    o.agents.behaviorOf = (task) => (task.revision === 2 ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
+    o.agents.behaviorOf = (task) => (task.revision === 2 ? { failsToStart: true } : {});
     await update({ spec: { update: { failureAction: 2, parallelism: 1, monitor: { seconds: 5, nanos: 0 } } } });
     await o.clock.advance(1_000);
     expect(status()).toMatchObject({ state: 4 });

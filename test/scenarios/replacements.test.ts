@@ -18,7 +18,9 @@ const update = (cluster: SimCluster) => cluster.do(cluster.user.setImage("web", 
 const startFirst = { order: "START_FIRST" } as const;
 
 /** A move has no case, because its old task stops in the write that makes the new task. */
-const cases: Readonly<Record<Exclude<ReplacementCause, "move" | "restart" | "fallback">, Case>> = {
+const cases: Readonly<
+  Record<Exclude<ReplacementCause, "move" | "restart" | "fallback"> | "update without addresses", Case>
+> = {
   update: { service: startFirst, begin: update },
   drain: { service: startFirst, begin: (cluster) => cluster.do(cluster.user.setAvailability("w1", "DRAIN")) },
   outage: { service: {}, begin: async (cluster) => cluster.host("w1").cutLine() },
@@ -31,7 +33,7 @@ const cases: Readonly<Record<Exclude<ReplacementCause, "move" | "restart" | "fal
       await cluster.do(cluster.user.steer("promote", "web"));
     },
   },
-  addresses: {
+  "update without addresses": {
     service: {},
     begin: async (cluster) => {
       await cluster.do(cluster.user.createNetwork("small", "10.9.0.0/28"));
@@ -71,7 +73,8 @@ async function swarmAt(level: number, service: Partial<SimServiceOptions>) {
 
 describe.each(Object.entries(cases))(
   "the candidate of the cause %s takes over",
-  (cause, { service, begin, release }) => {
+  (name, { service, begin, release }) => {
+    const [cause] = name.split(" ");
     test.each([
       ["at level 4", 4, 4, false],
       ["at level 3", 3, 3, false],

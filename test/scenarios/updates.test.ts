@@ -198,10 +198,22 @@ describe("R-413 an image that never runs, under continue", () => {
   const fields = { failureAction: UpdateFailureAction.CONTINUE };
   const rejected: TaskBehavior = { ends: { afterMs: 0, as: "REJECTED" } };
 
-  test("stops no more tasks than the parallelism, and continues with five every ten minutes", async () => {
+  test("stops no task while it is missing, and no more than the parallelism when it appears", async () => {
     const history = await running(fields);
     o.agents.behaviorOf = (task) => (task.revision === 1 ? {} : rejected);
     await update("missing:1", fields);
+    await o.clock.advance(20_000);
+    expect([history.least, status()?.state]).toEqual([25, UpdateState.COMPLETED]);
+    o.agents.behaviorOf = () => ({ startMs: 10_000 });
+    await o.clock.advance(200_000);
+    expect(tasksOf(o, "web").filter((task) => countsAs(task) && task.revision === 2)).toHaveLength(25);
+    expect(history.least).toBe(20);
+  });
+
+  test("stops no more tasks than the parallelism, and continues with five every ten minutes", async () => {
+    const history = await running(fields);
+    o.agents.behaviorOf = (task) => (task.revision === 1 ? {} : { failsToStart: true });
+    await update("broken:1", fields);
     await o.clock.advance(9 * 60_000);
     expect(history.least).toBe(20);
     expect(status()).toMatchObject({ state: UpdateState.UPDATING, done: 5 });
@@ -220,8 +232,6 @@ describe("R-413 an image that never runs, under continue", () => {
 });
 
 describe("R-406 R-413 a failure ratio above 0", () => {
-  const rejected: TaskBehavior = { ends: { afterMs: 0, as: "REJECTED" } };
-
   test.each([
     { failureAction: UpdateFailureAction.PAUSE, delayMs: 0, withinMs: 15_000 },
     { failureAction: UpdateFailureAction.PAUSE, delayMs: 30_000, withinMs: 200_000 },
@@ -230,8 +240,8 @@ describe("R-406 R-413 a failure ratio above 0", () => {
     const { failureAction, delayMs, withinMs } = row;
     const fields = { failureAction, parallelism: 1, maxFailureRatio: 0.2, delay: wallTime(delayMs) };
     const history = await running(fields);
-    o.agents.behaviorOf = (task) => (task.revision === 1 ? {} : rejected);
-    await update("missing:1", fields);
+    o.agents.behaviorOf = (task) => (task.revision === 1 ? {} : { failsToStart: true });
+    await update("broken:1", fields);
     await o.clock.advance(withinMs);
     const isPause = failureAction === UpdateFailureAction.PAUSE;
     expect(status()).toMatchObject(isPause ? { state: UpdateState.PAUSED, failed: 6 } : { failed: 0 });
@@ -254,7 +264,7 @@ describe("R-406 R-413 a failure ratio above 0", () => {
 test("R-407 a failed rollback is reported as failed, and stays so", async () => {
   const fields = { failureAction: UpdateFailureAction.ROLLBACK, parallelism: 1 };
   await running(fields);
-  o.agents.behaviorOf = () => ({ ends: { afterMs: 0, as: "REJECTED" } });
+  o.agents.behaviorOf = () => ({ failsToStart: true });
   await update("broken:1", fields);
   await o.clock.advance(20_000);
   const paused = status();
@@ -268,7 +278,7 @@ test("R-407 a failed rollback is reported as failed, and stays so", async () => 
 
 test("R-410 the next update resumes a paused update where it stopped", async () => {
   await running({});
-  o.agents.behaviorOf = (task) => (task.slot === 7 ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
+  o.agents.behaviorOf = (task) => ({ failsToStart: task.slot === 7 });
   await update("nginx:2", {});
   await o.clock.advance(60_000);
   expect(status()).toMatchObject({ state: UpdateState.PAUSED, failed: 1 });

@@ -16,6 +16,7 @@ import { toDesiredService } from "../../src/sim/cluster/service-options.js";
 import { convergenceProblem, resolveCandidate } from "../../src/sim/cluster/settled.js";
 import { failureSignature, shrink } from "../../src/sim/cluster/shrink.js";
 import type { Rows, TableName, Transaction } from "../../src/store/index.js";
+import { startsEarly } from "./plants.js";
 
 /** An orchestrator whose tasks are changed by `mutate`. `more` adds fields to each new task. */
 function withMutation(mutate: (row: Task) => Task, more?: (row: Task) => Task): Pick<SimClusterOptions, "plant"> {
@@ -42,7 +43,6 @@ function withMutation(mutate: (row: Task) => Task, more?: (row: Task) => Task): 
 }
 
 const same = (row: Task): Task => row;
-const desiredRunning = (row: Task): Task => ({ ...row, desiredState: TaskState.RUNNING });
 const duplicateId = (id: string): string => `twin${id.slice(4)}`;
 
 async function violationFor(
@@ -78,9 +78,7 @@ describe("all modes", () => {
   });
 
   test("a node that runs two tasks of a global service is found", async () => {
-    const cluster = await SimCluster.start(
-      withMutation((row) => (row.desiredState === TaskState.READY ? desiredRunning(row) : row)),
-    );
+    const cluster = await SimCluster.start({ plant: startsEarly });
     await cluster.do(cluster.user.create({ ...everywhere, sim: "hang=stop", stopGraceMs: 3_000 }));
     await cluster.advance(3_000);
     await cluster.do(cluster.user.setImage("all", "nginx:2"));

@@ -8,6 +8,7 @@ import { foreignWrites } from "../../src/sim/cluster/checks/ownership.js";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import type { RowChange, Rows, TableName, Transaction } from "../../src/store/index.js";
 import { aNode, aService, aTask } from "../support/memory.js";
+import { startsEarly } from "./plants.js";
 
 const task = aTask({ id: "t1", state: "PENDING" });
 const placed = aTask({ id: "t1", state: "RUNNING", nodeId: "n1" });
@@ -218,9 +219,7 @@ describe("a bug planted into a running swarm is found", () => {
   });
 
   test("an orchestrator that does not wait for the old task of a slot to stop", async () => {
-    const plant = withMutation("orchestrator", (row) =>
-      row.desiredState === TaskState.READY ? { ...row, desiredState: TaskState.RUNNING } : row,
-    );
+    const plant = { plant: startsEarly };
     const update = async (cluster: SimCluster): Promise<void> => {
       await cluster.advance(3_000);
       await cluster.do(cluster.user.setImage("web", "nginx:2"));

@@ -14,7 +14,7 @@ import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.
 import { Model } from "../../src/sim/cluster/model.js";
 import { toDesiredService } from "../../src/sim/cluster/service-options.js";
 import { WriteGate } from "../../src/worker/volumes/write-gate.js";
-import { type Plant, planted } from "./plants.js";
+import { type Plant, planted, startsEarly } from "./plants.js";
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -201,10 +201,6 @@ describe("no task that stopped for a copy stays down", () => {
 });
 
 describe("a copy never has two writers", () => {
-  const startsEarly = planted("orchestrator", "task", (task, tx) =>
-    tx.put("task", task.desiredState === TaskState.READY ? { ...task, desiredState: TaskState.RUNNING } : task),
-  );
-
   test("start-first that overlaps without the label is found", async () => {
     const options = { order: "START_FIRST", sim: "hang=stop", nanoCpus: 0 } as const;
     const { cluster, user } = await start(options, startsEarly);

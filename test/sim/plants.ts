@@ -1,7 +1,8 @@
 // Plants bugs into the parts of a simulated manager.
 
+import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import type { SimClusterOptions } from "../../src/sim/cluster/index.js";
-import type { Rows, TableName, Transaction } from "../../src/store/index.js";
+import { type Rows, servingTaskBeside, slotKeyOf, type TableName, type Transaction } from "../../src/store/index.js";
 
 export type Plant = NonNullable<SimClusterOptions["plant"]>;
 
@@ -29,3 +30,12 @@ export function planted<T extends TableName>(
     };
   };
 }
+
+/** An orchestrator that starts a replacement as soon as it has told the old task to stop. */
+export const startsEarly = planted("orchestrator", "task", (task, tx) => {
+  tx.put("task", task);
+  for (const each of [...tx.table("task").by("slot", slotKeyOf(task))]) {
+    if (each.desiredState === TaskState.READY && !servingTaskBeside(tx, each))
+      tx.put("task", { ...each, desiredState: TaskState.RUNNING });
+  }
+});

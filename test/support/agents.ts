@@ -12,6 +12,8 @@ export interface TaskBehavior {
   readonly prepareMs?: number;
   /** From READY to RUNNING. */
   readonly startMs?: number;
+  /** The container is created, but its start fails. */
+  readonly failsToStart?: boolean;
   /** From being told to stop to SHUTDOWN. */
   readonly stopMs?: number;
   /**
@@ -103,7 +105,8 @@ export class FakeAgents {
     if (state < TaskState.READY) {
       this.#later(taskId, behavior.prepareMs ?? 20, rejects ? TaskState.REJECTED : TaskState.READY);
     } else if (state === TaskState.READY) {
-      if (task.desiredState >= TaskState.RUNNING) this.#later(taskId, behavior.startMs ?? 20, TaskState.RUNNING);
+      const next = behavior.failsToStart ? TaskState.FAILED : TaskState.RUNNING;
+      if (task.desiredState >= TaskState.RUNNING) this.#later(taskId, behavior.startMs ?? 20, next);
     } else if (state === TaskState.RUNNING && behavior.ends && !rejects) {
       this.#later(taskId, behavior.ends.afterMs, TaskState[behavior.ends.as]);
     }

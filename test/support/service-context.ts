@@ -46,7 +46,8 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     network: () => undefined,
     waitsForPull: () => false,
     waitsForDisk: () => false,
-    mayLackAddresses: () => false,
+    pullState: () => ({ kind: "done" }),
+    isDryRun: false,
     hasSingleWriter: () => false,
     runsOtherSlots: () => true,
     keptSlot: () => undefined,
@@ -76,6 +77,8 @@ function line(action: Action): string {
       return `${action.taskId} ${stateName(action.desired)}`;
     case "outage":
       return `${action.taskId} ${action.outage.endedAt ? "is back" : "is stranded"}`;
+    case "reject":
+      return `reject ${action.taskId}`;
     case "record":
       return `record ${action.taskId}`;
     case "delete":

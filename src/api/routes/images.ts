@@ -9,6 +9,7 @@ import {
   type ImageIntake,
   imagePlatformsMax,
   layerBytesMax,
+  loginAuthFor,
   managesStack,
   parseConstraints,
   satisfiesAll,
@@ -20,6 +21,7 @@ import { printable, readBody } from "../decode/body.js";
 import { decodeOffset } from "../decode/exec.js";
 import { encodeImages } from "../encode/image.js";
 import { type ApiResponse, jsonText } from "../http.js";
+import { seesHost } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
 import { invalid } from "../texts.js";
 import { leaderPart } from "../to-leader.js";
@@ -35,6 +37,7 @@ export const imageRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/images", ["read", "image", "view"], list),
   atLeader("POST", "/skep/v1/images/platforms", ["plan", "image", "deploy", pushes], platforms),
   atLeader("POST", "/skep/v1/images/missing", ["plan", "image", "deploy", pushes], missing),
+  atLeader("POST", "/skep/v1/images/presence", ["plan", "image", "deploy", pushes], presence),
   atLeader("POST", "/skep/v1/images/create", ["create", "image", "deploy", pushes], create),
   atLeader("POST", "/skep/v1/images/prune", ["prune", "image", "deploy", filteredByHandler], prune),
   atLeader("POST", "/skep/v1/uploads/{id}/input", ["stream", "image", "deploy", pushes], input),
@@ -62,6 +65,16 @@ function platforms({ control: { view }, request }: LeaderCall): ApiResponse {
 async function missing(call: LeaderCall): Promise<ApiResponse> {
   const digests = checkedDigests("Digests", readBody(call.request, "MissingRequest").texts("Digests"), digestsMax);
   return json({ Digests: await intakeOf(call).missing(uploaderOf(call), digests) });
+}
+
+/** A deployer's look-up at a registry lacks the swarm's login. Its failure then does not show that no node can pull. */
+async function presence(call: LeaderCall): Promise<ApiResponse> {
+  const image = readBody(call.request, "PresenceRequest").text("Image");
+  if (parseImage(image) === undefined)
+    throw invalid(`Image: invalid reference format: ${JSON.stringify(printable(image))}`);
+  const found = await leaderPart(call, "nodeImages").find(image);
+  const mayPull = !seesHost(call.rights) && loginAuthFor(call.control.view.table("login"), image) !== undefined;
+  return json({ Presence: found === "absent" && mayPull ? "unknown" : found });
 }
 
 async function input(call: LeaderCall): Promise<ApiResponse> {

@@ -80,7 +80,7 @@ function report(view: ProgressView, name: string, now: Convergence, before: Conv
   const { State: update = "", Message = "" } = now.Update ?? {};
   const isRollback = update.startsWith("rollback");
   const wasVerifying = before?.MonitorLeftMs !== undefined;
-  if (now.Reason === "held" || now.Reason === "port-closed" || now.Reason === "update-paused") return false;
+  if (["held", "port-closed", "slow-start", "update-paused"].includes(now.Reason ?? "")) return false;
   if (now.Reason === "stopped") {
     view.note(`Service ${name} stays stopped until 'skep stack start'`);
     return true;
@@ -118,7 +118,8 @@ function failureOf(name: string, now: Convergence, isOver: boolean): string | un
   if (isOver) return undefined;
   const { State, Reason, Update, IdleMs } = now;
   const error = escapeControls(now.Error ?? "");
-  if (Reason === "port-closed") return `service ${name} has not converged: ${error}\n${backgroundNotice}`;
+  if (Reason === "port-closed" || Reason === "slow-start")
+    return `service ${name} has not converged: ${error}\n${backgroundNotice}`;
   if (Reason === "held") return `service ${name} is held: 'skep move start' releases it`;
   if (Reason === "update-paused")
     return `service ${Update?.State?.startsWith("rollback") ? "rollback" : "update"} paused: ${Update?.Message ?? ""}`;

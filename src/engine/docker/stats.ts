@@ -16,7 +16,16 @@ export function parseStats(json: unknown): ContainerStats | undefined {
     memoryBytes: parseMemoryUsage(stats["memory_stats"]),
     rxBytes: total("rx_bytes"),
     txBytes: total("tx_bytes"),
+    ...parseDiskBytes(stats["blkio_stats"]),
   };
+}
+
+/** With cgroup v1, the list also has totals, and other spellings. */
+function parseDiskBytes(json: unknown): Pick<ContainerStats, "diskBytes"> {
+  const entries = object(json)["io_service_bytes_recursive"];
+  if (!Array.isArray(entries)) return {};
+  const transfers = entries.map(object).filter(({ op }) => /^(read|write)$/i.test(text(op)));
+  return { diskBytes: transfers.reduce((sum, { value }) => sum + count(value), 0) };
 }
 
 /** Leaves out the inactive file cache, as `docker stats` does. Its name differs between cgroup v1 and v2. */

@@ -49,6 +49,7 @@ function withoutNews(status: TaskStatus): TaskStatus {
       closedPorts: undefined,
       prePulled: undefined,
       unnamed: undefined,
+      successorPull: undefined,
     },
   };
 }

@@ -10,8 +10,16 @@ import type {
   UsageReport,
 } from "../../gen/skep/v1/dispatcher.js";
 import { type Attachment, type Node, NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
-import { deepEqual, hasStaging, type SessionPeer } from "../../model/index.js";
-import { type LoopModules, type RowChange, runControlLoop, type TableName } from "../../store/index.js";
+import { deepEqual, hasStaging, isServing, type SessionPeer } from "../../model/index.js";
+import {
+  type LoopModules,
+  lacksNode,
+  nodeLevel,
+  type RowChange,
+  runControlLoop,
+  slotKeyOf,
+  type TableName,
+} from "../../store/index.js";
 import { Liveness } from "./liveness.js";
 import { type LogRequests, noLogs } from "./log-requests.js";
 import { AttachmentReports } from "./networks/attachments.js";
@@ -210,6 +218,7 @@ export class Dispatcher {
 
   /** The swarm's format level rose: nodes whose description was cut are written again. */
   #noteLevel(): void {
+    for (const { id } of this.#modules.store.table("node").all()) this.#sessions.of(id)?.touchPrePulls();
     for (const nodeId of this.#rows.deferredNodeIds()) this.#dirtyNodes.add(nodeId);
     for (const nodeId of this.#liveness.clocks.skewedNodeIds()) this.#dirtyNodes.add(nodeId);
     this.#wakeup.notify();
@@ -222,10 +231,21 @@ export class Dispatcher {
 
   /** Passes on a change that the agent needs. Nine changes in ten are statuses, and the agent knows those already. */
   #noteTask(task: Task | undefined, previous: Task | undefined): void {
+    this.#noteSuccessor(task, previous);
     const nodeId = (task ?? previous)?.nodeId;
     if (!nodeId || !differsForAgent(task, previous, nodeId)) return;
     const taskId = (task ?? previous)?.id;
     if (taskId !== undefined) this.#sessions.of(nodeId)?.touch(taskId);
+  }
+
+  /** The node of an old task pulls the image of a candidate while that candidate lacks a node. */
+  #noteSuccessor(task: Task | undefined, previous: Task | undefined): void {
+    const row = task ?? previous;
+    const became = (is: (task: Task) => boolean): boolean => (!!task && is(task)) !== (!!previous && is(previous));
+    const isCandidate = became(lacksNode);
+    if (row === undefined || !(isCandidate || became(isServing))) return;
+    const slot = [...this.#modules.store.table("task").by("slot", slotKeyOf(row))];
+    if (isCandidate || slot.some(lacksNode)) for (const { nodeId } of slot) this.#sessions.of(nodeId)?.touchPrePulls();
   }
 
   #noteService(id: string, row: Service | undefined, previous: Service | undefined): void {
@@ -240,7 +260,8 @@ export class Dispatcher {
   }
 
   #noteNode(nodeId: string, node: Node | undefined, previous: Node | undefined): void {
-    if (!deepEqual(node?.spec, previous?.spec)) this.#sessions.of(nodeId)?.touchPrePulls();
+    const isUpgraded = node && previous && nodeLevel(node) !== nodeLevel(previous);
+    if (isUpgraded || !deepEqual(node?.spec, previous?.spec)) this.#sessions.of(nodeId)?.touchPrePulls();
     this.#countDown(nodeId, node);
     this.#sessions.of(nodeId)?.touchSites();
     if (node) this.#sessions.of(nodeId)?.touchState();

@@ -22,5 +22,6 @@
  * hold the streams.
  */
 export { Dispatcher } from "./dispatcher.js";
+export { findOnNodes } from "./image-presence.js";
 export { NetworkFeeds } from "./networks/feeds.js";
 export { taskAssignment } from "./task-assignment.js";

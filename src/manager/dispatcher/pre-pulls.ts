@@ -3,8 +3,8 @@
 import type { PrePull } from "../../gen/skep/v1/dispatcher.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { isUpdating, isWanted, loginAuthFor, needsPrePull } from "../../model/index.js";
-import { specOf, taskSpecOf, type View } from "../../store/index.js";
+import { isUpdating, isWanted, loginAuthFor, needsPrePull, pullPolicyOf } from "../../model/index.js";
+import { specOf, successorToPullFor, taskSpecOf, type View } from "../../store/index.js";
 
 /**
  * The most images that a node is asked for at a time. Tasks pull the others themselves.
@@ -17,15 +17,21 @@ export function prePullsFor(view: View, nodeId: string): readonly PrePull[] {
   const node = view.table("node").get(nodeId);
   if (node === undefined) return [];
   const pulls = new Map<string, PrePull>();
+  const awaited: PrePull[] = [];
   for (const task of view.table("task").by("node", nodeId)) {
-    if (pulls.size >= prePullsMax) break;
+    const successor = successorToPullFor(view, task);
+    if (successor) {
+      const pull = prePullOf(view, task.serviceId, taskSpecOf(view, successor));
+      awaited.push({ ...pull, awaited: { taskId: task.id, successorId: successor.id } });
+    }
+    if (pulls.size >= prePullsMax) continue;
     const service = view.table("service").get(task.serviceId);
     if (service === undefined || revisionToPull(service) === undefined || !isWanted(task)) continue;
     const spec = specOf(view, service);
     if (pulls.has(service.id) || !needsPrePull(node, taskSpecOf(view, task), spec)) continue;
-    pulls.set(service.id, prePullOf(view, service, spec));
+    pulls.set(service.id, prePullOf(view, service.id, spec));
   }
-  return [...pulls.values()];
+  return [...awaited, ...pulls.values()];
 }
 
 /** The revision that the service's update rolls out; undefined if none is under way. */
@@ -33,12 +39,13 @@ export function revisionToPull(service: Service | undefined): number | undefined
   return service !== undefined && (isUpdating(service) || service.updateStatus?.canary) ? service.revision : undefined;
 }
 
-function prePullOf(view: View, { id }: Service, { task }: ServiceSpec): PrePull {
+function prePullOf(view: View, serviceId: string, { task, annotations }: ServiceSpec): PrePull {
   const { image = "", registryAuth = "" } = task?.container ?? {};
   return {
-    serviceId: id,
+    serviceId,
     forceUpdate: task?.forceUpdate ?? 0,
     image,
     registryAuth: loginAuthFor(view.table("login"), image) ?? registryAuth,
+    policy: pullPolicyOf(annotations?.labels, image),
   };
 }

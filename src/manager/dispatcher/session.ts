@@ -197,7 +197,7 @@ export class Session implements Sender {
     this.#wakeup.notify();
   }
 
-  /** An update of one of the node's services began or ended. */
+  /** An update of one of the node's services began or ended, or a task's stop waits for a pull. */
   touchPrePulls(): void {
     this.#isPrePullsTouched = true;
     this.#wakeup.notify();

@@ -1,7 +1,7 @@
 // The actions that decisions consist of, and how they are written. The store is consistent after each whole step, so a
 // transaction takes only whole steps.
 
-import { invariant } from "../../base/index.js";
+import { invariant, type WallTime } from "../../base/index.js";
 import {
   type RestartRecord,
   type Service,
@@ -15,6 +15,7 @@ import {
   asReplacement,
   isOnNode,
   isWanted,
+  managerStatus,
   type Note,
   withCanariesPromoted,
   withNote,
@@ -26,6 +27,8 @@ export type Action =
   | { readonly kind: "create"; readonly task: Task }
   /** Moves the desired state forward; users see `reason` with the task. */
   | { readonly kind: "desire"; readonly taskId: string; readonly desired: TaskState; readonly reason?: string }
+  /** Ends a candidate without a node, because the node of its old task cannot get its image. */
+  | { readonly kind: "reject"; readonly taskId: string; readonly err: string; readonly now: WallTime }
   | { readonly kind: "record"; readonly taskId: string; readonly restart: RestartRecord }
   | { readonly kind: "outage"; readonly taskId: string; readonly outage: TaskOutage }
   | { readonly kind: "delete"; readonly taskId: string }
@@ -97,9 +100,12 @@ export function tasksAfter(slot: readonly Task[], step: Step): readonly Task[] {
       return tasks.map((task) => (task.id === action.taskId ? promoted(task, action.of) : task));
     if (action.kind === "record")
       return tasks.map((task) => (task.id === action.taskId ? { ...task, restart: action.restart } : task));
-    if (action.kind !== "desire" && action.kind !== "outage") return tasks;
-    const changed = action.kind === "desire" ? { desiredState: action.desired } : { outage: action.outage };
-    return tasks.map((task) => (task.id === action.taskId ? { ...task, ...changed } : task));
+    if (action.kind === "reject")
+      return tasks.map((task) => (task.id === action.taskId ? rejected(task, action) : task));
+    if (action.kind === "desire")
+      return tasks.map((task) => (task.id === action.taskId ? withDesired(task, action.desired) : task));
+    if (action.kind !== "outage") return tasks;
+    return tasks.map((task) => (task.id === action.taskId ? { ...task, outage: action.outage } : task));
   }, slot);
 }
 
@@ -110,10 +116,11 @@ function applyAction(tx: Transaction, action: Action): void {
     case "delete":
       return tx.delete("task", action.taskId);
     case "desire": {
-      const task = existing(tx, action.taskId);
-      const desiredState = advanceDesiredState(task.desiredState, action.desired);
-      return tx.put("task", { ...task, desiredState, ...(action.reason && { stopReason: action.reason }) });
+      const task = withDesired(existing(tx, action.taskId), action.desired);
+      return tx.put("task", { ...task, ...(action.reason && { stopReason: action.reason }) });
     }
+    case "reject":
+      return tx.put("task", rejected(existing(tx, action.taskId), action));
     case "record":
       return tx.put("task", { ...existing(tx, action.taskId), restart: action.restart });
     case "outage":
@@ -155,6 +162,20 @@ function applyAction(tx: Transaction, action: Action): void {
     default:
       return action satisfies never;
   }
+}
+
+function withDesired(task: Task, desired: TaskState): Task {
+  const neverStarted = task.desiredState === TaskState.READY && desired >= TaskState.SHUTDOWN;
+  return {
+    ...task,
+    desiredState: advanceDesiredState(task.desiredState, desired),
+    ...(neverStarted && { neverStarted }),
+  };
+}
+
+function rejected(task: Task, { err, now }: Extract<Action, { kind: "reject" }>): Task {
+  const status = managerStatus(task, now, { state: TaskState.REJECTED, message: "preparing", err });
+  return { ...task, status, wait: undefined };
 }
 
 /** Makes a canary the replacement of a task. It must count as the younger, even if that task was restarted since. */

@@ -15,7 +15,6 @@ import {
   isTerminal,
   isUnhealthy,
   isWanted,
-  replacementOf,
   roleOf,
   stateOf,
 } from "../../model/index.js";
@@ -101,7 +100,7 @@ export class ChangeFilter {
       if (row !== undefined && row.desiredState < TaskState.REMOVE) queue.addIfDeleted(this.#view, task.serviceId);
       return;
     }
-    const isCounted = mattersToService(service, row, previous);
+    const isCounted = mattersToService(service, row, previous) || advancesHandover(this.#view, row, previous);
     if (isCounted || freesJobSlot(row, previous)) queue.addRecount(service.id);
     if (isCounted || row === undefined || mattersToSlot(this.#view, row, previous)) queue.addSlot(slotOf(task));
   }
@@ -179,7 +178,6 @@ function mattersToService(service: Service, row: Task | undefined, previous: Tas
     row.desiredState !== previous.desiredState ||
     row.wait?.stage !== previous.wait?.stage ||
     !deepEqual(row.status?.container?.closedPorts, previous.status?.container?.closedPorts) ||
-    row.status?.container?.prePulled !== previous.status?.container?.prePulled ||
     (roleOf(row) === "canary") !== (roleOf(previous) === "canary") ||
     (roleOf(row) === "canary" && row.status?.err !== previous.status?.err);
   return hasChanged && (hasUpdate(service) || fallbackRevisionOf(service) !== undefined);
@@ -203,17 +201,38 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   if (isTerminal(state)) return before === undefined || !isTerminal(before) || isWanted(row);
   if (changesRivalry(view, row, previous)) return true;
   if (!isWanted(row)) return false;
-  if (previous !== undefined && isUnhealthy(row) !== isUnhealthy(previous)) return true;
+  if (previous !== undefined && (isUnhealthy(row) !== isUnhealthy(previous) || hasPullEnded(row, previous)))
+    return true;
+  if (state === TaskState.STARTING && row.status !== previous?.status && before === state) return true;
   const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
   const allocatedNow = before === TaskState.NEW && state !== TaskState.NEW;
-  const preparedNow = state === TaskState.READY && before !== state && replacementOf(row)?.cause === "rebalance";
+  const preparedNow = state === TaskState.READY && before !== state;
+  const waitsNow = row.wait?.stage !== previous?.wait?.stage;
   if (row.desiredState === TaskState.READY)
-    return previous === undefined || ((placedNow || allocatedNow || preparedNow) && hasOtherWantedTask(view, row));
+    return (
+      previous === undefined ||
+      ((placedNow || allocatedNow || preparedNow || waitsNow) && hasOtherWantedTask(view, row))
+    );
   // The task it replaces, or one that was to replace it, may have waited for this. Or its restart delay must be reset
   // later.
   if (state === TaskState.RUNNING && before !== TaskState.RUNNING)
     return row.restart !== undefined || hasOtherWantedTask(view, row);
   return placedNow && evictsTasks(view.table("node").get(row.nodeId));
+}
+
+/** Whether a candidate has come closer to its image. A later try may get there after the update has ended. */
+function advancesHandover(view: View, row: Task | undefined, previous: Task | undefined): boolean {
+  if (row === undefined || previous === undefined) return false;
+  if (hasPullEnded(row, previous)) return true;
+  if (row.desiredState !== TaskState.READY || !row.earlierFailures) return false;
+  const isPrepared = stateOf(row) === TaskState.READY && stateOf(previous) !== TaskState.READY;
+  return (isPrepared || row.wait?.stage !== previous.wait?.stage) && hasOtherWantedTask(view, row);
+}
+
+/** Whether the task's node has reported the end of a pull for the task's replacement. */
+function hasPullEnded(row: Task, previous: Task): boolean {
+  const [now, before] = [row.status?.container, previous.status?.container];
+  return now?.prePulled !== before?.prePulled || now?.successorPull?.successorId !== before?.successorPull?.successorId;
 }
 
 /** Whether a task has stopped, lost its node or got it back, while its slot has another wanted task. */

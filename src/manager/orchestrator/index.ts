@@ -27,4 +27,3 @@ export { Reaper } from "./reaper/reaper.js";
 export { hasUpdate, isRollingBack, isUpdating } from "./service-context.js";
 export { progressDeadlineMs } from "./update/deadline.js";
 export { diskWaits } from "./update/disks.js";
-export { waitsForPull } from "./update/pulls.js";

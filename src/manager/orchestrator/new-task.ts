@@ -18,6 +18,7 @@ import {
 } from "../../model/index.js";
 import { nodeEligibility } from "./global/place.js";
 import { revisionFor } from "./replacement/fallback.js";
+import { outgoingIn } from "./replacement/prepare.js";
 import {
   isFromEarlierIteration,
   isLost,
@@ -34,7 +35,7 @@ import type { SlotId } from "./slot-ref.js";
 
 /**
  * A new task for a slot with the tasks `others`. It is delayed during its restart delay, and while another task of the
- * slot stops. Beside a stranded task it is delayed until it has a node.
+ * slot stops or has yet to stop. Beside a stranded task it is delayed until it has a node.
  */
 export function newSlotTask(
   context: ServiceContext,
@@ -45,6 +46,7 @@ export function newSlotTask(
   const isDelayed =
     remainingDelayMs(context, restart) > 0 ||
     others.some((task) => isStopping(context, task)) ||
+    outgoingIn(context, others) !== undefined ||
     delaysUnplaced(context, others);
   const task = newTask({
     ...(isJob(context.spec) ? { jobIteration: iterationOf(context) } : {}),

@@ -35,28 +35,28 @@ import {
   satisfiesAll,
   singleWriterDataOf,
   stableRevisionOf,
+  stateOf,
   statusAtMs,
   updatesReaders,
 } from "../../model/index.js";
 import {
-  addressCapacity,
   boundVolumesOf,
   isSingleWriterSlot,
   mayWrite,
-  networkIdsOf,
+  type PullState,
+  pullingNodeFor,
+  pullStateOf,
   revisionOf,
   rollbackObstacle,
   slotWithHome,
   specOf,
   switchingVolumeOf,
   taskSpecOf,
-  usesAtLeastAddresses,
   type View,
   volumesToMove,
 } from "../../store/index.js";
 import { canRun, needsRoomOf } from "./replacement/fit.js";
 import { diskWaits } from "./update/disks.js";
-import { waitsForPull } from "./update/pulls.js";
 
 export { isUpdating };
 
@@ -72,6 +72,8 @@ export interface ServiceContext {
   readonly storesOutages: boolean;
   /** False while a manager of an earlier release could lead. @compat 0.4 */
   readonly storesLastGood: boolean;
+  /** No node hears of the changes, so no task waits for a pull. */
+  readonly isDryRun: boolean;
   /** Whether an earlier revision could start in the slot: it has its networks, secrets and configs, and its data. */
   canRun(revision: number, slot: number): boolean;
   /** Whether the task runs what the last good revision asks for. */
@@ -97,10 +99,10 @@ export interface ServiceContext {
   bindingVolumes(task: Task): readonly Volume[];
   /** Whether the task's node has an unusable disk, and no other node can take its replacement. */
   waitsForDisk(task: Task): boolean;
-  /** Whether the task serves a site, and its node still pulls the image of the update. */
+  /** How far the node of the old task is with the image of a candidate that lacks a node. */
+  pullState(old: Task, candidate: Task): PullState;
+  /** Whether the task lacks a node, and the node of the task that it replaces still pulls its image. */
   waitsForPull(task: Task): boolean;
-  /** Whether a new task of the current spec may have to wait for an address. */
-  mayLackAddresses(): boolean;
   /** The slot that is on the home of a volume which all slots name. */
   keptSlot(): number | undefined;
   /** Whether two tasks of the slot would write to its only copy. */
@@ -153,7 +155,6 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
   const { nowMs, newId, waitLeftMs, ageMs = (_task, atMs) => Math.max(0, nowMs - atMs) } = inputs;
   const nodes = view.table("node");
   let constraints: readonly Constraint[] | undefined;
-  let mayLackAddresses: boolean | undefined;
   return {
     service,
     spec,
@@ -161,6 +162,7 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
     nowMs,
     storesOutages: mayWrite(view, "task.outage"),
     storesLastGood: mayWrite(view, "service.lastGoodRevision"),
+    isDryRun: inputs.isDryRun === true,
     canRun: (revision, slot) => canRun(view, service, revision, slot),
     isLastGood: (task) =>
       service.lastGoodRevision !== undefined &&
@@ -186,11 +188,8 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
       return boundVolumesOf(view, task).filter(({ warning }) => !mayLeave || warning === undefined);
     },
     waitsForDisk: diskWaits(view, service, spec),
-    waitsForPull: (task) => !inputs.isDryRun && waitsForPull(view, service, task, nowMs),
-    mayLackAddresses: () => {
-      mayLackAddresses ??= networkIdsOf(view, spec).some((id) => mayFillUp(view, id, replicasOf(spec) ?? nodes.size));
-      return mayLackAddresses;
-    },
+    pullState: (old, candidate) => (inputs.isDryRun ? { kind: "done" } : pullStateOf(view, old, candidate)),
+    waitsForPull: (task) => pullingNodeFor(view, task) !== undefined,
     keptSlot: () => slotWithHome(view, service),
     hasSingleWriter: (slot) =>
       (singleWriterDataOf(spec) !== undefined && !updatesReaders(service)) || isSingleWriterSlot(view, service, slot),
@@ -204,13 +203,6 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
     ageMs,
     newId,
   };
-}
-
-/** Whether the network would be full if all its tasks were replaced at once, and all nodes and `added` tasks joined. */
-function mayFillUp(view: View, networkId: string, added: number): boolean {
-  const network = view.table("network").get(networkId);
-  if (network?.spec === undefined) return false;
-  return usesAtLeastAddresses(view, networkId, (addressCapacity(network) - view.table("node").size - added) / 2);
 }
 
 /** Whether the task differs from the service's current spec. */
@@ -249,6 +241,14 @@ export function isLastAttempt(context: ServiceContext, task: Task): boolean {
 export function mayStay(context: ServiceContext, task: Task): boolean {
   if (task.nodeId === "" || !isDraining(context.node(task.nodeId))) return true;
   return context.volumesToMove(task.slot)[0]?.home === task.nodeId;
+}
+
+/** Whether the task keeps running on its drained node, because no other node may have its folder. */
+export function needsFolder(context: ServiceContext, task: Task): boolean {
+  // The node fills the path of sent files after the task's placement.
+  const hasFolder = task.filledFolders.length > 0 || context.spec.task?.container?.mounts.some(({ files }) => files);
+  if (!hasFolder || roleOf(task) !== "replica" || stateOf(task) !== TaskState.RUNNING) return false;
+  return !mayStay(context, task) && replicasOf(context.spec) !== undefined && context.hasSingleWriter(task.slot);
 }
 
 /** Whether the task was told to stop and may still have a container, on a host that can be reached. */

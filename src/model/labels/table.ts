@@ -48,4 +48,4 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
 ];
 
 /** Labels of a spec that Skep's own programs set. They get no warning, and need no grant. */
-export const internalLabels: readonly string[] = ["skep.stack.client", "skep.sim"];
+export const internalLabels: readonly string[] = ["skep.stack.client", "skep.stack.pull", "skep.sim"];

@@ -13,6 +13,7 @@ type ToLeader = NonNullable<AgentMessage["message"]>;
  */
 export const nodeRequests = {
   countTraffic: { answer: "traffic", feature: "countTraffic" },
+  findImage: { answer: "imageFound", feature: "findImages" },
   listCopies: { answer: "copies", feature: "listVolumes" },
   pruneVolumes: { answer: "volumesPruned", feature: "pruneVolumes" },
   readAccessLog: { answer: "accessLog", feature: "siteRules" },

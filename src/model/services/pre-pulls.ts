@@ -8,10 +8,16 @@ import { placementConstraints, satisfiesAll } from "../placement/constraints.js"
 /** `before`: the spec of the node's task. `after`: the spec of its replacement. */
 export function needsPrePull(node: Node, before: ServiceSpec, after: ServiceSpec): boolean {
   const isActive = (node.spec?.availability ?? NodeAvailability.ACTIVE) === NodeAvailability.ACTIVE;
-  return isActive && mayHaveNewImage(before, after) && satisfiesAll(node, placementConstraints(after));
+  return isActive && mayNeedImage(node, before, after);
 }
 
-/** Names a pull in a task's status. */
+/** Whether the replacement may come to the node, with an image that the node's task does not have. */
+export function mayNeedImage(node: Node, before: ServiceSpec, after: ServiceSpec): boolean {
+  if (node.spec?.availability === NodeAvailability.DRAIN) return false;
+  return mayHaveNewImage(before, after) && satisfiesAll(node, placementConstraints(after));
+}
+
+/** Names a pull in a task's status. @compat 0.5 */
 export function prePullKey({ forceUpdate, image }: Pick<PrePull, "forceUpdate" | "image">): string {
   return `${forceUpdate} ${image}`;
 }

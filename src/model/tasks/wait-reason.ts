@@ -3,11 +3,12 @@
 
 import { millis, wallTime } from "../../base/index.js";
 import { type Network, type Node, NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { isServing, replacementOf } from "../replacement.js";
 import { defaultStopGracePeriod } from "../services/defaults.js";
 import { isStaged, stagedText } from "../services/staging.js";
 import { longDrainMs } from "./connection-draining.js";
-import { createdAtMs, isOnNode, isWanted, stateOf } from "./task.js";
+import { createdAtMs, isOnNode, isWanted, stateOf, statusAtMs } from "./task.js";
 
 /** The extra time that a replacement waits, after the drain time and the stop grace period of the old task. */
 const stopWaitMaxMs = 60_000;
@@ -65,12 +66,18 @@ function nodeReason(task: Task, node: Node | undefined): string | undefined {
  * not wait for that.
  */
 export function predecessorWait(task: Task, predecessor: Predecessor | undefined): WaitReason | undefined {
-  if (task.desiredState !== TaskState.READY || predecessor === undefined || !isStopping(predecessor)) return undefined;
+  if (task.desiredState !== TaskState.READY || predecessor === undefined) return undefined;
   const at = predecessor.node === undefined ? "" : ` on ${nodeName(predecessor.node)}`;
+  if (stopsAfterPull(task, predecessor)) {
+    const reason = `the task it replaces, ${predecessor.task.id}${at}, runs until its node has the new image`;
+    return { stage: "predecessor", reason, untilMs: undefined };
+  }
+  if (!isStopping(predecessor)) return undefined;
+  const toldAtMs = Math.max(createdAtMs(task), statusAtMs(task));
   return {
     stage: "predecessor",
     reason: `the task it replaces, ${predecessor.task.id}${at}, is stopping`,
-    untilMs: Math.max(createdAtMs(task) + stopTimeoutMs(predecessor.taskSpec), millis(task.restart?.notBefore)),
+    untilMs: Math.max(toldAtMs + stopTimeoutMs(predecessor.taskSpec), millis(task.restart?.notBefore)),
   };
 }
 
@@ -92,6 +99,12 @@ function waitForNode(task: Task): WaitReason {
   const message = task.status?.message ?? "";
   const isUnreported = stateOf(task) === TaskState.ASSIGNED || message === "";
   return { stage: "node", reason: isUnreported ? "no word of it from its node yet" : message, untilMs: undefined };
+}
+
+/** Whether an update has yet to stop the old task, whose room the task may need. */
+function stopsAfterPull(task: Task, { task: old, node }: Predecessor): boolean {
+  if (stateOf(task) >= TaskState.ASSIGNED || old.revision === task.revision || !isServing(old)) return false;
+  return replacementOf(task)?.cause !== "rebalance" && node?.spec?.availability !== NodeAvailability.DRAIN;
 }
 
 function isStopping({ task, node }: Predecessor): boolean {

@@ -39,7 +39,7 @@ export class Candidates {
     this.#taskCount = taskCount;
     this.#labels = group.needs.spread.flatMap((descriptor) => attributeReader(descriptor) ?? []);
     const holders = nodes.holders(group.serviceId);
-    for (const info of nodes.all()) this.add(info, holders?.has(info) ? info.countOf(group.serviceId) : 0);
+    for (const info of nodes.all()) this.add(info, holders?.has(info) ? info.stayingOf(group.serviceId) : 0);
   }
 
   /** Takes out the best node. */

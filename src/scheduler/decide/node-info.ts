@@ -17,6 +17,8 @@ export interface Occupant {
    * resources.
    */
   readonly isActive: boolean;
+  /** The task is active, but stops once its candidate is prepared. It counts for limits, and not for spreading. */
+  readonly isGivingWay?: boolean;
 }
 
 export class NodeInfo {
@@ -35,6 +37,9 @@ export class NodeInfo {
   total = 0;
   /** Active tasks per service. */
   readonly services = new Map<string, number>();
+  /** The active tasks that give way, in all and per service. */
+  #givingWayTotal = 0;
+  #givingWay: Map<string, number> | undefined;
   /** Host ports in use, with the number of tasks on each: during an update there may be two. */
   readonly hostPorts = new Map<string, number>();
   readonly occupants = new Map<string, Occupant>();
@@ -77,6 +82,15 @@ export class NodeInfo {
     return this.services.get(serviceId) ?? 0;
   }
 
+  /** The active tasks of the service that are meant to stay. */
+  stayingOf(serviceId: string): number {
+    return this.countOf(serviceId) - (this.#givingWay?.get(serviceId) ?? 0);
+  }
+
+  get staying(): number {
+    return this.total - this.#givingWayTotal;
+  }
+
   #count(occupant: Occupant, by: 1 | -1): void {
     const { needs } = occupant;
     this.freeCpus -= by * needs.cpus;
@@ -86,6 +100,10 @@ export class NodeInfo {
     if (!occupant.isActive) return;
     this.total += by;
     addTo(this.services, occupant.serviceId, by);
+    if (!occupant.isGivingWay) return;
+    this.#givingWayTotal += by;
+    this.#givingWay ??= new Map();
+    addTo(this.#givingWay, occupant.serviceId, by);
   }
 
   #recount(): void {

@@ -42,7 +42,7 @@ export const scorers: readonly Scorer[] = [
       ({ node }) =>
         affinity === undefined ? 0 : affinity.unmetWishes(node) - affinity.waitingFollowers(node),
   },
-  { name: "most tasks", isActive: (needs) => needs.isPacked, prepare: () => (info) => -info.total },
+  { name: "most tasks", isActive: (needs) => needs.isPacked, prepare: () => (info) => -info.staying },
   { name: "least free resources", isActive: (needs) => needs.isPacked, prepare: () => (info) => info.freeScore },
   {
     name: "tasks of the service",
@@ -50,9 +50,9 @@ export const scorers: readonly Scorer[] = [
     prepare:
       ({ nodes, serviceId }) =>
       (info) =>
-        nodes.holders(serviceId)?.has(info) ? info.countOf(serviceId) : 0,
+        nodes.holders(serviceId)?.has(info) ? info.stayingOf(serviceId) : 0,
   },
-  { name: "all tasks", prepare: () => (info) => info.total },
+  { name: "all tasks", prepare: () => (info) => info.staying },
   { name: "free resources", prepare: () => (info) => -info.freeScore },
 ];
 

@@ -5,7 +5,10 @@ import type { Volume } from "../../gen/skep/v1/volume.js";
 import { createdAtMs, isOnNode, isWanted, keepsUnnamed, replacedIdOf, stateOf } from "../../model/index.js";
 import { slotKey, taskSpecOf, unnamedVolumesOf, type View } from "../../store/index.js";
 
-/** The youngest other task of the slot that got a node. A task that its node rejected wrote nothing there. */
+/**
+ * The youngest other task of the slot that got a node. A task that its node rejected wrote nothing there. A task that
+ * never started counts only if no other task has.
+ */
 export function lastPlacedTask(
   view: View,
   task: Pick<Task, "id" | "serviceId" | "slot">,
@@ -15,7 +18,9 @@ export function lastPlacedTask(
   for (const other of view.table("task").by("slot", slotKey(task.serviceId, task.slot, ""))) {
     if (other.id === task.id || other.nodeId === "" || stateOf(other) === TaskState.REJECTED || !counts(other))
       continue;
-    if (last === undefined || createdAtMs(other) > createdAtMs(last) || replacedIdOf(other) === last.id) last = other;
+    if (last !== undefined && !other.neverStarted !== !last.neverStarted) last = other.neverStarted ? last : other;
+    else if (last === undefined || createdAtMs(other) > createdAtMs(last) || replacedIdOf(other) === last.id)
+      last = other;
   }
   return last;
 }

@@ -96,6 +96,8 @@ function agentText(message: AgentMessageBody): string | undefined {
       return `attachments: ${Object.keys(message.value.attachments).length}`;
     case "usage":
       return `usage of ${message.value.tasks.length} tasks`;
+    case "imageFound":
+      return `has the image: ${message.value.hasImage}`;
     case "accessLog":
       return `${message.value.lines.length} lines of the access log`;
     case "traffic":
@@ -143,6 +145,8 @@ function managerText(message: ManagerMessageBody): string | undefined {
       return `report ${message.value.number} is committed`;
     case "state":
       return "the cluster's state";
+    case "findImage":
+      return `find the image ${message.value.image}`;
     case "readAccessLog":
       return "read the access log";
     case "countTraffic":

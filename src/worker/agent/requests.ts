@@ -45,6 +45,10 @@ export function requestHandlers(
     };
   return {
     countTraffic: once(countTraffic),
+    findImage: once(async ({ number, image }, { engine }, signal) => ({
+      number,
+      hasImage: await engine.hasImage(image, signal).catch(() => undefined),
+    })),
     listCopies: once(listCopies),
     pruneVolumes: once(pruneVolumes),
     readAccessLog: (request, { answer }) => answer((modules.proxy?.accessLog ?? new AccessLog()).read(request)),

@@ -16,10 +16,13 @@ export class PrePuller {
   #listedImages: readonly string[] = [];
   /** The listed pulls that have succeeded or failed, by their service. */
   readonly #ended = new Map<string, PrePull>();
-  readonly #onEnd: (serviceId: string) => void;
+  /** The pulls that the stops of tasks wait for, by task. Each of those tasks does its pull itself. */
+  #awaited = new Map<string, PrePull>();
+  readonly #onChange: (serviceId: string) => void;
 
-  constructor(images: Images, abortFanOut: AbortFanOut, onEnd: (serviceId: string) => void) {
-    this.#onEnd = onEnd;
+  /** `onChange`: a pull of the service has ended, or is awaited from now on, or no longer. */
+  constructor(images: Images, abortFanOut: AbortFanOut, onChange: (serviceId: string) => void) {
+    this.#onChange = onChange;
     this.#images = images;
     this.#abortFanOut = abortFanOut;
   }
@@ -32,10 +35,18 @@ export class PrePuller {
     return this.#ended.get(serviceId);
   }
 
+  awaitedBy(taskId: string): PrePull | undefined {
+    return this.#awaited.get(taskId);
+  }
+
   /** Takes the leader's whole list. A pull that is no longer listed is given up, unless a task waits for it. */
-  set(pulls: readonly PrePull[]): void {
-    const before = this.#listed;
-    this.#listedImages = pulls.map(({ image }) => image);
+  set(all: readonly PrePull[]): void {
+    const [before, awaitedBefore] = [this.#listed, this.#awaited];
+    const pulls = all.filter(({ awaited }) => !awaited);
+    this.#listedImages = all.map(({ image }) => image);
+    this.#awaited = new Map(all.flatMap((pull) => (pull.awaited ? [[pull.awaited.taskId, pull] as const] : [])));
+    const changed = [...awaitedBefore.values(), ...this.#awaited.values()].map(({ serviceId }) => serviceId);
+    for (const serviceId of new Set(changed)) this.#onChange(serviceId);
     this.#listed = new Map(pulls.map((pull) => [pullKey(pull), before.get(pullKey(pull)) ?? this.#start(pull)]));
     for (const [key, stop] of before)
       if (!this.#listed.has(key)) stop.abort(new SwarmError("Aborted", "the update has ended"));
@@ -47,7 +58,7 @@ export class PrePuller {
     const end = (): void => {
       if (stop.signal.aborted) return;
       this.#ended.set(pull.serviceId, pull);
-      this.#onEnd(pull.serviceId);
+      this.#onChange(pull.serviceId);
     };
     this.#abortFanOut
       .withSignal((daemon) => {

@@ -1,11 +1,13 @@
 // Gets the image of a task. A pull is always tried, unless the reference is an image id or a digest that is here
-// already. Its failure counts only if the image is not here. Unlike Docker, a task does not wait long for a silent
+// already, or the pull policy says otherwise.
+// Its failure counts only if the image is not here. Unlike Docker, a task does not wait long for a silent
 // registry while the image is here.
 // A task does not usually ask whether a tag is here, because the create tells. Engine 28 needs 15 ms for that question.
 
 import { asError, deferred, isKind, messageOf, orAborted, SwarmError, type Timer } from "../../base/index.js";
 import type { PullProgress } from "../../engine/index.js";
 import type { PrePull, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { pullPolicyOf } from "../../model/index.js";
 import type { EngineModules } from "../engine-modules.js";
 import type { AbortFanOut } from "../tasks/abort-fan-out.js";
 import { Semaphore } from "../tasks/semaphore.js";
@@ -45,7 +47,7 @@ interface Pull {
 
 /** A task that needs its image. */
 export interface ImageUser {
-  readonly task: TaskAssignment;
+  readonly wanted: PrePull;
   readonly order: number;
   readonly onProgress: (progress: PullProgress) => void;
   /** Ends the task's waits. A pull continues while other tasks wait. */
@@ -76,11 +78,15 @@ export class Images {
    * pull. Rejects with the error of the registry or of `create`.
    */
   async use(user: ImageUser, create: () => Promise<void>): Promise<void> {
-    const image = user.task.spec?.container?.image ?? "";
+    const { image, policy } = user.wanted;
     const removal = this.#modules.imageCollector?.removal;
     if (removal) await orAborted(removal, user.signal);
     if (isImageId(image)) return create();
-    if (this.#isUnresponsive(image) || image.includes("@sha256:")) {
+    if (policy === "never") {
+      if (await orAborted(this.#hasImage(image), user.signal)) return create();
+      throw new SwarmError("NotFound", `No such image: ${image}: the service has pull_policy: never`);
+    }
+    if (this.#isUnresponsive(image) || isPulledOnce(user.wanted)) {
       await this.#pullIfMissing(image, user);
       return create();
     }
@@ -95,13 +101,21 @@ export class Images {
     }
   }
 
+  /** Resolves when a task could be created from the image. Rejects with the error that such a task would get. */
+  ensure(wanted: PrePull, signal: AbortSignal): Promise<void> {
+    return this.use({ wanted, order: 0, onProgress: () => {}, signal }, async () => {
+      if (await orAborted(this.#hasImage(wanted.image), signal)) return;
+      throw new SwarmError("NotFound", `No such image: ${wanted.image}`);
+    });
+  }
+
   /** Pulls ahead of a task, behind the pulls of all tasks. A task that comes meanwhile shares the pull. */
   async prePull(wanted: PrePull, signal: AbortSignal): Promise<void> {
     const { image } = wanted;
     const removal = this.#modules.imageCollector?.removal;
     if (removal) await orAborted(removal, signal);
-    if (isImageId(image) || this.#isUnresponsive(image)) return;
-    if (image.includes("@sha256:") && (await orAborted(this.#hasImage(image), signal))) return;
+    if (isImageId(image) || this.#isUnresponsive(image) || wanted.policy === "never") return;
+    if (isPulledOnce(wanted) && (await orAborted(this.#hasImage(image), signal))) return;
     const pull = this.#getOrStartPull(wanted, Number.POSITIVE_INFINITY, reuseMs);
     pull.isAhead ||= pull.waiterCount === 0;
     await this.#withWaiter(pull, image, { onProgress: () => {} }, () => orAborted(pull.ended, signal));
@@ -115,7 +129,7 @@ export class Images {
   async #pullIfMissing(image: string, user: ImageUser, failure?: Error): Promise<void> {
     if (await orAborted(this.#hasImage(image), user.signal)) return;
     if (failure) throw failure;
-    const pull = this.#getOrStartPull(pullOf(user.task), user.order, 0);
+    const pull = this.#getOrStartPull(user.wanted, user.order, 0);
     const error = await this.#withWaiter(pull, image, user, () => orAborted(pull.ended, user.signal));
     if (error && pull.isAhead) return this.#pullIfMissing(image, user);
     if (error) throw error;
@@ -126,7 +140,7 @@ export class Images {
    * does not count, because a user may have repaired its cause.
    */
   async #refresh(image: string, user: ImageUser): Promise<Error | undefined> {
-    const pull = this.#getOrStartPull(pullOf(user.task), user.order, reuseMs);
+    const pull = this.#getOrStartPull(user.wanted, user.order, reuseMs);
     if (pull.endedMs !== undefined) return undefined;
     const error = await this.#withWaiter(pull, image, user, () =>
       this.#waitUnlessUnresponsive(pull, image, user.signal),
@@ -286,9 +300,20 @@ export function pullKey({ serviceId, forceUpdate, image, registryAuth }: PrePull
   return JSON.stringify([serviceId, forceUpdate, image, registryAuth]);
 }
 
-function pullOf({ serviceId, spec }: TaskAssignment): PrePull {
+export function pullOf({ serviceId, serviceLabels, spec }: TaskAssignment): PrePull {
   const { image = "", registryAuth = "" } = spec?.container ?? {};
-  return { serviceId, forceUpdate: spec?.forceUpdate ?? 0, image, registryAuth };
+  return {
+    serviceId,
+    forceUpdate: spec?.forceUpdate ?? 0,
+    image,
+    registryAuth,
+    policy: pullPolicyOf(serviceLabels, image),
+  };
+}
+
+/** Whether the node's own copy of the image will do. */
+function isPulledOnce({ image, policy }: PrePull): boolean {
+  return policy === "missing" || image.includes("@sha256:");
 }
 
 function notifyProgress(pull: Pull, progress: PullProgress): void {

@@ -16,6 +16,7 @@ import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { deepEqual, dnsSourceLabel } from "../../model/index.js";
 import type { CountConnections } from "../drain/drain.js";
 import { type DialPort } from "../exec.js";
+import type { ReadConnections } from "../listeners/requests.js";
 import type { ReadSockets } from "../listeners/sockets.js";
 import type { RunProbe } from "../probe/probe.js";
 import type { ReadCounter } from "../traffic/count.js";
@@ -54,6 +55,7 @@ export interface HostNetwork {
   readonly names: NameHost;
   readonly connections: CountConnections;
   readonly readSockets: ReadSockets;
+  readonly readConnections?: ReadConnections;
   readonly runProbe: RunProbe;
   readonly dialPort?: DialPort;
   readonly readCounter: ReadCounter;

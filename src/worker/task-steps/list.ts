@@ -20,6 +20,7 @@ import { quiesceStep } from "./quiesce.js";
 import { requiredDataStep } from "./required-data.js";
 import { routedPortsStep } from "./routed-ports.js";
 import { apiSocketStep, roleSocketStep } from "./sockets.js";
+import { successorPullStep } from "./successor-pull.js";
 import type { MakeTaskStep } from "./task-step.js";
 import { unnamedVolumesStep } from "./unnamed-volumes.js";
 import { writeGateStep } from "./write-gate.js";
@@ -51,5 +52,6 @@ export const taskSteps: readonly MakeTaskStep[] = [
   pauseReportStep,
   healthReportStep,
   prePullReportStep,
+  successorPullStep,
   failedLogsStep,
 ];

@@ -1,4 +1,5 @@
-// Tells the leader when the pull for the replacement of a site's task has ended. A stop-first update waits for that.
+// Tells the leader when the pull for the replacement of a site's task has ended. The leader waits for that
+// until the store can keep what successor-pull.ts reports. @compat 0.5
 
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { prePullKey } from "../../model/index.js";

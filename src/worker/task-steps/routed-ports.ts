@@ -5,9 +5,10 @@ import { sleep } from "../../base/index.js";
 import type { Container } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { PortConfig, PortProtocol } from "../../gen/skep/v1/specs.js";
-import { deepEqual, listensOnWrongPort } from "../../model/index.js";
+import { deepEqual, withIdleSeconds } from "../../model/index.js";
+import { IdleWatch } from "../listeners/idle.js";
+import { clientConnectionsIn } from "../listeners/requests.js";
 import { closedPorts } from "../listeners/sockets.js";
-import { StallWatch } from "../listeners/stall.js";
 import { speaksOnlyTls } from "../probe/tls-only.js";
 import type { RunningState } from "../tasks/container.js";
 import type { MakeTaskStep } from "./task-step.js";
@@ -26,7 +27,7 @@ interface Watch {
   isListening: boolean;
 }
 
-export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clock, engine }) => {
+export const routedPortsStep: MakeTaskStep = (task, { readSockets, readConnections, runProbe, clock, engine }) => {
   const ports = task.assignment.routed?.ports ?? [];
   if (!readSockets || ports.length === 0) return undefined;
   const routed = ports.map((targetPort) => PortConfig.fromPartial({ protocol: PortProtocol.TCP, targetPort }));
@@ -50,8 +51,10 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clo
     task.report({ state: status.state, message: status.message }, next);
   };
 
-  const readCpuNanos = async (): Promise<number | undefined> =>
-    (await engine.stats(task.status.container?.containerId ?? "", task.waits).catch(() => undefined))?.cpuNanos;
+  const isPaused = (): boolean => {
+    const { observed } = task.container;
+    return !("kind" in observed) && observed.state.kind === "paused";
+  };
 
   const tlsOnlyPorts = async (
     { pid }: Watch,
@@ -67,7 +70,10 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clo
 
   const awaitSockets = async (own: Watch, container: Container): Promise<void> => {
     const startMs = clock.monotonic();
-    const stall = new StallWatch(readCpuNanos);
+    const idle = new IdleWatch({
+      stats: () => engine.stats(container.id, task.waits).catch(() => undefined),
+      connections: async () => clientConnectionsIn((await readConnections?.(own.pid)) ?? ""),
+    });
     for (let readMs = startMs; ; ) {
       const lists = await readSockets(own.pid);
       const closed = lists && (closedPorts(routed, lists) ?? (await tlsOnlyPorts(own, container)));
@@ -76,9 +82,9 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clo
       if (lists ? closed === undefined : nowMs - readMs >= unreadableMs) break;
       if (lists) readMs = nowMs;
       if (closed && nowMs - startMs >= reportAfterMs) {
-        const isStalled = !listensOnWrongPort(closed) && (await stall.hasStalled(nowMs));
+        const idleSeconds = await idle.idleSeconds(nowMs, isPaused());
         if (watch !== own || task.waits.aborted) return;
-        report(isStalled ? { ...closed, isStalled } : closed);
+        report(idleSeconds === undefined ? closed : withIdleSeconds(closed, idleSeconds));
       }
       // A server logs each check for TLS.
       const leastMs = closed?.isTlsOnly ? pauseMs.max : pauseMs.min;

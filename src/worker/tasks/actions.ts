@@ -5,6 +5,7 @@ import type { PullProgress } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { engineCrashedTwiceError, isTerminal } from "../../model/index.js";
 import { containerConfig } from "../container/config.js";
+import { pullOf } from "../images/pull.js";
 import type { TaskStep } from "../task-steps/task-step.js";
 import type { LocalTask } from "./local-task.js";
 import type { TaskModules } from "./modules.js";
@@ -108,11 +109,14 @@ export class TaskActions {
       const status = this.#pullReports.next(task.status, plain.Image, progress, clock.monotonic());
       if (status) report(task.id, status);
     };
-    await images.use({ task: task.assignment, order: task.order, onProgress, signal: task.waits }, async () => {
-      let config = plain;
-      for (const step of this.#steps) if (step.prepare) config = await step.prepare(config);
-      await task.container.create(config, task.waits, task.calls);
-    });
+    await images.use(
+      { wanted: pullOf(task.assignment), order: task.order, onProgress, signal: task.waits },
+      async () => {
+        let config = plain;
+        for (const step of this.#steps) if (step.prepare) config = await step.prepare(config);
+        await task.container.create(config, task.waits, task.calls);
+      },
+    );
   }
 
   /** Starts the container inside the steps' guards. The guard of the first step is the outermost. */

@@ -9,6 +9,7 @@ import type { CountConnections } from "../drain/drain.js";
 import type { RemovalModules } from "../engine-modules.js";
 import { type AwaitingClient } from "../exec.js";
 import type { Images } from "../images/pull.js";
+import type { ReadConnections } from "../listeners/requests.js";
 import type { ReadSockets } from "../listeners/sockets.js";
 import type { FailedLogs } from "../logs/failed-logs.js";
 import type { Joining } from "../network/index.js";
@@ -26,6 +27,8 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly images: Images;
   /** The pull for the service's update, once it has succeeded or failed. */
   readonly endedPrePull: (serviceId: string) => PrePull | undefined;
+  /** The pull that the task's stop waits for. */
+  readonly awaitedPull: (taskId: string) => PrePull | undefined;
   /** How a task joins its overlay networks. Resolves once all its networks are ready. */
   readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;
   /** Resolves once the kernel's rules match the host ports that the container has or asks for. */
@@ -36,6 +39,8 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly isServed?: ((serviceId: string) => boolean) | undefined;
   /** Undefined: tasks do not report their closed ports. */
   readonly readSockets?: ReadSockets | undefined;
+  /** Undefined: a task that waits for its database counts as idle. */
+  readonly readConnections?: ReadConnections | undefined;
   /** Undefined: the health of a task with a probe stays unknown. */
   readonly runProbe?: RunProbe | undefined;
   readonly countProbe: (result: ProbeResult["kind"]) => void;

@@ -57,6 +57,7 @@ export interface TasksModules extends World {
   readonly publishPorts?: TaskModules["publishPorts"];
   readonly connections?: TaskModules["connections"];
   readonly readSockets?: TaskModules["readSockets"];
+  readonly readConnections?: TaskModules["readConnections"];
   readonly runProbe?: TaskModules["runProbe"];
   readonly awaitingClient?: TaskModules["awaitingClient"];
   readonly contact?: TaskModules["contact"];
@@ -134,8 +135,7 @@ export class Tasks {
     });
     this.#taskModules = this.#makeTaskModules(stops);
     this.prePulls = new PrePuller(this.#taskModules.images, this.#abortFanOut, (serviceId) => {
-      for (const { task } of this.#runs.values())
-        if (task.assignment.serviceId === serviceId && task.assignment.routed) task.wake.notify();
+      for (const { task } of this.#runs.values()) if (task.assignment.serviceId === serviceId) task.wake.notify();
     });
     this.payloads = new NodePayloads({ ...this.#taskModules, folder: modules.payloadFolder ?? new MemoryFolder() });
     this.#containers = new ContainerWatch(ownLabels(options), {
@@ -264,6 +264,7 @@ export class Tasks {
       publishPorts: this.#modules.publishPorts,
       connections: this.#modules.connections,
       readSockets: this.#modules.readSockets,
+      readConnections: this.#modules.readConnections,
       runProbe: this.#modules.runProbe,
       awaitingClient: this.#modules.awaitingClient,
       countProbe: (result) => probes.add(1, { result }),
@@ -279,6 +280,7 @@ export class Tasks {
         this.journal.write({ kind: "assignment", assignment });
       },
       images: new Images(this.#abortFanOut, { engine, clock, log, imageCollector: this.#modules.imageCollector }),
+      awaitedPull: (taskId) => this.prePulls.awaitedBy(taskId),
       endedPrePull: (serviceId) => this.prePulls.endedFor(serviceId),
       starts: new Semaphore(() => this.#options.startsMax ?? startConcurrency(engineWatch.info)),
       stops,

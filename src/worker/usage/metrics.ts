@@ -6,7 +6,7 @@ import type { UsageSampler } from "./sampler.js";
 
 export function exposeUsage(metrics: Metrics, sampler: UsageSampler, nodeName: () => string): void {
   const values =
-    (field: keyof ContainerStats, perUnit = 1) =>
+    (field: Exclude<keyof ContainerStats, "diskBytes">, perUnit = 1) =>
     () =>
       sampler.readings.flatMap(({ assignment: { id, serviceName, slot }, stats }) => {
         const labels = { node: nodeName(), service: serviceName, slot: String(slot), task: id };

@@ -37,7 +37,7 @@ interface Release {
   readonly says: RegExp;
   /** Its tasks take requests before they crash. */
   readonly serves?: boolean;
-  /** Beside a task that serves, the update would wait five minutes. */
+  /** Beside a task that serves, the update would wait 90 s. */
   readonly isForOneWriter?: boolean;
 }
 

@@ -271,7 +271,7 @@ test("the plan matches the later outcome", async () => {
           ? TaskState.SHUTDOWN
           : task.desiredState === TaskState.RUNNING
             ? TaskState.RUNNING
-            : state;
+            : TaskState.READY;
         if (next !== state) tx.setStatus(task.id, { ...task.status, state: next });
       }
     });

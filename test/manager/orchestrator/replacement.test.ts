@@ -34,7 +34,7 @@ const cases: readonly [string, (context: ServiceContext) => readonly string[], s
     "an update",
     (context) => lines(slotsOf(context, [outdated]).live.map((slot) => beginUpdate(context, slot))),
     ["create 1 RUNNING r2"],
-    ["old SHUTDOWN + create 1 READY r2"],
+    ["create 1 READY r2"],
   ],
   [
     "an update that has begun",
@@ -46,7 +46,7 @@ const cases: readonly [string, (context: ServiceContext) => readonly string[], s
     "a drain",
     (context) => lines(supervise(context, [task("old", { nodeId: "drained" })]).steps),
     ["create 1 RUNNING r2"],
-    ["old SHUTDOWN + create 1 READY r2"],
+    ["create 1 READY r2"],
   ],
   [
     "a rebalance",
@@ -84,7 +84,7 @@ describe("under start-first two tasks overlap, unless both would write to an onl
   });
 });
 
-test("a drained task with a folder of its own runs until its candidate has a node", () => {
+test("a drained task with a folder of its own runs until its candidate is prepared", () => {
   const old = task("old", { nodeId: "drained", task: { filledFolders: ["/srv/files"] } });
   const candidate = (options: TaskOptions): Task =>
     asReplacement(task("new", { desired: "READY", task: { restart: { replaces: "old" } }, ...options }), {
@@ -94,5 +94,6 @@ test("a drained task with a folder of its own runs until its candidate has a nod
   const decide = (...tasks: Task[]) => lines(supervise(contextOf(true), [old, ...tasks]).steps);
   expect(decide()).toEqual(["create 1 READY r2"]);
   expect(decide(candidate({ nodeId: "", state: "PENDING" }))).toEqual([]);
-  expect(decide(candidate({ state: "ASSIGNED" }))).toEqual(["old SHUTDOWN"]);
+  expect(decide(candidate({ state: "ASSIGNED" }))).toEqual([]);
+  expect(decide(candidate({ state: "READY" }))).toEqual(["old SHUTDOWN"]);
 });

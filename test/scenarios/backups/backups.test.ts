@@ -547,7 +547,7 @@ test("a dump runs in the task of the present spec, and a service without a task 
   });
   await w.init();
   await w.cluster.do(w.cluster.user.setImage("db", "nginx:2"));
-  await w.cluster.advance(200);
+  await w.cluster.eventually("the old task has stopped", () => w.cluster.running("db").length === 0);
   expect((await w.skep("backup run data")).out).toContain("data: saved a dump");
   const taskIds = w.cluster
     .tasks("db")

@@ -7,7 +7,7 @@ import { ServiceSpec, UpdateFailureAction } from "../../../src/gen/skep/v1/specs
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../../src/sim/cluster/index.js";
 import { serviceSpec } from "../../../src/sim/cluster/spec.js";
 import type { Transaction } from "../../../src/store/index.js";
-import { type Plant, planted } from "../plants.js";
+import { type Plant, planted, startsEarly } from "../plants.js";
 
 type Step = (cluster: SimCluster) => Promise<unknown>;
 
@@ -78,11 +78,6 @@ const place = (placement: { readonly constraints: readonly string[] }): Step =>
   step(({ user }) =>
     user.update("web", (spec) => ServiceSpec.fromPartial({ ...spec, task: { ...spec.task, placement } })),
   );
-
-/** An orchestrator that starts a replacement before the old task has stopped. */
-const startsEarly = planted("orchestrator", "task", (task, tx) =>
-  tx.put("task", task.desiredState === TaskState.READY ? { ...task, desiredState: TaskState.RUNNING } : task),
-);
 
 /** An orchestrator that gives the tasks which `isHit` chooses another desired state, whenever it writes a task. */
 function alsoWants(desiredState: TaskState, isHit: (other: Task, written: Task) => boolean): Plant {

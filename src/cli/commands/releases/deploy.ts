@@ -5,6 +5,7 @@ import type { StackRollback } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, hasCode } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
+import { ConvergencePoller } from "../../progress/convergence.js";
 import { isTemporary } from "../../progress/wait.js";
 import type { StackChanges } from "../stack/changes.js";
 import { type FollowOptions, followRollback, printRollback } from "./follow.js";
@@ -98,9 +99,12 @@ async function rollBack(
   { stack, isQuiet }: ReleaseOptions,
   context: CommandContext,
 ): Promise<readonly string[]> {
-  const { Releases } = await readStackHistory(stack, context.client);
+  const { Releases, Services } = await readStackHistory(stack, context.client);
   const [newest, good] = [Releases[0], Releases.find(({ Result }) => Result === "converged")];
   if (good === undefined || good === newest) return [];
+  const verdicts = await new ConvergencePoller({ stack }, context).poll();
+  const starting = Services.find(({ ID }) => verdicts.get(ID)?.StartsWithData);
+  if (starting) throw new CliError(`nothing was rolled back, because ${starting.Name} may be upgrading its data`);
   const body = { To: good.Number, Message: `release ${newest?.Number} failed` };
   const request = () => lock.client.post<StackRollback>(stackPath(stack, "rollback"), { body });
   const started = await whenUnlocked(stack, request, undefined, context.world);

@@ -86,16 +86,18 @@ export function healthcheckText(answer: Explanation): string {
   return lines.map((line) => `${line}\n`).join("");
 }
 
-/** The proxy holds requests while a stop-first update waits for the old task, so that is no failure yet. */
-function siteLines({ Sites = [], Waits, Failures }: Explanation): readonly string[] {
-  const isReplacing = Failures.length === 0 && Waits.some(({ Stage }) => Stage === "predecessor");
+/** The proxy holds requests while a stop-first update waits for a task, so that is no failure yet. */
+function siteLines({ Sites = [], Waits, Failures, Update }: Explanation): readonly string[] {
+  const isStopping = Waits.some(({ Stage }) => Stage === "predecessor");
+  const isStarting = Update?.State === "updating" && Waits.some(({ Stage }) => Stage === "node");
+  const isReplacing = Failures.length === 0 && (isStopping || isStarting);
   const held = Sites.filter(({ State, Fault }) => isReplacing && State === "failed" && Fault?.Kind === "tasks");
   const lines = Sites.map((site) =>
     held.includes(site) ? `Requests to ${site.URL} wait for the new task.` : siteLine(site),
   );
   const hint =
     "Hint: A program may ignore the stop signal as process 1. With 'init: true' or --init, it stops at once.";
-  return held.length > 0 ? [...lines, hint] : lines;
+  return held.length > 0 && isStopping ? [...lines, hint] : lines;
 }
 
 function siteLine({ URL, State, Nodes, Fault }: SiteRoute): string {

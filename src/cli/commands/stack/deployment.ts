@@ -262,7 +262,7 @@ function isDeployed(verdict: Convergence | undefined): boolean {
 
 /** `2/3 running` */
 function statusText({ State, Reason, Update, Mode, Done, Total, Error }: Convergence): string {
-  if (Reason === "port-closed") return escapeControls(Error ?? "");
+  if (Reason === "port-closed" || Reason === "slow-start") return escapeControls(Error ?? "");
   if (Reason === "held") return "held, so it does not run in Skep: 'skep move start' releases it";
   if (Reason === "update-paused" || Update?.Canary || Update?.State === "rollback_started")
     return Update?.Message ?? "";

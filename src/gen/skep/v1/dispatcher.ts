@@ -107,6 +107,7 @@ export interface AgentMessage {
     | { readonly $case: "sites"; readonly value: SiteReport }
     | { readonly $case: "accessLog"; readonly value: AccessLogAnswer }
     | { readonly $case: "traffic"; readonly value: TrafficAnswer }
+    | { readonly $case: "imageFound"; readonly value: ImageFound }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -288,6 +289,7 @@ export interface ManagerMessage {
     | { readonly $case: "sites"; readonly value: SiteChange }
     | { readonly $case: "readAccessLog"; readonly value: AccessLogRequest }
     | { readonly $case: "countTraffic"; readonly value: TrafficRequest }
+    | { readonly $case: "findImage"; readonly value: FindImage }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -304,6 +306,32 @@ export interface PrePull {
   readonly image: string;
   /** Never logged, and never written to a disk. */
   readonly registryAuth: string;
+  /** Present: a task stops only after this pull, so the node reports the result in that task's status. */
+  readonly awaited?:
+    | AwaitedPull
+    | undefined;
+  /** `missing` or `never`. Absent: a tag is pulled also if the node has it. */
+  readonly policy?: string | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Asks whether the node's engine has an image. */
+export interface FindImage {
+  readonly number: number;
+  readonly image: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface ImageFound {
+  readonly number: number;
+  /** Absent: the engine gave no answer. */
+  readonly hasImage?: boolean | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface AwaitedPull {
+  readonly taskId: string;
+  readonly successorId: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -801,6 +829,9 @@ export const AgentMessage = {
       case "traffic":
         TrafficAnswer.encode(message.message.value, writer.uint32(690).fork()).ldelim();
         break;
+      case "imageFound":
+        ImageFound.encode(message.message.value, writer.uint32(5442).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -939,6 +970,13 @@ export const AgentMessage = {
 
           message.message = { $case: "traffic", value: TrafficAnswer.decode(reader, reader.uint32()) };
           continue;
+        case 680:
+          if (tag !== 5442) {
+            break;
+          }
+
+          message.message = { $case: "imageFound", value: ImageFound.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1021,6 +1059,11 @@ export const AgentMessage = {
     }
     if (object.message?.$case === "traffic" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "traffic", value: TrafficAnswer.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "imageFound" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "imageFound", value: ImageFound.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -2329,6 +2372,9 @@ export const ManagerMessage = {
       case "countTraffic":
         TrafficRequest.encode(message.message.value, writer.uint32(690).fork()).ldelim();
         break;
+      case "findImage":
+        FindImage.encode(message.message.value, writer.uint32(5442).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -2474,6 +2520,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "countTraffic", value: TrafficRequest.decode(reader, reader.uint32()) };
           continue;
+        case 680:
+          if (tag !== 5442) {
+            break;
+          }
+
+          message.message = { $case: "findImage", value: FindImage.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2562,6 +2615,11 @@ export const ManagerMessage = {
     ) {
       message.message = { $case: "countTraffic", value: TrafficRequest.fromPartial(object.message.value) };
     }
+    if (
+      object.message?.$case === "findImage" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "findImage", value: FindImage.fromPartial(object.message.value) };
+    }
     return message;
   },
 };
@@ -2614,7 +2672,14 @@ export const PrePulls = {
 };
 
 function createBasePrePull(): PrePull {
-  return { serviceId: "", forceUpdate: 0, image: "", registryAuth: "" };
+  return {
+    serviceId: "",
+    forceUpdate: 0,
+    image: "",
+    registryAuth: "",
+    awaited: undefined,
+    policy: undefined,
+  };
 }
 
 export const PrePull = {
@@ -2630,6 +2695,12 @@ export const PrePull = {
     }
     if (message.registryAuth !== "") {
       writer.uint32(34).string(message.registryAuth);
+    }
+    if (message.awaited !== undefined) {
+      AwaitedPull.encode(message.awaited, writer.uint32(5442).fork()).ldelim();
+    }
+    if (message.policy !== undefined) {
+      writer.uint32(5450).string(message.policy);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2670,6 +2741,20 @@ export const PrePull = {
 
           message.registryAuth = reader.string();
           continue;
+        case 680:
+          if (tag !== 5442) {
+            break;
+          }
+
+          message.awaited = AwaitedPull.decode(reader, reader.uint32());
+          continue;
+        case 681:
+          if (tag !== 5450) {
+            break;
+          }
+
+          message.policy = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2689,6 +2774,184 @@ export const PrePull = {
     message.forceUpdate = object.forceUpdate ?? 0;
     message.image = object.image ?? "";
     message.registryAuth = object.registryAuth ?? "";
+    message.awaited = (object.awaited !== undefined && object.awaited !== null)
+      ? AwaitedPull.fromPartial(object.awaited)
+      : undefined;
+    message.policy = object.policy ?? undefined;
+    return message;
+  },
+};
+
+function createBaseFindImage(): FindImage {
+  return { number: 0, image: "" };
+}
+
+export const FindImage = {
+  encode(message: FindImage, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.image !== "") {
+      writer.uint32(18).string(message.image);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): FindImage {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseFindImage() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.image = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<FindImage>, I>>(base?: I): FindImage {
+    return FindImage.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<FindImage>, I>>(object: I): FindImage {
+    const message = createBaseFindImage() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.image = object.image ?? "";
+    return message;
+  },
+};
+
+function createBaseImageFound(): ImageFound {
+  return { number: 0, hasImage: undefined };
+}
+
+export const ImageFound = {
+  encode(message: ImageFound, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.hasImage !== undefined) {
+      writer.uint32(16).bool(message.hasImage);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ImageFound {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseImageFound() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.hasImage = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<ImageFound>, I>>(base?: I): ImageFound {
+    return ImageFound.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ImageFound>, I>>(object: I): ImageFound {
+    const message = createBaseImageFound() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.hasImage = object.hasImage ?? undefined;
+    return message;
+  },
+};
+
+function createBaseAwaitedPull(): AwaitedPull {
+  return { taskId: "", successorId: "" };
+}
+
+export const AwaitedPull = {
+  encode(message: AwaitedPull, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.taskId !== "") {
+      writer.uint32(10).string(message.taskId);
+    }
+    if (message.successorId !== "") {
+      writer.uint32(18).string(message.successorId);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AwaitedPull {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAwaitedPull() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.taskId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.successorId = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<AwaitedPull>, I>>(base?: I): AwaitedPull {
+    return AwaitedPull.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AwaitedPull>, I>>(object: I): AwaitedPull {
+    const message = createBaseAwaitedPull() as any;
+    copyUnknown(object, message);
+    message.taskId = object.taskId ?? "";
+    message.successorId = object.successorId ?? "";
     return message;
   },
 };

@@ -595,7 +595,11 @@ export interface Task {
     | number
     | undefined;
   /** How many attempts this slot had before this task, in the same run of a job. */
-  readonly earlierAttempts?: number | undefined;
+  readonly earlierAttempts?:
+    | number
+    | undefined;
+  /** The task was told to stop while it was still delayed, so it has changed no data. */
+  readonly neverStarted?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -603,7 +607,7 @@ export interface Task {
 export interface TaskReplacement {
   /** The old task. */
   readonly of: string;
-  /** "canary", "outage", "fallback", "move", "drain", "rebalance", "addresses", "update" or "restart". */
+  /** "canary", "outage", "fallback", "move", "drain", "rebalance", "update" or "restart". Release 0.5 also wrote "addresses". */
   readonly cause: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -663,7 +667,18 @@ export interface ContainerStatus {
     | KeptFiles
     | undefined;
   /** Absent: the container has no volume that its spec does not name, or the node runs an older release. */
-  readonly unnamed?: UnnamedVolumes | undefined;
+  readonly unnamed?:
+    | UnnamedVolumes
+    | undefined;
+  /** The last pull that has ended on this node, for a replacement that needs this task's room. */
+  readonly successorPull?: SuccessorPull | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface SuccessorPull {
+  readonly successorId: string;
+  /** Empty: the node has the image. */
+  readonly error: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -704,12 +719,16 @@ export interface ClosedPorts {
   readonly ports: readonly string[];
   /** Where the container listens instead: `3000/tcp`, or `127.0.0.1:80/tcp` for a loopback address. */
   readonly listening: readonly string[];
-  /** The container has done no work for a long time, so it is not merely slow to start. */
+  /** For managers of release 0.5: the container listens on no other port, and has done no work for 30 s. */
   readonly isStalled?:
     | boolean
     | undefined;
   /** The routed ports are open, but speak only TLS. */
-  readonly isTlsOnly?: boolean | undefined;
+  readonly isTlsOnly?:
+    | boolean
+    | undefined;
+  /** For how long the container has done no work, in steps of 10 s up to 90 s. Absent: the node cannot tell. */
+  readonly idleSeconds?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4066,6 +4085,7 @@ function createBaseTask(): Task {
     replacement: undefined,
     earlierFailures: undefined,
     earlierAttempts: undefined,
+    neverStarted: undefined,
   };
 }
 
@@ -4136,6 +4156,9 @@ export const Task = {
     }
     if (message.earlierAttempts !== undefined) {
       writer.uint32(1288).uint64(message.earlierAttempts);
+    }
+    if (message.neverStarted !== undefined) {
+      writer.uint32(5440).bool(message.neverStarted);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4302,6 +4325,13 @@ export const Task = {
 
           message.earlierAttempts = longToNumber(reader.uint64() as Long);
           continue;
+        case 680:
+          if (tag !== 5440) {
+            break;
+          }
+
+          message.neverStarted = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4347,6 +4377,7 @@ export const Task = {
       : undefined;
     message.earlierFailures = object.earlierFailures ?? undefined;
     message.earlierAttempts = object.earlierAttempts ?? undefined;
+    message.neverStarted = object.neverStarted ?? undefined;
     return message;
   },
 };
@@ -4631,6 +4662,7 @@ function createBaseContainerStatus(): ContainerStatus {
     prePulled: undefined,
     keptFiles: undefined,
     unnamed: undefined,
+    successorPull: undefined,
   };
 }
 
@@ -4662,6 +4694,9 @@ export const ContainerStatus = {
     }
     if (message.unnamed !== undefined) {
       UnnamedVolumes.encode(message.unnamed, writer.uint32(5362).fork()).ldelim();
+    }
+    if (message.successorPull !== undefined) {
+      SuccessorPull.encode(message.successorPull, writer.uint32(5442).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4737,6 +4772,13 @@ export const ContainerStatus = {
 
           message.unnamed = UnnamedVolumes.decode(reader, reader.uint32());
           continue;
+        case 680:
+          if (tag !== 5442) {
+            break;
+          }
+
+          message.successorPull = SuccessorPull.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4769,6 +4811,67 @@ export const ContainerStatus = {
     message.unnamed = (object.unnamed !== undefined && object.unnamed !== null)
       ? UnnamedVolumes.fromPartial(object.unnamed)
       : undefined;
+    message.successorPull = (object.successorPull !== undefined && object.successorPull !== null)
+      ? SuccessorPull.fromPartial(object.successorPull)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseSuccessorPull(): SuccessorPull {
+  return { successorId: "", error: "" };
+}
+
+export const SuccessorPull = {
+  encode(message: SuccessorPull, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.successorId !== "") {
+      writer.uint32(10).string(message.successorId);
+    }
+    if (message.error !== "") {
+      writer.uint32(18).string(message.error);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SuccessorPull {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSuccessorPull() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.successorId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.error = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<SuccessorPull>, I>>(base?: I): SuccessorPull {
+    return SuccessorPull.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<SuccessorPull>, I>>(object: I): SuccessorPull {
+    const message = createBaseSuccessorPull() as any;
+    copyUnknown(object, message);
+    message.successorId = object.successorId ?? "";
+    message.error = object.error ?? "";
     return message;
   },
 };
@@ -5019,7 +5122,13 @@ export const VolumeNames = {
 };
 
 function createBaseClosedPorts(): ClosedPorts {
-  return { ports: [], listening: [], isStalled: undefined, isTlsOnly: undefined };
+  return {
+    ports: [],
+    listening: [],
+    isStalled: undefined,
+    isTlsOnly: undefined,
+    idleSeconds: undefined,
+  };
 }
 
 export const ClosedPorts = {
@@ -5035,6 +5144,9 @@ export const ClosedPorts = {
     }
     if (message.isTlsOnly !== undefined) {
       writer.uint32(2648).bool(message.isTlsOnly);
+    }
+    if (message.idleSeconds !== undefined) {
+      writer.uint32(5440).uint32(message.idleSeconds);
     }
     writeUnknown(message, writer);
     return writer;
@@ -5075,6 +5187,13 @@ export const ClosedPorts = {
 
           message.isTlsOnly = reader.bool();
           continue;
+        case 680:
+          if (tag !== 5440) {
+            break;
+          }
+
+          message.idleSeconds = reader.uint32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5094,6 +5213,7 @@ export const ClosedPorts = {
     message.listening = object.listening?.map((e) => e) || [];
     message.isStalled = object.isStalled ?? undefined;
     message.isTlsOnly = object.isTlsOnly ?? undefined;
+    message.idleSeconds = object.idleSeconds ?? undefined;
     return message;
   },
 };

@@ -130,9 +130,14 @@ export function releaseChanges(before: ServiceSpec, after: ServiceSpec): readonl
   );
 }
 
-/** Leaves out the labels that repeat the image and name the CLI. */
+/** Leaves out the labels that repeat the image, name the CLI and hold the pull policy. */
 function withoutToolLabels(spec: ServiceSpec): ServiceSpec {
-  const { "com.docker.stack.image": _, "skep.stack.client": __, ...labels } = spec.annotations?.labels ?? {};
+  const {
+    "com.docker.stack.image": _,
+    "skep.stack.client": __,
+    "skep.stack.pull": ___,
+    ...labels
+  } = spec.annotations?.labels ?? {};
   return { ...spec, annotations: { name: "", labels } };
 }
 

@@ -27,6 +27,7 @@ import { closedPortHints } from "../networks/closed-ports.js";
 import { explainNetworkWarnings } from "../networks/warnings.js";
 import { explainNotes } from "../notes.js";
 import { closedRouteOf } from "../sites/notes.js";
+import { dataStartOf } from "../slow-starts.js";
 import { explainData } from "../volumes/data.js";
 import { failedTaskOfUpdate } from "./failed-update.js";
 import { failuresOf } from "./failures.js";
@@ -59,10 +60,12 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     ...failures.filter(({ Recovered }) => !Recovered),
     ...(FailedTask ? [FailedTask] : []),
   ]);
+  const start = dataStartOf(view, service, nowMs);
   const Hints = [
     isStopped(service) ? `The ${stoppedText(spec)}.` : [],
     ...closedPortHints(view, service),
     closedRouteOf(view, service, nowMs)?.text ?? [],
+    start?.isOverdue ? start.text : [],
     misplacedTraefikLabels(spec) ?? [],
   ].flat();
   return {

@@ -39,6 +39,7 @@ import { imageKinds } from "../images/problems.js";
 import { hostname, slotName } from "../names.js";
 import { closedPortHints, listensElsewhere } from "../networks/closed-ports.js";
 import { siteKinds } from "../sites/problems.js";
+import { dataStartOf } from "../slow-starts.js";
 import { dataWaitIn } from "../volumes/help.js";
 import { serviceDataKinds } from "../volumes/problems.js";
 import { type Finding, type ProblemKinds, type SwarmFacts, startGraceMs } from "./kind.js";
@@ -129,6 +130,12 @@ export const serviceKinds = {
       const { service, spec, running, waiting, failures } = facts;
       if (!activityOf(service).startsTasks || failures.some(({ Recovered }) => !Recovered)) return undefined;
       if (lastExit(facts, swarm.nowMs)) return undefined;
+      const start = dataStartOf(swarm.view, service, swarm.nowMs);
+      if (start?.isOverdue) {
+        const { text: message, remedies, sinceMs, isClosed } = start;
+        // The kind `site-port-closed` has the other case.
+        return isClosed ? undefined : { severity: severityOf(facts), message, remedies, sinceMs };
+      }
       const late = waitFinding(facts, swarm, (task) => isLate(task, swarm) && blockOf(task, swarm) === undefined);
       // A slow start may still succeed.
       if (late) return facts.verdict.State === "stalled" ? late : { ...late, severity: "warning" };

@@ -4,8 +4,9 @@ import { millis } from "../../../base/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
-  closedRouteWaitMs,
+  closedRouteWaitOf,
   httpRoutes,
+  isStartingWithData,
   isUpdating,
   isWanted,
   type Note,
@@ -16,9 +17,8 @@ import {
   statusAtMs,
   tlsOnlyText,
 } from "../../../model/index.js";
-import { certificateFor, specOf, type View } from "../../../store/index.js";
+import { certificateFor, pullingNodeFor, specOf, type View } from "../../../store/index.js";
 import { isUpToDate } from "../../control/index.js";
-import { waitsForPull } from "../../orchestrator/index.js";
 import { bySlot, hostname, slotName } from "../names.js";
 import { closedPortRemedy } from "../networks/closed-ports.js";
 import { protectionForecast } from "./protection.js";
@@ -34,7 +34,7 @@ export interface ClosedRoute {
   readonly sinceMs: number;
 }
 
-/** Undefined: no task of the current spec has been waiting for a routed port for long. */
+/** Undefined: no task of the current spec has been waiting for a routed port for long. A task that works gets more time. */
 export function closedRouteOf(view: View, service: Service, nowMs: number): ClosedRoute | undefined {
   const spec = specOf(view, service);
   if (spec.sites === undefined) return undefined;
@@ -45,26 +45,30 @@ export function closedRouteOf(view: View, service: Service, nowMs: number): Clos
   const found = [...view.table("task").by("service", service.id)]
     .filter((task) => isClosed(task) && isUpToDate(view, task) && nowMs - statusAtMs(task) >= tellAfterMs)
     .sort(bySlot)
-    .map((task) => {
-      const { ports = [], listening = [], isTlsOnly } = task.status?.container?.closedPorts ?? {};
-      const waitMs = (closedRouteWaitMs(task, spec) ?? 0) + (rollsBack ? tellAfterMs : 0);
+    .flatMap((task) => {
+      const { ports = [], listening = [], isTlsOnly, idleSeconds } = task.status?.container?.closedPorts ?? {};
+      const waitMs = (closedRouteWaitOf(task, spec)?.waitMs ?? 0) + (rollsBack ? tellAfterMs : 0);
+      const isOverdue = nowMs - statusAtMs(task) >= waitMs;
+      // slow-starts.ts has the text for an overdue task with data.
+      if (isOverdue ? isStartingWithData(task, spec) : idleSeconds === 0) return [];
       const remedy = listening.length > 0 ? closedPortRemedy(ports, listening) : "The program listens on no port yet.";
       const cause = isTlsOnly
         ? `${tlsOnlyText(ports)}.`
         : `does not answer on port ${ports.join(", ")} of ${httpRoutes.name}. ${remedy}`;
       const text = `${slotName(view, service.name, task)} gets no requests, because it ${cause}`;
-      return { text, isOverdue: nowMs - statusAtMs(task) >= waitMs, sinceMs: statusAtMs(task) };
+      return { text, isOverdue, sinceMs: statusAtMs(task) };
     });
   return found.find(({ isOverdue }) => isOverdue) ?? found[0];
 }
 
-/** Says why an update has not moved for a while. */
+/** Says why an update has not moved for a while. Its new task shows no progress, because it has no node yet. */
 export function pullWaitWarnings(view: View, service: Service, nowMs: number): readonly string[] {
   if (!isUpdating(service) || nowMs - millis(service.updateStatus?.startedAt) < tellAfterMs) return [];
-  const tasks = [...view.table("task").by("service", service.id)];
-  const task = tasks.find((each) => isWanted(each) && waitsForPull(view, service, each, nowMs));
-  return task
-    ? [`${hostname(view, task.nodeId)} still pulls the new image of ${service.name}. The old task serves meanwhile.`]
+  const [nodeId] = [...view.table("task").by("service", service.id)].flatMap(
+    (task) => pullingNodeFor(view, task) ?? [],
+  );
+  return nodeId
+    ? [`${hostname(view, nodeId)} still pulls the new image of ${service.name}. The old task serves meanwhile.`]
     : [];
 }
 

@@ -6,6 +6,7 @@ import type { Node } from "../../../gen/skep/v1/objects.js";
 import { nodeName } from "../../../model/index.js";
 import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
+import { dataStartOf } from "../slow-starts.js";
 import { closedRouteOf } from "./notes.js";
 import { proxyOffRemedy, SiteJudge } from "./sites.js";
 
@@ -35,10 +36,13 @@ export const siteKinds = {
   "site-port-closed": {
     about: "A new task does not listen on the port of its route, so it gets no requests.",
     find({ service, running }, { view, nowMs }) {
-      const closed = closedRouteOf(view, service, nowMs);
+      const severity = running === 0 ? "failure" : "warning";
+      const [closed, start] = [closedRouteOf(view, service, nowMs), dataStartOf(view, service, nowMs)];
+      if (start?.isOverdue && start.isClosed && !closed?.isOverdue)
+        return { severity, message: start.text, remedies: start.remedies, sinceMs: start.sinceMs };
       if (!closed?.isOverdue) return undefined;
       return {
-        severity: running === 0 ? "failure" : "warning",
+        severity,
         message: closed.text,
         remedies: [`mend the program or the label skep.http, and update ${service.name}`],
         sinceMs: closed.sinceMs,

@@ -11,6 +11,7 @@ import { portConflictWarnings } from "../networks/warnings.js";
 import { withProbation } from "../probation.js";
 import { keptFileWarnings } from "../project-files.js";
 import { closedRouteOf, idleHttpLabelText, pullWaitWarnings } from "../sites/notes.js";
+import { dataStartOf } from "../slow-starts.js";
 import { unconfirmedWarnings } from "../unconfirmed.js";
 
 export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
@@ -29,12 +30,18 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
     ...[idleHttpLabelText(specOf(view, service)) ?? []].flat(),
   ];
   const Hints = closedPortHints(view, service);
+  const start = dataStartOf(view, service, nowMs);
   const texts = {
+    ...(start && { StartsWithData: true }),
     ...(Warnings.length > 0 && { Warnings }),
     ...(FinalWarnings.length > 0 && { FinalWarnings }),
     ...(Hints.length > 0 && { Hints }),
   };
   if (closed?.isOverdue) return { ...verdict, ...texts, State: "failed", Reason: "port-closed", Error: closed.text };
+  if (start?.isOverdue) {
+    const Reason = start.isClosed ? "port-closed" : "slow-start";
+    return { ...verdict, ...texts, State: "failed", Reason, Error: start.text };
+  }
   return withProbation(view, service, { ...verdict, ...texts }, nowMs);
 }
 

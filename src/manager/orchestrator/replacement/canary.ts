@@ -36,7 +36,7 @@ export function judgeCanary(context: ServiceContext, task: Task, slot: readonly 
     return error ? fail(task, `canary ${slotName(next, task)} failed: ${error}`) : wait;
   }
   const requeueAfterMs = deadlineLeftMs(next, task);
-  return requeueAfterMs > 0 ? { kind: "wait", requeueAfterMs } : fail(task, `canary ${overdueText(next, task)}`);
+  return requeueAfterMs !== 0 ? { kind: "wait", requeueAfterMs } : fail(task, `canary ${overdueText(next, task)}`);
 }
 
 /** Whether the canaries were rolled back. */

@@ -1,11 +1,11 @@
-// Decides what happens to one task on a drained node (R-206, R-209). A start-first task is replaced first. It stops
-// when the new one runs, or when the node's drain timeout is over. A task that alone writes a bind folder stops
-// when its candidate has a node with that folder. Every other task stops at once.
+// Decides what happens to one task on a drained node (R-206, R-209). A running task gets its candidate first. It
+// stops when that one runs or, under stop-first, is prepared (prepare.ts). The node's drain timeout ends the wait, except
+// for a task that alone writes a bind folder: it needs a node with that folder. Every other task stops at once.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { createdAtMs, isWanted, replicasOf, roleOf, stateOf } from "../../../model/index.js";
-import { isLost, isYounger, mayStay, remainingMs, type ServiceContext } from "../service-context.js";
+import { createdAtMs, hasFailed, isLive, isWanted, replicasOf, stateOf } from "../../../model/index.js";
+import { isLost, isYounger, needsFolder, remainingMs, type ServiceContext } from "../service-context.js";
 import { isGivenUp } from "./fallback.js";
 import { startsFirst } from "./order.js";
 import type { Verdict } from "./verdict.js";
@@ -19,18 +19,18 @@ const drainTimeoutDefaultMs = 10 * 60_000;
 /** `slot`: all tasks of the task's slot. The task's node is being drained. */
 export function judgeDrain(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
   if (needsFolder(context, task)) {
-    const isPlaced = slot.some(
-      (other) => other.id !== task.id && isWanted(other) && stateOf(other) >= TaskState.ASSIGNED,
-    );
-    return isPlaced ? { kind: "replace" } : { kind: "begin", candidate: { desiredState: TaskState.READY } };
+    const isPrepared = slot.some((other) => other.id !== task.id && isLive(other) && stateOf(other) >= TaskState.READY);
+    return isPrepared ? { kind: "replace" } : { kind: "begin", candidate: { desiredState: TaskState.READY } };
   }
   if (!isReplacedFirst(context, task, slot) || slot.some((other) => isRunningReplacement(context, task, other)))
     return { kind: "replace" };
   const node = context.node(task.nodeId);
   const younger = slot.filter((other) => other.id !== task.id && isYounger(other, task));
   const sinceMs = millis(node?.drainingSince);
+  // A change to stop-first dismisses a candidate that would have started.
+  const counts = (other: Task): boolean => hasFailed(other) || startsFirst(context, slot);
   const tried = younger.filter(
-    (other) => isWanted(other) || (createdAtMs(other) >= sinceMs && !isGivenUp(context, other, slot)),
+    (other) => isWanted(other) || (createdAtMs(other) >= sinceMs && !isGivenUp(context, other, slot) && counts(other)),
   );
   const timeout = node?.spec?.drainTimeout;
   const timeoutMs = timeout === undefined ? drainTimeoutDefaultMs : millis(timeout);
@@ -45,21 +45,13 @@ export function judgeDrain(context: ServiceContext, task: Task, slot: readonly T
   };
 }
 
-/** Whether the task keeps running on its drained node, because no other node may have its folder. */
-export function needsFolder(context: ServiceContext, task: Task): boolean {
-  // The node fills the path of sent files after the task's placement.
-  const hasFolder = task.filledFolders.length > 0 || context.spec.task?.container?.mounts.some(({ files }) => files);
-  if (!hasFolder || roleOf(task) !== "replica" || stateOf(task) !== TaskState.RUNNING) return false;
-  return !mayStay(context, task) && replicasOf(context.spec) !== undefined && context.hasSingleWriter(task.slot);
-}
-
 /**
  * Only a running task is worth keeping for a while, and only a numbered slot can get a task on another node. The order set
  * for rollbacks does not count here.
  */
 function isReplacedFirst(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
   const runs = stateOf(task) === TaskState.RUNNING && task.desiredState === TaskState.RUNNING;
-  return runs && startsFirst(context, slot) && replicasOf(context.spec) !== undefined;
+  return runs && (!context.isDryRun || startsFirst(context, slot)) && replicasOf(context.spec) !== undefined;
 }
 
 /**

@@ -16,6 +16,7 @@ import {
   isLive,
   isPausedByFailure,
   isReady,
+  isTerminal,
   neverRuns,
   readSlot,
   roleOf,
@@ -41,7 +42,7 @@ import { stop, type Verdict } from "./verdict.js";
 export function revisionFor(context: ServiceContext, slot: readonly Task[]): number {
   const { revision, lastGoodRevision = revision } = context.service;
   if (!isHalted(context)) return revision;
-  const last = ownTasks(slot).find((task) => isTaskDirty(context, task) || !neverRuns(task));
+  const last = ownTasks(slot).find((task) => isTaskDirty(context, task) || !hasNeverStarted(task));
   const isUntouched = last !== undefined && isTaskDirty(context, last);
   const wanted = givesUp(context, slot) ? lastGoodRevision : isUntouched ? last.revision : revision;
   return wanted === revision || context.canRun(wanted, last?.slot ?? 0) ? wanted : revision;
@@ -82,7 +83,7 @@ function givesUp(context: ServiceContext, slot: readonly Task[]): boolean {
   const { state, isPausedByUser } = context.service.updateStatus ?? {};
   const isRollback = isRollingBack(context.service) || state === UpdateState.ROLLBACK_PAUSED;
   if (!startsFirst(context, slot, isRollback) && !isRollbackWithheld(context)) {
-    // The candidate waits for its addresses, and has not started.
+    // The candidate has not started, and the old task still runs.
     return (
       !isPausedByUser &&
       readSlot(slot).replicas.length > 1 &&
@@ -116,6 +117,12 @@ function hasWorked(context: ServiceContext, task: Task, slot: readonly Task[]): 
   if (since && statusAtMs(task) - millis(since) > effectiveUpdateConfig(spec, false).monitorMs)
     return hasOld ? undefined : true;
   return endedByItself(stateOf(task)) && !endedInOutage(task) ? false : undefined;
+}
+
+/** Whether the task has ended or was given up before its start, so that it has changed no data. */
+function hasNeverStarted(task: Task): boolean {
+  const endedDelayed = task.desiredState === TaskState.READY && isTerminal(stateOf(task));
+  return task.neverStarted === true || endedDelayed || neverRuns(task);
 }
 
 function isOld(context: ServiceContext, task: Task): boolean {

@@ -19,11 +19,12 @@ import {
   isUpdating,
   isYounger,
   mayStay,
+  needsFolder,
   type ServiceContext,
 } from "../service-context.js";
-import { needsFolder } from "./drain.js";
 import { isGivenUp, isHalted } from "./fallback.js";
 import { isSlotStartFirst } from "./order.js";
+import { awaitPull } from "./prepare.js";
 import { stop, type Verdict, wait } from "./verdict.js";
 
 /** Room that another slot frees sends this slot no event, so a candidate without a node looks again after this time. */
@@ -67,13 +68,12 @@ function makeRoom(context: ServiceContext, live: readonly Task[]): Verdict {
   const candidate = live.find((task) => task.wait?.stage === WaitStage.SCHEDULER && !isTaskDirty(context, task));
   const old = live.find((task) => isTaskDirty(context, task));
   if (candidate === undefined || old === undefined || stateOf(candidate) !== TaskState.PENDING) return wait;
-  return !context.waitsForPull(old) && context.needsRoomOf(candidate, old)
-    ? stop(old)
-    : { kind: "wait", requeueAfterMs: roomRecheckMs };
+  if (!context.needsRoomOf(candidate, old)) return { kind: "wait", requeueAfterMs: roomRecheckMs };
+  return awaitPull(context, { old, candidate }) ?? stop(old);
 }
 
 /** The replicas that compete for the slot. The rule for outages decides about a task that has lost its node. */
-export function rivalsIn(context: ServiceContext, slot: readonly Task[]): readonly Task[] {
+function rivalsIn(context: ServiceContext, slot: readonly Task[]): readonly Task[] {
   return isJob(context.spec) ? [] : readSlot(slot).replicas.filter((task) => !isUnreachable(context, task));
 }
 

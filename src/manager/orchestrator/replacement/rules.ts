@@ -35,13 +35,13 @@ import {
   youngestFirst,
 } from "../service-context.js";
 import { slotOf } from "../slot-ref.js";
-import { judgeAddresses, waitsForAddresses } from "./addresses.js";
 import { judgeCanary } from "./canary.js";
 import { judgeDrain } from "./drain.js";
 import { isGivenUp, judgeFallback, revisionFor } from "./fallback.js";
 import { startsFirst } from "./order.js";
 import { judgeOutage } from "./outage.js";
 import { hasRival, judgeOverlap } from "./overlap.js";
+import { handoverIn, judgeHandover, outgoingIn } from "./prepare.js";
 import { isRebalanced, judgeRebalance } from "./rebalance.js";
 import type { Verdict } from "./verdict.js";
 
@@ -68,13 +68,18 @@ const rules: readonly Rule[] = [
   { cause: "fallback", claims: isGivenUp, judge: judgeFallback, onFailure: "restart" },
   // The old task stops at once, for the last pass of its volume's copy.
   { cause: "move", claims: isSwitching, judge: () => ({ kind: "replace" }), onFailure: "restart" },
-  // The old task stops at once. Under start-first it stops when the candidate runs, or at the drain's timeout.
+  // The old task gets a candidate, and stops as in an update. The drain's timeout ends that wait.
   { cause: "drain", claims: (context, task) => !mayStay(context, task), judge: judgeDrain, onFailure: "restart" },
   // The old task stops when the candidate's container is created. Under start-first, when it has run for `monitor`.
   { cause: "rebalance", claims: isRebalanced, judge: judgeRebalance, onFailure: "giveUp" },
-  // The old task of a stop-first update stops when the candidate has its addresses.
-  { cause: "addresses", claims: waitsForAddresses, judge: judgeAddresses, onFailure: "restart" },
-  // The old task stops at once. Under start-first it stops when the candidate runs.
+  // Stop-first: the old task stops when the candidate's node has the image.
+  {
+    cause: "update",
+    claims: (context, _, slot) => !!handoverIn(context, slot),
+    judge: judgeHandover,
+    onFailure: "restart",
+  },
+  // Start-first: the old task stops when the candidate runs.
   { cause: "update", claims: hasRival, judge: judgeOverlap, onFailure: "restart" },
 ];
 
@@ -102,14 +107,12 @@ export function beginUpdate(context: ServiceContext, slot: Slot): Step {
   const runs = wanted.filter((task) => stateOf(task) === TaskState.RUNNING);
   const running = runs.find((task) => isReady(task) && mayStay(context, task) && !task.earlierFailures) ?? runs[0];
   const isStartFirst = startsFirst(context, slot.tasks, isRollingBack(context.service));
-  const isCrowded = !isStartFirst && running !== undefined && context.mayLackAddresses();
-  const kept =
-    isStartFirst || isCrowded ? (running ?? (isRollingBack(context.service) ? undefined : wanted[0])) : undefined;
+  const first = running ?? (isRollingBack(context.service) ? undefined : wanted[0]);
+  const kept = isStartFirst ? first : running && outgoingIn(context, [running]);
   const stops = slot.replica.filter((task) => task !== kept).flatMap(stopStep);
   const of = (kept ?? slot.replica.at(-1))?.id ?? "";
   const task = newSlotTask(context, slot, tasksAfter(slot.tasks, stops), freshRecord(of));
-  const candidate = isCrowded ? { ...task, desiredState: TaskState.READY } : task;
-  return [...stops, ...create(candidate, of, isCrowded ? "addresses" : "update")];
+  return [...stops, ...create(task, of, "update")];
 }
 
 /** Starts a canary beside the slot's task. `context` has the new spec. */

@@ -31,11 +31,10 @@ import { type Decision, removeStep, type Step, stopStep, stopStepWithReason, tas
 import { mayReplaceOn } from "../global/place.js";
 import { correctWaitingTask } from "../jobs/correction.js";
 import { delaysUnplaced, hasSuccessor, newSlotTask, remainingDelayMs } from "../new-task.js";
-import { unaddressedIn } from "../replacement/addresses.js";
-import { needsFolder } from "../replacement/drain.js";
 import { isGivenUp, isHalted, revisionFor } from "../replacement/fallback.js";
 import { startsFirst } from "../replacement/order.js";
 import { endOutage } from "../replacement/outage.js";
+import { handoverIn, isPrepared } from "../replacement/prepare.js";
 import { decideReplacement, fallBack, isOnTrial, replaceAtOnce } from "../replacement/rules.js";
 import {
   isCreatedByUpdate,
@@ -45,6 +44,7 @@ import {
   isTaskDirty,
   isUnreachable,
   isUpdating,
+  needsFolder,
   type ServiceContext,
   targetState,
   youngestFirst,
@@ -163,7 +163,9 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
   if (delayMs > 0) return { step: [], requeueAfterMs: delayMs };
   const policy = serviceRestartPolicy(context.specOfTask(task));
   const stop = [...countEarlyEnd(context, task), ...stopStep(task)];
-  const mayFollow = mayReplaceOn(context, task.nodeId) && mayRestart(policy, task);
+  // A candidate that has never run is tried again under any policy. Otherwise the updater would do so without a delay.
+  const isRetried = mayRestart(policy, task) || handoverIn(context, slot)?.candidate === task;
+  const mayFollow = mayReplaceOn(context, task.nodeId) && isRetried;
   if (!mayFollow || hasSuccessor(context, task, slot)) return { step: stop };
   const recordOf = task.revision === revisionFor(context, slot) ? restartRecordAfterExit : recordOfNewRevision;
   const record = { ...recordOf(policy, task, context.nowMs), specVersion: context.service.specVersion };
@@ -175,7 +177,8 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
 function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
   if (slot.some((other) => needsFolder(context, other))) return { step: [] };
   if (targetState(context) === TaskState.READY) return { step: [] };
-  if (unaddressedIn(context, slot) === task) return monitorTask(context, task, true);
+  const handover = handoverIn(context, slot);
+  if (handover) return isPrepared(context, handover) ? { step: [] } : monitorTask(context, task, true);
   const stopping = mayHurry(context, task, slot) ? [] : slot.filter((other) => isStopping(context, other));
   // This is called even during the restart delay, so that both waits pass at the same time.
   const waits = stopping.map((other) => context.waitLeftMs(other, stopTimeoutMs(context.specOfTask(other))));

@@ -1,15 +1,17 @@
 // Bounds how long an update waits (R-412). A task of the update that makes no progress for ten minutes counts as one
 // failure. Every change of its status is progress: a new state, or a pull that advances.
+// A task with data that works on its start has no deadline.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import {
-  closedRouteWaitMs,
+  closedRouteWaitOf,
   createdAtMs,
   effectiveUpdateConfig,
   fitsNoNode,
   httpRoutes,
+  isStartingWithData,
   isUnhealthy,
   isWanted,
   rollsBackOnFailure,
@@ -28,10 +30,17 @@ import { isCreatedByUpdate, isRollingBack, isUpdating, type ServiceContext } fro
  * @limit Services: updated task without progress
  */
 export const progressDeadlineMs = 10 * 60_000;
+/**
+ * The node reports only the end of such a pull. It gives up by itself if the pull makes no progress.
+ * @limit Services: pull for a task that needs the room of the task that it replaces
+ */
+const pullDeadlineMs = 2 * 60 * 60_000;
+/** The end of the site's last other task sends this slot no event, but shortens its wait. */
+const siteRecheckMs = 5_000;
 
 /**
  * Milliseconds until the task is overdue; undefined if no deadline applies. Time in which the task is delayed does
- * not make it late, unless it is delayed only because it has no node (`isUnplaced`).
+ * not make it late, unless it is delayed only until it has a node or an image (`isUnplaced`).
  */
 export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = false): number | undefined {
   if (!isUpdating(context.service) || !isCreatedByUpdate(context, task) || isOverdue(task)) return undefined;
@@ -39,9 +48,10 @@ export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = fa
   const isDelayed = task.desiredState < TaskState.RUNNING && !isUnplaced;
   if (!isWanted(task) || isDelayed || stateOf(task) >= TaskState.RUNNING) return undefined;
   const siteMs = siteDeadlineOf(context, task);
-  return siteMs === undefined
-    ? deadlineLeftMs(context, task)
-    : Math.max(0, siteMs - context.ageMs(task, millis(task.meta?.updatedAt)));
+  if (siteMs === undefined) return deadlineLeftMs(context, task);
+  if (isStartingWithData(task, context.spec, context.isDown())) return siteRecheckMs;
+  const sinceMs = task.status?.container?.closedPorts ? statusAtMs(task) : millis(task.meta?.updatedAt);
+  return Math.min(siteRecheckMs, Math.max(0, siteMs - context.ageMs(task, sinceMs)));
 }
 
 /** The shorter deadline of a site that can roll back, for a task on a wrong port or without a node. */
@@ -49,7 +59,7 @@ function siteDeadlineOf(context: ServiceContext, task: Task): number | undefined
   const { service, spec } = context;
   if (spec.sites === undefined || service.updateStatus?.canary || !rollsBackOnFailure(service, spec)) return undefined;
   const lacksNode = stateOf(task) === TaskState.PENDING && fitsNoNode(task.wait?.reason);
-  if (!lacksNode) return task.status?.container?.closedPorts && closedRouteWaitMs(task, spec, context.isDown());
+  if (!lacksNode) return task.status?.container?.closedPorts && closedRouteWaitOf(task, spec, context.isDown())?.waitMs;
   // Under start-first the wait began while the old task still had the room.
   return effectiveUpdateConfig(spec, false, updatesReaders(service)).order === UpdateOrder.STOP_FIRST &&
     context.isDown()
@@ -64,8 +74,9 @@ function isMonitored(context: ServiceContext, task: Task): boolean {
   return since === undefined || statusAtMs(task) - millis(since) <= monitorMs;
 }
 
-/** Milliseconds until a task that does not run has made no progress for too long. */
-export function deadlineLeftMs(context: ServiceContext, task: Task): number {
+/** Milliseconds until a task that does not run has made no progress for too long. Undefined: it has no deadline. */
+export function deadlineLeftMs(context: ServiceContext, task: Task): number | undefined {
+  if (isStartingWithData(task, context.specOfTask(task))) return undefined;
   return Math.max(0, deadlineOf(context, task) - context.ageMs(task, progressAtMs(task)));
 }
 
@@ -90,22 +101,25 @@ export function overdueText(context: ServiceContext, task: Task): string {
   const reason = task.wait?.reason || task.status?.err || task.status?.message || "no word from its node";
   const siteMs = siteDeadlineOf(context, task);
   if (siteMs !== undefined)
-    return `task ${slotName(context, task)} ${siteFaultText(task, Math.round(siteMs / 1000), reason)}`;
+    return `task ${slotName(context, task)} ${siteFaultText(context, task, Math.round(siteMs / 1000), reason)}`;
   const minutes = Math.round(deadlineOf(context, task) / 60_000);
   return `task ${slotName(context, task)} made no progress for ${minutes}m: ${reason}`;
 }
 
-function siteFaultText(task: Task, seconds: number, reason: string): string {
+function siteFaultText(context: ServiceContext, task: Task, seconds: number, reason: string): string {
   const closed = task.status?.container?.closedPorts;
   if (closed === undefined) return `made no progress for ${seconds}s: ${reason}`;
   if (closed.isTlsOnly) return tlsOnlyText(closed.ports);
   const instead = closed.listening.length > 0 ? `, only on ${closed.listening.join(", ")}` : "";
-  const when = closed.isStalled ? "and did no more work" : `within ${seconds}s`;
+  const idleSeconds = closedRouteWaitOf(task, context.spec, context.isDown())?.idleSeconds;
+  const isMeasured = closed.idleSeconds !== undefined || closed.isStalled;
+  const when = idleSeconds && isMeasured ? `and did no more work for ${idleSeconds}s` : `within ${seconds}s`;
   return `did not listen on ${closed.ports.join(", ")} ${when}${instead}: check the port of ${httpRoutes.name}, or give a slow program a healthcheck with a start period`;
 }
 
 /** A task's time to make progress. It includes the start period, as a container is STARTING until it is healthy. */
 function deadlineOf(context: ServiceContext, task: Task): number {
+  if (context.waitsForPull(task)) return pullDeadlineMs;
   if (stateOf(task) < TaskState.STARTING) return progressDeadlineMs;
   return progressDeadlineMs + millis(context.specOfTask(task).task?.container?.healthcheck?.startPeriod);
 }
@@ -123,5 +137,6 @@ export function slotName(context: ServiceContext, task: Task): string {
  */
 function progressAtMs(task: Task): number {
   if (stateOf(task) < TaskState.ASSIGNED) return Math.max(createdAtMs(task), millis(task.wait?.since));
-  return millis(task.meta?.updatedAt);
+  // News of closed ports is no progress.
+  return task.status?.container?.closedPorts ? statusAtMs(task) : millis(task.meta?.updatedAt);
 }

@@ -13,9 +13,16 @@ import {
   statusAtMs,
 } from "../../../model/index.js";
 import { isStartingOnPausedNode } from "../global/nodes.js";
-import { unaddressedIn } from "../replacement/addresses.js";
+import { handoverIn, isPrepared, isRetry } from "../replacement/prepare.js";
 import { deferredIn, type Slot } from "../replicated/slots.js";
-import { isCreatedByUpdate, isRollingBack, isTaskDirty, remainingMs, type ServiceContext } from "../service-context.js";
+import {
+  isCreatedByUpdate,
+  isRollingBack,
+  isTaskDirty,
+  mayStay,
+  remainingMs,
+  type ServiceContext,
+} from "../service-context.js";
 import { isOverdue, progressDeadlineMs } from "./deadline.js";
 
 export interface UpdateProgress {
@@ -27,6 +34,10 @@ export interface UpdateProgress {
    * The slots that take up `parallelism`: slots under way, and changed slots that are waiting out the update's delay.
    */
   readonly busy: number;
+  /** The busy slots whose old task still runs under stop-first. */
+  readonly preparing: number;
+  /** The old tasks of those slots whose candidate is prepared. */
+  readonly outgoing: readonly Task[];
   /**
    * Changed slots in which nothing runs although it should, and slots whose task is deferred. They delay only the slots
    * of `todoUp` (R-413).
@@ -54,6 +65,8 @@ export interface SlotProgress {
 type Phase =
   /** The slot has only tasks of older specs. */
   | { readonly kind: "todo"; readonly isDown: boolean }
+  /** The old task runs while its delayed candidate is prepared. `outgoing`: that task, once it could stop. */
+  | { readonly kind: "preparing"; readonly outgoing: Task | undefined }
   /** The new task does not run yet. */
   | { readonly kind: "busy" }
   /**
@@ -75,7 +88,8 @@ export function skippedProgressOf(context: ServiceContext, slot: Slot): SlotProg
   if (isInMassFailure(node))
     return { slot, phase: { kind: "done", atMs: undefined, downSinceMs: millis(node?.status?.since) } };
   const progress = slotProgressOf(context, slot);
-  return progress.phase.kind === "busy" && isStartingOnPausedNode(context, slot) ? progress : undefined;
+  const { kind } = progress.phase;
+  return (kind === "busy" || kind === "preparing") && isStartingOnPausedNode(context, slot) ? progress : undefined;
 }
 
 /** `slots`: all slots, in order. */
@@ -83,6 +97,7 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
   const { delayMs, monitorMs } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
   const todoDown: Slot[] = [];
   const todoUp: Slot[] = [];
+  const preparing: (Task | undefined)[] = [];
   let [busy, down, deferred, remaining, nextFreeInMs, monitorLeftMs] = [0, 0, 0, 0, 0, 0];
   const noteDelay = (ms: number): void => {
     if (ms > 0) nextFreeInMs = nextFreeInMs > 0 ? Math.min(nextFreeInMs, ms) : ms;
@@ -96,8 +111,9 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
     }
     if (phase.kind !== "done") {
       remaining += 1;
-      if (phase.kind === "busy") busy += 1;
-      else (phase.isDown ? todoDown : todoUp).push(slot);
+      if (phase.kind === "todo") (phase.isDown ? todoDown : todoUp).push(slot);
+      else busy += 1;
+      if (phase.kind === "preparing") preparing.push(phase.outgoing);
       continue;
     }
     const { atMs, downSinceMs } = phase;
@@ -110,19 +126,35 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
     if (atMs !== undefined)
       monitorLeftMs = Math.max(monitorLeftMs, remainingMs(atMs + monitorMs, context.nowMs, monitorMs));
   }
-  return { todoDown, todoUp, busy, down, deferred, remaining, nextFreeInMs, monitorLeftMs };
+  const outgoing = preparing.flatMap((task) => task ?? []);
+  return {
+    todoDown,
+    todoUp,
+    busy,
+    preparing: preparing.length,
+    outgoing,
+    down,
+    deferred,
+    remaining,
+    nextFreeInMs,
+    monitorLeftMs,
+  };
 }
 
 function phaseOf(context: ServiceContext, slot: Slot): Phase {
   // The canary is about to be promoted or stopped.
   if (readSlot(slot.tasks).canary) return { kind: "busy" };
   if (slot.replica.every((task) => isTaskDirty(context, task))) return { kind: "todo", isDown: isDown(slot) };
+  const handover = handoverIn(context, slot.replica);
+  const old = handover && isPrepared(context, handover) ? handover.old : undefined;
+  // A later try needs another turn. Otherwise many old tasks would stop when a missing image appears.
+  if (handover && old && isRetry(handover)) return { kind: "todo", isDown: false };
+  // Even an overdue candidate takes up `parallelism`. Otherwise many old tasks would stop when addresses become free.
+  if (handover && !isRetry(handover) && mayStay(context, handover.old)) return { kind: "preparing", outgoing: old };
   const attempts = slot.tasks.filter((task) => isCreatedByUpdate(context, task));
   if (attempts.some((task) => isWanted(task) && stateOf(task) < TaskState.RUNNING && !isOverdue(task))) {
     return { kind: "busy" };
   }
-  // Even an overdue task takes up `parallelism` here. Otherwise many old tasks would stop when addresses become free.
-  if (unaddressedIn(context, slot.replica)) return { kind: "busy" };
   const times = attempts.map(doneAtMs);
   const atMs = times.length > 0 ? Math.max(...times) : undefined;
   return { kind: "done", atMs, downSinceMs: downSinceMs(context, slot, times) };

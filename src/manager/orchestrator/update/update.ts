@@ -2,11 +2,10 @@
 // facts are in the rows: which tasks the update made, since when they run, and how many ended too early.
 
 import { millis } from "../../../base/index.js";
-import { UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
+import { type Task, UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
 import { UpdateFailureAction } from "../../../gen/skep/v1/specs.js";
 import { effectiveUpdateConfig, newUpdateStatus } from "../../../model/index.js";
-import type { Step } from "../action.js";
-import { startsFirst } from "../replacement/order.js";
+import { type Step, stopStep } from "../action.js";
 import { beginUpdate } from "../replacement/rules.js";
 import type { Slot } from "../replicated/slots.js";
 import { isRollingBack, isUpdating, type ServiceContext } from "../service-context.js";
@@ -24,7 +23,7 @@ export interface UpdateResult {
 
 interface NextSlots {
   readonly slots: readonly Slot[];
-  /** Whether a slot was passed over, because its node's disk is unusable or its node still pulls. */
+  /** Whether a slot was passed over, because its node's disk is unusable. */
   readonly waitsForNode: boolean;
 }
 
@@ -91,6 +90,7 @@ function advance(context: ServiceContext, progress: UpdateProgress, slots: reado
   const next = nextSlots(context, progress);
   const retryMs = next.waitsForNode ? nodeRetryMs : 0;
   function* steps(): Iterable<Step> {
+    yield* nextStops(context, progress).map(stopStep);
     for (const slot of next.slots) yield beginUpdate(context, slot);
     if (marked.length > 0) yield marked;
     yield* ends ? [complete(context)] : progressSteps(context, progress);
@@ -100,20 +100,31 @@ function advance(context: ServiceContext, progress: UpdateProgress, slots: reado
 
 /**
  * The slots to change next. Slots in which nothing runs come first, and wait for no other slot that is down (R-404,
- * R-413). If failures can end the update, one down slot per failure is ignored. Only `max_failure_ratio` limits these
- * slots.
+ * R-413). Only `max_failure_ratio` limits these slots.
  */
 function nextSlots(context: ServiceContext, progress: UpdateProgress): NextSlots {
-  const { busy, down: allDown } = progress;
+  const { busy } = progress;
   const todoDown = progress.todoDown.filter((slot) => !waitsForMove(context, slot));
   const todoUp = progress.todoUp.filter((slot) => !waitsForMove(context, slot));
-  const { parallelism, failureAction } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
+  const { parallelism } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
   if (parallelism === 0) return withRunningSlots(context, todoDown, todoUp, todoUp.length);
-  const countedFailures = failureAction === UpdateFailureAction.CONTINUE ? 0 : currentStatus(context).failed;
-  const down = Math.max(0, allDown - countedFailures);
   const free = Math.max(0, parallelism - busy);
   const nextDown = todoDown.slice(0, free);
-  return withRunningSlots(context, nextDown, todoUp, free - nextDown.length - down);
+  return withRunningSlots(context, nextDown, todoUp, free - nextDown.length - delayingSlots(context, progress));
+}
+
+/** The old tasks to stop now. Another slot may have gone down while their candidates were prepared (R-413). */
+function nextStops(context: ServiceContext, progress: UpdateProgress): readonly Task[] {
+  const { parallelism } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
+  if (parallelism === 0) return progress.outgoing;
+  const free = parallelism - (progress.busy - progress.preparing) - delayingSlots(context, progress);
+  return progress.outgoing.slice(0, Math.max(0, free));
+}
+
+/** The slots that are down. If failures can end the update, one of them per failure is ignored. */
+function delayingSlots(context: ServiceContext, { down }: UpdateProgress): number {
+  const { failureAction } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
+  return Math.max(0, down - (failureAction === UpdateFailureAction.CONTINUE ? 0 : currentStatus(context).failed));
 }
 
 /** Adds up to `count` slots that may lose their task. It reads only the nodes of the slots that it tries. */
@@ -127,16 +138,10 @@ function withRunningSlots(
   let waitsForNode = false;
   for (const slot of running) {
     if (slots.length >= first.length + count) break;
-    if (mustKeepTask(context, slot)) waitsForNode = true;
+    if (slot.replica.some(context.waitsForDisk)) waitsForNode = true;
     else slots.push(slot);
   }
   return { slots, waitsForNode };
-}
-
-function mustKeepTask(context: ServiceContext, { replica, tasks }: Slot): boolean {
-  return replica.some(
-    (task) => context.waitsForDisk(task) || (context.waitsForPull(task) && !startsFirst(context, tasks)),
-  );
 }
 
 function complete(context: ServiceContext): Step {

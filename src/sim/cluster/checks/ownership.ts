@@ -81,14 +81,15 @@ const owners: Readonly<
     deletes: [...orchestrators, "control"],
     fields: {
       nodeId: ["scheduler"],
-      status: ["allocator", "scheduler", "dispatcher", "control", "enforcer"],
+      status: ["allocator", "scheduler", "dispatcher", "control", "enforcer", "orchestrator"],
       desiredState: orchestrators,
+      neverStarted: orchestrators,
       restart: [...orchestrators, "control"],
       stopReason: orchestrators,
       outage: orchestrators,
       isCanary: ["orchestrator"],
       replacement: ["orchestrator"],
-      wait: ["allocator", "scheduler"],
+      wait: ["allocator", "scheduler", "orchestrator"],
       filledFolders: ["scheduler"],
       localFolders: ["scheduler"],
       assignedGeneric: ["scheduler"],
@@ -340,6 +341,8 @@ function mayTransition(part: string, { from, to, isOnNode }: Transition): boolea
       return isPlaced && to > TaskState.ASSIGNED;
     case "control":
       return isOnNode && to === TaskState.ORPHANED;
+    case "orchestrator":
+      return from === TaskState.PENDING && to === TaskState.REJECTED;
     case "enforcer":
       return isOnNode && from <= TaskState.RUNNING && to === TaskState.REJECTED;
     default:

@@ -1,0 +1,85 @@
+// A stop-first replacement makes its candidate first, and delays it. The old task stops when the candidate's node has
+// pulled the image and created the container. So a wrong tag or a full subnet stops no running task.
+//
+// A candidate that finds no node may need the room of the old task, such as its host port. Then the old task stops when
+// its own node has the image. If that pull fails, the candidate is rejected, as after a failed pull of its own.
+
+import { type Task, TaskState, WaitStage } from "../../../gen/skep/v1/objects.js";
+import { isJob, isServing, readSlot, replacementOf, roleOf, stateOf } from "../../../model/index.js";
+import { lacksNode } from "../../../store/index.js";
+import {
+  isTaskDirty,
+  isUnreachable,
+  isUpdating,
+  mayStay,
+  needsFolder,
+  type ServiceContext,
+} from "../service-context.js";
+import { isSlotStartFirst } from "./order.js";
+import { stop, type Verdict, wait } from "./verdict.js";
+
+export interface Handover {
+  readonly old: Task;
+  readonly candidate: Task;
+}
+
+/** The task of a stop-first slot that must be replaced, and that runs until its candidate is prepared. */
+export function outgoingIn(context: ServiceContext, slot: readonly Task[]): Task | undefined {
+  if (context.isDryRun || isJob(context.spec)) return undefined;
+  const old = slot.find(
+    (task) =>
+      isServing(task) && !isUnreachable(context, task) && (isTaskDirty(context, task) || !mayStay(context, task)),
+  );
+  return old && !isSlotStartFirst(context, slot) ? old : undefined;
+}
+
+/** The old task and its delayed candidate. A candidate that has failed is part of it until its next try. */
+export function handoverIn(context: ServiceContext, slot: readonly Task[]): Handover | undefined {
+  const delayed = slot.filter((task) => task.desiredState === TaskState.READY && roleOf(task) === "replica");
+  const old = delayed.length > 0 ? outgoingIn(context, slot) : undefined;
+  // While an update is paused, a drain makes candidates of the old revision.
+  const candidate =
+    old && delayed.find((task) => mayStay(context, task) && !(isTaskDirty(context, task) && mayStay(context, old)));
+  return old && candidate && { old, candidate };
+}
+
+export function judgeHandover(context: ServiceContext, _task: Task, slot: readonly Task[]): Verdict {
+  const handover = handoverIn(context, slot);
+  if (handover === undefined) return wait;
+  const waiting = awaitCandidate(context, handover);
+  if (waiting || waitsForUpdater(context, handover)) return waiting ?? wait;
+  return stop(...readSlot(slot).replicas.filter((task) => task !== handover.candidate));
+}
+
+/** Whether the old task of an update could stop now. */
+export function isPrepared(context: ServiceContext, handover: Handover): boolean {
+  return mayStay(context, handover.old) && awaitCandidate(context, handover) === undefined;
+}
+
+/** Whether the candidate follows a candidate that has failed. The update has gone on to other slots meanwhile. */
+export function isRetry({ candidate }: Handover): boolean {
+  return replacementOf(candidate)?.cause === "restart";
+}
+
+/** Only the updater knows how many other slots are down, so it stops the old tasks of an update. */
+function waitsForUpdater(context: ServiceContext, handover: Handover): boolean {
+  return mayStay(context, handover.old) && (isUpdating(context.service) || isRetry(handover));
+}
+
+/** Undefined: the candidate is as far as it can get while the old task runs. */
+function awaitCandidate(context: ServiceContext, handover: Handover): Verdict | undefined {
+  const { old, candidate } = handover;
+  if (isUnreachable(context, candidate)) return wait;
+  // No update goes on without addresses. A drain does, and frees an address.
+  const isUnaddressed = candidate.wait?.stage === WaitStage.ALLOCATOR && !mayStay(context, old);
+  if ((lacksNode(candidate) || isUnaddressed) && !needsFolder(context, old)) return awaitPull(context, handover);
+  return stateOf(candidate) === TaskState.READY ? undefined : wait;
+}
+
+/** For a candidate that needs the room of the old task. Undefined: the old task may stop. */
+export function awaitPull(context: ServiceContext, { old, candidate }: Handover): Verdict | undefined {
+  const pull = context.pullState(old, candidate);
+  if (pull.kind === "failed")
+    return { kind: "wait", step: [{ kind: "reject", taskId: candidate.id, err: pull.error, now: context.now }] };
+  return pull.kind === "pulling" ? wait : undefined;
+}

@@ -1,0 +1,20 @@
+// The `pull_policy` of a Compose file, as far as the nodes need it. `skep stack deploy` stores it in a label of the
+// service, so that a change of the policy replaces no task. An older agent ignores the label, and pulls.
+
+import { isStoredImage } from "../../base/index.js";
+
+/** `never`, `missing`, or `missing TIME` if a deploy looks the tag up again a while after that time. */
+export const pullLabel = "skep.stack.pull";
+
+/** `missing`: a node pulls only an image that it lacks. Undefined: a node pulls each tag. */
+export function pullPolicyOf(
+  labels: Readonly<Record<string, string>> | null | undefined,
+  image: string,
+): "missing" | "never" | undefined {
+  const [word] = labels?.[pullLabel]?.split(" ") ?? [];
+  // A build reaches the nodes only by a pull.
+  return (word === "missing" || word === "never") && !isStoredImage(image) ? word : undefined;
+}
+
+/** `present`: a node has the image. `absent`: none has it. `unknown`: a node could not tell. */
+export type ImagePresence = "present" | "absent" | "unknown";

@@ -1,0 +1,79 @@
+// A candidate that finds no node may need the room of the task that it replaces. So the node of that task pulls the
+// candidate's image before the task stops. The dispatcher asks for the pull, and the orchestrator reads its result.
+
+import { type Task, TaskState, UpdateState, WaitStage } from "../gen/skep/v1/objects.js";
+import {
+  effectiveUpdateConfig,
+  isServing,
+  isUpdating,
+  mayNeedImage,
+  needsPrePull,
+  prePullKey,
+  roleOf,
+  stateOf,
+} from "../model/index.js";
+import { agentCan } from "./agent-features.js";
+import { mayWrite } from "./format.js";
+import { servingTaskBeside, taskSpecOf } from "./joins.js";
+import { slotKeyOf } from "./schema.js";
+import type { View } from "./view.js";
+
+/** `done`: the node has the image, needs none, or cannot tell. */
+export type PullState = { readonly kind: "pulling" | "done" } | { readonly kind: "failed"; readonly error: string };
+
+/** Whether the scheduler has found no node for the task. */
+export function lacksNode(task: Task): boolean {
+  return roleOf(task) === "replica" && stateOf(task) === TaskState.PENDING && task.wait?.stage === WaitStage.SCHEDULER;
+}
+
+/** The candidate whose image the node of the old task must pull and report. */
+export function successorToPullFor(view: View, old: Task): Task | undefined {
+  if (!isServing(old)) return undefined;
+  for (const other of view.table("task").by("slot", slotKeyOf(old)))
+    if (lacksNode(other) && mayTakeRoom(view, other) && needsImage(view, old, other) && reportsPulls(view, old))
+      return other;
+  return undefined;
+}
+
+/** How far the node of the old task is with the image of a candidate that lacks a node. */
+export function pullStateOf(view: View, old: Task, candidate: Task): PullState {
+  if (!isServing(old) || !needsImage(view, old, candidate)) return { kind: "done" };
+  if (!reportsPulls(view, old)) return { kind: pullsForSite(view, old, candidate) ? "pulling" : "done" };
+  const pull = old.status?.container?.successorPull;
+  if (pull?.successorId !== candidate.id) return { kind: "pulling" };
+  return pull.error === "" ? { kind: "done" } : { kind: "failed", error: pull.error };
+}
+
+/** The id of the node that still pulls the image of a candidate which lacks a node. */
+export function pullingNodeFor(view: View, candidate: Task): string | undefined {
+  const old = lacksNode(candidate) && mayTakeRoom(view, candidate) ? servingTaskBeside(view, candidate) : undefined;
+  return old && pullStateOf(view, old, candidate).kind === "pulling" ? old.nodeId : undefined;
+}
+
+/** A candidate that the user wants to start first never gets the room of the old task. */
+function mayTakeRoom(view: View, candidate: Task): boolean {
+  const state = view.table("service").get(candidate.serviceId)?.updateStatus?.state;
+  const { isDefaultOrder } = effectiveUpdateConfig(taskSpecOf(view, candidate), state === UpdateState.ROLLBACK_STARTED);
+  return candidate.desiredState === TaskState.READY || isDefaultOrder;
+}
+
+function needsImage(view: View, old: Task, candidate: Task): boolean {
+  const node = view.table("node").get(old.nodeId);
+  return node !== undefined && mayNeedImage(node, taskSpecOf(view, old), taskSpecOf(view, candidate));
+}
+
+function reportsPulls(view: View, { nodeId }: Task): boolean {
+  const node = view.table("node").get(nodeId);
+  return !!node && agentCan(node, "pullForSuccessors") && mayWrite(view, "task.status.container.successorPull");
+}
+
+/** An older agent tells only for the task of a site that its pull has ended, and not how. @compat 0.5 */
+function pullsForSite(view: View, old: Task, candidate: Task): boolean {
+  const [node, service] = [view.table("node").get(old.nodeId), view.table("service").get(old.serviceId)];
+  if (!node || !agentCan(node, "reportPrePulls") || !mayWrite(view, "task.status.container.prePulled")) return false;
+  const [before, after] = [taskSpecOf(view, old), taskSpecOf(view, candidate)];
+  if (!service || !isUpdating(service) || before.sites === undefined || !needsPrePull(node, before, after))
+    return false;
+  const key = prePullKey({ forceUpdate: after.task?.forceUpdate ?? 0, image: after.task?.container?.image ?? "" });
+  return old.status?.container?.prePulled !== key;
+}
