@@ -15,6 +15,7 @@ export type { BuildSecret, StackBuild } from "./convert/build.js";
 export type { Dependency } from "./convert/dependencies.js";
 export type { StackNetwork } from "./convert/networks.js";
 export type { StackPayload } from "./convert/payloads.js";
+export type { PullPolicy } from "./convert/pull-policy.js";
 export type { StackService } from "./convert/service.js";
 export { convertStack, type Stack } from "./convert/stack.js";
 export { type LoadOptions, loadProject, type Project } from "./load.js";

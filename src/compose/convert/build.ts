@@ -14,7 +14,7 @@ export interface StackBuild {
   readonly images: readonly string[];
   /** Whether the service has the key `image`. */
   readonly namesImage: boolean;
-  /** False: the service names an image, and nobody asked to build that. Another build may still need it. */
+  /** False: the service names an image, and nobody asked to build that. It is built if it cannot be pulled, or as a base. */
   readonly isWanted: boolean;
   /** A folder, or the address of a repository. */
   readonly context: string;
@@ -62,8 +62,7 @@ export function convertBuilds(
     if (build === undefined) return [];
     const [namesImage, isAlwaysBuilt] = [Boolean(textAt(tree, "image")), textAt(tree, "pull_policy") === "build"];
     const isWanted = service !== undefined && (buildsAll || isAlwaysBuilt || !namesImage);
-    if (isWanted) active.at(key).at("build").accept();
-    if (isWanted && isAlwaysBuilt) active.at(key).at("pull_policy").accept();
+    if (service) active.at(key).at("build").accept();
     const names = [service?.spec.TaskTemplate.ContainerSpec?.Image, ...itemsOf(child(build, "tags")).map(scalarText)];
     const resolved = withAbsolutePaths(build);
     const { platform: _, ...section } = toPlain(resolved) as StackBuild["section"];
@@ -78,7 +77,7 @@ export function convertBuilds(
       const secret = secretOf(source, child(child(scope.root.tree, "secrets"), source), scope);
       if (typeof secret === "string") faults.push(`${placeText(use.place)}: ${secret}`);
       else secrets.set(source, secret);
-      if (isWanted && typeof secret !== "string") scope.buildSecrets.add(scope.root.at("secrets").at(source));
+      if (service && typeof secret !== "string") scope.buildSecrets.add(scope.root.at("secrets").at(source));
     }
     return {
       key,

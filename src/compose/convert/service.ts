@@ -15,6 +15,7 @@ import type { Dependency } from "./dependencies.js";
 import { serviceNameOf } from "./names.js";
 import { convertAttachments } from "./networks.js";
 import { convertPorts, type TakenPorts } from "./ports.js";
+import type { PullPolicy } from "./pull-policy.js";
 import { convertResources } from "./resources.js";
 import { type Scope, stackLabels } from "./scope.js";
 import { checkTemplates } from "./templates.js";
@@ -27,6 +28,7 @@ export interface StackService {
   /** It refers to networks, secrets and configs by name. */
   readonly spec: ServiceSpec;
   readonly dependencies: readonly Dependency[];
+  readonly pullPolicy?: PullPolicy | undefined;
   /** Set when a build has decided the image, so that no registry is asked. */
   readonly isPinned?: boolean;
   /** Only for the job of a `pre_start` step: the service that waits for it. */

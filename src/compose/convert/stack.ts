@@ -15,6 +15,7 @@ import { convertPayloads, type StackPayload } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
 import { withPreStart } from "./pre-start.js";
 import { projectPathsOf } from "./project-paths.js";
+import { convertPullPolicy } from "./pull-policy.js";
 import type { Scope } from "./scope.js";
 import { convertService, type StackService } from "./service.js";
 import { Value } from "./value.js";
@@ -119,6 +120,7 @@ async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackS
     services.set(key, {
       name,
       origin: mergedPlaceText(service.place),
+      pullPolicy: convertPullPolicy(service),
       spec: await convertService(key, role, scope),
       dependencies,
     });

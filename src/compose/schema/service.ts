@@ -144,17 +144,6 @@ const restart = single("one of no, always, unless-stopped, on-failure, on-failur
   return /^(|no|always|unless-stopped|on-failure(:\d{1,9})?)$/.test(word) ? word : undefined;
 });
 
-const otherPullPolicy = ignored(
-  "nodes pull the image when they need it. --resolve-image decides when a tag is looked up",
-);
-const pullPolicy: Shape = {
-  outline: { ignored: "`build` builds the service at each deploy. Otherwise nodes pull the image when they need it" },
-  expand: (tree, context) => {
-    const isUsual = ["always", "missing", "if_not_present"].includes(scalarText(tree) ?? "");
-    return (isUsual ? silentlyIgnored() : otherPullPolicy).expand(tree, context);
-  },
-};
-
 const cpuTuning = ignored("tasks share all CPUs of a node. Set cpus, or deploy.resources.reservations.cpus");
 const engineDefault = ignored("the default of each node's engine applies");
 const hooks = (advice: string): Shape =>
@@ -181,7 +170,7 @@ export const service = struct({
   annotations: ignored("containers get no annotations. Use labels", pairs),
   attach: silentlyIgnored(flag),
   blkio_config: ignored("disk access is not limited"),
-  build: sometimesIgnored("the service runs its image. With --build, Skep builds it", buildShape(extraHosts)),
+  build: buildShape(extraHosts),
   cap_add: texts,
   cap_drop: texts,
   cgroup: engineDefault,
@@ -251,7 +240,7 @@ export const service = struct({
   privileged: flag,
   profiles: texts,
   provider: ignored("Skep calls no providers. Create the resource before the stack"),
-  pull_policy: pullPolicy,
+  pull_policy: single("one of always, missing, never, build, daily, weekly, every_12h", (word) => word),
   pull_refresh_after: ignored("--resolve-image decides when a tag is looked up"),
   read_only: flag,
   restart,

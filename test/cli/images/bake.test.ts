@@ -99,10 +99,10 @@ test.each([
   await expect(bake(yaml)).rejects.toThrow(fault);
 });
 
-test("a service that names an image is built only on request", async () => {
+test("a service that names an image is not built at once, and gets no warning", async () => {
   const files = { "/src/compose.yaml": "services: { web: { image: web:1, build: { typo: 1 } } }" };
   const [plain, forced] = [await convert(files), await convert(files, { buildsAll: true })];
-  expect([plain.builds[0]?.isWanted, plain.warnings]).toEqual([false, [expect.stringContaining("With --build")]]);
+  expect([plain.builds[0]?.isWanted, plain.warnings]).toEqual([false, []]);
   expect([forced.builds[0]?.isWanted, forced.warnings]).toEqual([true, []]);
 });
 

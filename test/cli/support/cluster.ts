@@ -23,9 +23,19 @@ const commandMaxMs = 30 * 60_000;
 let count = 0;
 const newId = () => `request${++count}`;
 
-export function commandLineOf(cluster: SimCluster, { isOlderLeader = false } = {}) {
+interface ClusterOptions {
+  readonly isOlderLeader?: boolean;
+  /** Answers the look-up of an image, as the engine would. */
+  readonly registry?: (image: string) => ReturnType<typeof answer>;
+}
+
+export function commandLineOf(cluster: SimCluster, { isOlderLeader = false, registry }: ClusterOptions = {}) {
   const { clock } = cluster;
-  const transport = transportOf(cluster, isOlderLeader);
+  const api = transportOf(cluster, isOlderLeader);
+  const transport: HttpTransport = async (address, request) => {
+    const [, image] = /\/distribution\/(.+)\/json$/.exec(request.path) ?? [];
+    return registry && image ? registry(decodeURIComponent(image)) : api(address, request);
+  };
   return async (line: string | readonly string[], options: CommandOptions = {}) => {
     const { files = {}, stdin = "", env = {}, interruptAtMs } = options;
     const named = Object.entries(files).map(([name, text]) => [resolve(name), text] as const);

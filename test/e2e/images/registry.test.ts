@@ -83,6 +83,33 @@ onRealHosts("images from a registry", () => {
     });
   });
 
+  test("a mistyped tag is refused, and stops no task if it is sent anyway", async () => {
+    const deploy = (tag: string, ...flags: readonly string[]) => {
+      const ports = [{ target: 80, published: 8123, mode: "host" }];
+      const placed = { placement: { constraints: ["node.hostname==h2"] } };
+      const db = {
+        image: `${registry}/web:${tag}`,
+        stop_grace_period: "1s",
+        network_mode: "bridge",
+        ports,
+        deploy: placed,
+      };
+      const input = JSON.stringify({ services: { db } });
+      return hosts
+        .host(1)
+        .skep(["stack", "deploy", "-c", "-", ...flags, "typo"], { input, mayFail: true, timeoutMs: 90_000 });
+    };
+    expect((await deploy("1", "-d")).stderr).toContain(`The registry needs a login for ${registry}/web:1`);
+    await deploy("1", "-d", "--with-registry-auth");
+    const before = (await untilRunning(hosts, "typo_db", 1, 30_000)).containers.map(({ id }) => id);
+
+    const refused = await deploy("11", "--with-registry-auth");
+    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining("does not know the image")]);
+    const sent = await deploy("11", "--with-registry-auth", "--resolve-image", "never");
+    expect([sent.code, sent.stdout + sent.stderr]).toEqual([1, expect.stringMatching(/web:11.*not found/)]);
+    expect((await untilRunning(hosts, "typo_db", 1, 1_000)).containers.map(({ id }) => id)).toEqual(before);
+  });
+
   test("a local image starts within seconds although its registry is silent", async () => {
     for (const host of hosts.all) await host.docker(["tag", "web:1", `${silentRegistry}/web:1`], { to: "engine" });
     const from = performance.now();

@@ -37,7 +37,7 @@ export async function withResolvedImage(
   return pinToDigest(tagged, image, answer);
 }
 
-async function queryRegistry(
+export async function queryRegistry(
   image: string,
   auth: string | undefined,
   client: Client,
@@ -50,7 +50,7 @@ async function queryRegistry(
   });
 }
 
-function pinToDigest(spec: ServiceSpec, image: string, answer: DistributionInspect): ServiceSpec {
+export function pinToDigest(spec: ServiceSpec, image: string, answer: DistributionInspect): ServiceSpec {
   const digest = answer.Descriptor?.digest ?? "";
   const named = digest === "" || hasDigest(image) ? spec : withContainer(spec, { Image: `${image}@${digest}` });
   const platforms = (answer.Platforms ?? [])
@@ -63,7 +63,7 @@ function pinToDigest(spec: ServiceSpec, image: string, answer: DistributionInspe
   return withTemplate(named, { Placement: { ...named.TaskTemplate.Placement, Platforms: platforms } });
 }
 
-function unpinnedWarning(image: string): string {
+export function unpinnedWarning(image: string): string {
   return (
     `image ${image} could not be accessed on a registry to record\n` +
     `its digest. Each node will access ${image} independently,\n` +

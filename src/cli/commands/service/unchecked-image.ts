@@ -13,6 +13,27 @@ export interface UncheckedImage {
 
 const loginRequest = /unauthori[sz]ed|authenticat|authoriz|credentials|denied|forbidden/i;
 
+const unknownName = /manifest[ _]unknown|name[ _]unknown|no such manifest|unknown: .*not found/i;
+
+/** `silent` also stands for each other answer, such as a rate limit. */
+export type RegistryFault = "unknown" | "login" | "silent";
+
+/** Classifies the error of a look-up. Docker Hub asks for a login for every unknown repository. */
+export function registryFaultOf(image: string, reason: string): RegistryFault {
+  const { domain, path = "" } = parseImage(image) ?? {};
+  const text = reason.replaceAll(`/${path}/`, "/");
+  if (unknownName.test(text)) return "unknown";
+  if (!loginRequest.test(text)) return "silent";
+  // No official image is private. But a wrong password or a proxy can refuse its look-up.
+  const isOfficial = domain === "docker.io" && path.startsWith("library/");
+  return isOfficial && text.includes("requested access to the resource is denied") ? "unknown" : "login";
+}
+
+/** The registry's own words, on one line. */
+export function reasonText(reason: string): string {
+  return truncate(escapeControls(reason.replace("Error response from daemon: ", "").trim().replace(/\s+/g, " ")), 300);
+}
+
 interface ImageSummary {
   readonly RepoTags?: readonly string[] | null;
   readonly RepoDigests?: readonly string[] | null;

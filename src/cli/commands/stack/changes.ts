@@ -12,7 +12,7 @@ import { ConvergencePoller } from "../../progress/convergence.js";
 import { requireKnownLabels } from "../service/label-flags.js";
 import type { ReadStack } from "./files.js";
 import { judgeData } from "./folders.js";
-import { Images } from "./images.js";
+import { Images } from "./image-choice.js";
 import { byName, listStackObjects, objectName } from "./members.js";
 import { withErrorOrigin } from "./origin.js";
 import { ProjectFiles } from "./project-files.js";
@@ -85,7 +85,7 @@ export async function stackChanges(
     ({ OneOffOf }) => !OneOffOf,
   );
   const resources = await resourceChanges(stack, parts);
-  const images = new Images({ resolve, sendsAuth: flags["with-registry-auth"] === true }, parts);
+  const images = new Images(stack.name, flags, parts);
   const known = new Map(members.map((service) => [objectName(service), service]));
   const files = new ProjectFiles({ read: stack, members, isPlan: !!flags.isPlan, isQuiet: !!flags.quiet }, parts);
   const withCopies = await files.withCopies(stack);
@@ -134,7 +134,9 @@ async function toCandidate(
   const present = known.get(name);
   // A step gets the digest of its service. A newer one would migrate the data for a release that does not come.
   const owner = precedes?.sharesImage ? known.get(precedes.service) : present;
-  const pinned = service.isPinned ? service.spec : await images.pin(service.spec, owner?.Spec);
+  const { spec: pinned, ...faults } = service.isPinned
+    ? { spec: service.spec }
+    : await images.choose(service, present?.Spec, owner?.Spec);
   const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
   const spec = present ? keepEquivalentValues(pinned, present.Spec, RunningTasks >= DesiredTasks) : pinned;
   // The mark alone is no reason for an update.
@@ -143,7 +145,7 @@ async function toCandidate(
     spec: present && hasClientLabel(present.Spec) ? withClientLabel(spec) : spec,
     present,
     auth: await images.auth(imageOf(spec)),
-    unchecked: await images.unchecked(service.spec, present?.Spec),
+    ...faults,
   };
 }
 

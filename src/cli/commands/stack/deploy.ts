@@ -9,8 +9,9 @@ import { warn } from "../volumes/words.js";
 import { buildFlags, withBuiltImages } from "./builds.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
 import { Deployment, type DeploymentOptions } from "./deployment.js";
+import { withFallbackBuilds } from "./fallback-builds.js";
 import { fileFlags, type ReadStack, readStack } from "./files.js";
-import { uncheckedImagesError } from "./images.js";
+import { missingImageLines, missingImagesError, newDigestWarnings, uncheckedImagesError } from "./images.js";
 import { capacityLossError } from "./losses.js";
 import { objectName } from "./members.js";
 import { applyResources } from "./resources.js";
@@ -45,11 +46,14 @@ export const deploy = verb({
     const timeoutMs = flags.timeout ? flags.timeout / 1e6 : undefined;
     const options = { stack: read.name, detaches, prunes, timeoutMs, isQuiet: flags.quiet === true };
     const prepare = async (parts: CommandContext): Promise<Prepared> => {
-      const stack = await withBuiltImages(read, flags, parts);
+      const stack = await withBuiltImages(await withFallbackBuilds(read, flags, parts), flags, parts);
       const changes = await stackChanges(stack, flags, parts);
       warn(changes.warnings, world);
+      const missing = detaches ? undefined : missingImagesError(changes.services);
+      if (missing !== undefined) throw new CliError(missing);
       const refusal = flags.force === true ? undefined : capacityLossError(changes, prunes);
       if (refusal !== undefined) throw new CliError(refusal);
+      warn([...missingImageLines(changes.services), ...newDigestWarnings(changes.services)], world);
       return { stack, changes, options };
     };
     const release = { ...options, rollsBack, message: flags.message, file: flags["compose-file"]?.[0] };

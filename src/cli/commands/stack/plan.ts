@@ -13,8 +13,9 @@ import { planLines } from "../service/plan-text.js";
 import { warn } from "../volumes/words.js";
 import { buildFlags, type PlannedBuild, planBuilds, withoutMissingSources, withPresentImages } from "./builds.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
+import { withFallbackBuilds } from "./fallback-builds.js";
 import { fileFlags, readStack } from "./files.js";
-import { uncheckedImagesError } from "./images.js";
+import { missingImagesError, newDigestWarnings, uncheckedImagesError } from "./images.js";
 import { capacityLossError } from "./losses.js";
 import { objectName } from "./members.js";
 
@@ -26,7 +27,7 @@ export const plan = verb({
   offers: { names: ["stack"] },
   flags: { ...fileFlags, ...changeFlags, ...buildFlags, format: inspectFormat },
   async run({ flags, args: [name], client, world }) {
-    const read = await readStack(name, flags, world);
+    const read = await withFallbackBuilds(await readStack(name, flags, world), flags, { client, world });
     const buildable = await withoutMissingSources(read, flags, { client, world });
     const builds = await planBuilds(buildable, flags, { client, world });
     const stack = await withPresentImages(buildable, flags, { client, world });
@@ -38,7 +39,10 @@ export const plan = verb({
     );
     const records = flags.prune === true && changes.orphans.length > 0 ? await fetchVolumeRecords(client) : [];
     const Steps = [...builds.map(buildStep), ...planSteps(changes, flags.prune === true, records)];
-    const Refusal = flags.force === true ? undefined : capacityLossError(changes, flags.prune === true);
+    const Refusal =
+      missingImagesError(changes.services) ??
+      (flags.force === true ? undefined : capacityLossError(changes, flags.prune === true));
+    for (const text of newDigestWarnings(changes.services)) world.stderr.write(`WARNING: ${text}\n`);
     const answer = {
       Name: stack.name,
       Changed: Steps.some(({ Action }) => Action !== "keep"),

@@ -1,13 +1,12 @@
 // What a deploy does with one service of the file.
 import type { StackService } from "../../../compose/index.js";
 import type { Plan, PlanRequest, Service } from "../../../docker/index.js";
-import type { UncheckedImage } from "../service/unchecked-image.js";
+import type { ChosenImage } from "./image-choice.js";
 
-export interface Candidate extends StackService {
+export interface Candidate extends StackService, ChosenImage {
   readonly present: Service | undefined;
   /** The X-Registry-Auth header. Secret. */
   readonly auth: string | undefined;
-  readonly unchecked?: UncheckedImage | undefined;
 }
 
 export interface ServiceChange extends Candidate {

@@ -1,0 +1,68 @@
+// Asks the registry and the nodes about the images of a stack, once for each image.
+import { getOrInsert } from "../../../base/index.js";
+import type { DistributionInspect } from "../../../docker/index.js";
+import type { ImagePresence } from "../../../model/index.js";
+import type { CommandContext } from "../../command.js";
+import { CliError, ignoreCliError } from "../../errors.js";
+import { withSlowNotice } from "../../slow-notice.js";
+import { queryRegistry } from "../service/registry.js";
+import { registryAuth } from "../service/registry-login.js";
+import { type RegistryFault, registryFaultOf } from "../service/unchecked-image.js";
+
+export interface ImageFlags {
+  /** `always`, `changed` or `never` */
+  readonly "resolve-image"?: string | undefined;
+  readonly "with-registry-auth"?: boolean | undefined;
+}
+
+export interface FailedLookUp {
+  readonly fault: RegistryFault;
+  readonly reason: string;
+}
+
+export type LookUp = { readonly answer: DistributionInspect; readonly fault?: undefined } | FailedLookUp;
+
+export class ImageSources {
+  readonly #stack: string;
+  readonly #sendsAuth: boolean;
+  readonly #context: CommandContext;
+  readonly #logins = new Map<string, Promise<string>>();
+  readonly #lookUps = new Map<string, Promise<LookUp>>();
+  readonly #presences = new Map<string, Promise<ImagePresence>>();
+
+  constructor(stack: string, flags: ImageFlags, context: CommandContext) {
+    this.#stack = stack;
+    this.#sendsAuth = flags["with-registry-auth"] === true;
+    this.#context = context;
+  }
+
+  /** The X-Registry-Auth header. Secret. */
+  async auth(image: string): Promise<string | undefined> {
+    if (!this.#sendsAuth) return undefined;
+    return getOrInsert(this.#logins, image, () => registryAuth(image, this.#context.world));
+  }
+
+  lookUp(image: string): Promise<LookUp> {
+    const { client, world } = this.#context;
+    const ask = async (): Promise<LookUp> => {
+      const answer = await queryRegistry(image, await this.auth(image), client);
+      return answer instanceof CliError
+        ? { fault: registryFaultOf(image, answer.message), reason: answer.message }
+        : { answer };
+    };
+    return getOrInsert(this.#lookUps, image, () => withSlowNotice(`the registry of ${image}`, ask(), world));
+  }
+
+  /** An older manager cannot tell. */
+  presence(image: string): Promise<ImagePresence> {
+    return getOrInsert(this.#presences, image, async () => {
+      const answer = await this.#context.client
+        .post<{ Presence: ImagePresence }>("/skep/v1/images/presence", {
+          query: { stack: this.#stack },
+          body: { Image: image },
+        })
+        .catch(ignoreCliError);
+      return answer?.Presence ?? "unknown";
+    });
+  }
+}

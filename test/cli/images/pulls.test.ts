@@ -1,0 +1,219 @@
+// Where a deploy gets its images: the registry's answers, `pull_policy`, and `build` beside `image`.
+
+import { describe, expect, test, vi } from "vitest";
+import { registryFaultOf } from "../../../src/cli/commands/service/unchecked-image.js";
+import { SimCluster } from "../../../src/sim/cluster/index.js";
+import { commandLineOf } from "../support/cluster.js";
+import { answer } from "../support/world.js";
+
+const texts = {
+  unknown: "manifest unknown: manifest unknown",
+  login: "unauthorized: authentication required",
+  silent: 'Get "https://reg.test/v2/": dial tcp 192.0.2.1:443: connect: connection refused',
+};
+const db = "image: reg.test/db:2, volumes: ['data:/data']";
+
+/** The registry has the build 1 of each tag that `faults` does not name. */
+async function start() {
+  const cluster = await SimCluster.start({ hosts: 1 });
+  const { engine } = cluster.host("w1");
+  const registry = { build: "1", faults: new Map<string, string>() };
+  const skep = commandLineOf(cluster, {
+    registry(image) {
+      const message = registry.faults.get(image);
+      return message
+        ? answer(500, { message })
+        : answer(200, { Descriptor: { digest: `sha256:${registry.build.repeat(64)}` } });
+    },
+  });
+  const stack = (words: string, service: string) =>
+    skep(`stack ${words} shop`, {
+      files: { "compose.yaml": `services: { db: { ${service} } }\nvolumes: { data: {} }` },
+    });
+  return {
+    cluster,
+    registry,
+    stack,
+    skep,
+    pulls: vi.spyOn(engine, "pull"),
+    running: () => cluster.running("shop_db").map(({ taskId, image }) => ({ taskId, image })),
+    fail(image: string, message: string) {
+      registry.faults.set(image, message);
+      engine.failPull(image, { message });
+    },
+    load: (image: string) => cluster.do(engine.pull(image, "", () => {}, new AbortController().signal)),
+  };
+}
+
+describe("a mistyped tag", () => {
+  const typo = db.replace("db:2", "db:22");
+
+  test("is refused at once, and nothing changes", async () => {
+    const { stack, skep, fail, running } = await start();
+    await stack("deploy", db);
+    const before = [running(), await skep("service inspect shop_db")];
+    fail("reg.test/db:22", texts.unknown);
+    const { exit, err } = await stack("deploy", typo);
+    expect(exit).toBe(1);
+    expect(err).toMatch(
+      /^compose.yaml:1: services.db: the registry does not know the image reg.test\/db:22, and no node has it \(manifest unknown: manifest unknown\)\nNothing was changed[^\n]*\n$/,
+    );
+    expect((await stack("plan", typo)).out).toContain("The deploy would be refused:");
+    expect([running(), await skep("service inspect shop_db")]).toEqual(before);
+  });
+
+  test("gets a warning with --detach, and the task keeps running", async () => {
+    const { cluster, stack, fail, running } = await start();
+    await stack("deploy", db);
+    const before = running();
+    fail("reg.test/db:22", texts.unknown);
+    expect(await stack("deploy --detach", typo)).toMatchObject({
+      exit: 0,
+      err: expect.stringMatching(/^WARNING: .*does not know/),
+    });
+    await cluster.advance(10_000);
+    expect(running()).toEqual(before);
+  });
+
+  test("is no mistake if a node has the image", async () => {
+    const { stack, fail, load } = await start();
+    await load("reg.test/db:22");
+    fail("reg.test/db:22", texts.unknown);
+    expect(await stack("deploy", typo)).toMatchObject({ exit: 0 });
+  });
+
+  test("is not refused while a node cannot say whether it has the image", async () => {
+    const { cluster, stack, fail } = await start();
+    fail("reg.test/db:22", texts.unknown);
+    vi.spyOn(cluster.host("w1").engine, "hasImage").mockRejectedValueOnce(new Error("busy"));
+    expect((await stack("plan", typo)).out).not.toContain("refused");
+  });
+});
+
+test.each([
+  ["login", "The registry needs a login for reg.test/db:3, or has no such repository: unauthorized"],
+  ["silent", "The registry does not answer for reg.test/db:3: Get"],
+] as const)("a registry fault of the kind %s is named, the nodes try, and the task stays", async (fault, line) => {
+  const { stack, fail, running } = await start();
+  await stack("deploy", db);
+  const before = running();
+  fail("reg.test/db:3", texts[fault]);
+  const { exit, out, err } = await stack("deploy", db.replace("db:2", "db:3"));
+  expect([exit, running()]).toEqual([1, before]);
+  expect(out).toContain("Updating service shop_db");
+  expect(err).toContain(line);
+});
+
+const denied = "errors:\ndenied: requested access to the resource is denied\nunauthorized: authentication required";
+
+test.each([
+  ["postgres:166", texts.unknown, "unknown"],
+  ["postgress:16", denied, "unknown"],
+  ["postgres:16", "unauthorized: incorrect username or password", "login"],
+  ["team/app:1", denied, "login"],
+  ["reg.test/app:1", "name unknown: repository name not known to registry", "unknown"],
+  ["reg.test/a/app:1", "unknown: artifact a/app:1 not found", "unknown"],
+  ["reg.test/app:1", "denied: Your Authorization Token has expired", "login"],
+  ["reg.test/app:1", 'Head "https://reg.test/v2/app/manifests/1": no basic auth credentials', "login"],
+  ["reg.test/authorizer:1", 'Head "https://reg.test/v2/authorizer/manifests/1": EOF', "silent"],
+  ["app:1", "toomanyrequests: You have reached your pull rate limit", "silent"],
+  ["app:1", "page not found", "silent"],
+])("the look-up of %s with the answer %j is of the kind %s", (image, reason, fault) => {
+  expect(registryFaultOf(image, reason)).toBe(fault);
+});
+
+describe("a new build of the same tag", () => {
+  test.each([
+    [db, true, true],
+    ["image: reg.test/db:2", true, false],
+    [`${db}, pull_policy: always`, true, false],
+    [`${db}, pull_policy: missing`, false, false],
+    [`${db}, pull_policy: if_not_present`, false, false],
+    [`${db}, pull_policy: daily`, false, false],
+    [`${db}, pull_policy: every_0h3s`, true, false],
+  ])("with { %s } restarts: %s, warns: %s", async (service, restarts, warns) => {
+    const { stack, registry, running } = await start();
+    expect(await stack("deploy", service)).toMatchObject({ exit: 0, err: "" });
+    const [before] = running();
+    registry.build = "2";
+    const { exit, out, err } = await stack("deploy", service);
+    expect([exit, running()[0]?.taskId !== before?.taskId, out.includes("is up to date")]).toEqual([
+      0,
+      restarts,
+      !restarts,
+    ]);
+    expect(err).toMatch(warns ? /^WARNING: shop_db has data, and restarts only because .* reg.test\/db:2\. / : /^$/);
+  });
+
+  test("gets no warning if the file restarts the service anyway", async () => {
+    const { stack, registry } = await start();
+    await stack("deploy", db);
+    registry.build = "2";
+    expect(await stack("deploy", `${db}, environment: [A=1]`)).toMatchObject({ exit: 0, err: "" });
+  });
+
+  test("stays away when pull_policy: missing is added, and comes with --resolve-image always", async () => {
+    const { stack, registry, running } = await start();
+    await stack("deploy", db);
+    registry.build = "2";
+    expect((await stack("deploy", `${db}, pull_policy: missing`)).out).toContain("is up to date");
+    await stack("deploy --resolve-image always", `${db}, pull_policy: missing`);
+    expect(running()[0]?.image).toContain("@sha256:222");
+  });
+});
+
+test.each(["missing", "never"])("with pull_policy: %s, a node runs its own image and pulls nothing", async (policy) => {
+  const { stack, load, pulls, running } = await start();
+  await load("reg.test/db:2");
+  pulls.mockClear();
+  expect(await stack("deploy", `${db}, pull_policy: ${policy}`)).toMatchObject({ exit: 0, err: "" });
+  await stack("deploy", `${db}, pull_policy: ${policy}, environment: [A=1]`);
+  expect([running()[0]?.image, pulls.mock.calls]).toEqual(["reg.test/db:2", []]);
+});
+
+test("with pull_policy: never, an image that no node has is refused, and no node pulls it", async () => {
+  const { cluster, stack, skep, pulls } = await start();
+  expect((await stack("deploy", `${db}, pull_policy: never`)).err).toContain("no node has the image reg.test/db:2");
+  await stack("deploy --detach", `${db}, pull_policy: never`);
+  await cluster.advance(2_000);
+  expect((await skep("service ps --no-trunc shop_db")).out).toContain("the service has pull_policy: never");
+  expect(pulls.mock.calls).toEqual([]);
+});
+
+describe("a service with build and image", () => {
+  const both = "build: 'https://git.test/db.git', image: reg.test/db:2";
+  const builds = ({ out }: { out: string }): boolean => out.startsWith("build image db");
+
+  test.each([
+    ["", undefined, false],
+    ["", texts.unknown, true],
+    ["", texts.login, true],
+    ["", texts.silent, true],
+    [", pull_policy: always", texts.unknown, true],
+    [", pull_policy: missing", undefined, false],
+    [", pull_policy: missing", texts.unknown, true],
+    [", pull_policy: never", undefined, true],
+  ])("%j and the registry's error %j is built: %s", async (policy, fault, isBuilt) => {
+    const { stack, fail } = await start();
+    if (fault) fail("reg.test/db:2", fault);
+    const plan = await stack("plan", both + policy);
+    expect([builds(plan), plan.err]).toEqual([isBuilt, ""]);
+  });
+
+  test("is not built with --no-build, or if a node has the image", async () => {
+    const { stack, fail, load } = await start();
+    expect(builds(await stack("plan --no-build", `${both}, pull_policy: never`))).toBe(false);
+    await load("reg.test/db:2");
+    fail("reg.test/db:2", texts.unknown);
+    expect(builds(await stack("plan", both))).toBe(false);
+  });
+
+  test("is not built while the registry from which it runs is silent", async () => {
+    const { stack, fail } = await start();
+    await stack("deploy", both);
+    for (const tag of ["2", "3"]) {
+      fail(`reg.test/db:${tag}`, texts.silent);
+      expect(builds(await stack("plan", both.replace(":2", `:${tag}`)))).toBe(false);
+    }
+  });
+});
