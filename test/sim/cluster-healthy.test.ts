@@ -33,7 +33,7 @@ function planted(bug: Bug, desiredState: TaskState): NonNullable<SimClusterOptio
 
 const isNew = ({ revision, status }: Task): boolean => revision === 2 && status?.state === TaskState.NEW;
 const sameSlot: Bug = (task, others) => (isNew(task) ? others.filter(({ slot }) => slot === task.slot) : []);
-const nextSlot: Bug = (task, others) => (isNew(task) ? others.filter(({ slot }) => slot === task.slot + 1) : []);
+const nextSlot: Bug = (task, others) => (isWanted(task) ? [] : others.filter(({ slot }) => slot === task.slot + 1));
 const oneMore: Bug = (task, others) => (task.desiredState === TaskState.REMOVE ? others.slice(0, 1) : []);
 const update = (cluster: SimCluster) => cluster.user.setImage("web", "nginx:2");
 const scale = (cluster: SimCluster) => cluster.user.scale("web", 2);

@@ -239,7 +239,9 @@ cases("healthy tasks stay", {
   "an update of a service with volumes exceeds its parallelism": {
     ...stopsTwoSlots,
     service: slotVolumes,
-    bug: alsoStops((running, written) => running.slot === written.slot + 1),
+    bug: alsoStops(
+      (running, written) => written.desiredState === TaskState.SHUTDOWN && running.slot === written.slot + 1,
+    ),
   },
   "the last pass of two volumes stops the tasks of the other volumes": {
     ...stopsTwoSlots,
