@@ -9,7 +9,7 @@ services:
       replicas: 2
       labels:
         skep.http: ${COMPOSE_PROJECT_NAME}.example.com:80
-        skep.data: pin
+        skep.data.writers: replicas
   db:
     image: postgres:17
     env_file: ${COMPOSE_PROJECT_NAME}.env

@@ -1,6 +1,6 @@
 // Warns where a file assumes one host. A service with constraints gets no warning, because its author chose its nodes.
 import type { Mount, ServiceSpec } from "../../docker/index.js";
-import { dataLabel } from "../../model/index.js";
+import { dataLabel, dataWriters } from "../../model/index.js";
 import { resolvePath } from "../paths.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
@@ -21,7 +21,7 @@ export function warnOfLocalData(services: ReadonlyMap<string, { readonly spec: S
     const other = keys.find((key) => key !== spread);
     if (spread && other)
       volume.warn(
-        `${spread} has several tasks, which share its data with ${other} only on the same node. Give it the label ${dataLabel}=pin`,
+        `${spread} has several tasks, which share its data with ${other} only on the same node. Give it the label ${dataWriters.name}=replicas`,
         "shared volume",
       );
   }
@@ -40,8 +40,12 @@ export function projectFoldersOf({ root, reading }: Scope): ReadonlyMap<string, 
   return new Map([...folders].filter(([, end]) => end !== "/"));
 }
 
+export function asksToStayTogether({ Labels }: Pick<ServiceSpec, "Labels">): boolean {
+  return Labels?.[dataLabel] === "pin" || Labels?.[dataWriters.name] === "replicas";
+}
+
 function spreadsTasks(spec: ServiceSpec | undefined): boolean {
-  if (spec?.Mode.Replicated && spec.Labels?.[dataLabel] === "pin") return false;
+  if (spec?.Mode.Replicated && asksToStayTogether(spec)) return false;
   const { Replicated, ReplicatedJob, Global, GlobalJob } = spec?.Mode ?? {};
   return Boolean(Global ?? GlobalJob) || (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1) > 1;
 }

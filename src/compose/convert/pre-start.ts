@@ -5,6 +5,7 @@ import { type ContainerSpec, type Labels, type ServiceSpec, stackImageLabel, sta
 import { placeText } from "../messages.js";
 import { scalarText } from "../tree.js";
 import type { Dependency } from "./dependencies.js";
+import { asksToStayTogether } from "./locality.js";
 import { serviceNameOf } from "./names.js";
 import type { Scope } from "./scope.js";
 import type { StackService } from "./service.js";
@@ -36,7 +37,8 @@ export function withPreStart(key: string, owner: StackService, scope: Scope): re
   return [...jobs, { ...owner, dependencies: [...owner.dependencies, ...earlier] }];
 }
 
-function checkMounts(steps: Value, { Labels, TaskTemplate, Mode }: ServiceSpec): void {
+function checkMounts(steps: Value, spec: ServiceSpec): void {
+  const { TaskTemplate, Mode } = spec;
   const mounts = TaskTemplate.ContainerSpec?.Mounts ?? [];
   const template = mounts.find(({ Source }) => Source?.includes("{{"));
   if (template) {
@@ -48,7 +50,7 @@ function checkMounts(steps: Value, { Labels, TaskTemplate, Mode }: ServiceSpec):
     const isShared = VolumeOptions?.DriverConfig?.Options ?? (VolumeOptions?.DriverConfig?.Name ?? "local") !== "local";
     return Type === "volume" && !ReadOnly && !isShared;
   });
-  const spreads = (Mode.Replicated?.Replicas ?? 1) > 1 && Labels?.["skep.data"] !== "pin";
+  const spreads = (Mode.Replicated?.Replicas ?? 1) > 1 && !asksToStayTogether(spec);
   if (written?.Source && (Mode.Global || spreads))
     steps.warn(
       `the steps run on one node, and tasks on other nodes have their own volume ${written.Source}`,

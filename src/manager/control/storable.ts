@@ -1,7 +1,7 @@
 // Refuses specs that an older manager of the swarm could not keep.
 
 import type { ClusterSpec, NodeSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { newerLabels, validateLabels } from "../../model/index.js";
+import { dataWriters, newerLabels, validateLabels } from "../../model/index.js";
 import {
   clusterLevel,
   heldSpecOf,
@@ -30,6 +30,7 @@ function requireValidLabels(view: View, asked: ServiceSpec): void {
   const [service] = view.table("service").by("name", nameKey(asked.annotations?.name ?? ""));
   const stored = service && heldSpecOf(view, service);
   validateLabels(asked, stored);
+  if (dataWriters.of(asked) === "replicas") requireLevel(view, 6, `the label ${dataWriters.name}=replicas`);
   for (const label of newerLabels(asked, clusterLevel(view.cluster))) {
     if (stored && label.textIn(stored) === label.textIn(asked)) continue;
     requireLevel(view, label.level, `the label ${label.name}`);

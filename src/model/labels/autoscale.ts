@@ -224,7 +224,7 @@ function sharedData(spec: ServiceSpec): string | undefined {
   const shared = onlyCopies(1).find((id) => !onlyCopies(2).includes(id));
   return (
     shared &&
-    `cannot scale a service whose replicas would all write ${dataName(shared)}: mount it read-only, or put {{.Task.Slot}} in its name. With skep.data=pin they share it on one node`
+    `cannot scale a service whose replicas would all write ${dataName(shared)}: mount it read-only, or put {{.Task.Slot}} in its name. With skep.data.writers=replicas they share it on one node`
   );
 }
 

@@ -7,7 +7,16 @@ import { labelWarnings } from "../labels/index.js";
 import { httpRoutes } from "../labels/sites.js";
 import { holdSeconds } from "../sites/closed-routes.js";
 import { foreignMiddlewareWarning, misplacedTraefikLabels, traefikWarning } from "../sites/traefik.js";
-import { dataLabel, dataName, keepsReplicasTogether, localDataOf, withPin, withReplicas } from "../volumes/data.js";
+import {
+  dataLabel,
+  dataName,
+  keepsReplicasTogether,
+  localDataOf,
+  sharedDataOf,
+  whyReplicasSpread,
+  withPin,
+  withReplicas,
+} from "../volumes/data.js";
 import { dataWriters, singleWriterDataOf } from "../volumes/uses.js";
 import { canaryWarning } from "./canary.js";
 import { isJob, replicasOf } from "./policy.js";
@@ -50,19 +59,24 @@ function slowHealthcheckWarning(spec: ServiceSpec): string | undefined {
   return `${spec.annotations?.name} is replaced stop-first, and its healthcheck needs ${seconds}s to reject a bad release and to accept the old one. Visitors would get errors meanwhile. Give the healthcheck an interval of 5s, and a start period if the program starts slowly.`;
 }
 
-/** The replicas of a service that grows do not get the data of the first. One that begins with several has none to miss. */
+/** Warns of replicas that `pin` puts on one volume, and of replicas that miss the data of the first. */
 function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory): string | undefined {
-  const grows = (replicasOf(spec) ?? 0) > Math.max(1, (before && replicasOf(before)) ?? 0);
-  if (!grows || dataWriters.of(spec) === "many") return undefined;
-  const wasAlone = before !== undefined && replicasOf(before) === 1;
-  const shared = localDataOf(withReplicas(spec, 2), "", 1).filter(({ isOwn }) => !isOwn);
-  const data = localDataOf(withReplicas(spec, 1), "", 1).find(
-    ({ id, isOnlyCopy }) => isOnlyCopy && shared.some((each) => each.id === id) && (wasAlone || hasHome?.(id)),
-  );
-  if (data === undefined) return undefined;
-  if (keepsReplicasTogether(spec))
-    return wasAlone
-      ? `The replicas of ${spec.annotations?.name} all write to the ${dataName(data.id)} on its home. That suits uploads, and destroys a database.`
+  const [name, writers, isTogether] = [spec.annotations?.name, dataWriters.of(spec), keepsReplicasTogether(spec)];
+  const [first] = sharedDataOf(spec, "");
+  if (first === undefined || writers === "many" || (writers === "replicas" && isTogether)) return undefined;
+  const label = `${dataWriters.name}=replicas`;
+  if (writers === "replicas")
+    return `The label ${label} cannot keep the replicas of ${name} on one node, because of ${whyReplicasSpread(spec)}.`;
+  const grows = (replicasOf(spec) ?? 0) > ((before && replicasOf(before)) ?? 0);
+  if (isTogether)
+    return grows || !(before && keepsReplicasTogether(before))
+      ? `The replicas of ${name} all write to the ${dataName(first.id)} on its home, because of ${dataLabel}=pin. That destroys a database, which needs {{.Task.Slot}} in that name. For uploads, set ${label}.`
       : undefined;
-  return `The replicas of ${spec.annotations?.name} do not share the ${dataName(data.id)}: a replica on another node starts without its data, and replicas on one node write to the same files. The label ${dataLabel}=pin keeps all replicas with the data. For a database, put {{.Task.Slot}} into its name to give each replica its own.`;
+  const wasAlone = before !== undefined && replicasOf(before) === 1;
+  const data = localDataOf(withReplicas(spec, 1), "", 1).find(
+    ({ id, isOnlyCopy }) =>
+      isOnlyCopy && sharedDataOf(spec, "").some((each) => each.id === id) && (wasAlone || hasHome?.(id)),
+  );
+  if (data === undefined || !grows) return undefined;
+  return `The replicas of ${name} do not share the ${dataName(data.id)}: a replica on another node starts without its data, and replicas on one node write to the same files. The label ${label} keeps all replicas with the data. For a database, put {{.Task.Slot}} into its name to give each replica its own.`;
 }

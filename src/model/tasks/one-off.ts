@@ -54,7 +54,7 @@ export function oneOffSpec(
     Object.fromEntries(Object.entries(labels).filter(([key]) => names.includes(key)));
   const constraints: readonly string[] = [...(placement?.constraints ?? []), ...(nodeId ? [`node.id==${nodeId}`] : [])];
   const withoutAliases: typeof networks = networks.map((each) => ({ ...each, aliases: [] }));
-  const shares = command.sharesData || dataWriters.of(spec) === "many" || keepsReplicasTogether(spec);
+  const shares = command.sharesData || (dataWriters.of(spec) ?? "one") !== "one" || keepsReplicasTogether(spec);
   const mounts: readonly Mount[] = container.mounts
     .map((mount) => mountOfFirstSlot(spec, serviceId, mount))
     .map((mount) => (!shares && busyData.has(withPlainSlashes(mount.source)) ? { ...mount, readOnly: true } : mount));

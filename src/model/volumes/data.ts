@@ -5,7 +5,7 @@ import type { Cluster } from "../../gen/skep/v1/objects.js";
 import { MountType, type PortConfig, PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
-import { allMountsOf, dataUsesOf, hasOneSlot, holdsData, isLocalMount } from "./uses.js";
+import { allMountsOf, dataUsesOf, dataWriters, hasOneSlot, holdsData, isLocalMount } from "./uses.js";
 
 /** The service label that says what happens when a task cannot stay with its data. */
 export const dataLabel = "skep.data";
@@ -34,7 +34,7 @@ export function hasChosenPrefer(spec: ServiceSpec, cluster: Cluster | undefined)
 }
 
 /** Whether the service's own label `pin` binds all its replicas and folders. */
-export function isPinned(spec: ServiceSpec): boolean {
+function isPinned(spec: ServiceSpec): boolean {
   return spec.isPinned === true;
 }
 
@@ -47,11 +47,17 @@ export function withPin(asked: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
   return pins === isPinned(asked) ? asked : { ...asked, isPinned: pins || undefined };
 }
 
-/** The remedy that keeps a service's data on one node. */
-export function pinRemedy(spec: ServiceSpec): string {
+/** Whether a label asks for one home for all replicas and folders. */
+export function asksForOneHome(spec: ServiceSpec): boolean {
+  return isPinned(spec) || dataWriters.of(spec) === "replicas";
+}
+
+/** The remedy that keeps a service's data on one node. A single replica may be a database, which needs one writer. */
+export function oneHomeRemedy(spec: ServiceSpec): string {
   const obstacle = hasOneSlot(spec) ? undefined : whyReplicasSpread(spec);
-  const label = `the label ${dataLabel}=pin`;
-  const how = hasOlderPin(spec) ? `remove ${label} of the earlier release, and set it again` : label;
+  const label = `the label ${hasOneSlot(spec) ? `${dataLabel}=pin` : `${dataWriters.name}=replicas`}`;
+  const how =
+    hasOneSlot(spec) && hasOlderPin(spec) ? `remove ${label} of the earlier release, and set it again` : label;
   return `${how} to keep all tasks on one node${obstacle ? `, without ${obstacle}` : ""}`;
 }
 
@@ -112,15 +118,18 @@ export function hasSlotData(spec: ServiceSpec): boolean {
   return localDataOf(withReplicas(spec, 2), "", 1, false).some(({ isOnlyCopy }) => isOnlyCopy);
 }
 
-/** Whether the label `pin` keeps several replicas on the home of the data that they share. */
+/** Whether a label keeps several replicas on the home of the data that they share. */
 export function keepsReplicasTogether(spec: ServiceSpec): boolean {
   return (
-    spec.mode?.$case === "replicated" && !hasOneSlot(spec) && isPinned(spec) && whyReplicasSpread(spec) === undefined
+    spec.mode?.$case === "replicated" &&
+    !hasOneSlot(spec) &&
+    asksForOneHome(spec) &&
+    whyReplicasSpread(spec) === undefined
   );
 }
 
 /** Names the setting that gives the replicas their own nodes, as for the members of a database cluster. */
-function whyReplicasSpread(spec: ServiceSpec): string | undefined {
+export function whyReplicasSpread(spec: ServiceSpec): string | undefined {
   if (spec.task?.placement?.maxReplicas) return "the limit of replicas per node";
   const isOnHost = ({ publishMode, publishedPort }: PortConfig) =>
     publishMode === PublishMode.HOST && publishedPort > 0;

@@ -32,6 +32,7 @@ export function dataUsesOf(spec: ServiceSpec, serviceId = "SERVICE", slot = 1): 
       if (!id) return [];
       const isOwn = hasOneSlot(spec) || (slot > 0 && id !== nameIn(slot + 1));
       const isByNode = id !== nameIn(slot, "");
+      const chosen = dataWriters.of(spec) ?? "one";
       const isAlone = isOwn || spec.mode?.$case === "global";
       return {
         id,
@@ -39,7 +40,7 @@ export function dataUsesOf(spec: ServiceSpec, serviceId = "SERVICE", slot = 1): 
         kind: isDataMount(mount) && holdsData(id) ? "data" : "input",
         place: isLocalMount(mount) ? "local" : "shared",
         scope: id !== nameIn(slot, "NODE", "") ? "task" : isByNode ? "node" : isOwn ? "slot" : "service",
-        writers: dataWriters.of(spec) === "many" ? "many" : isAlone ? "slot" : "replicas",
+        writers: chosen === "one" ? (isAlone ? "slot" : "replicas") : chosen,
       };
     });
 }
@@ -66,11 +67,11 @@ export function allMountsOf(spec: ServiceSpec): readonly Mount[] {
 
 export const dataWriters = defineLabel({
   name: "skep.data.writers",
-  ...oneOfWords(["one", "many"] as const),
+  ...oneOfWords(["one", "replicas", "many"] as const),
   default: "one",
   grant: "none",
   level: 4,
-  help: 'Tasks of a slot that may write its data at once ("one", "many")',
+  help: 'Who may write its data at once ("one" task, its "replicas" on one node, "many" services)',
 });
 
 /** The volumes and folders that the slot may write. */

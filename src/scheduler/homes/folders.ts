@@ -5,10 +5,10 @@ import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import type { Node, Task } from "../../gen/skep/v1/objects.js";
 import { type Volume } from "../../gen/skep/v1/volume.js";
 import {
+  asksForOneHome,
   holdsData,
   isBindFolder,
   isBlankFolder,
-  isPinned,
   isResponsive,
   isWithin,
   type LocalData,
@@ -92,7 +92,7 @@ function isEligible(view: View, { user, last }: FolderQuery, nodeId: string): bo
 export function adoptsFolder(view: View, user: DataUser, node: Node, answers: FolderAnswers | undefined): boolean {
   const copy = answers?.get(node.id);
   if (copy === undefined || copy.isFile || !holdsData(copy.name) || !agentCan(node, "copyFolders")) return false;
-  if (isPinned(user.spec)) return true;
+  if (asksForOneHome(user.spec)) return true;
   if ([...(answers ?? [])].some(([nodeId, other]) => nodeId !== node.id && other !== undefined)) return false;
   const isFormerPath = ({ id, service }: Volume): boolean =>
     isBindFolder(id) &&

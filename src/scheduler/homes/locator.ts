@@ -4,9 +4,9 @@
 import { type Log, wallTime } from "../../base/index.js";
 import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import {
+  asksForOneHome,
   hasLocalMounts,
   isBindFolder,
-  isPinned,
   isResponsive,
   isWanted,
   type LocalData,
@@ -171,7 +171,8 @@ export class Locator {
     if (task === undefined || !mayWrite(store, "volume")) return false;
     const { data, spec } = dataUserOf(store, task);
     for (const { id, isOnlyCopy } of data) {
-      const isNew = isOnlyCopy && (!isBindFolder(id) || isPinned(spec)) && store.table("volume").get(id) === undefined;
+      const isNew =
+        isOnlyCopy && (!isBindFolder(id) || asksForOneHome(spec)) && store.table("volume").get(id) === undefined;
       if (isNew && isRunning(task)) this.#reopen(id, taskId);
     }
     if (isWanted(task) && rowsSplitBy(store, task).length > 0) return true;

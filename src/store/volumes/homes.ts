@@ -68,7 +68,7 @@ export function dataUserForSpec(
 
 /**
  * Whether the slot belongs on the row's home. A global service has a copy on each node. A service that was scaled up
- * leaves the data to one slot, because two databases on one volume destroy it. The label `pin` binds all slots.
+ * leaves the data to one slot, because two databases on one volume destroy it. A label can bind all slots.
  */
 export function isBoundToHome(view: View, user: DataUser, data: LocalData, row: Volume): boolean {
   if (isGlobal(user.spec)) return false;
@@ -90,7 +90,7 @@ export function slotWithHome(view: View, service: Service): number | undefined {
 export function isSingleWriterSlot(view: View, service: Service, slot: number): boolean {
   const spec = specOf(view, service);
   if (slot === 0 || !hasLocalMounts(spec) || keepsReplicasTogether(spec)) return false;
-  return dataWriters.of(spec) !== "many" && writesHome(view, service, slot);
+  return (dataWriters.of(spec) ?? "one") === "one" && writesHome(view, service, slot);
 }
 
 function writesHome(view: View, service: Service, slot: number): boolean {

@@ -64,6 +64,8 @@ describe("three replicas that write one volume", () => {
     ["", 3, true],
     [" --data-policy prefer", 3, false],
     [" --data-policy pin", 1, false],
+    [" --data-writers replicas", 1, false],
+    [" --data-writers replicas --data-policy prefer", 1, false],
     [" --data-policy pin --replicas-max-per-node 1", 3, true],
     [" --data-policy pin --mount src=own{{.Task.Slot}},dst=/o", 3, true],
     [",readonly", 3, false],
@@ -84,6 +86,24 @@ describe("three replicas that write one volume", () => {
     await skep("volume dismiss uploads");
     expect(await status()).not.toContain("their own copies");
     expect(await skep(`volume rm --node ${node} uploads`)).toMatchObject({ exit: 0 });
+  });
+
+  test("follow a drain together with skep.data.writers=replicas", async () => {
+    const cluster = await SimCluster.start({ hosts: 3, hasData: true });
+    const skep = commandLineOf(cluster);
+    expect(await skep(`${create} --data-writers replicas web`)).toMatchObject({ exit: 0, err: "" });
+    const [home] = Object.keys(cluster.spread("web"));
+    await skep(`node update --availability drain ${home}`);
+    await cluster.advance(120_000);
+    const { hostname = "" } = cluster.store.table("volume").get("uploads") ?? {};
+    expect([cluster.spread("web"), hostname === home]).toEqual([{ [hostname]: 3 }, false]);
+  });
+
+  test.each([
+    ["--data-policy pin", "all write to the volume uploads on its home, because of skep.data=pin"],
+    ["--data-writers replicas --replicas-max-per-node 1", "on one node, because of the limit of replicas per node"],
+  ])("get a warning with %s", async (flags, text) => {
+    expect((await (await start()).skep(`${create} ${flags} web`)).err).toContain(text);
   });
 
   test("have no stale copy while a second service has the home", async () => {

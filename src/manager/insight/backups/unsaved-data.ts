@@ -5,20 +5,21 @@ import type { UnsavedData } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  asksForOneHome,
   backupReplicas,
   backupSchedule,
   backupUnsaved,
   bringsSettings,
   cleanPath,
   type DataUse,
+  dataPolicy,
   isBindFolder,
   isFolderPath,
   isGlobal,
   isOnNode,
-  isPinned,
   isWanted,
   localDataOf,
-  pinRemedy,
+  oneHomeRemedy,
   writtenDataOf,
 } from "../../../model/index.js";
 import {
@@ -84,9 +85,10 @@ export function unsavedOfService(view: View, service: Service): readonly Unsaved
   return [...named, ...anonymous, ...awaited];
 }
 
-/** Whether the service's labels accept that no backup holds the data. A settings file comes with the project. */
+/** Whether the service's labels accept that no backup holds the data. A cache may start empty anyway. */
 export function isAccepted(spec: ServiceSpec, { name, target }: Unsaved): boolean {
-  if (backupSchedule.of(spec) === "off" || (isBindFolder(name) && bringsSettings(target))) return true;
+  if (backupSchedule.of(spec) === "off" || dataPolicy.of(spec) === "prefer") return true;
+  if (isBindFolder(name) && bringsSettings(target)) return true;
   return backupUnsaved.of(spec)?.some((path) => cleanPath(path) === cleanPath(target)) ?? false;
 }
 
@@ -103,7 +105,7 @@ function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse)
   if (Object.keys(volume?.driver?.options ?? {}).length > 0) return { ...because("it has driver options"), name: id };
   const home = view.table("volume").get(id)?.home;
   const placed = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));
-  const pin = isGlobal(spec) || isPinned(spec) ? [] : [pinRemedy(spec)];
+  const pin = isGlobal(spec) || asksForOneHome(spec) ? [] : [oneHomeRemedy(spec)];
   if (isBindFolder(id) && !home) {
     const remedies = [`'skep volume convert ${shellQuote(id)}'`, ...(mount.bind?.createMountpoint ? pin : [])];
     return because("it is a bind mount without a home", ...remedies, `mount ${id} read-only if it holds no data`);

@@ -14,7 +14,7 @@ import {
   isWanted,
   keepsReplicasTogether,
   type LocalData,
-  pinRemedy,
+  oneHomeRemedy,
   sharedDataOf,
 } from "../../../model/index.js";
 import {
@@ -130,7 +130,7 @@ function splitRemedies(spec: ServiceSpec, { id, folder }: LocalData): Finding["r
   if (canHaveHome && keepsReplicasTogether(spec))
     return [`'skep service update --force ${spec.annotations?.name}' to bring all replicas to the home`];
   return [
-    canHaveHome ? pinRemedy(spec) : "a constraint such as node.hostname==NAME to keep all tasks on one node",
+    canHaveHome ? oneHomeRemedy(spec) : "a constraint such as node.hostname==NAME to keep all tasks on one node",
     `the label ${dataLabel}=prefer for a cache or for network storage`,
     "a read-only mount if the replicas only read",
   ];

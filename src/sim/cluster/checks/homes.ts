@@ -49,7 +49,8 @@ export function isSwitching(task: Task, view: View): boolean {
 export function hasOneWriter(task: Task, view: View): boolean {
   const spec = currentSpec(task, view);
   const mount = keptMountsOf(spec)[0] ?? spec.task?.container?.mounts[0];
-  if (!mount?.source || mount.readOnly || spec.annotations?.labels["skep.data.writers"] === "many") return false;
+  if (!mount?.source || mount.readOnly || (spec.annotations?.labels["skep.data.writers"] ?? "one") !== "one")
+    return false;
   if (volumeUse(task, view, spec)?.isTogether) return false;
   const row = view.table("volume").get(mount.source);
   const keptHome = row !== undefined && row.service === spec.annotations?.name && task.slot === Math.max(1, row.slot);
@@ -122,7 +123,8 @@ function volumeUse(task: Task, view: View, mounting = taskSpecOf(view, task)): V
     ({ source, readOnly }) => !readOnly && source.includes(slotTemplate),
   );
   const spreads = hasSlotData || hasHostPort || !!spec.task?.placement?.maxReplicas;
-  const isTogether = mode.$case === "replicated" && slots > 1 && spec.isPinned === true && !spreads;
+  const isAsked = spec.isPinned === true || spec.annotations?.labels["skep.data.writers"] === "replicas";
+  const isTogether = mode.$case === "replicated" && slots > 1 && isAsked && !spreads;
   return {
     isTogether,
     name: mount.source
