@@ -9,8 +9,10 @@ import {
   isServing,
   isWanted,
   nodeName,
+  parseSubnet,
   replacedIdOf,
   replicasOf,
+  subnetSize,
   withAutoscaledReplicas,
 } from "../model/index.js";
 import { mayWrite } from "./format.js";
@@ -74,9 +76,20 @@ export function networkLackingNodeAddress(view: View, task: Task): Network | und
   const has = new Set([...view.table("address").by("owner", task.nodeId)].map(({ networkId }) => networkId));
   for (const id of task.networkIds) {
     const network = view.table("network").get(id);
-    if (network?.spec && !has.has(id)) return network;
+    if (network?.spec && !has.has(id) && mayBeFull(view, network)) return network;
   }
   return undefined;
+}
+
+/** Whether all addresses are given, or a range or reserved addresses leave fewer. Otherwise the allocator is on its way. */
+function mayBeFull(view: View, { id, spec, allocation }: Network): boolean {
+  const subnet = parseSubnet(allocation?.subnet ?? "");
+  const isNarrowed = spec?.ipam.some((each) => each.ipRange || Object.keys(each.auxiliaryAddresses).length > 0);
+  // The first address, the gateway and the last address have no rows.
+  return (
+    Boolean(isNarrowed) ||
+    (subnet !== undefined && [...view.table("address").by("network", id)].length + 3 >= subnetSize(subnet))
+  );
 }
 
 function stoppingTaskInSlot(view: View, { id, serviceId, slot, nodeId }: Task): Task | undefined {

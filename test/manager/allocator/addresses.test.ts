@@ -1,7 +1,7 @@
 // Which owner gets which address, when it ends, and when it is given again.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Address, Network, TaskState } from "../../../src/gen/skep/v1/objects.js";
+import { type Address, Network, TaskState, TaskStatus } from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, EndpointMode, type ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { Allocator } from "../../../src/manager/allocator/index.js";
 import { waitReasonOf } from "../../../src/model/index.js";
@@ -209,6 +209,21 @@ describe("R-1105 a node", () => {
     await m.clock.advance(30_000);
     expect(addresses()).toContain("10.0.1.3 n1");
     expect(why()).toBe("no word of it from its node yet");
+  });
+
+  test("does not call a network full that the allocator has yet to reach", async () => {
+    await write((tx) => {
+      putNetwork(tx, "web", "10.0.1.0/24");
+      putPlain(tx, "s", ["web"]);
+      putNode(tx, "n1");
+      putTasks(tx, 1, 1);
+    });
+    const task = m.store.table("task").get("t1") ?? expect.unreachable();
+    const assigned = { ...task, nodeId: "n1", status: TaskStatus.fromPartial({ state: TaskState.ASSIGNED }) };
+    expect([assigned.networkIds, networkLackingNodeAddress(m.store, assigned)]).toEqual([
+      [expect.any(String)],
+      undefined,
+    ]);
   });
 
   test("has an address in the networks of its tasks, and keeps it if another task comes soon", async () => {
