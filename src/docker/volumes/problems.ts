@@ -1,7 +1,14 @@
 // Says what is wrong with a volume, and what would help.
 
 import { humanDuration, shellQuote } from "../../base/index.js";
-import { dataName, isBindFolder, type NestedVolume, nestedRemedy, nestedText } from "../../model/index.js";
+import {
+  convertCommand,
+  dataName,
+  isBindFolder,
+  type NestedVolume,
+  nestedRemedy,
+  nestedText,
+} from "../../model/index.js";
 import type { VolumeNode, VolumeProblem, VolumeRecord } from "./volume.js";
 
 type Facts = Omit<VolumeRecord, "Problems">;
@@ -94,6 +101,11 @@ const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
           `'skep volume move ${shellQuote(Name)} NODE' to try again`,
           `'skep volume dismiss ${shellQuote(Name)}' to accept it`,
         ]
-      : ["remove the cause, and Skep tries again", "undo the drain or the constraint"],
+      : [
+          isBindFolder(Name)
+            ? `${convertCommand(Name)} to make it a volume, which Skep then moves`
+            : "remove the cause, and Skep tries again",
+          "undo the drain or the constraint",
+        ],
   };
 };

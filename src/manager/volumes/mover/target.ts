@@ -1,9 +1,11 @@
 // Decides whether volumes can move, and to which node. Pure.
 
+import { listSome } from "../../../base/index.js";
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
 import {
+  convertCommand,
   dataLabel,
   dataPolicyOf,
   isBindFolder,
@@ -50,6 +52,8 @@ export function obstacleTo(view: View, group: Group, node: Node, facts = noFacts
   );
 }
 
+const foldersNamedMax = 5;
+
 function groupObstacle(view: View, { home, volumes, users }: Group): string | undefined {
   const node = view.table("node").get(home);
   if (node === undefined) return `its node ${home} was removed`;
@@ -58,9 +62,9 @@ function groupObstacle(view: View, { home, volumes, users }: Group): string | un
   if (volumes.some(({ isUnverified }) => isUnverified)) return "the nodes have not yet said which copy is the newest";
   const lost = volumes.find(isCopyLost);
   if (lost) return `volume ${lost.id} ${lossText(lost, nodeName(node))}`;
-  const folder = volumes.find(({ id }) => isBindFolder(id));
-  if (folder === volumes[0]) return "bind folders are never copied";
-  if (folder) return `a task uses it together with the bind folder ${folder.id}, and bind folders are never copied`;
+  const commands = volumes.flatMap(({ id }) => (isBindFolder(id) ? convertCommand(id) : []));
+  if (commands.length > 0)
+    return `bind folders are never copied, so its tasks need ${listSome(commands, foldersNamedMax)}`;
   const { service, path } = volumes.find(({ keptAt }) => keptAt?.from.length)?.keptAt ?? {};
   if (service)
     return `the files of ${service} at ${path} get into it when a new task starts: 'skep service update --force ${service}' starts one`;
