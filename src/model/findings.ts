@@ -16,6 +16,7 @@ export const risks = ["data", "room"] as const;
 export type Risk = (typeof risks)[number];
 
 export function findingText({ text, remedies }: ChangeFinding): string {
+  if (remedies?.length === 1) return `${text}: ${remedies[0]}`;
   return remedies ? [`${text}. Choose one:`, ...remedies].join("\n  - ") : `${text}.`;
 }
 

@@ -2,7 +2,8 @@
 
 import { SwarmError } from "../../base/index.js";
 import { type NodeVolumesReport, stackLabel, toJson } from "../../docker/index.js";
-import { specOf, volumeUsers } from "../../manager/control/index.js";
+import { judgeRemoval, specOf, volumeUsers } from "../../manager/control/index.js";
+import { acceptFindings } from "../../model/index.js";
 import { prunesStackVolumes } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
@@ -65,9 +66,6 @@ async function refuseVolumesInUse(call: LeaderCall): Promise<void> {
   const needed = [...view.table("volume").all()].filter(({ id, home, move }) => move || (home && users.has(id)));
   const query = { names: needed.map(({ id }) => id), nodeIds: [...new Set(needed.map(({ home }) => home))] };
   const copies = (await requireNodeVolumes(call).list(query)).flatMap(({ copies = [] }) => copies);
-  const own = copies.find(({ labels }) => labels[stackLabel] === call.id);
-  if (own === undefined) return;
-  const [user] = users.get(own.name) ?? [];
-  const why = user ? `is in use by service ${user.service.name}` : "is moving";
-  throw new SwarmError("FailedPrecondition", `stack ${call.id} keeps its volumes: ${own.name} ${why}`);
+  const own = copies.flatMap(({ name, labels }) => (labels[stackLabel] === call.id ? name : []));
+  acceptFindings(judgeRemoval(view, call.id, own));
 }

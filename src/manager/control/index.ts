@@ -49,7 +49,7 @@ export { LoginRefresher } from "./logins/refresher.js";
 export { findSite } from "./maintenance.js";
 export type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
 export { predefinedNetworks } from "./networks.js";
-export { readOnlyPathsOf } from "./one-offs.js";
+export { readOnlyPathsOf, runSpecOf } from "./one-offs.js";
 export { VersionReaper } from "./payloads/reaper.js";
 export type { RotationResult } from "./payloads/rotations.js";
 export { servicesKeeping, servicesUsing } from "./payloads/users.js";
@@ -71,7 +71,14 @@ export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireS
 export type { UpdateOptions } from "./update.js";
 export { planConversion } from "./volumes/conversion.js";
 export { NodeFacts } from "./volumes/facts.js";
-export { changeOfService, type DataVerdict, judgeDataChange, onlyReads } from "./volumes/judge.js";
+export {
+  changeOfService,
+  type DataVerdict,
+  judgeDataChange,
+  judgeRemoval,
+  judgeRun,
+  onlyReads,
+} from "./volumes/judge.js";
 export { formerFolderOf } from "./volumes/mounts.js";
 export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
 export { unnamedLosses } from "./volumes/unnamed.js";

@@ -25,15 +25,20 @@ import { agentCan, requireWritable, revisionOf, specOf, taskSpecOf, type View } 
 /** @limit Requests: parallel `service run` commands */
 const oneOffsMax = 50;
 
-/** The spec of the job. Beside canaries, a run has the settings of the old tasks. */
+/** The spec of the job. */
 export function specOfRun(view: View, service: Service, jobId: string, command: OneOffCommand): ServiceSpec {
   requireWritable(view, "service.oneOffOf", "service run");
   if (isStaged(service)) throw new SwarmError("FailedPrecondition", stagedWarning(service.name));
   if ([...view.table("service").all()].filter(({ oneOffOf }) => oneOffOf).length >= oneOffsMax)
     throw new SwarmError("ResourceExhausted", `${oneOffsMax} runs are under way: try again later`);
-  const { spec } = revisionOf(view, service.id, stableRevisionOf(service) ?? service.revision);
+  const spec = runSpecOf(view, service);
   const nodeId = nodeWithMounts(view, service, spec);
   return oneOffSpec(spec, command, { jobId, serviceId: service.id, nodeId, busyData: busyData(view) });
+}
+
+/** The spec that a run copies. Beside canaries, it has the settings of the old tasks. */
+export function runSpecOf(view: View, service: Service): ServiceSpec {
+  return revisionOf(view, service.id, stableRevisionOf(service) ?? service.revision).spec;
 }
 
 /** The paths in a run's container that its service may write, and the run may not. */

@@ -12,10 +12,9 @@ import {
   ServiceSpec,
 } from "../../gen/skep/v1/specs.js";
 import { stackLabel } from "../access/confinement/stacks.js";
-import { deepEqual } from "../equal.js";
-import { dataLabel, dataName, keepsReplicasTogether, withReplicas } from "../volumes/data.js";
+import { dataLabel, keepsReplicasTogether } from "../volumes/data.js";
 import { withPlainSlashes } from "../volumes/folders.js";
-import { dataWriters, singleWriterDataOf, sourceOfSlot } from "../volumes/uses.js";
+import { dataWriters, sourceOfSlot } from "../volumes/uses.js";
 
 /** The message of a task whose container starts as soon as its client has attached. */
 export const awaitsClientMessage = "waiting for its client";
@@ -47,7 +46,6 @@ export function oneOffSpec(
   command: OneOffCommand,
   { jobId, serviceId, nodeId, busyData }: OneOffPlace,
 ): ServiceSpec {
-  refuseSecondWriter(spec, command);
   const { name = "", labels = {} } = spec.annotations ?? {};
   const { container = ContainerSpec.fromPartial({}), resources, placement, networks = [] } = spec.task ?? {};
   const only = (...names: readonly string[]) =>
@@ -105,17 +103,6 @@ function withCommand(
     healthcheck: HealthConfig.fromPartial({ test: ["NONE"] as readonly string[] }),
     stopGracePeriod: { seconds: graceSeconds, nanos: 0 },
   };
-}
-
-/** Refuses the service's own program on its data. A service without a task may get one at any time. */
-function refuseSecondWriter(spec: ServiceSpec, { argv, entrypoint }: OneOffCommand): void {
-  const data = singleWriterDataOf(withReplicas(spec, 1));
-  const isOwnProgram = entrypoint.length === 0 && (argv.length === 0 || deepEqual(argv, spec.task?.container?.args));
-  if (data === undefined || !isOwnProgram) return;
-  throw new SwarmError(
-    "FailedPrecondition",
-    `the program of ${spec.annotations?.name} would be a second writer of the ${dataName(data)}: name another command, such as sh`,
-  );
 }
 
 /** Fills in the templates of a mount, because the job has another name and slot. */

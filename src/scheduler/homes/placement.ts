@@ -22,6 +22,7 @@ import {
   requiredNodeOf,
   satisfiesAll,
   targetNodeOf,
+  writtenDataOf,
 } from "../../model/index.js";
 import {
   type DataUser,
@@ -441,8 +442,7 @@ class Decision {
 
   /** `service update --force` spreads the tasks again, unless they write to their mounts. */
   #isRebalanced(): boolean {
-    if (this.#last === undefined || this.#user.spec.task?.container?.mounts.some(({ readOnly }) => !readOnly))
-      return false;
+    if (this.#last === undefined || writtenDataOf(this.#user.spec).length > 0) return false;
     return taskSpecOf(this.#context.view, this.#last).task?.forceUpdate !== this.#user.spec.task?.forceUpdate;
   }
 

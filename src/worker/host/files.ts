@@ -2,6 +2,7 @@
 
 import type { Stats } from "node:fs";
 import { lstat, opendir, readFile, realpath, stat } from "node:fs/promises";
+import { dirname } from "node:path";
 import { SwarmError, wallTime } from "../../base/index.js";
 import type { CopyUsage } from "../../gen/skep/v1/copies.js";
 import { folderPlaceholders } from "../../model/index.js";
@@ -107,6 +108,7 @@ class Walk {
   #changedMs = 0;
   #state: "walking" | "missing" | "whole" = "walking";
   #hasGaps = false;
+  #isAsCreated = false;
 
   constructor(root: string) {
     this.#root = root;
@@ -121,6 +123,7 @@ class Walk {
       lastWrite: this.#files > 0 ? wallTime(Math.floor(this.#newestMs)) : undefined,
       lastChange: this.#files > 0 ? wallTime(Math.floor(this.#changedMs)) : undefined,
       isPartial: this.#hasGaps || this.#state === "walking",
+      ...(this.#isAsCreated && { isAsCreated: true }),
     };
   }
 
@@ -132,6 +135,7 @@ class Walk {
     }
     const folders = root.isDirectory() ? [Buffer.from(this.#root).toString(encoding)] : [];
     if (!root.isDirectory()) this.#count(root);
+    this.#isAsCreated = root.isFile() && (await isAsCreated(this.#root, root));
     for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
       try {
         yield* this.#read(folder, root.dev, folders);
@@ -163,6 +167,15 @@ class Walk {
     this.#newestMs = Math.max(this.#newestMs, mtimeMs);
     this.#changedMs = Math.max(this.#changedMs, ctimeMs);
   }
+}
+
+/** Writing a small file takes less than this, and starting a container takes more. */
+const creationMs = 50;
+
+async function isAsCreated(path: string, { birthtimeMs, ctimeMs }: Stats): Promise<boolean> {
+  const folder = await stat(dirname(path)).catch(() => undefined);
+  // Where the system has no times of birth, Node gives 0 or the ctime.
+  return folder !== undefined && folder.birthtimeMs !== folder.ctimeMs && ctimeMs - birthtimeMs < creationMs;
 }
 
 function isGone(error: unknown): boolean {

@@ -132,7 +132,11 @@ export interface CopyUsage {
     | number
     | undefined;
   /** The newest ctime of a file, which no program can set. Absent: there are no files. */
-  readonly lastChange?: Timestamp | undefined;
+  readonly lastChange?:
+    | Timestamp
+    | undefined;
+  /** The path is one file that nobody has changed since its creation. A task cannot create a file that it mounts. */
+  readonly isAsCreated?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -835,6 +839,7 @@ function createBaseCopyUsage(): CopyUsage {
     idleMs: undefined,
     diskBytes: undefined,
     lastChange: undefined,
+    isAsCreated: undefined,
   };
 }
 
@@ -860,6 +865,9 @@ export const CopyUsage = {
     }
     if (message.lastChange !== undefined) {
       Timestamp.encode(message.lastChange, writer.uint32(1042).fork()).ldelim();
+    }
+    if (message.isAsCreated !== undefined) {
+      writer.uint32(5280).bool(message.isAsCreated);
     }
     writeUnknown(message, writer);
     return writer;
@@ -921,6 +929,13 @@ export const CopyUsage = {
 
           message.lastChange = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 660:
+          if (tag !== 5280) {
+            break;
+          }
+
+          message.isAsCreated = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -947,6 +962,7 @@ export const CopyUsage = {
     message.lastChange = (object.lastChange !== undefined && object.lastChange !== null)
       ? Timestamp.fromPartial(object.lastChange)
       : undefined;
+    message.isAsCreated = object.isAsCreated ?? undefined;
     return message;
   },
 };

@@ -145,9 +145,9 @@ function copiesIn(answers: readonly NodeCopies[] | undefined, id: string): reado
   return answers?.flatMap(({ copies = [] }) => copies.filter(({ name }) => name === id)) ?? [];
 }
 
-/** The newest change of a file, by the leader's clock. The node answered between the two times. */
+/** The newest change that a task may have made, by the leader's clock. The node answered between the two times. */
 function lastChangeMs({ usage }: VolumeCopy, askedMs: number, answeredMs: number): number {
-  if (usage?.files === 0 && !usage.isPartial) return Number.NEGATIVE_INFINITY;
+  if (usage?.isAsCreated || (usage?.files === 0 && !usage.isPartial)) return Number.NEGATIVE_INFINITY;
   if (!usage?.lastChange || usage.isPartial) return Number.POSITIVE_INFINITY;
   const nodeNowMs = usage.idleMs ? millis(usage.lastWrite) + usage.idleMs : askedMs;
   return millis(usage.lastChange) + Math.min(Math.max(nodeNowMs, askedMs), answeredMs) - nodeNowMs;

@@ -1,4 +1,4 @@
-// The one judge of what a change does to data. Deploys, updates, rollbacks and their plans ask it. Pure.
+// The one judge of what a change does to data. Deploys, updates, rollbacks, runs, removals and plans ask it. Pure.
 
 import { shellQuote } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -11,12 +11,15 @@ import {
   type DataFinding,
   dataName,
   dataUsesOf,
+  deepEqual,
   isBindFolder,
   isJob,
   judgeLeftData,
+  type OneOffCommand,
   replacesAllTasks,
   stackOf,
   withKeptMounts,
+  withReplicas,
   writtenDataOf,
 } from "../../../model/index.js";
 import {
@@ -31,6 +34,7 @@ import type { NodeFacts } from "./facts.js";
 import { leftFoldersOf, mountedSinceMs } from "./mounted-folders.js";
 import { composeLinesFor } from "./mounts.js";
 import { unnamedLosses } from "./unnamed.js";
+import { volumeUsers } from "./users.js";
 
 /** What the judge has found before the write of one service. */
 export interface DataVerdict {
@@ -104,6 +108,35 @@ export function judgeMounts(
     return { service, text: `the folder ${id} has become the volume ${volume}, and lacks all later writes`, remedies };
   });
   return [...shared, ...converted];
+}
+
+/** Refuses the service's own program on its data. A service without a task may get one at any time. */
+export function judgeRun(
+  spec: ServiceSpec,
+  { argv, entrypoint }: OneOffCommand,
+  facts: NodeFacts,
+): readonly ChangeFinding[] {
+  if (entrypoint.length > 0 || (argv.length > 0 && !deepEqual(argv, spec.task?.container?.args))) return [];
+  const own = writtenDataOf(withReplicas(spec, 1)).filter(
+    ({ writers, scope }) => writers === "slot" && scope !== "task",
+  );
+  return own.flatMap(({ id }) => {
+    const text = `the program of ${nameOf(spec)} would be a second writer of the ${dataName(id)}`;
+    return facts.isOnlyRead(id) ? [] : { service: nameOf(spec), text, remedies: ["name another command, such as sh"] };
+  });
+}
+
+/** Refuses to remove the volumes of a stack while a service or a move needs one. */
+export function judgeRemoval(view: View, stack: string, volumes: readonly string[]): readonly ChangeFinding[] {
+  const users = volumeUsers(view);
+  return volumes.flatMap((id) => {
+    const service = users.get(id)?.[0]?.service.name ?? "";
+    if (service === "" && !view.table("volume").get(id)?.move) return [];
+    const [why, remedy] = service
+      ? [`is in use by service ${service}`, "remove that service first"]
+      : ["is moving", "try again later"];
+    return { service, text: `stack ${stack} keeps its volumes: ${id} ${why}`, remedies: [remedy] };
+  });
 }
 
 /** Whether the new tasks may start beside the old tasks, because those only read all that they could write. */

@@ -1,0 +1,43 @@
+// Only `dataUsesOf` decides which mounts are data. A second definition would disagree with it sooner or later.
+import { expect, test } from "vitest";
+import { readSources, type SourceFile, sourceFile } from "./source.js";
+
+/** Asks whether a mount is writable. */
+const testsWritable = /![\w.?]*\b[rR]eadOnly\b|\b[rR]eadOnly\)? (\|\||===|!==)/;
+
+/** These ask it for another purpose than data. */
+const others: Readonly<Record<string, string>> = {
+  "model/volumes/uses.ts": "the definition",
+  "model/volumes/data.ts": "merges the uses of one volume, which dataUsesOf has found",
+  "compose/convert/pre-start.ts": "a warning about a Compose file, which has no stored spec yet",
+  "model/volumes/unnamed.ts": "the volume that can take the files of an anonymous volume",
+  "worker/container/role-socket.ts": "the container's root file system",
+  "cli/flags/mount.ts": "the options of a flag",
+};
+/** Docker's engine and Docker's swarm have their own rules, and the simulator's checks must not share Skep's. */
+const independent = /^(gen|engine|migration|sim)\//;
+
+function secondDefinitions(files: readonly SourceFile[]): readonly string[] {
+  return files
+    .filter(({ path, code }) => testsWritable.test(code) && !independent.test(path) && !Object.hasOwn(others, path))
+    .map(({ path }) => path);
+}
+
+const files = readSources("src");
+
+test("no other file picks the writable mounts", () => {
+  expect(secondDefinitions(files)).toEqual([]);
+});
+
+test("each exception is still needed", () => {
+  const needed = files.filter(({ path, code }) => Object.hasOwn(others, path) && testsWritable.test(code));
+  expect(needed.map(({ path }) => path).sort()).toEqual(Object.keys(others).sort());
+});
+
+test.each([
+  ["model/volumes/other.ts", "mounts.filter(({ readOnly }) => !readOnly)"],
+  ["manager/sim/a.ts", "if (mount.readOnly || isSocket(mount)) continue;"],
+  ["cli/flags/mounts.ts", "Mounts.filter((each) => each.Type === 'bind' && !each.ReadOnly)"],
+])("a second definition in %s is found", (path, text) => {
+  expect(secondDefinitions([sourceFile(path, text)])).toEqual([path]);
+});
