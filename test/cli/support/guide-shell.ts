@@ -10,6 +10,8 @@ const simulatedNames = ["m1", "w1", "w2"];
 function withGuideNames(output: string): string {
   return output
     .replaceAll(process.cwd(), "/srv/shop")
+    // A command quotes the path if the checkout's own path has a space.
+    .replace(/(?<='skep [^']*)"(\/srv\/shop[\w/.-]*)"/g, "$1")
     .replace(/\b(m1|w1|w2)\b/g, (name) => `h${simulatedNames.indexOf(name) + 1}`);
 }
 

@@ -1,6 +1,6 @@
 // tar and find end with 1 if a file changed while they read. A jail that fails ends with 1 too.
 
-import { expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { TransferOrder } from "../../../src/gen/skep/v1/transfer.js";
 import type { Bytes } from "../../../src/worker/volumes/transfer/files.js";
 import { run } from "../../../src/worker/volumes/transfer/host/programs.js";
@@ -9,6 +9,10 @@ import { pack } from "../../../src/worker/volumes/transfer/host/tar.js";
 /** Without root, `unshare` ends with 1. With root, `mount` does, because it takes this name for a flag. */
 const volume = "--no-such-folder";
 const { signal } = new AbortController();
+
+// A jail uses only the system's folders of PATH.
+beforeAll(() => void vi.stubEnv("PATH", "/usr/bin:/bin"));
+afterAll(() => void vi.unstubAllEnvs());
 
 test("a live backup whose jail fails is an error, and sends no checksum", async () => {
   const sent: Uint8Array[] = [];
