@@ -9,14 +9,16 @@ import { notInstalled } from "./installed.mjs";
 await import("esbuild").catch(notInstalled());
 
 const bin = (name) => `node_modules/.bin/${name}`;
+/** Several checkers repeat each other's work, and the tests keep the cores busy anyway. */
+const tsc = [bin("tsc"), "--checkers", "1", "--diagnostics", "-p"];
 
 /**
  * `proof` reads from the output how many things were checked. A step without it proves that by itself (see its script).
  */
 const reading = [
   { name: "lint", command: ["node", "scripts/lint.mjs"] },
-  { name: "types", command: [bin("tsc"), "-p", ".", "--diagnostics"], proof: /^Files:\s+(\d+)/m },
-  { name: "browser types", command: [bin("tsc"), "-p", "src/cli/ui/web", "--diagnostics"], proof: /^Files:\s+(\d+)/m },
+  { name: "types", command: [...tsc, "."], proof: /^Files:\s+(\d+)/m },
+  { name: "browser types", command: [...tsc, "src/cli/ui/web"], proof: /^Files:\s+(\d+)/m },
   { name: "dead code", command: ["node", "scripts/dead-code.mjs"] },
   { name: "generated", command: ["scripts/generate.sh", "--check"] },
   { name: "build", command: ["node", "scripts/build.mjs"] },
