@@ -126,6 +126,33 @@ onRealHosts("volumes without a name", () => {
     expect(stderr).toContain("common on h1 stays");
   });
 
+  test("a mount without a source outlives a new image, a forced update, a stop and a removal", {
+    timeout,
+  }, async () => {
+    const service = { image: "tools:1", volumes: ["/log"] };
+    await deploy("log", service);
+    await inTask("log", "echo 1 > /log/lines");
+    await deploy("log", { ...service, image: "blog:2" });
+    for (const command of ["service update --force log_app", "stack stop log", "stack start log"]) await skep(command);
+    expect(await inTask("log", "cat /log/lines")).toBe("1\n");
+    // A run gets a new volume, as in Compose.
+    expect((await skep("service run log_app ls /log")).stdout).toBe("");
+    await skep("stack rm log");
+    await deploy("log", service);
+    expect(await inTask("log", "cat /log/lines")).toBe("1\n");
+    await skep("stack rm --volumes log");
+  });
+
+  test("a named volume that was mounted too deep gets the files when it moves up", { timeout }, async () => {
+    await deploy("pg", { image: "blog:2", volumes: ["rows:/www/data"] }, { rows: {} });
+    await inTask("pg", "mkdir /www/18 && echo 1 > /www/18/rows");
+    await skep("stack restart pg");
+    expect(await inTask("pg", "cat /www/18/rows")).toBe("1\n");
+    await deploy("pg", { image: "blog:2", volumes: ["rows:/www"] }, { rows: {} });
+    expect(await inTask("pg", "cat /www/18/rows")).toBe("1\n");
+    await skep("stack rm --volumes pg");
+  });
+
   test("the task of a lost node is replaced, and a problem names what stayed behind", { timeout }, async () => {
     await skep("node update --availability pause h1");
     await deploy("lost", { image: "blog:2" });
