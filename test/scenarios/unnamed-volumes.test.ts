@@ -4,7 +4,7 @@ import { SeededRandom } from "../../src/sim/index.js";
 import { type App, startBlog } from "../cli/volumes/blog.js";
 import type { PlantedBugs } from "../cli/volumes/image-volumes.js";
 
-/** Returns what broke the promise, with the steps that led there. */
+/** Returns what broke the promise, with the steps that led there. With every fourth seed, no task writes. */
 async function firstFault(seed: number, bugs?: PlantedBugs): Promise<string | undefined> {
   const random = new SeededRandom(seed);
   const pick = <T>(...items: readonly T[]): T => items[Math.floor(random.next() * items.length)] as T;
@@ -15,7 +15,7 @@ async function firstFault(seed: number, bugs?: PlantedBugs): Promise<string | un
   let [written, hasWritten] = [[] as readonly string[], false];
   await deploy(app);
   for (let step = 0; step < 8; step++) {
-    if (pick(true, true, false) && (await write(`file${step}`, { service: current() })))
+    if (seed % 4 !== 0 && pick(true, true, false) && (await write(`file${step}`, { service: current() })))
       [written, hasWritten] = [[...written, `file${step}`], true];
     const change = pick<App | "rollback" | "force">(
       { image: pick("blog:1", "blog:2", "plain:1", "filled:1") },
@@ -31,7 +31,9 @@ async function firstFault(seed: number, bugs?: PlantedBugs): Promise<string | un
     await cluster.advance(30_000);
     const hasSaid = /files that it wrote at \/www\b|WARNING: .*volume blog_site/.test(out);
     const hasFailed = exit !== 0 && !/no earlier release|no release/.test(out);
-    if (!hasWritten && (hasSaid || hasFailed))
+    // In a named volume, the files that came from the image count as data.
+    const isOfNamed = out.includes("has its data in blog_site");
+    if (!hasWritten && !isOfNamed && (hasSaid || hasFailed))
       return `a warning or a failure without a write\n${steps.join("\n")}\n${out}`;
     const lost = written.filter((file) => !seen(current()).includes(file));
     if (lost.length > 0 && !hasSaid && !hasFailed) return `${lost.join()} is gone\n${steps.join("\n")}\n${out}`;
@@ -50,10 +52,10 @@ test.for(seeds)(
 );
 
 test.for([
-  [{ mergesNothing: true }, "is gone"],
-  [{ imageFilesLookNew: true }, "without a write"],
-] as const)("the property finds the planted bug %o", async ([bugs, text]) => {
+  [{ mergesNothing: true }, "is gone", 1],
+  [{ imageFilesLookNew: true }, "without a write", 4],
+] as const)("the property finds the planted bug %o", async ([bugs, text, step]) => {
   let fault: string | undefined;
-  for (let seed = 1; seed <= 40 && fault === undefined; seed++) fault = await firstFault(seed, bugs);
+  for (let seed = step; seed <= 40 && fault === undefined; seed += step) fault = await firstFault(seed, bugs);
   expect(fault).toContain(text);
 });

@@ -54,7 +54,7 @@ export function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undef
       const hostname = view.table("node").get(home)?.description?.hostname ?? "";
       const copy = from.length > 0 ? optionalCopy : undefined;
       const next = view.table("volume").get(id) ?? Volume.fromPartial({ id, home, hostname, service, slot: 1, copy });
-      return next.home === home && !next.keptAt && !next.move
+      return (next.home === home || id === ownName) && !next.keptAt && !next.move
         ? [{ ...next, keptAt: { service, stack: stackOf(spec) ?? "", path, from } }]
         : [];
     };
@@ -87,9 +87,9 @@ export function recordUnnamedVolumes(tx: Transaction, task: Task, at: WallTime):
   for (const { name, left } of unnamedVolumesOf(task)) if (left) endTakeover(tx, task, name, left.names, at);
   const wanted = [...tx.table("task").by("service", service.id)].filter(isWanted);
   if (wanted.some(({ slot }) => slot !== task.slot)) return;
-  const next = wanted.includes(task) ? undefined : wanted.find(({ nodeId }) => nodeId !== "" && nodeId !== task.nodeId);
+  const { nodeId } = (wanted.includes(task) ? task : wanted.find((each) => each.nodeId !== "")) ?? task;
   for (const row of rowsForKeeping(tx, specOf(tx, service), task))
-    tx.put("volume", next && row.keptAt ? leftBehind(tx, row, next, at) : row);
+    tx.put("volume", row.keptAt && row.home !== nodeId ? leftBehind(tx, row, nodeId, at) : row);
 }
 
 function endTakeover(tx: Transaction, task: Task, name: string, left: readonly string[], at: WallTime): void {
@@ -105,9 +105,11 @@ function endTakeover(tx: Transaction, task: Task, name: string, left: readonly s
   tx.put("volume", { ...row, keptAt: { ...row.keptAt, from: [] }, warning });
 }
 
-/** The first write came after the next task had got another node. */
-function leftBehind(view: View, row: Volume, { nodeId }: Task, at: WallTime): Volume {
+/** The task had its node before the swarm knew of the files: they were written at the last moment, or restored. */
+function leftBehind(view: View, row: Volume, nodeId: string, at: WallTime): Volume {
   const [from, to] = [nodeNameById(view, row.home), nodeNameById(view, nodeId)];
-  const message = `${row.keptAt?.service} was placed on ${to} without its data: its last task wrote to ${row.keptAt?.path} on ${from} as it ended`;
-  return { ...row, home: nodeId, hostname: to, stale: [row.home], copy: optionalCopy, warning: { message, at } };
+  const message = `${row.keptAt?.service} was placed on ${to} without its data: volume ${row.id} is on ${from}`;
+  const stale = [...row.stale, row.home].filter((id) => id !== nodeId && id !== "");
+  const warning = row.home === "" ? row.warning : { message, at };
+  return { ...row, home: nodeId, hostname: to, stale, copy: optionalCopy, warning };
 }

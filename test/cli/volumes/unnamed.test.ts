@@ -95,6 +95,15 @@ test("a drain waits for files that are still in an anonymous volume, and its rem
   expect(cluster.running("blog_app").map(({ nodeId }) => nodeId === home)).toEqual([false]);
 });
 
+test("a first write that a drain overtakes is named as left behind", async () => {
+  const { cluster, deploy, write, skep, seen } = await startBlog();
+  await deploy();
+  await write("upload", { waitMs: 0 });
+  await skep(`node update --availability drain ${cluster.running("blog_app")[0]?.nodeId}`);
+  await cluster.advance(30_000);
+  expect([seen(), (await skep("volume ls")).out]).toEqual([[], expect.stringContaining("without its data")]);
+});
+
 test("the name of a kept volume stays the same in every release", () => {
   expect(keptMount("blog_wordpress", "blog", "/var/www/html").source).toBe("blog_wordpress.var-www-html.j5a3");
 });
