@@ -143,6 +143,7 @@ export {
   recordAfterDeploy,
   restartRecordAfterExit,
 } from "./tasks/restarts.js";
+export * from "./tasks/starting.js";
 export * from "./tasks/task.js";
 export { expandContainer, expandSource, type TemplateFacts } from "./tasks/templates.js";
 export * from "./tasks/wait-reason.js";

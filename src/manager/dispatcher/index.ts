@@ -22,6 +22,6 @@
  * hold the streams.
  */
 export { Dispatcher } from "./dispatcher.js";
-export { findOnNodes } from "./image-presence.js";
+export { findOnNodes } from "./images.js";
 export { NetworkFeeds } from "./networks/feeds.js";
 export { taskAssignment } from "./task-assignment.js";

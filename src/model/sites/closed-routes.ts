@@ -4,6 +4,7 @@
 import { millis } from "../../base/index.js";
 import { type ClosedPorts, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { isStartingText } from "../tasks/starting.js";
 import { stateOf } from "../tasks/task.js";
 import { writtenDataOf } from "../volumes/uses.js";
 
@@ -48,7 +49,7 @@ export function isStartingWithData(task: Task, spec: ServiceSpec, isSiteDown = f
   if (stateOf(task) !== TaskState.STARTING || task.status?.container?.health) return false;
   const wait = closedRouteWaitOf(task, spec, isSiteDown);
   // A container that waits for another writer or for a backup has another message.
-  const isAtWork = wait ? wait.idleSeconds === undefined : task.status?.message.startsWith("starting") === true;
+  const isAtWork = wait ? wait.idleSeconds === undefined : isStartingText(task.status?.message);
   return isAtWork && writtenDataOf(spec).length > 0;
 }
 

@@ -3,7 +3,7 @@
 import { sleep } from "../../base/index.js";
 import type { Container, CreateContainer } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
-import { type Probe, probeOf } from "../../model/index.js";
+import { type Probe, probeOf, startingText } from "../../model/index.js";
 import { afterResult, type ProbeResult, type ProbeState, unknownsMax } from "../probe/probe.js";
 import type { RunningState } from "../tasks/container.js";
 import type { LocalTask } from "../tasks/local-task.js";
@@ -114,7 +114,7 @@ class Probing implements TaskStep {
       return;
     task.probed = { reason: next.reason, isUnknown };
     if (task.status.state === TaskState.STARTING && next.health === "starting" && !isUnknown)
-      task.announce({ message: `starting: ${next.reason}` });
+      task.announce({ message: startingText(next.reason) });
     task.wake.notify();
   }
 }

@@ -6,7 +6,7 @@
 
 import type { Container, ContainerState } from "../../engine/index.js";
 import { TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
-import { interruptedError, taskExitError, unhealthyError } from "../../model/index.js";
+import { interruptedError, startingText, taskExitError, unhealthyError } from "../../model/index.js";
 
 /** What is known of a task's container. `unknown`: it was not checked yet, or the knowledge may be out of date. */
 export type ObservedContainer = { readonly kind: "unknown" } | { readonly kind: "absent" } | Container;
@@ -72,7 +72,7 @@ export const messages = {
   [TaskState.ACCEPTED]: "accepted",
   [TaskState.PREPARING]: "preparing",
   [TaskState.READY]: "prepared",
-  [TaskState.STARTING]: "starting",
+  [TaskState.STARTING]: startingText(),
   [TaskState.RUNNING]: "started",
   [TaskState.COMPLETE]: "finished",
   [TaskState.SHUTDOWN]: "shutdown",

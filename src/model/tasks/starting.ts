@@ -1,0 +1,10 @@
+// The status of a task whose container has been started. While its start is held back, a task has another text.
+
+/** Docker's word, with what a probe has found so far. */
+export function startingText(reason?: string): string {
+  return reason === undefined ? "starting" : `starting: ${reason}`;
+}
+
+export function isStartingText(text = ""): boolean {
+  return text === startingText() || text.startsWith(startingText(""));
+}
