@@ -11,6 +11,18 @@ export interface Allowed {
 
 export const allowed: readonly Allowed[] = [
   {
+    wrongResult: "A new task lost the files that its predecessor had written to a volume without a name.",
+    covers: ({ step, is }) => step.kind === "data" && step.line.includes("/uploads/") && is.code === 0,
+  },
+  {
+    wrongResult: "A mistyped tag stopped a running task, although no node could start its successor.",
+    covers: ({ step, is, earlier }) =>
+      ["data", "settings", "run"].includes(step.kind) &&
+      is.code === (step.line.includes("exit 3") ? 3 : 0) &&
+      earlier.findLast((ran) => ran.step.kind === "deploy" && ran.step.stack === step.stack)?.step.deploys?.edit ===
+        "wrong tag",
+  },
+  {
     wrongResult: "A deploy or a rollback was refused to protect project files that no task had written.",
     covers: ({ was, is }) =>
       is.code === 0 && /(its data (is )?in|already writes the \w+) \S+\/(html|conf|app\.json|certs)\b/.test(was.stderr),
