@@ -109,9 +109,12 @@ function open(tx: Transaction, { serviceId, after }: LabelChange, guard: SiteGua
   });
   for (const { id } of removed) putProtection(tx, id, { [guard.key]: undefined });
   for (const route of closed) setGuard(tx, route, after, guard, opening);
-  if (closed.length + removed.length === 0) return;
+  const changed = [...closed, ...removed.map(({ id }) => routeOfKey(id))];
+  if (changed.length === 0) return;
+  // An opening is no longer needed once nothing above it is protected.
   for (const { id } of [...rows.all()].filter((row) => row[guard.key]?.isOpen)) {
     const route = routeOfKey(id);
+    if (!changed.some((each) => reaches(each, route))) continue;
     if (inheritedRows(withoutRow(rows, route), guard, route).length === 0)
       putProtection(tx, id, { [guard.key]: undefined });
   }
