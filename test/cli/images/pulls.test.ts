@@ -200,8 +200,9 @@ describe("a service with build and image", () => {
     expect([builds(plan), plan.err]).toEqual([isBuilt, ""]);
   });
 
-  test("is not built with --no-build, or if a node has the image", async () => {
+  test("is not built with --no-build, without replicas, or if a node has the image", async () => {
     const { stack, fail, load } = await start();
+    expect(builds(await stack("plan", `${both}, pull_policy: never, scale: 0`))).toBe(false);
     expect(builds(await stack("plan --no-build", `${both}, pull_policy: never`))).toBe(false);
     await load("reg.test/db:2");
     fail("reg.test/db:2", texts.unknown);

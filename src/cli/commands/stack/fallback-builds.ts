@@ -1,7 +1,7 @@
 // As in Compose, a service with `build` and `image` is built if no node has that image or can pull it.
 
 import { isAbsolute } from "node:path";
-import { isStoredImage, parseImage } from "../../../base/index.js";
+import { isStoredImage, parseImage, shortestImageName } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
 import type { Service } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
@@ -22,11 +22,19 @@ export async function withFallbackBuilds(
   const members = await listStackObjects(stack.name, "services", context.client);
   const decide = async (build: StackBuild): Promise<StackBuild> => {
     const service = build.isWanted ? undefined : serviceOf(build);
-    if (!service || (isAbsolute(build.context) && !(await context.world.exists(build.context)))) return build;
+    if (!service || !isRun(build, stack)) return build;
+    if (isAbsolute(build.context) && !(await context.world.exists(build.context))) return build;
     const present = members.find((each) => objectName(each) === service.name);
     return { ...build, isWanted: await lacksImage(service, present, flags["resolve-image"], sources) };
   };
   return { ...stack, builds: await Promise.all(stack.builds.map(decide)) };
+}
+
+/** A base of other builds often has no replicas. Those builds get it without a push. */
+function isRun({ images }: StackBuild, { services }: ReadStack): boolean {
+  return services.some(
+    ({ spec }) => spec.Mode.Replicated?.Replicas !== 0 && images.includes(shortestImageName(imageOf(spec))),
+  );
 }
 
 async function lacksImage(
