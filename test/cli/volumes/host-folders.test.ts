@@ -26,15 +26,16 @@ async function start(folders: Record<string, Partial<FolderFacts>>) {
   return { cluster, skep, create };
 }
 
-test("a later link to the folder of another stack stops only the tasks that would follow it", async () => {
+test("a later link to the folder of another stack refuses only the tasks that would follow it", async () => {
   const folders = { "/shop/data": {}, "/staging/data": {} };
   const { cluster, skep, create } = await start(folders);
   for (const stack of ["shop", "staging"]) expect((await create(stack, `/${stack}/data`)).exit).toBe(0);
+  const old = cluster.running("staging_db");
   folders["/staging/data"] = { realPath: "/shop/data" };
   expect((await skep("service update --force staging_db", { isMerged: true })).out).toContain(
     "a link leads the folder /staging/data to /shop/data, which shop_db writes",
   );
-  expect([cluster.running("staging_db"), (await skep("service update --force shop_db")).exit]).toEqual([[], 0]);
+  expect([cluster.running("staging_db"), (await skep("service update --force shop_db")).exit]).toEqual([old, 0]);
   expect((await skep("service update --label-add skep.data.writers=many staging_db")).exit).toBe(0);
 });
 
