@@ -23,6 +23,10 @@ export const allowed: readonly Allowed[] = [
         "wrong tag",
   },
   {
+    wrongResult: "A deploy of an unknown tag broke its service until a rollback. Now it leaves nothing to roll back.",
+    covers: (difference) => undoesRefusedDeploy(difference) && difference.was.code === 0,
+  },
+  {
     wrongResult: "A deploy or a rollback was refused to protect project files that no task had written.",
     covers: ({ was, is }) =>
       is.code === 0 && /(its data (is )?in|already writes the \w+) \S+\/(html|conf|app\.json|certs)\b/.test(was.stderr),
@@ -61,6 +65,14 @@ export const allowed: readonly Allowed[] = [
     covers: ({ was, is }) => is.code === 0 && was.stderr.includes('"skep.http.owner" is unknown'),
   },
 ];
+
+/** Whether the step is a rollback after a deploy that only the checkout has refused, for its unknown image. */
+export function undoesRefusedDeploy({ step, earlier }: Difference): boolean {
+  const last = earlier.findLast((ran) => ran.step.kind === "deploy" && ran.step.stack === step.stack);
+  const wasRefused =
+    last?.step.deploys?.edit === "wrong tag" && /does not know the image.*Nothing was changed/s.test(last.is.stderr);
+  return step.kind.endsWith("rollback") && wasRefused;
+}
 
 type Earlier = Difference["earlier"];
 

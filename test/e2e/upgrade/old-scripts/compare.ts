@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Result } from "../../support/process.js";
-import { allowed } from "./allowed.js";
+import { allowed, undoesRefusedDeploy } from "./allowed.js";
 import type { Step } from "./script.js";
 import type { Server } from "./server.js";
 
@@ -47,6 +47,8 @@ export async function compare(
     earlier.push(ran);
     // The checkout went on where the release refused by mistake, and then failed for another reason.
     const wentOn = ran.was.code !== 0 && entryFor({ ...ran, is: { ...ran.is, code: 0 } }) !== undefined;
+    // The checkout has one release less, so its rollback goes further back.
+    if (undoesRefusedDeploy({ ...ran, earlier })) break;
     if (!step.reads && (differs(ran) || wentOn || isLeftToChance(ran))) break;
   }
   if (faults.length > 0) throw new Error(`${faults.join("\n")}\n\n${transcript(earlier)}`);
