@@ -62,6 +62,20 @@ describe("a mistyped tag", () => {
     expect([running(), await skep("service inspect shop_db")]).toEqual(before);
   });
 
+  test("is a failed release, so a script's rollback does not undo the release that runs", async () => {
+    const { stack, skep, fail, running } = await start();
+    await stack("deploy", db.replace("db:2", "db:1"));
+    await stack("deploy", db);
+    const before = running();
+    fail("reg.test/db:22", texts.unknown);
+    expect((await stack("deploy", typo)).exit).toBe(1);
+    expect((await skep("stack rollback shop")).exit).toBe(0);
+    expect(running()).toEqual(before);
+    expect((await stack("deploy", db.replace("db:2", "db:3"))).exit).toBe(0);
+    expect((await skep("stack rollback shop")).exit).toBe(0);
+    expect(running()[0]?.image).toBe(before[0]?.image);
+  });
+
   test("gets a warning with --detach, and the task keeps running", async () => {
     const { cluster, stack, fail, running } = await start();
     await stack("deploy", db);

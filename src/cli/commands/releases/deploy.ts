@@ -19,6 +19,9 @@ export const releaseFlags = {
   "rollback-on-failure": toggle("Return the whole stack to the last release that worked if the deploy fails"),
 };
 
+/** A refusal that counts as a failed release, so that `deploy || rollback` stays at the release that runs. */
+export class FailedRelease extends CliError {}
+
 interface ReleaseOptions extends FollowOptions {
   /** The first Compose file, whose checkout gives the commit. */
   readonly file: string | undefined;
@@ -44,7 +47,12 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
   const lock = await StackLock.take(options.stack, source, options.timeoutMs, context);
   if (lock === undefined) return deployWithoutRelease(options, phases, context);
   try {
-    const prepared = await lock.freeOnSignal(() => phases.prepare(context));
+    const prepared = await lock
+      .freeOnSignal(() => phases.prepare(context))
+      .catch(async (error: unknown) => {
+        if (error instanceof FailedRelease) await lock.release("failed");
+        throw error;
+      });
     await lock.announce(prepared.changes, options.prunes);
     const hasConverged = await phases
       .apply(prepared, { client: lock.client, world }, lock.lost)

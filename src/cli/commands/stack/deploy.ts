@@ -4,7 +4,7 @@ import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
-import { deployAsRelease, releaseFlags } from "../releases/deploy.js";
+import { deployAsRelease, FailedRelease, releaseFlags } from "../releases/deploy.js";
 import { warn } from "../volumes/words.js";
 import { buildFlags, withBuiltImages } from "./builds.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
@@ -50,7 +50,7 @@ export const deploy = verb({
       const changes = await stackChanges(stack, flags, parts);
       warn(changes.warnings, world);
       const missing = detaches ? undefined : missingImagesError(changes.services);
-      if (missing !== undefined) throw new CliError(missing);
+      if (missing !== undefined) throw new FailedRelease(missing);
       const refusal = flags.force === true ? undefined : capacityLossError(changes, prunes);
       if (refusal !== undefined) throw new CliError(refusal);
       warn([...missingImageLines(changes.services), ...newDigestWarnings(changes.services)], world);

@@ -80,11 +80,19 @@ export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult
   const other = result === "converged" && release?.changed.find((name) => !isMinor(stack.changesSince(release, name)));
   if (release && other) return concludeRelease(tx, release, "superseded", `${other} was changed meanwhile`);
   if (release && (result || isPartial)) return concludeRelease(tx, release, result ?? "interrupted", error);
+  if (result === "failed" && !lock.deploy && !lock.rollback) return recordRefusal(tx, stack, lock);
   if (result !== "converged") return;
   // A deploy without a change has seen the last release work after all, for example after a timeout.
   const [newest] = stack.releases;
   const isRunning = newest?.changed.every((name) => stack.changesSince(newest, name).length === 0);
   if (newest && newest !== stack.lastGood && isRunning) concludeRelease(tx, newest, result);
+}
+
+/** Stores a deploy that failed before its first change. Otherwise the next rollback would undo the good release. */
+function recordRefusal(tx: Transaction, { name, releases: [newest] }: Stack, { origin }: StackLock): void {
+  if (newest?.result !== "converged") return;
+  addRelease(tx, name, { origin, result: "failed", services: newest.services });
+  for (const { id } of surplus(releasesOf(tx, name))) tx.delete("release", id);
 }
 
 function addRelease(tx: Transaction, stack: string, fields: Partial<Release> & { result: ReleaseResult }): Release {
