@@ -66,12 +66,12 @@ export const allowed: readonly Allowed[] = [
   },
 ];
 
-/** Whether the step is a rollback after a deploy that only the checkout has refused, for its unknown image. */
+/** Whether the step rolls a service back after a deploy that only the checkout refused, for its unknown image. */
 export function undoesRefusedDeploy({ step, earlier }: Difference): boolean {
   const last = earlier.findLast((ran) => ran.step.kind === "deploy" && ran.step.stack === step.stack);
   const wasRefused =
     last?.step.deploys?.edit === "wrong tag" && /does not know the image.*Nothing was changed/s.test(last.is.stderr);
-  return step.kind.endsWith("rollback") && wasRefused;
+  return step.kind === "service rollback" && wasRefused;
 }
 
 type Earlier = Difference["earlier"];

@@ -47,7 +47,7 @@ export async function compare(
     earlier.push(ran);
     // The checkout went on where the release refused by mistake, and then failed for another reason.
     const wentOn = ran.was.code !== 0 && entryFor({ ...ran, is: { ...ran.is, code: 0 } }) !== undefined;
-    // The checkout has one release less, so its rollback goes further back.
+    // The checkout has one revision less, so its rollback goes further back.
     if (undoesRefusedDeploy({ ...ran, earlier })) break;
     if (!step.reads && (differs(ran) || wentOn || isLeftToChance(ran))) break;
   }
