@@ -87,7 +87,7 @@ export function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTr
 export function apiTransport(api: Api, caller: Caller, isOlderLeader = false): HttpTransport {
   return async (_, { method, path: url, headers, body = "", signal = new AbortController().signal }) => {
     const [path = "", query = ""] = url.split("?");
-    if (isOlderLeader && /\/skep\/v1\/(convergence|drill|stacks\/plan)$/.test(path))
+    if (isOlderLeader && /\/skep\/v1\/(convergence|drill|stacks\/plan|data-plan)$/.test(path))
       return answer(404, { message: "page not found" });
     const request = { id: newId(), method, path, query, headers: lowerCase(headers), body: Buffer.from(body) };
     const reply = await api.handle({ caller, ...request, closed: () => signal });

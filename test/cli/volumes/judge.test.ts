@@ -1,5 +1,7 @@
 // What deploys, updates and rollbacks say about data, on a server in memory that has files.
 import { describe, expect, test } from "vitest";
+import { mountedSinceMs } from "../../../src/manager/control/volumes/mounted-folders.js";
+import { commandLineOf } from "../support/cluster.js";
 import { startServer } from "./server.js";
 
 const site = 'deploy: {labels: {skep.http: "http://shop.test:80"}}';
@@ -60,6 +62,38 @@ describe("files of the project without :ro", () => {
     expect((await deploy("/2", web)).exit).toBe(0);
     await taskWrites("shop_web", "/www");
     expect((await deploy("/1", web)).exit).toBe(1);
+  });
+});
+
+describe("during an upgrade", () => {
+  const web = [service("web", "a", "./html:/www")];
+
+  test("the revisions tell since when a service has its folder", async () => {
+    const { cluster, write, deploy } = await startServer();
+    for (const folder of ["/1", "/2"]) {
+      await write(`${folder}/html/index`);
+      await deploy(folder, web);
+    }
+    const storedMs = mountedSinceMs(cluster.store, "/2/html") ?? expect.unreachable();
+    const withoutRowMs = cluster.store.dryRun((draft) => {
+      draft.delete("mountedFolder", "/2/html");
+      return mountedSinceMs(draft, "/2/html") ?? expect.unreachable();
+    });
+    expect(Math.abs(withoutRowMs - storedMs)).toBeLessThan(500);
+  });
+
+  test("the CLI keeps the folder of another checkout if the leader has no judge", async () => {
+    const { cluster, deploy, taskWrites, mountsOf } = await startServer();
+    await deploy("/1", web);
+    await taskWrites("shop_web", "/www");
+    const files = {
+      "/2/compose.yaml": "services: {web: {image: b, volumes: [{type: tmpfs, target: /t}, ./html:/www]}}",
+    };
+    const older = commandLineOf(cluster, { isOlderLeader: true });
+    const { err } = await older("stack deploy -d --resolve-image=never -c /2/compose.yaml shop", { files });
+    await cluster.advance(30_000);
+    expect(err).toContain("shop_web keeps its data in /1/html");
+    expect(mountsOf("shop_web")).toMatchObject([{ folder: "/1/html" }]);
   });
 });
 

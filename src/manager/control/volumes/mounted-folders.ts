@@ -27,14 +27,25 @@ const mountedMax = 5_000;
 export function mountedSinceMs(view: View, path: string): number | undefined {
   const row = view.table("mountedFolder").get(withPlainSlashes(path));
   if (row) return millis(row.since);
-  const times = servicesWriting(view, path).map(({ meta }) => millis(meta?.createdAt));
+  const times = servicesWriting(view, path).map((service) => gotAtMs(view, service, path));
   return times.length === 0 ? undefined : Math.min(...times);
 }
 
+/** For a folder that an earlier release mounted. The revisions tell the time only if they show the change. */
+function gotAtMs(view: View, service: Service, path: string): number {
+  const revisions = [...view.table("revision").by("service", service.id)].sort((a, b) => a.number - b.number);
+  const first = revisions.find(({ spec }) => spec && writes(spec, path));
+  return millis(
+    (first && revisions.some(({ number }) => number === first.number - 1) ? first : service).meta?.createdAt,
+  );
+}
+
 export function servicesWriting(view: View, id: string): readonly Service[] {
-  const writes = (spec: ServiceSpec) =>
-    writtenDataOf(spec).some((use) => withPlainSlashes(use.id) === withPlainSlashes(id));
-  return [...view.table("service").all()].filter((service) => !service.oneOffOf && writes(specOf(view, service)));
+  return [...view.table("service").all()].filter((service) => !service.oneOffOf && writes(specOf(view, service), id));
+}
+
+function writes(spec: ServiceSpec, id: string): boolean {
+  return writtenDataOf(spec).some((use) => withPlainSlashes(use.id) === withPlainSlashes(id));
 }
 
 export interface FolderChange {
