@@ -1,10 +1,13 @@
 // Random files, mounts, names, checkouts, deploys and rollbacks. Two promises hold after each command:
 // 1. A file that a task wrote is still seen by its service, unless the command failed or named it beforehand.
 // 2. A command is refused only for data that a task has written.
+// With checkouts that only the deploying machine has, a third one holds:
+// 3. After a deploy each service finds the files of that checkout, unless a task has written them.
 import { expect, test } from "vitest";
 import { isWithin } from "../../src/model/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { type ServerOptions, startServer } from "../cli/volumes/server.js";
+import { newFolder, writeTree } from "../support/project-files.js";
 
 const seeds = Number(process.env["SIM_SEEDS"] ?? 6);
 const stepsPerSeed = 10;
@@ -26,10 +29,13 @@ interface Member {
   image: number;
   /** By the path in the container. */
   readonly mounts: Map<string, string>;
+  isReadOnly?: boolean;
 }
 
-/** Returns the broken promises. */
-async function play(seed: number, options: ServerOptions = {}): Promise<readonly string[]> {
+const toggleReadOnly = (_: string, member: Member) => (member.isReadOnly = !member.isReadOnly);
+
+/** Returns the broken promises. `laptop`: the real folder of the checkouts, if the node has none. */
+async function play(seed: number, options: ServerOptions = {}, laptop?: string): Promise<readonly string[]> {
   const random = new SeededRandom(seed);
   const pick = <T>(items: readonly T[]): T => random.pick(items) ?? expect.unreachable();
   const server = await startServer(options);
@@ -49,14 +55,34 @@ async function play(seed: number, options: ServerOptions = {}): Promise<readonly
     );
 
   async function checkOut(): Promise<void> {
-    checkouts.push((folder = `/ci/${checkouts.length + 1}`));
-    await server.write(
-      ...roles.flatMap((role) => ["html/index", "app.json", "nginx.conf"].map((name) => `${folder}/${role}/${name}`)),
+    checkouts.push((folder = `${laptop ?? "/ci"}/${checkouts.length + 1}`));
+    const names = roles.flatMap((role) => ["html/index", "app.json", "nginx.conf"].map((name) => `${role}/${name}`));
+    if (laptop === undefined) return server.write(...names.map((name) => `${folder}/${name}`));
+    const untracked = roles.map((role) => `${role}/data/local`);
+    writeTree(
+      folder,
+      Object.fromEntries([...names, ...untracked].map((name) => [name, `version ${checkouts.length}`])),
     );
   }
 
+  /** A mount of the project that lacks the files of the present checkout. */
+  function staleMount(): string | undefined {
+    const version = String(checkouts.indexOf(folder) + 1);
+    const stale = [...members].flatMap(([role, { mounts }]) =>
+      mountsOf(role).filter(({ folder, target }) => {
+        const isSent = sourcesOf(role)
+          .slice(0, 3)
+          .includes(mounts.get(target) ?? "");
+        return server.sent.versionIn(folder) !== (isSent && !written.includes(folder) ? version : undefined);
+      }),
+    );
+    return stale[0]?.folder;
+  }
+
   function remount(role: string, { mounts }: Member): void {
-    const [target, source] = [pick(["/a", "/b.conf"]), pick(sourcesOf(role))];
+    const target = pick(["/a", "/b.conf"]);
+    let source = pick(sourcesOf(role));
+    if (laptop && random.next() < 0.6) source = pick(sourcesOf(role).slice(0, 3));
     for (const [each, used] of mounts)
       if (used.replace(":ro", "").replace("/shop", "") === source.replace("/shop", "")) mounts.delete(each);
     mounts.set(target, source);
@@ -71,11 +97,12 @@ async function play(seed: number, options: ServerOptions = {}): Promise<readonly
     (_, member) => member.image++,
     (role, member) => (member.key = member.key === role ? `new${role}` : role),
     (_, { mounts }) => mounts.delete(pick(["/a", "/b.conf"])),
+    ...(laptop ? [toggleReadOnly, toggleReadOnly] : []),
   ];
 
   const file = () =>
-    [...members.values()].map(({ key, image, mounts }) => {
-      const volumes = [...mounts].map(([target, source]) => `${source}:${target}`).join(", ");
+    [...members.values()].map(({ key, image, mounts, isReadOnly }) => {
+      const volumes = [...mounts].map(([target, source]) => `${source}:${target}${isReadOnly ? ":ro" : ""}`).join(", ");
       return `${key}: {image: 'app:${image}', volumes: [${volumes}], deploy: {update_config: {monitor: 1ms}}}`;
     });
 
@@ -112,12 +139,18 @@ async function play(seed: number, options: ServerOptions = {}): Promise<readonly
       words.some((word) => word === name || (word.startsWith("/") && isWithin(name, word))),
     );
     if (exit !== 0 && !hasReason && !said.includes("no earlier release")) return ["refused", ...story, said];
+    const stale = laptop && exit === 0 && story.at(-1)?.startsWith("deploy") ? staleMount() : undefined;
+    if (stale) return [`stale ${stale}`, ...story, said];
   }
   return [];
 }
 
 test.each(Array.from({ length: seeds }, (_, at) => at + 1))("seed %i keeps both promises", async (seed) => {
   expect(await play(seed)).toEqual([]);
+});
+
+test.each(Array.from({ length: Math.ceil(seeds / 2) }, (_, at) => at + 1))("seed %i keeps all three from a laptop", async (seed) => {
+  expect(await play(seed, {}, newFolder())).toEqual([]);
 });
 
 test.each([
@@ -128,4 +161,11 @@ test.each([
   for (let seed = 1; seed <= 20 && faults.length === 0; seed++)
     faults.push(...(await play(seed, { reportedChangeMs })));
   expect(faults[0]).toMatch(fault);
+});
+
+test("a node that overlooks writes to sent files breaks a promise", async () => {
+  const faults: string[] = [];
+  for (let seed = 2; seed <= 20 && faults.length === 0; seed++)
+    faults.push(...(await play(seed, { overlooksLaid: true }, newFolder())));
+  expect(faults[0]).toMatch(/^lost/);
 });

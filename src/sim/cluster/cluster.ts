@@ -7,7 +7,7 @@ import type { EmbeddedOptions } from "../../engine/embedded/index.js";
 import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findNode, findService } from "../../manager/control/index.js";
-import type { LeaderRuntime, ManagerOptions } from "../../manager/index.js";
+import type { LeaderRuntime, ManagerFiles, ManagerOptions } from "../../manager/index.js";
 import { revisionOf, type Store, type Transaction } from "../../store/index.js";
 import { SeededRandom } from "../random.js";
 import { VirtualClock } from "../time.js";
@@ -47,6 +47,8 @@ export interface SimClusterOptions {
   readonly isEncoded?: boolean;
   /** Whether volumes count their writes. Such a swarm has one database (data/data.ts). */
   readonly hasData?: boolean;
+  /** The blobs of a single manager. Absent: the swarm stores no images. */
+  readonly imageFiles?: ManagerFiles["imageFiles"] | undefined;
   /** Keeps no transcript. */
   readonly isSilent?: boolean;
   readonly log?: Log;
@@ -92,6 +94,7 @@ export class SimCluster {
         engine: { ...defaultEngine, ...options.engine },
         linkDelayMs,
         isEncoded,
+        imageFiles: options.imageFiles,
         log: options.log ?? silentLog,
         plant: options.plant ?? ((_part, tx) => tx),
         raftSizes: { segmentBytes, ...options.raftSizes },

@@ -18,6 +18,7 @@ import {
   timerPauseGuard,
   type VolumeFiles,
   Worker,
+  type WorkerHost,
 } from "../../worker/index.js";
 import type { SimDisk } from "../disk.js";
 import { OwnClock } from "../own-clock.js";
@@ -116,6 +117,8 @@ export class SimHost {
   files: HostFiles | undefined;
   /** Replaces some of the ways in which the next daemon changes volumes. */
   volumeFiles: Partial<VolumeFiles> = {};
+  /** Containers get sent files only if this is set when the daemon starts. */
+  projectFiles: Pick<WorkerHost, "sentCopies" | "laidFolders"> | undefined;
   /** A daemon keeps the lines of failed tasks only if this is set when it starts. */
   logDisk: SimDisk | undefined;
   /** The sockets of each of its containers. Undefined: they cannot be read. */
@@ -439,6 +442,7 @@ export class SimHost {
         ...(this.#modules.backupTarget && { restic: this.#modules.backupTarget.resticOf(program, disk) }),
         ...(disk && { marks: disk.marks, files: disk.files }),
         ...(this.files && { files: this.files }),
+        ...this.projectFiles,
         ...(this.logDisk && { logFolder: { disk: this.logDisk, path: "logs" } }),
         pauseGuard: timerPauseGuard(this.engine, this.clock),
         clock: program.clock,

@@ -3,7 +3,7 @@
 
 import { getOrInsert, type Log, type LogFields, messageOf } from "../../base/index.js";
 import type { EmbeddedOptions } from "../../engine/embedded/index.js";
-import type { ManagerOptions } from "../../manager/index.js";
+import type { ManagerFiles, ManagerOptions } from "../../manager/index.js";
 import type { Transaction } from "../../store/index.js";
 import { OwnClock } from "../own-clock.js";
 import type { SeededRandom } from "../random.js";
@@ -33,6 +33,7 @@ export interface MachinesOptions {
   readonly raftSizes?: NonNullable<ManagerOptions["raftSizes"]>;
   /** Whether messages between managers are encoded as bytes. */
   readonly isEncoded: boolean;
+  readonly imageFiles?: ManagerFiles["imageFiles"] | undefined;
   readonly log: Log;
   /** Intercepts the writes of each part of a manager. */
   readonly plant: (part: string, tx: Transaction) => Transaction;
@@ -195,6 +196,7 @@ export class Machines {
         webhook: this.webhook,
         acme: this.authority,
         backupTarget: this.backupTarget,
+        imageFiles: this.#options.imageFiles,
         lines: this.lines,
         random: random.fork(name === firstManager ? "manager" : `manager ${name}`),
         join: (from, request) => this.managers.askFor(from, ({ members }) => members.join(from.nodeId, request)),

@@ -4,7 +4,13 @@ import { type Clock, type Log, type Random, silentMetrics } from "../../base/ind
 import type { HttpGet } from "../../manager/autoscaler/index.js";
 import type { Pki } from "../../manager/ca/index.js";
 import type { Acme } from "../../manager/certificates/index.js";
-import { type KnownManager, Manager, type ManagerOptions, type NewSwarm } from "../../manager/index.js";
+import {
+  type KnownManager,
+  Manager,
+  type ManagerFiles,
+  type ManagerOptions,
+  type NewSwarm,
+} from "../../manager/index.js";
 import { noopSealer } from "../../raft/index.js";
 import type { Transaction } from "../../store/index.js";
 import type { SimDisk } from "../disk.js";
@@ -52,6 +58,7 @@ export interface MachineEnvironment {
   readonly webhook: SimWebhook;
   readonly acme: Acme;
   readonly backupTarget?: SimBackupTarget;
+  readonly imageFiles?: ManagerFiles["imageFiles"] | undefined;
   readonly lines: RaftLines;
   readonly onWritten: OnWritten;
   /** A manager's store at this revision applied an entry of the log. */
@@ -122,6 +129,7 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
       callWebhook: modules.webhook.caller(program.clock),
       acme: modules.acme,
       ...(modules.backupTarget && { restic: modules.backupTarget.resticOf(program) }),
+      ...(modules.imageFiles && { imageFiles: modules.imageFiles }),
       saveState: async () => bytesOf(manager.store.snapshot()),
       clock: program.clock,
       random,

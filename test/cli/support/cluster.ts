@@ -1,7 +1,7 @@
 // Runs commands against the API of a whole cluster in memory, on its virtual clock.
 import { resolve } from "node:path";
 import { Api, type ApiBody, type Caller } from "../../../src/api/index.js";
-import { SwarmError, silentLog, silentMetrics, sleep, Wake } from "../../../src/base/index.js";
+import { readAll, SwarmError, silentLog, silentMetrics, sleep, Wake } from "../../../src/base/index.js";
 import { type HttpTransport, runCli, type World } from "../../../src/cli/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
@@ -16,6 +16,7 @@ export interface CommandOptions {
   /** Whether errors go to `out` too, as on a terminal. */
   readonly isMerged?: boolean;
   readonly interruptAtMs?: number;
+  readonly runProgram?: World["runProgram"] | undefined;
 }
 
 const commandMaxMs = 30 * 60_000;
@@ -43,6 +44,7 @@ export function commandLineOf(cluster: SimCluster, { isOlderLeader = false, regi
     const opened = new Wake();
     const world: World = {
       ...fake,
+      runProgram: options.runProgram ?? fake.runProgram,
       stderr: options.isMerged ? fake.stdout : fake.stderr,
       openFile: (path) => {
         // Docker's configuration is read before any import.
@@ -85,11 +87,12 @@ export function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTr
 }
 
 export function apiTransport(api: Api, caller: Caller, isOlderLeader = false): HttpTransport {
-  return async (_, { method, path: url, headers, body = "", signal = new AbortController().signal }) => {
+  return async (_, { method, path: url, headers, body = "", upload, signal = new AbortController().signal }) => {
     const [path = "", query = ""] = url.split("?");
     if (isOlderLeader && /\/skep\/v1\/(convergence|drill|stacks\/plan|data-plan)$/.test(path))
       return answer(404, { message: "page not found" });
-    const request = { id: newId(), method, path, query, headers: lowerCase(headers), body: Buffer.from(body) };
+    const bytes = upload ? await readAll(upload, 2 ** 22, () => new Error("the body is too long")) : Buffer.from(body);
+    const request = { id: newId(), method, path, query, headers: lowerCase(headers), body: bytes };
     const reply = await api.handle({ caller, ...request, closed: () => signal });
     if ("passToEngine" in reply) return answer(502, { message: "no engine in this test" });
     return { ...reply, headers: lowerCase({ ...api.headers(), ...reply.headers }), body: chunksOf(reply.body) };

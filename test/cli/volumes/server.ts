@@ -5,18 +5,22 @@ import { isWithin } from "../../../src/model/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import type { HostFiles } from "../../../src/worker/volumes/copies.js";
 import { type CommandOptions, commandLineOf } from "../support/cluster.js";
+import { SentFiles } from "./sent-files.js";
 
 export interface ServerOptions {
   /** Bends the time that the host reports for the last change in a folder. */
   readonly reportedChangeMs?: (trueMs: number) => number;
+  /** Lets the host report that nobody has written beside the sent files. */
+  readonly overlooksLaid?: boolean;
 }
 
-export async function startServer({ reportedChangeMs = (ms) => ms }: ServerOptions = {}) {
-  const cluster = await SimCluster.start({ hosts: 1 });
-  const [host] = cluster.hosts;
-  if (host === undefined) throw new Error("the cluster has a host");
+export async function startServer({ reportedChangeMs = (ms) => ms, overlooksLaid = false }: ServerOptions = {}) {
   /** The time of each file's last change, by its path. */
   const files = new Map<string, number>();
+  const sent = new SentFiles(files);
+  const cluster = await SimCluster.start({ hosts: 1, imageFiles: sent.imageFiles });
+  const [host] = cluster.hosts;
+  if (host === undefined) throw new Error("the cluster has a host");
   const folders = new Set<string>();
   const below = (path: string) => [...files].filter(([file]) => isWithin(file, path));
 
@@ -40,9 +44,11 @@ export async function startServer({ reportedChangeMs = (ms) => ms }: ServerOptio
       // The engine creates the folders that a container mounts.
       for (const { config } of host.engine.containers)
         for (const { Source = "" } of config.HostConfig.Mounts ?? []) folders.add(Source);
-      if (files.has(path)) return { isEmpty: false, isShared: false, isFile: true };
+      const found = sent.describe(path);
+      const laid = found && overlooksLaid ? { isUnchanged: true } : found;
+      if (files.has(path)) return { isEmpty: false, isShared: false, isFile: true, laid };
       const isEmpty = below(path).length === 0;
-      return isEmpty && !folders.has(path) ? undefined : { isEmpty, isShared: false };
+      return isEmpty && !folders.has(path) ? undefined : { isEmpty, isShared: false, laid };
     },
     async measure(path) {
       const times = below(path).map(([, ms]) => ms);
@@ -53,6 +59,7 @@ export async function startServer({ reportedChangeMs = (ms) => ms }: ServerOptio
     },
   };
   host.files = disk;
+  host.projectFiles = sent.modulesFor(cluster);
   host.killDaemon();
   host.startDaemon();
   await cluster.advance(5_000);
@@ -60,6 +67,7 @@ export async function startServer({ reportedChangeMs = (ms) => ms }: ServerOptio
 
   async function write(...paths: readonly string[]): Promise<void> {
     for (const path of paths) files.set(path, host?.clock.now() ?? 0);
+    for (const path of paths) sent.noteWrite(path);
     await cluster.advance(1_000);
   }
 
@@ -75,7 +83,11 @@ export async function startServer({ reportedChangeMs = (ms) => ms }: ServerOptio
     const lines = services.map((line) => line.replace("volumes: [", "volumes: [{type: tmpfs, target: /t}, "));
     const text = `services:\n  ${lines.join("\n  ")}\nvolumes: {data: , data17: , cache: , db1: , db2: , web1: , web2: }`;
     const file = `${folder}/compose.yaml`;
-    return skep(`stack ${command} --resolve-image=never -c ${file} ${stack}`, { ...options, files: { [file]: text } });
+    return skep(`stack ${command} --resolve-image=never -c ${file} ${stack}`, {
+      ...options,
+      runProgram: sent.git,
+      files: { [file]: text },
+    });
   }
 
   return {
@@ -83,6 +95,7 @@ export async function startServer({ reportedChangeMs = (ms) => ms }: ServerOptio
     host,
     skep,
     files,
+    sent,
     write,
     mountsOf,
     has: (service: string) => [...cluster.store.table("service").by("name", service)].length > 0,
