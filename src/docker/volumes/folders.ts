@@ -11,13 +11,21 @@ export interface DataPlan {
     readonly Refuses: boolean;
     /** The deploy should mount the folder `From` in place of `To`, and then ask again. */
     readonly Keeps?: { readonly From: string; readonly To: string };
+    /** The warning advises a volume in place of this new folder. That does not suit a folder that gets sent files. */
+    readonly NewFolder?: string;
   }[];
 }
 
 export function encodeFinding(finding: DataFinding): DataPlan["Findings"][number] {
-  const { service, remedies, keeps } = finding;
+  const { service, remedies, keeps, newFolder } = finding;
   const Keeps = keeps && { From: keeps.from, To: keeps.to };
-  return { Service: service, Message: findingText(finding), Refuses: remedies !== undefined, ...(Keeps && { Keeps }) };
+  return {
+    Service: service,
+    Message: findingText(finding),
+    Refuses: remedies !== undefined,
+    ...(Keeps && { Keeps }),
+    ...(newFolder && { NewFolder: newFolder }),
+  };
 }
 
 /** An entry in the answer of POST /skep/v1/folders/inspect. */

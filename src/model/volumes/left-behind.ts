@@ -49,6 +49,8 @@ export interface HeldData {
 export interface DataFinding extends ChangeFinding {
   /** The deploy mounts the folder `from` in place of `to`, which the file names. */
   readonly keeps?: { readonly from: string; readonly to: string };
+  /** The finding advises a volume in place of this new folder. */
+  readonly newFolder?: string;
   /** In a rollback: the data at risk, and the service that writes it now. */
   readonly data?: string;
   readonly formerService?: string;

@@ -89,8 +89,9 @@ export async function stackChanges(
   const known = new Map(members.map((service) => [objectName(service), service]));
   const files = new ProjectFiles({ read: stack, members, isPlan: !!flags.isPlan, isQuiet: !!flags.quiet }, parts);
   const withCopies = await files.withCopies(stack);
-  const { stack: judged, warnings, denial } = await judgeData(withCopies, members, flags.prune === true, parts);
-  const kept = await files.withLaidFiles(judged);
+  const { denial, ...judged } = await judgeData(withCopies, members, flags.prune === true, parts);
+  const kept = await files.withLaidFiles(judged.stack);
+  const warnings = judged.warnings.filter((text) => !files.laid.has(judged.newFolders?.get(text)));
   const candidates = await Promise.all(kept.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));

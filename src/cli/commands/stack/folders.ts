@@ -34,6 +34,8 @@ export interface JudgedStack<S> {
   /** Its services keep the folders that hold their data. */
   readonly stack: S;
   readonly warnings: readonly string[];
+  /** By the text of each warning that is about a new folder: its path. */
+  readonly newFolders?: ReadonlyMap<string, string | undefined>;
   /** The leader did not answer a deployer. The plan of each service comes first, because it names the line. */
   readonly denial?: DaemonError;
 }
@@ -79,7 +81,8 @@ export async function judgeData<S extends Stack>(
   const refusals = findings
     .filter(({ Refuses }) => Refuses)
     .map((each) => `${originOf(each.Service)}: ${each.Message}`);
-  if (refusals.length === 0) return { stack: judged, warnings };
+  const newFolders = new Map(findings.map((each: Finding) => [each.Message, each.NewFolder]));
+  if (refusals.length === 0) return { stack: judged, warnings, newFolders };
   warn(warnings, world);
   throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
 }

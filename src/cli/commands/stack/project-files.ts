@@ -32,6 +32,8 @@ export interface FilesOptions {
 export class ProjectFiles {
   /** In a plan: the paths whose content the managers lack, by the name of each service that mounts them. */
   readonly unsent = new Map<string, string[]>();
+  /** The folders of the nodes that get sent files. */
+  readonly laid = new Set<string | undefined>();
   readonly #options: FilesOptions;
   readonly #context: CommandContext;
 
@@ -73,8 +75,9 @@ export class ProjectFiles {
       if (verdict === "leave") continue;
       const archive = await this.#packTracked(each, verdict === "send" ? undefined : verdict.warning);
       const Files = archive && (await this.#send(each, archive));
+      if (archive) this.laid.add(each.source);
       if (archive && !each.present)
-        this.#note(`Hint: tasks may write ${each.shown}, so they stay with it on their node. ${readOnlyRemedy}.`);
+        this.#warn(each, `tasks may write ${each.shown}, so it cannot move to another node. ${readOnlyRemedy}`);
       if (Files)
         stack = withBinds(stack, (mount) => (mount.Source === each.source ? [{ ...mount, Files }] : undefined));
     }

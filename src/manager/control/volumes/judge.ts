@@ -205,7 +205,7 @@ export function singleWriterData(spec: ServiceSpec, facts: DataFacts): readonly 
 }
 
 /** Names each folder of the project that the stack begins to write. */
-function newFolders(view: View, { before, after, ends }: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
+function newFolders(view: View, { before, after, ends }: DataChange, facts: NodeFacts): readonly DataFinding[] {
   const old = before.flatMap((spec) => writtenDataOf(spec)).map(({ id }) => id);
   return after.flatMap((spec) =>
     writtenDataOf(spec).flatMap(({ id, mount }) => {
@@ -219,7 +219,7 @@ function newFolders(view: View, { before, after, ends }: DataChange, facts: Node
       )
         return [];
       const text = `the folder ${id} cannot move to another node, and is lost if someone deletes the project. ${convertCommand(id)} turns it into a named volume`;
-      return { service: nameOf(spec), text };
+      return { service: nameOf(spec), text, newFolder: id };
     }),
   );
 }
