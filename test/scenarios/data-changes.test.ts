@@ -149,9 +149,12 @@ test.each(Array.from({ length: seeds }, (_, at) => at + 1))("seed %i keeps both 
   expect(await play(seed)).toEqual([]);
 });
 
-test.each(Array.from({ length: Math.ceil(seeds / 2) }, (_, at) => at + 1))("seed %i keeps all three from a laptop", async (seed) => {
-  expect(await play(seed, {}, newFolder())).toEqual([]);
-});
+test.each(Array.from({ length: Math.ceil(seeds / 2) }, (_, at) => at + 1))(
+  "seed %i keeps all three from a laptop",
+  async (seed) => {
+    expect(await play(seed, {}, newFolder())).toEqual([]);
+  },
+);
 
 test.each([
   ["overlooks what tasks write", () => 0, /^lost/],
