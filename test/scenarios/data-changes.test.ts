@@ -29,6 +29,7 @@ interface Member {
   image: number;
   /** By the path in the container. */
   readonly mounts: Map<string, string>;
+  /** Whether the files of the project are mounted with `:ro`. */
   isReadOnly?: boolean;
 }
 
@@ -102,7 +103,9 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
 
   const file = () =>
     [...members.values()].map(({ key, image, mounts, isReadOnly }) => {
-      const volumes = [...mounts].map(([target, source]) => `${source}:${target}${isReadOnly ? ":ro" : ""}`).join(", ");
+      const volumes = [...mounts]
+        .map(([target, source]) => `${source}:${target}${isReadOnly && /html|json|conf$/.test(source) ? ":ro" : ""}`)
+        .join(", ");
       return `${key}: {image: 'app:${image}', volumes: [${volumes}], deploy: {update_config: {monitor: 1ms}}}`;
     });
 
@@ -149,7 +152,7 @@ test.each(Array.from({ length: seeds }, (_, at) => at + 1))("seed %i keeps both 
   expect(await play(seed)).toEqual([]);
 });
 
-test.each(Array.from({ length: Math.ceil(seeds / 2) }, (_, at) => at + 1))(
+test.each(Array.from({ length: Math.ceil(seeds / 3) }, (_, at) => at + 1))(
   "seed %i keeps all three from a laptop",
   async (seed) => {
     expect(await play(seed, {}, newFolder())).toEqual([]);

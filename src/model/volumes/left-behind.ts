@@ -62,8 +62,9 @@ export function judgeLeftData(
   removed: readonly HeldData[],
   facts: DataFacts,
 ): readonly DataFinding[] {
+  // A folder with sent files stays mounted under `:ro` if a task has written there.
   const held = change.before.flatMap((spec) =>
-    writtenDataOf(spec)
+    [...writtenDataOf(spec), ...dataUsesOf(spec).filter(({ kind, mount }) => kind !== "data" && mount.files)]
       .filter(({ scope }) => scope !== "task")
       .map((use): HeldData => ({ service: nameOf(spec), id: use.id, target: use.mount.target, writer: { spec, use } })),
   );
