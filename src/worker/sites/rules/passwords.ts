@@ -47,14 +47,14 @@ export function passwordPart({ sites, rules }: RuledSites): RulePart {
     section(`backend ${name}`, [`stick-table type string len 128 size 10k ${options}`]);
   return {
     request: [
-      `set-var(txn.is_preflight) bool(1) if ${isAsked} ${isPreflight}`,
+      `set-var(txn.is_preflight) bool(1) if ${isPreflight} ${isAsked}`,
       ...lists.map(
         ({ name }) =>
           `${preflight("%[req.fhdr(origin)]")} hdr access-control-allow-credentials true if ${has("is_preflight")} ${isServiceIn(`${name}.list`)} { req.fhdr(origin) -m str -f ${name}-origins.list }`,
       ),
       `${preflight("*")} if ${has("is_preflight")}`,
       // An application's own token is no guess of the password.
-      `set-var(txn.login) req.fhdr(authorization,1),sha2,base64,concat(,txn.service) if ${isAsked} { req.fhdr(authorization,1) -m reg -i '^basic ' }`,
+      `set-var(txn.login) req.fhdr(authorization,1),sha2,base64,concat(,txn.service) if ${isAsked} { req.fhdr(authorization,1) -m beg -i 'basic ' }`,
       `${ask} if ${isAsked} !${has("login")} || { var(txn.login),in_table(wrong_logins) }`,
       `set-var(txn.is_new) bool(1) if ${has("login")} !{ var(txn.login),in_table(right_logins) }`,
       ...["set-log-level silent", `set-var(txn.backend) str(${checker})`, "allow"].map(
