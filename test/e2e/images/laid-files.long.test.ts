@@ -132,19 +132,6 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
       ).toBe("400:999:998 400:999:998");
     });
 
-    // github.com/portainer/portainer/issues/13003 and 10446
-    test("a read-only folder outlives another service's update, and a restart of the daemon and the engine", async () => {
-      const services = service("proxy", "./lists:/lists:ro") + service("other", "./other:/other:ro");
-      const { laptop, run } = await projectOf("edge", services, { "lists/a": "a", "other/b": "1" });
-      await run("deploy");
-      const before = await containerOf("edge_proxy");
-      await laptop.add({ "other/b": "2" });
-      await run("deploy", { checkout: "clone" });
-      expect([await containerOf("edge_proxy"), await sh("edge_proxy", "cat /lists/a")]).toEqual([before, "a"]);
-      await swarm.h(Number(before.host.slice(1))).reboot("power cut");
-      expect(await swarm.until("it runs again", () => sh("edge_proxy", "cat /lists/a"))).toBe("a");
-    });
-
     test("the laptop's data stays there, and a reader gets the folder that another service writes", async () => {
       const services = service("db", "./data:/data") + service("reader", "./data:/data:ro");
       const { run } = await projectOf("pg", services, {
@@ -165,6 +152,20 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
       console.log(text);
       expect(text).toContain("mount it with :ro");
       expect(await sh("prod_web", "cat /a.conf")).toBe("prod");
+    });
+
+    // github.com/portainer/portainer/issues/13003 and 10446
+    // It comes last, because a reboot ends the host's own /srv.
+    test("a read-only folder outlives another service's update, and a restart of the daemon and the engine", async () => {
+      const services = service("proxy", "./lists:/lists:ro") + service("other", "./other:/other:ro");
+      const { laptop, run } = await projectOf("edge", services, { "lists/a": "a", "other/b": "1" });
+      await run("deploy");
+      const before = await containerOf("edge_proxy");
+      await laptop.add({ "other/b": "2" });
+      await run("deploy", { checkout: "clone" });
+      expect([await containerOf("edge_proxy"), await sh("edge_proxy", "cat /lists/a")]).toEqual([before, "a"]);
+      await swarm.h(Number(before.host.slice(1))).reboot("power cut");
+      expect(await swarm.until("it runs again", () => sh("edge_proxy", "cat /lists/a"))).toBe("a");
     });
   });
 });
