@@ -69,7 +69,7 @@ test("an upgrade of data that works for 6 minutes behind an open side port finis
     git.cluster
       .tasks("git")
       .map(({ revision }) => revision)
-      .sort(),
+      .sort((a, b) => a - b),
   ).toEqual([1, 3]);
   expect(git.verdict().State).toBe("converged");
 });

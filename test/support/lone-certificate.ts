@@ -26,5 +26,6 @@ export async function loneCertificate(name: string): Promise<string> {
       new AuthorityInfoAccessExtension({ caIssuers: ["http://ca.test/"] }),
     ],
   });
-  return `${certificate.toString("pem")}\n${KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" })}`;
+  const key = KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" });
+  return `${certificate.toString("pem")}\n${key.toString()}`;
 }

@@ -2,8 +2,7 @@
 
 import type { TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import type { TaskSpec } from "../../gen/skep/v1/specs.js";
-import { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { ServiceSpec, TaskSpec } from "../../gen/skep/v1/specs.js";
 import {
   cleanPath,
   isWanted,

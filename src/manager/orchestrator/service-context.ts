@@ -98,7 +98,7 @@ export interface ServiceContext {
   /** The volumes that the task may use only on their homes. Under `prefer`, a warning allows another copy. */
   bindingVolumes(task: Task): readonly Volume[];
   /** Whether the task's node has an unusable disk, and no other node can take its replacement. */
-  waitsForDisk(task: Task): boolean;
+  readonly waitsForDisk: (task: Task) => boolean;
   /** How far the node of the old task is with the image of a candidate that lacks a node. */
   pullState(old: Task, candidate: Task): PullState;
   /** Whether the task lacks a node, and the node of the task that it replaces still pulls its image. */

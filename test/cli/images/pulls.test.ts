@@ -37,7 +37,7 @@ async function start() {
     skep,
     pulls: vi.spyOn(engine, "pull"),
     running: () => cluster.running("shop_db").map(({ taskId, image }) => ({ taskId, image })),
-    fail(image: string, message: string) {
+    fail: (image: string, message: string) => {
       registry.faults.set(image, message);
       engine.failPull(image, { message });
     },

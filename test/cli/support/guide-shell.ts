@@ -8,11 +8,13 @@ import { commandLineOf } from "./cluster.js";
 const simulatedNames = ["m1", "w1", "w2"];
 
 function withGuideNames(output: string): string {
-  return output
-    .replaceAll(process.cwd(), "/srv/shop")
-    // A command quotes the path if the checkout's own path has a space.
-    .replace(/(?<='skep [^']*)"(\/srv\/shop[\w/.-]*)"/g, "$1")
-    .replace(/\b(m1|w1|w2)\b/g, (name) => `h${simulatedNames.indexOf(name) + 1}`);
+  return (
+    output
+      .replaceAll(process.cwd(), "/srv/shop")
+      // A command quotes the path if the checkout's own path has a space.
+      .replace(/(?<='skep [^']*)"(\/srv\/shop[\w/.-]*)"/g, "$1")
+      .replace(/\b(m1|w1|w2)\b/g, (name) => `h${simulatedNames.indexOf(name) + 1}`)
+  );
 }
 
 /** Returns a shell that knows `echo TEXT > FILE` and `[echo TEXT |] [NAME=VALUE] skep …`. */

@@ -29,21 +29,21 @@ export async function startBlog(bugs?: PlantedBugs) {
     cluster,
     skep,
     /** Each deploy replaces the tasks. */
-    deploy({
+    deploy: ({
       name = "app",
       image = "blog:1",
       volumes = [],
       replicas = 1,
       order = "stop-first",
       labels = [],
-    }: App = {}) {
+    }: App = {}) => {
       const deploy = { replicas, labels, update_config: { order, monitor: "1s" } };
       const service = { image, volumes, deploy, environment: [`DEPLOY=${++deploys}`] };
       const text = JSON.stringify({ services: { [name]: service }, volumes: { site: {}, other: {} } });
       return skep("stack deploy --prune --resolve-image=never -c blog.yaml blog", { "blog.yaml": text });
     },
     /** Returns false if no task has a volume at the path. */
-    async write(file: string, { service = "blog_app", path = "/www", waitMs = 2_000 } = {}): Promise<boolean> {
+    write: async (file: string, { service = "blog_app", path = "/www", waitMs = 2_000 } = {}): Promise<boolean> => {
       const folders = foldersAt(service, path);
       for (const folder of folders) folder.set(file, cluster.clock.now());
       await cluster.advance(waitMs);

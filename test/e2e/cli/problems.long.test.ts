@@ -4,10 +4,8 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Problem } from "../../../src/docker/index.js";
 import { needs } from "../../support/programs.js";
 import { newPage, startBrowser, startUi } from "../support/browser.js";
-import { skepProgram } from "../support/daemon.js";
 import { busybox, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { run } from "../support/process.js";
 import { leaderOf, setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const patiently = { timeout: 120_000, interval: 1_000 };

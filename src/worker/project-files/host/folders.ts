@@ -67,11 +67,9 @@ export class HostLaidFolders implements LaidFolders {
   async #write(path: string, ledger: Ledger): Promise<void> {
     const unfinished = join(this.#folder, "unfinished");
     await makeFolders(this.#folder, 0o700);
-    const file = await open(unfinished, "w", 0o600);
-    await file
-      .writeFile(JSON.stringify(ledger))
-      .then(() => file.sync())
-      .finally(() => file.close());
+    await using file = await open(unfinished, "w", 0o600);
+    await file.writeFile(JSON.stringify(ledger));
+    await file.sync();
     await rename(unfinished, this.#fileOf(path));
     await flush(this.#folder);
   }
@@ -90,7 +88,9 @@ async function birthOf(path: string): Promise<string> {
 async function isMissingOrEmpty(path: string): Promise<boolean> {
   const folder = await opendir(path).catch((error: NodeJS.ErrnoException) => error.code);
   if (typeof folder !== "object") return folder === "ENOENT";
-  return (await folder.read().finally(() => folder.close())) === null;
+  // Leaving the loop closes the folder.
+  for await (const _ of folder) return false;
+  return true;
 }
 
 /** Whether the path holds nothing but laid files that nobody has written since. */

@@ -112,9 +112,11 @@ export class Tree {
   ): Promise<T | undefined> {
     const isRoot = name === sentRootName;
     const enter = async (path: string, flags: number): Promise<T | undefined> => {
-      const folder = await fs.open(path, flags | O_RDONLY | O_DIRECTORY).catch(ignoring("ENOENT", "ENOTDIR", "ELOOP"));
+      await using folder = await fs
+        .open(path, flags | O_RDONLY | O_DIRECTORY)
+        .catch(ignoring("ENOENT", "ENOTDIR", "ELOOP"));
       const entry = `/proc/self/fd/${folder?.fd}/${basename(isRoot ? this.#path : name)}`;
-      return folder && use(entry, folder).finally(() => folder.close());
+      return folder && (await use(entry, folder));
     };
     if (isRoot) {
       if (creates) await makeFolders(dirname(this.#path), 0o755);
@@ -149,8 +151,8 @@ async function ownerOfFile(path: string): Promise<Owner | undefined> {
 }
 
 async function withOpen<T>(path: string, flags: number | string, use: (file: fs.FileHandle) => Promise<T>): Promise<T> {
-  const file = await fs.open(path, flags, 0o600);
-  return use(file).finally(() => file.close());
+  await using file = await fs.open(path, flags, 0o600);
+  return await use(file);
 }
 
 export function ignoring(...codes: readonly string[]): (error: NodeJS.ErrnoException) => undefined {

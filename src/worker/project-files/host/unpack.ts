@@ -26,15 +26,18 @@ export async function unpack(archive: AsyncIterable<Uint8Array>, folder: string,
   let taken = Promise.resolve();
   let failure: { readonly error: unknown } | undefined;
   let current: PassThrough | undefined;
-  extract.on("entry", (entry, stream, next) => {
+  const takeAndGoOn = async (entry: tar.Headers, content: Readable, goOn: () => void): Promise<void> => {
+    try {
+      await take(entry, content);
+      goOn();
+    } catch (error) {
+      failure ??= { error };
+      extract.destroy(error as Error);
+    }
+  };
+  extract.on("entry", (entry, stream, goOn) => {
     current = stream.on("error", () => {}).pipe(new PassThrough().on("error", () => {}));
-    taken = take(entry, current).then(
-      () => next(),
-      (error: unknown) => {
-        failure ??= { error };
-        extract.destroy(error as Error);
-      },
-    );
+    taken = takeAndGoOn(entry, current, goOn);
   });
   await pipeline(archive, extract).catch((error: unknown) => {
     failure ??= { error };
@@ -48,8 +51,8 @@ export async function unpack(archive: AsyncIterable<Uint8Array>, folder: string,
 }
 
 export async function flush(path: string): Promise<void> {
-  const file = await open(path);
-  await file.sync().finally(() => file.close());
+  await using file = await open(path);
+  await file.sync();
 }
 
 function boundsFault(entries: number, bytes: number): string | undefined {

@@ -271,7 +271,7 @@ export function askProxy(url) {
       agent: false,
       timeout: 10_000,
     };
-    const request = (protocol === "https:" ? https : http).get(options, async (answer) => {
+    const read = async (answer) => {
       const { statusCode: status, headers } = answer;
       const certificate = answer.socket.getPeerCertificate?.().fingerprint256;
       const [bytes, isCompressed] = [
@@ -288,7 +288,8 @@ export function askProxy(url) {
         robots: headers["x-robots-tag"],
         cookie: headers["set-cookie"]?.[0].split("=")[0],
       });
-    });
+    };
+    const request = (protocol === "https:" ? https : http).get(options, (answer) => void read(answer).catch(fail));
     request.on("timeout", () => request.destroy(new Error(`${url}: no answer`))).on("error", fail);
   });
 }

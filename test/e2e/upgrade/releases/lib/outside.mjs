@@ -30,12 +30,16 @@ export class Outside {
         .map((pair) => `${pair.join("=")}\n`)
         .join(""),
     );
-    outside.server = http.createServer(async (request, response) => {
-      const body = await request.toArray().then(Buffer.concat, () => undefined);
+    const serve = async (request, response) => {
+      const body = await request.toArray().then(
+        (chunks) => Buffer.concat(chunks),
+        () => undefined,
+      );
       if (body === undefined) return response.destroy();
       const [status, content = "", headers] = outside.#answer(request, body);
-      response.writeHead(status, { "content-length": Buffer.byteLength(content), ...headers }).end(content);
-    });
+      response.setHeader("content-length", Buffer.byteLength(content)).writeHead(status, headers).end(content);
+    };
+    outside.server = http.createServer((request, response) => void serve(request, response));
     await once(outside.server.listen(8000, outsideHost), "listening");
     return outside;
   }
