@@ -29,8 +29,11 @@ const integration = [
 /** These tests simulate long stories or large clusters, which takes most of the processor time. */
 const simulation = [
   "test/{sim,scenarios}/**/*.test.ts",
-  "test/manager/{takeover,work-per-event*}.test.ts",
-  "test/cli/progress/standstill.test.ts",
+  "test/manager/{takeover*,work-per-event*}.test.ts",
+  "test/api/{audit/trail,fuzz/fuzz}.test.ts",
+  "test/cli/{bad-releases,probes,stack,stack-plan,stack-stop,stack-takeover}.test.ts",
+  "test/cli/{images/pulls,migration/start-and-back,progress/{stall,standstill},volumes/{judge,unnamed}}.test.ts",
+  "test/cli/{releases/*,sites/{protection,rules}}.test.ts",
 ];
 
 /** Six daemons on the embedded engine do the main job. The test builds dist/ again. */
