@@ -200,7 +200,7 @@ export interface Operations {
       /** The version that the caller saw. */
       version?: number;
     };
-    answer: { Warnings: null };
+    answer: { Warnings: readonly string[] | null };
   };
   /** Lets the update of a service continue after its canaries. */
   "POST /services/{id}/promote": { answer: Empty };
