@@ -11,10 +11,6 @@ export interface Allowed {
 
 export const allowed: readonly Allowed[] = [
   {
-    wrongResult: "A new task lost the files that its predecessor had written to a volume without a name.",
-    covers: ({ step, is }) => step.kind === "data" && step.line.includes("/uploads/") && is.code === 0,
-  },
-  {
     wrongResult: "A mistyped tag stopped a running task, although no node could start its successor.",
     covers: ({ step, is, earlier }) =>
       ["data", "settings", "run"].includes(step.kind) &&
