@@ -79,6 +79,7 @@ onRealHosts("the homes of volumes", () => {
     await until("it says why", async () =>
       (await h(1).skep(["service", "ps", "--no-trunc", "s_db"])).stdout.includes(reason),
     );
+    await until("the task on h3 has stopped", async () => (await serviceContainers(hosts, "s_db")).length === 0);
     await h(1).docker(["service", "update", "--detach", "--label-add", "skep.data=prefer", "s_db"], { to: "skep" });
     expect(await untilLog("s_db", 2)).toEqual(["by hand on h2", "h2"]);
     await until("the home moves", async () => (await homes())["s_data"] === "h2");
