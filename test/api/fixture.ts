@@ -154,12 +154,38 @@ export async function apiFixture(options: FixtureOptions = {}): Promise<Fixture>
   };
 }
 
-/** A clock that runs thirty times as fast, for time limits of seconds. */
-export const fastClock: Clock = {
-  now: () => systemClock.now(),
-  monotonic: () => systemClock.monotonic() * 30,
-  after: (delayMs, fn) => systemClock.after(delayMs / 30, fn),
-};
+/**
+ * A clock for time limits of seconds, which runs at most thirty times as fast. Only its timers advance it, in their
+ * order, so a busy machine makes no limit end early.
+ */
+export const fastClock = newFastClock();
+
+function newFastClock(): Clock {
+  const timers = new Set<{ readonly dueMs: number; readonly fn: () => void }>();
+  let nowMs = 0;
+  let real: ReturnType<Clock["after"]> | undefined;
+  const schedule = (): void => {
+    real?.cancel();
+    const [next] = [...timers].sort((a, b) => a.dueMs - b.dueMs);
+    if (next === undefined) return;
+    real = systemClock.after((next.dueMs - nowMs) / 30, () => {
+      timers.delete(next);
+      nowMs = next.dueMs;
+      schedule();
+      next.fn();
+    });
+  };
+  return {
+    now: () => systemClock.now(),
+    monotonic: () => nowMs,
+    after(delayMs, fn) {
+      const timer = { dueMs: nowMs + delayMs, fn };
+      timers.add(timer);
+      schedule();
+      return { cancel: () => void (timers.delete(timer) && schedule()) };
+    },
+  };
+}
 
 type CaSettingsFor = ConstructorParameters<typeof Control>[1]["ca"]["settingsFor"];
 
