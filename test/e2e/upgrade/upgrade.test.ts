@@ -208,8 +208,9 @@ describe.skipIf(!hasRelease(fourthRelease))(
             ({ Status, Spec: { ContainerSpec: made } }) => Status.State === "running" && made.Image === image,
           );
           const nodes = new Set(running.map(({ NodeID }) => NodeID));
-          if (running.length !== 4 || nodes.size !== 2) throw new Error(`${running.length} on ${nodes.size} nodes`);
-          return true;
+          if (running.length === 4 && nodes.size === 2) return true;
+          const seen = tasks.map(({ NodeID, Spec: made, Status }) => [NodeID, made.ContainerSpec.Image, Status]);
+          throw new Error(`${running.length} on ${nodes.size} nodes: ${JSON.stringify(seen)}`);
         },
         { what: `four tasks of ${image} run on both workers`, withinMs: 60_000, everyMs: 100 },
       );
