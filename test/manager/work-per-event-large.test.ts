@@ -113,8 +113,8 @@ interface Event {
 }
 
 const events: readonly Event[] = [
-  { name: "an old task stops", of: (task) => !isWanted(task), state: TaskState.SHUTDOWN },
   { name: "a new task is ready", of: isNew, state: TaskState.READY },
+  { name: "an old task stops", of: (task) => !isWanted(task), state: TaskState.SHUTDOWN },
   { name: "a new task runs, and another slot's turn has come", of: isNew, state: TaskState.RUNNING },
   { name: "a new task fails", of: isNew, state: TaskState.FAILED },
   { name: "an old task fails", of: isOld, state: TaskState.FAILED },

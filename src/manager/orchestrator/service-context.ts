@@ -1,6 +1,6 @@
 // The facts for the orchestrator's decisions: one service, the specs and nodes of its tasks, and the time.
 
-import { millis, type WallTime, wallTime } from "../../base/index.js";
+import { getOrInsert, millis, type WallTime, wallTime } from "../../base/index.js";
 import {
   type Network,
   type Node,
@@ -155,13 +155,19 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
   const { nowMs, newId, waitLeftMs, ageMs = (_task, atMs) => Math.max(0, nowMs - atMs) } = inputs;
   const nodes = view.table("node");
   let constraints: readonly Constraint[] | undefined;
+  // Each rule for a slot asks again. A context lasts for one step, which changes no node and no revision.
+  const [knownNodes, knownSpecs] = [new Map<string, Node | undefined>(), new Map<string, ServiceSpec>()];
   return {
     service,
     spec,
     now: wallTime(nowMs),
     nowMs,
-    storesOutages: mayWrite(view, "task.outage"),
-    storesLastGood: mayWrite(view, "service.lastGoodRevision"),
+    get storesOutages() {
+      return mayWrite(view, "task.outage");
+    },
+    get storesLastGood() {
+      return mayWrite(view, "service.lastGoodRevision");
+    },
     isDryRun: inputs.isDryRun === true,
     canRun: (revision, slot) => canRun(view, service, revision, slot),
     isLastGood: (task) =>
@@ -173,8 +179,8 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
       return true;
     },
     needsRoomOf: (candidate, old) => needsRoomOf(view, candidate, old),
-    specOfTask: (task) => taskSpecOf(view, task),
-    node: (id) => nodes.get(id),
+    specOfTask: (task) => getOrInsert(knownSpecs, `${task.serviceId}.${task.revision}`, () => taskSpecOf(view, task)),
+    node: (id) => getOrInsert(knownNodes, id, () => nodes.get(id)),
     nodes: () => nodes.all(),
     network: (id) => view.table("network").get(id),
     fits: (node) => {
