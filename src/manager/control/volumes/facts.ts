@@ -122,7 +122,8 @@ export class NodeFacts implements DataFacts {
     for (const id of names) {
       const own = this.#nodesThatMayHave(id);
       const isSilent = answers.some(({ node, unanswered }) => unanswered && own.includes(node.id));
-      const sinceMs = isBindFolder(id) ? mountedSinceMs(this.#view, id) : undefined;
+      // A folder with a home was blank when a task got it, or is pinned. So its files are data, whatever their times.
+      const sinceMs = isBindFolder(id) && !this.hasHome(id) ? mountedSinceMs(this.#view, id) : undefined;
       const hasChanged = (copy: VolumeCopy) =>
         !copy.laid?.isUnchanged && lastChangeMs(copy, askedMs, clock.now()) >= (sinceMs ?? 0);
       this.#written.set(id, copiesIn(answers, id).some(hasChanged) || (isSilent ? undefined : false));
