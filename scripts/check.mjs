@@ -2,11 +2,15 @@
 // code is 0 only when all steps pass. A step that cannot show that it checked anything has failed.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { resolve } from "node:path";
 import process from "node:process";
 import { text } from "node:stream/consumers";
 import { notInstalled } from "./installed.mjs";
 
 await import("esbuild").catch(notInstalled());
+
+// Biome makes a folder in the cache, and the checks change nothing outside the checkout.
+process.env.XDG_CACHE_HOME = resolve(".cache");
 
 const bin = (name) => `node_modules/.bin/${name}`;
 /** Several checkers repeat each other's work, and the tests keep the cores busy anyway. */
