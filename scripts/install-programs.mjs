@@ -1,5 +1,5 @@
 // Installs the missing programs of programs.mjs: Debian's packages with apt-get, and conda-forge's into .cache/programs.
-//   npm run programs [-- --bench --machine]      the flags add the programs of benchmarks and of the emulated machine
+//   npm run programs [-- --apps --bench --machine]      each flag adds a group of programs.mjs
 // Tests start their own servers. So the servers in Debian's packages do not start, now or at the next boot.
 import { spawnSync } from "node:child_process";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
@@ -9,8 +9,8 @@ import { condaFolder, missingPrograms, programs, whichAll } from "./programs.mjs
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 const flags = process.argv.slice(2);
-if (flags.some((flag) => !["--bench", "--machine", "--debian"].includes(flag))) {
-  console.error("usage: npm run programs [-- --bench --machine]");
+if (flags.some((flag) => !["--apps", "--bench", "--machine", "--debian"].includes(flag))) {
+  console.error("usage: npm run programs [-- --apps --bench --machine]");
   process.exit(2);
 }
 const wanted = flags.map((flag) => flag.slice(2));

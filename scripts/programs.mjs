@@ -9,7 +9,8 @@ import process from "node:process";
  * - `debian` names a package, and `units` the servers that this package would start at each boot.
  * - `conda` names a package of conda-forge, and `file` the program in it.
  * - `find` returns the path of a program that PATH does not lead to.
- * - `only` names a group that is installed only on request: `bench` for benchmarks, `machine` for the emulated machine.
+ * - `only` names a group that is installed only on request: `apps` for the tests of real applications, `bench` for
+ *   benchmarks, `machine` for the emulated machine.
  */
 export const programs = {
   actionlint: { conda: "actionlint=1", file: "actionlint" },
@@ -42,6 +43,7 @@ export const programs = {
   getfacl: { debian: "acl" },
   getfattr: { debian: "attr" },
   git: { debian: "git" },
+  gitea: { conda: "gitea=1.25", file: "gitea", only: "apps" },
   haproxy: { debian: "haproxy", units: ["haproxy.service"] },
   htpasswd: { debian: "apache2-utils" },
   ip: { debian: "iproute2" },

@@ -12,6 +12,7 @@ mapfile -t others < <(find test/e2e -name '*.long.test.ts' ! -name machine.long.
 
 step "build" 300 npm run build
 step "fetch Docker Engine 26 and 28" 300 scripts/engines.sh 26 28
+step "install the programs of real applications" 300 npm run programs -- --apps
 step "long tests, 5 minutes of chaos and 100 crashes" 14400 env SKEP_CHAOS_MS=300000 SKEP_CRASH_KILLS=100 \
   npx vitest run --project e2e --project long --project long-alone "${others[@]}" test/e2e/managers/{chaos,crash}.test.ts
 on_engine 26 "main job and networks" 600 test/e2e/{services/main-job,nodes/engine,networks/networks}.test.ts
