@@ -2,8 +2,8 @@
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import net from "node:net";
 import path from "node:path";
+import { freePort } from "../../scripts/free-ports.js";
 
 export interface EtcdTrio {
   /** host:port for clients of the leading member. */
@@ -84,13 +84,4 @@ interface Status {
 async function statusOf({ clientPort }: Member): Promise<Status> {
   const response = await fetch(`http://127.0.0.1:${clientPort}/v3/maintenance/status`, { method: "POST", body: "{}" });
   return (await response.json()) as Status;
-}
-
-async function freePort(): Promise<number> {
-  const server = net.createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as net.AddressInfo;
-  server.close();
-  await once(server, "close");
-  return port;
 }

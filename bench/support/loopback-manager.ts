@@ -3,8 +3,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, openSync, readFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join, resolve } from "node:path";
+import { freePort } from "../../scripts/free-ports.js";
 import { skepProgram } from "../../test/e2e/support/daemon.js";
 import { eventually } from "../../test/e2e/support/eventually.js";
 import { DockerHttp } from "../../test/e2e/support/http.js";
@@ -120,14 +120,6 @@ export class LoopbackManager {
     this.#process.kill("SIGTERM");
     await exited;
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const bound = server.address();
-  server.close();
-  return bound !== null && typeof bound === "object" ? bound.port : 0;
 }
 
 /**

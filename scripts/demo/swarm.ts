@@ -1,10 +1,10 @@
 // All hosts of the demo, managers and workers. They share one Docker Engine, or each has an embedded one.
 
 import { mkdtemp, readdir, rm } from "node:fs/promises";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { freePorts } from "../free-ports.js";
 import { containersOf, type DemoContainer, removeAll } from "./containers.js";
 import type { DemoEngine } from "./engine.js";
 import { Host, type HostOptions } from "./host.js";
@@ -161,23 +161,4 @@ async function swarmOf({ socket }: Host): Promise<SwarmInfo> {
 interface ListedNode {
   readonly ID: string;
   readonly ManagerStatus?: { readonly Leader?: boolean };
-}
-
-/** Ports that were free a moment ago. */
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = await Promise.all(Array.from({ length: count }, listening));
-  const ports = servers.map((server) => {
-    const address = server.address();
-    return typeof address === "object" && address !== null ? address.port : 0;
-  });
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return ports;
-}
-
-function listening(): Promise<ReturnType<typeof createServer>> {
-  return new Promise((done, fail) => {
-    const server = createServer();
-    server.once("error", fail);
-    server.listen(0, "127.0.0.1", () => done(server));
-  });
 }

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { freePort } from "../../scripts/free-ports.js";
 import { systemClock } from "../../src/base/host/index.js";
 import { Client } from "../../src/cli/client.js";
 import { realWorld } from "../../src/cli/host/world.js";
@@ -20,7 +21,7 @@ import { onlyHolderError } from "../../src/manager/control/images.js";
 import type { ImageIntake } from "../../src/model/index.js";
 import { askForImage } from "../../src/rpc/index.js";
 import type { View } from "../../src/store/index.js";
-import { freePort, LocalNodes, type TestNode } from "../support/local-nodes.js";
+import { LocalNodes, type TestNode } from "../support/local-nodes.js";
 import { configOf, digestOf, engineWith } from "../support/saved-images.js";
 
 const { signal } = new AbortController();

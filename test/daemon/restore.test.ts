@@ -5,6 +5,7 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { freePort } from "../../scripts/free-ports.js";
 import type { InitOptions, RestoreOptions } from "../../src/api/index.js";
 import { openDisk, systemClock, systemRandom } from "../../src/base/host/index.js";
 import { silentLog, silentMetrics } from "../../src/base/index.js";
@@ -158,13 +159,6 @@ describe("a restore that fails", () => {
     expect(daemon.node.state()).toMatchObject({ local: "active", nodeId });
   });
 });
-
-async function freePort(): Promise<number> {
-  const server = await listening(0);
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return typeof address === "object" && address ? address.port : 0;
-}
 
 function listening(port: number): Promise<Server> {
   const server = createServer();

@@ -1,9 +1,9 @@
 // Whole nodes in this process. Each has its own folder, port and API socket, and they call each other.
 
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePort } from "../../scripts/free-ports.js";
 import { type ApiServer, createApiServer } from "../../src/api/host/index.js";
 import type { Api, InitOptions, JoinOptions } from "../../src/api/index.js";
 import { openDisk, systemClock, systemRandom } from "../../src/base/host/index.js";
@@ -162,15 +162,4 @@ export class TestNode {
     await this.#api.close();
     await this.#state.close();
   }
-}
-
-export function freePort(): Promise<number> {
-  const server = createServer();
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(0, "127.0.0.1", () => {
-      const address = server.address();
-      server.close(() => resolve(typeof address === "object" && address ? address.port : 0));
-    });
-  });
 }

@@ -17,10 +17,9 @@ export default function setUp(root?: TestProject): (() => void) | undefined {
   const hosts = realHosts();
   if (!hosts.ok) lines.push(`SKIPPED: the tests on real hosts (${hosts.why}). They need root on Linux.`);
   if (lines.length === 0) return undefined;
-  // The run ends now, not after an hour.
-  if (process.env["SKEP_REAL_HOSTS"] === "required")
-    throw new Error(`SKEP_REAL_HOSTS=required needs ${missing.join(", ")}. Run: ${installCommand}`);
   const say = (): void => console.warn(`\n${lines.join("\n")}\n`);
   say();
+  // The run ends now, not after an hour.
+  if (process.env["SKEP_REAL_HOSTS"] === "required") throw new Error("SKEP_REAL_HOSTS=required allows no skipped test");
   return say;
 }

@@ -1,10 +1,10 @@
 // Installs Skep as the manual says, outside of the checkout. Checks the package's contents, and runs a service with it.
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { freePort } from "../../../scripts/free-ports.js";
 import { needs } from "../../support/programs.js";
 import { Installation, InstalledDaemon, installMs } from "../support/installed.js";
 import { run } from "../support/process.js";
@@ -147,16 +147,4 @@ function filesBelow(root: string): readonly string[] {
   const entries = readdirSync(root, { recursive: true, withFileTypes: true });
   const files = entries.filter((entry) => entry.isFile());
   return files.map(({ parentPath, name }) => relative(root, join(parentPath, name))).sort();
-}
-
-/** A port that was free a moment ago. A swarm must tell its port to the others before it listens there. */
-function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once("error", reject);
-    server.listen(0, "127.0.0.1", () => {
-      const { port } = server.address() as AddressInfo;
-      server.close(() => resolve(port));
-    });
-  });
 }

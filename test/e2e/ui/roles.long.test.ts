@@ -3,11 +3,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../../scripts/free-ports.js";
 import { needs } from "../../support/programs.js";
 import { newPage, startBrowser, startUiWith } from "../support/browser.js";
 import { skepProgram } from "../support/daemon.js";
@@ -116,10 +116,7 @@ async function startSwarm(): Promise<void> {
   const flags = ["--data-dir", join(folder, "data"), "--host", socket(), "--engine", "embedded:", "--name", "local"];
   daemon = spawn(process.execPath, [...skepProgram.slice(1), "daemon", ...flags], { stdio: "ignore" });
   await eventually(() => skep("info"), { what: "the daemon answers", withinMs });
-  const probe = createServer().listen(0, "127.0.0.1");
-  await once(probe, "listening");
-  const address = `127.0.0.1:${(probe.address() as AddressInfo).port}`;
-  await once(probe.close(), "close");
+  const address = `127.0.0.1:${await freePort()}`;
   await skep(`swarm init --listen-addr ${address} --advertise-addr ${address}`);
 }
 

@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { freePorts } from "../../../../scripts/free-ports.js";
 import { systemClock } from "../../../../src/base/host/index.js";
 import { renewalIdOf } from "../../../../src/base/index.js";
 import { Cluster, Payload } from "../../../../src/gen/skep/v1/objects.js";
@@ -20,7 +21,7 @@ import { json, problem, StrictAuthority, type StrictOptions } from "../../../sup
 import { aCluster, aService, memoryStore, putService } from "../../../support/memory.js";
 import { needs, programPath } from "../../../support/programs.js";
 import { opensslCertificate, serverCertificate } from "../../../support/roots.js";
-import { freePorts, listen, never } from "../../../worker/sites/host/support.js";
+import { listen, never } from "../../../worker/sites/host/support.js";
 
 const hmacKey = randomBytes(32).toString("base64url");
 const shop = "shop.test";

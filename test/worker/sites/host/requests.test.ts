@@ -5,11 +5,12 @@ import { connect, createServer } from "node:http2";
 import type { Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { freePorts } from "../../../../scripts/free-ports.js";
 import { findProgram, programFolders } from "../../../../src/worker/sites/host/program.js";
 import { summed } from "../../../../src/worker/sites/requests.js";
 import { needs } from "../../../support/programs.js";
 import { route, site } from "../support.js";
-import { type Answer, freePorts, listen, never, startProxy, startTask } from "./support.js";
+import { type Answer, listen, never, startProxy, startTask } from "./support.js";
 
 const seen = ({ headers }: Answer) => JSON.parse(String(headers["seen"])) as Record<string, string>;
 const outcome = ({ status, body, headers }: Answer) => (status === 200 ? body : (headers.location ?? status));

@@ -6,11 +6,12 @@ import { connect } from "node:http2";
 import { buffer } from "node:stream/consumers";
 import { constants, createGunzip, gunzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
+import { freePorts } from "../../../../scripts/free-ports.js";
 import { parseAccessLine } from "../../../../src/model/index.js";
 import type { Proxy } from "../../../../src/worker/sites/proxy.js";
 import { needs } from "../../../support/programs.js";
 import { login, route, rulesOf, site, users } from "../support.js";
-import { freePorts, never, startProxy, startTask } from "./support.js";
+import { never, startProxy, startTask } from "./support.js";
 
 const hostile = String.raw`%[env(PATH)] %ci $PATH "a" 'b' \r\n # if { x }`;
 
