@@ -12,6 +12,7 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 import { Database, type Members, until } from "../support/postgres/database.js";
 import { boot, type Fault, faults, thaw, thawBesideFreeLock } from "../support/postgres/faults.js";
 import { longestPauseMs, rivalRows } from "../support/postgres/rows.js";
+import { problemsOn, quietDeploy } from "../support/quiet-deploy.js";
 import { join } from "../support/swarm.js";
 
 const timeout = 1_200_000;
@@ -89,7 +90,8 @@ onRealHosts(
     test("the guide's example prints what it shows, and another stack connects", async () => {
       const mask = (line: string) => line.replace(/\bh\d\b/g, "NODE");
       for (const { command, shown } of exampleOf("postgres").steps) {
-        const output = await database.type(command);
+        const run = async () => ({ code: 0, stdout: await database.type(command), stderr: "" });
+        const { stdout: output } = await quietDeploy(problemsOn(database.manager), run);
         expect(missingLines(shown, output, mask), output).toEqual([]);
       }
       await database.startWriters(blockOf("Connect", "yaml"));
