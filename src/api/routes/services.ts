@@ -16,7 +16,7 @@ import {
   heldSpecOf,
   lockedStackWarning,
   previousSpecOf,
-  protectionWarnings,
+  routeWarnings,
   specOf,
   type UpdateOptions,
   unnamedLosses,
@@ -111,7 +111,7 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
     scheduled,
     lostDefaultsWarning(request, spec),
     ...removed,
-    ...(service ? protectionWarnings(control.view, service, undefined) : []),
+    ...(service ? routeWarnings(control.view, service, undefined) : []),
     ...(await boundFolderWarnings(call, spec)),
   );
   return jsonText(JSON.stringify({ ID: id, Warnings }), 201);
@@ -189,7 +189,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     lockedStackWarning(control.view, stackOf(stored), query.get("lock")),
     lostDefaultsWarning(request, spec, stored),
     ...folders,
-    ...(now ? protectionWarnings(control.view, now, stored) : []),
+    ...(now ? routeWarnings(control.view, now, stored) : []),
   );
   return jsonText(JSON.stringify({ Warnings }));
 }

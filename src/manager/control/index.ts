@@ -63,8 +63,8 @@ export { holderText, lockedStackWarning, underLock } from "./releases/releases.j
 export { Stack } from "./releases/stack.js";
 export { previousSpecOf } from "./revisions.js";
 export type { ServiceRequest, StackRequest } from "./services.js";
+export { plannedRouteWarnings, routeWarnings } from "./sites/protection.js";
 export { ProtectionFiller } from "./sites/protection-filler.js";
-export { openingWarnings, protectionWarnings } from "./sites/protection-warnings.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
 export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireStorableSpec } from "./storable.js";

@@ -25,8 +25,7 @@ import { checkPayloadsExist } from "./payloads/users.js";
 import { removeService } from "./remove.js";
 import { restartService } from "./restart.js";
 import { putRevision } from "./revisions.js";
-import { protectRoutes } from "./sites/protection.js";
-import { keepLabelProtection } from "./sites/protection-by-labels.js";
+import { recordRoutes } from "./sites/protection.js";
 import { withCheckedEndpoint } from "./sites/sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import { type DataVerdict, judgeMounts } from "./volumes/judge.js";
@@ -209,8 +208,7 @@ export function createService(
     withTaskSocket(tx, withNetworkIds(tx, withStoredImage(tx, withStoredPin(tx, asked)))),
     millis(now),
   );
-  if (isRollback) keepLabelProtection(tx, { serviceId: id, after: spec });
-  else protectRoutes(tx, { serviceId: id, after: spec, deploySince });
+  recordRoutes(tx, { serviceId: id, after: spec, deploySince, isRollback: isRollback === true });
   // Docker's tasks may have written at any time.
   recordFolders(tx, { after: spec, searched: data?.searched }, running ? 0 : millis(now));
   putRevision(tx, id, 1, spec);

@@ -35,8 +35,7 @@ import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
-import { protectRoutes } from "./sites/protection.js";
-import { keepLabelProtection } from "./sites/protection-by-labels.js";
+import { recordRoutes } from "./sites/protection.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
 import { checkVersion } from "./version.js";
 import { type DataVerdict, judgeMounts } from "./volumes/judge.js";
@@ -84,7 +83,7 @@ export function updateService(
   const spec = withCheckedEndpoint(tx, id, completed, options.nowMs, current);
   // A service is sent once in a deploy.
   const deploySince = service.specVersion > (options.deploySince ?? 0) ? undefined : options.deploySince;
-  protectRoutes(tx, { serviceId: id, before: current, after: spec, deploySince });
+  recordRoutes(tx, { serviceId: id, before: current, after: spec, deploySince });
   recordFolders(tx, { before: current, after: spec, searched: options.data?.searched }, options.nowMs);
   // Docker's `stack deploy` consists of updates, and a deploy starts a stopped stack.
   const started = withoutStop(
@@ -153,7 +152,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkNetworksExist(tx, spec);
   acceptFindings(judgeMounts(tx, spec, specOf(tx, service)));
   checkEndpoint(tx, service.id, spec);
-  keepLabelProtection(tx, { serviceId: service.id, before: specOf(tx, service), after: spec });
+  recordRoutes(tx, { serviceId: service.id, before: specOf(tx, service), after: spec, isRollback: true });
   recordFolders(tx, { before: specOf(tx, service), after: spec }, millis(now));
   keepUnnamedVolumes(tx, service.id, spec);
   const returned = withLastGood(tx, service, {

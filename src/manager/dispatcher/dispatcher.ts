@@ -31,7 +31,7 @@ import { findNodesToOrphan, orphanBatch } from "./orphans.js";
 import { revisionToPull } from "./pre-pulls.js";
 import { heartbeatPeriodMs, reconnectSpreadMs, SessionStates } from "./session-state.js";
 import { Sessions } from "./sessions.js";
-import { SiteFeed } from "./sites/feed.js";
+import { SiteFeed, siteTables } from "./sites/feed.js";
 import { StatusReports } from "./status-reports.js";
 import { assignmentVersion, isAssigned } from "./task-assignment.js";
 import { VolumeRequests } from "./volumes.js";
@@ -146,11 +146,7 @@ export class Dispatcher {
         "address",
         "attachment",
         "volume",
-        "secret",
-        "config",
-        "certificate",
-        "acmeAccount",
-        "protection",
+        ...siteTables,
       ] satisfies TableName[],
       wakeup: this.#wakeup,
       rebuild: () => this.#rebuild(),

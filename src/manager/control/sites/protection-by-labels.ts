@@ -42,7 +42,7 @@ export interface LabelChange {
   readonly deploySince?: number | undefined;
 }
 
-type SpecChange = Omit<LabelChange, "after"> & { readonly after?: ServiceSpec };
+export type SpecChange = Omit<LabelChange, "after"> & { readonly after?: ServiceSpec };
 
 /** Handles a user's create or update. */
 export function protectByLabels(tx: Transaction, change: LabelChange): void {

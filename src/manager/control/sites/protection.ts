@@ -1,13 +1,15 @@
-// Writes the rows of protected routes. Only the labels in a user's create or update do that, so no rollback and no
-// removal opens a route.
+// Writes the rows of protected routes, and tells the user what changed. Only the labels in a user's create or update
+// write a row, so no rollback and no removal opens a route.
 
 import { rpcError } from "../../../base/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
 import { Protection, type RouteGuard } from "../../../gen/skep/v1/protection.js";
 import { PortProtocol, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   deepEqual,
   inheritedRows,
   openPortFault,
+  type Protections,
   protects,
   reaches,
   routeKey,
@@ -20,15 +22,37 @@ import {
   stackOf,
   withoutRow,
 } from "../../../model/index.js";
-import { claimFor, isProtectedByLabels, opening, sitesOf, specOf, type Transaction } from "../../../store/index.js";
-import { forgottenLabelError, isOfDeploy, type LabelChange, protectByLabels } from "./protection-by-labels.js";
+import {
+  claimFor,
+  heldSpecOf,
+  isProtectedByLabels,
+  opening,
+  protectionsOf,
+  sitesOf,
+  specOf,
+  type Transaction,
+  type View,
+} from "../../../store/index.js";
+import {
+  forgottenLabelError,
+  isOfDeploy,
+  keepLabelProtection,
+  type LabelChange,
+  protectByLabels,
+  type SpecChange,
+} from "./protection-by-labels.js";
 
 /** @limit Sites: routes with a password, an address list, an exemption from them, or the maintenance page */
 const rowsMax = 10_000;
 
-/** Refuses a spec that only leaves a guard out, and gives its routes the guards that it names. */
-export function protectRoutes(tx: Transaction, change: LabelChange): void {
-  const { before, after } = change;
+/**
+ * Records what a create, update, rollback or removal does to a service's routes. It refuses a user's spec that only leaves
+ * a guard out, and gives its routes the guards that it names.
+ */
+export function recordRoutes(tx: Transaction, { isRollback, ...asked }: SpecChange & { isRollback?: boolean }): void {
+  const { before, after } = asked;
+  if (isRollback || after === undefined) return keepLabelProtection(tx, asked);
+  const change = { ...asked, after };
   if (isProtectedByLabels(tx)) return protectByLabels(tx, change);
   if (after.sites === undefined) return;
   for (const guard of siteGuards) {
@@ -139,3 +163,58 @@ function publishes(spec: ServiceSpec | undefined, { port }: SiteClaim): boolean 
 const nameOf = (spec: ServiceSpec): string => spec.annotations?.name ?? "";
 
 const sitesIn = (tx: Transaction) => new Map(sitesOf(tx).map((site) => [site.name, site]));
+
+const warningsMax = 10;
+
+/**
+ * Says what a change means for the routes whose services have no label for a guard. `view` has the change. `before`: the
+ * service's spec with the labels that held before it.
+ */
+export function routeWarnings(view: View, service: Service, before: ServiceSpec | undefined): readonly string[] {
+  const spec = heldSpecOf(view, service);
+  const had = new Set(routesOf(before).map(routeKey));
+  const gained = routesOf(spec).filter((route) => !had.has(routeKey(route)));
+  const isAdded = ({ valueIn }: SiteGuard): boolean => !!valueIn(spec) && !(before && valueIn(before));
+  if (spec.sites === undefined || (gained.length === 0 && !siteGuards.some(isAdded))) return [];
+  const rows = protectionsOf(view);
+  const warnings = siteGuards.flatMap((guard) => {
+    if (guard.valueIn(spec) === undefined)
+      return gained.flatMap((route) => warningOf(rows, guard, route, service.name));
+    const added = new Set((isAdded(guard) ? routesOf(spec) : gained).map(routeKey));
+    return [...view.table("service").all()].flatMap((other) =>
+      guard.valueIn(specOf(view, other)) === undefined
+        ? routesOf(specOf(view, other)).flatMap((route) => warningOf(rows, guard, route, other.name, added))
+        : [],
+    );
+  });
+  return warnings.slice(0, warningsMax);
+}
+
+/** With `added`, it warns only of an open route below one of these routes. */
+function warningOf(
+  rows: Protections,
+  guard: SiteGuard,
+  route: SiteAddress,
+  service: string,
+  added?: ReadonlySet<string>,
+) {
+  const [key, { noun, label, open }] = [routeKey(route), guard];
+  const own = rows.get(key)?.[guard.key];
+  const wider = inheritedRows(withoutRow(rows, route), guard, route).find(({ id }) => added?.has(id) ?? true);
+  if (wider === undefined || (own ? !own.isOpen : added)) return [];
+  return own
+    ? `${key} stays open, although ${wider.id} is protected. To protect it too, set ${label.name} on ${service}.`
+    : `${key} gets the ${noun} of ${wider.id}. To open it, set ${label.name}=${open} on ${service}.`;
+}
+
+/** A plan also warns of a label that opens a route. */
+export function plannedRouteWarnings(
+  draft: View,
+  service: Service,
+  before: ServiceSpec | undefined,
+): readonly string[] {
+  const after = heldSpecOf(draft, service);
+  const lost = before?.sites && after.sites && siteGuards.find(({ valueIn }) => valueIn(before) && !valueIn(after));
+  const opened = lost ? [`This opens the site to the visitors that ${lost.label.name} keeps out now.`] : [];
+  return [...opened, ...routeWarnings(draft, service, before)];
+}

@@ -26,7 +26,8 @@ import { emptyConfig, type ProxyConfig, proxyConfigOf } from "./proxy-config.js"
 import { SiteRequestCounts } from "./requests.js";
 import type { SiteSet } from "./site-set.js";
 
-const contentTables: readonly TableName[] = ["secret", "config", "certificate", "acmeAccount", "protection"];
+/** A change of any of their rows can change the sites. */
+export const siteTables: readonly TableName[] = ["secret", "config", "certificate", "acmeAccount", "protection"];
 const closedText = "the site is closed there, because its rules need Skep 0.5: upgrade that node";
 
 export class SiteFeed implements ProxyFacts {
@@ -45,7 +46,7 @@ export class SiteFeed implements ProxyFacts {
 
   /** Sees each commit before `note` does. Otherwise a writer that asks at once would take old confirmations for new. */
   follow(store: Store, signal: AbortSignal): void {
-    this.#unnoted = store.watch({ tables: ["service", "cluster", ...contentTables] }, signal);
+    this.#unnoted = store.watch({ tables: ["service", "cluster", ...siteTables] }, signal);
   }
 
   /** The sites for one node. A node without a proxy gets nothing, and so no key. */
@@ -143,7 +144,7 @@ export class SiteFeed implements ProxyFacts {
       const { row, previous } = change;
       return !deepEqual(row?.spec, previous?.spec) || row?.isFillingProtection !== previous?.isFillingProtection;
     }
-    return contentTables.includes(change.table);
+    return siteTables.includes(change.table);
   }
 
   #serviceChanged(row: Service | undefined, previous: Service | undefined): boolean {
