@@ -13,6 +13,7 @@ async function firstFault(seed: number, bugs?: PlantedBugs): Promise<string | un
   const steps: string[] = [];
   let app: App = { image: pick("blog:1", "blog:1", "filled:1") };
   let [written, hasWritten] = [[] as readonly string[], false];
+  let wasFilled = false;
   await deploy(app);
   for (let step = 0; step < 8; step++) {
     if (seed % 4 !== 0 && pick(true, true, false) && (await write(`file${step}`, { service: current() })))
@@ -31,8 +32,9 @@ async function firstFault(seed: number, bugs?: PlantedBugs): Promise<string | un
     await cluster.advance(30_000);
     const hasSaid = /files that it wrote at \/www\b|WARNING: .*volume blog_site/.test(out);
     const hasFailed = exit !== 0 && !/no earlier release|no release/.test(out);
-    // In a named volume, the files that came from the image count as data.
-    const isOfNamed = out.includes("has its data in blog_site");
+    // The files with which an image has filled a named volume count as data.
+    const isOfNamed = wasFilled && out.includes("has its data in blog_site");
+    wasFilled ||= seen(current()).length > 0;
     if (!hasWritten && !isOfNamed && (hasSaid || hasFailed))
       return `a warning or a failure without a write\n${steps.join("\n")}\n${out}`;
     const lost = written.filter((file) => !seen(current()).includes(file));
@@ -54,6 +56,7 @@ test.for(seeds)(
 test.for([
   [{ mergesNothing: true }, "is gone", 1],
   [{ imageFilesLookNew: true }, "without a write", 4],
+  [{ emptyVolumesLookFull: true }, "blog_site", 4],
 ] as const)("the property finds the planted bug %o", async ([bugs, text, step]) => {
   let fault: string | undefined;
   for (let seed = step; seed <= 40 && fault === undefined; seed += step) fault = await firstFault(seed, bugs);

@@ -13,6 +13,8 @@ export interface PlantedBugs {
   readonly mergesNothing?: boolean;
   /** The files of an image look as if a task had written them. */
   readonly imageFilesLookNew?: boolean;
+  /** An empty named volume looks as if it had a file. */
+  readonly emptyVolumesLookFull?: boolean;
 }
 
 export async function addImageVolumes(cluster: SimCluster, images: Images, bugs: PlantedBugs = {}) {
@@ -104,6 +106,8 @@ function addToHost(
   host.files = {
     look: async (path) => ({ isEmpty: folderAt(path).size === 0, isShared: false }),
     async measure(path) {
+      if (bugs.emptyVolumesLookFull && path.includes("blog_site"))
+        return { bytes: 1, files: 1, lastWrite: wallTime(0), lastChange: wallTime(0), isPartial: false };
       const { size } = folderAt(path);
       const last = size > 0 ? wallTime(Math.max(...folderAt(path).values())) : undefined;
       return { bytes: size, files: size, lastWrite: last, lastChange: last, isPartial: false };

@@ -182,6 +182,15 @@ describe("findings", () => {
     expect((await skep("service rollback db")).err).toContain("db gets the volume data in place of the volume dta.");
   });
 
+  test("a deploy names written data that it drops, also if the mount was read-only in between", async () => {
+    const { deploy, taskWrites } = await startServer();
+    await deploy("/1", [service("db", "a", "data:/d")]);
+    await taskWrites("shop_db", "/d");
+    expect(await deploy("/1", [service("db", "a", "data:/d:ro")])).toMatchObject(quiet);
+    const { err } = await deploy("/1", [service("db", "a", "cache:/c")]);
+    expect(err).toContain("shop_db no longer mounts the volume shop_data");
+  });
+
   test("a new name without --prune warns of two writers", async () => {
     const { deploy, run, taskWrites } = await startServer();
     await deploy("/1", [service("db", "a", "data:/d")]);

@@ -55,6 +55,7 @@ export function judgeDataChange(view: View, change: DataChange, facts: NodeFacts
   const left = judgeLeftData({ ...kept, before: before.map((spec) => withKeptMounts(spec, [])) }, removed, facts);
   return [
     ...left,
+    ...readOnlyLeft(view, change, facts),
     ...after.flatMap((spec) => judgeMounts(view, spec, earlierOf(spec), facts)),
     ...unnamedLeft(view, kept),
     ...secondWriters(change, added, facts),
@@ -70,7 +71,7 @@ export function changeOfService(
   before: ServiceSpec | undefined,
   isRollback = false,
 ): DataChange {
-  const stack = before && writtenDataOf(before).length > 0 ? stackOf(spec) : undefined;
+  const stack = before && dataUsesOf(before).length > 0 ? stackOf(spec) : undefined;
   const others = stack === undefined ? [] : [...view.table("service").all()].map((service) => specOf(view, service));
   const staying = others.filter((each) => stackOf(each) === stack && nameOf(each) !== nameOf(spec));
   return { cause: isRollback ? "return" : "update", before: before ? [before] : [], after: [spec], staying };
@@ -151,6 +152,19 @@ export function onlyReads(view: View, before: ServiceSpec, after: ServiceSpec, f
     .concat(old)
     .map(({ id }) => mountedSinceMs(view, id) === undefined || facts.isOnlyRead(id))
     .includes(false);
+}
+
+/** A service leaves data that it wrote before the mount became read-only. */
+function readOnlyLeft(view: View, { before, after, staying }: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
+  const isSeen = (id: string) => [...after, ...staying].some((spec) => dataUsesOf(spec).some((use) => use.id === id));
+  return before.flatMap((spec) =>
+    dataUsesOf(spec).flatMap(({ id, kind, mount }) => {
+      const [service, row] = [nameOf(spec), view.table("volume").get(id)];
+      if (kind === "data" || mount.files || !row?.home || row.service !== service || isSeen(id)) return [];
+      const text = `${service} no longer mounts the ${dataName(id)}. Its files stay on their node`;
+      return facts.isWritten(id) ? { service, text } : [];
+    }),
+  );
 }
 
 /** Only the stored spec tells whether an update replaces a task. So its plan and its answer have those findings. */
