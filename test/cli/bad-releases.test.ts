@@ -225,6 +225,36 @@ describe("after an automatic rollback", () => {
     },
   );
 
+  test("a deploy of the earlier file ends the problem, and is no change of that service", async () => {
+    const { skep, deploy } = await start();
+    const web = (keys: string) => [
+      `web: { image: a, deploy: { update_config: { failure_action: rollback } }, ${keys} }`,
+    ];
+    await deploy(web(""));
+    expect(await deploy(web(crashInFile))).toMatchObject({ exit: 1 });
+    const lists = [
+      "stack ps -q shop",
+      "stack history --format {{.Result}} shop",
+      "service history --format {{.Rev}} shop_web",
+    ];
+    const state = async () => {
+      const outputs = [];
+      for (const line of lists) outputs.push(await skep(line));
+      return outputs.map(({ exit, out }) => ({ exit, out }));
+    };
+    const before = await state();
+    expect(before.map(({ exit }) => exit)).toEqual([0, 0, 0]);
+    expect((await skep("top")).out).toContain("failed and was rolled back");
+    expect(await deploy(web(""))).toMatchObject({ exit: 0, err: "" });
+    expect((await skep("top")).out).toContain("All is well");
+    expect(await state()).toEqual(before);
+
+    await deploy(web(crashInFile));
+    expect(await deploy([...web(""), "cache: { image: a }"])).toMatchObject({ exit: 0, err: "" });
+    expect((await skep("top")).out).toContain("All is well");
+    expect((await skep("stack history --format {{.Result}} shop")).out).toMatch(/^converged\n/);
+  });
+
   test("--fail-on-rollback refuses --detach, and changes nothing", async () => {
     const { cluster, skep } = await start();
     await skep(`${good} a`);

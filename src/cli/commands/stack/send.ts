@@ -33,6 +33,7 @@ export async function sendService(
   if (present && action === "keep") {
     const state = change.unchecked ? "is unchanged, and its image was not checked" : "is up to date";
     world.stdout.write(`Service ${name} ${state}\n`);
+    await acceptRollback(present, client);
     return present.ID;
   }
   if (present && action === "update") {
@@ -51,6 +52,19 @@ export async function sendService(
   );
   warn(answer);
   return answer.ID;
+}
+
+/**
+ * Ends the problem of a rolled back update, because the file now asks for the spec that runs. An update to the same spec
+ * does that, and replaces no task.
+ */
+async function acceptRollback({ ID, Spec, Version, UpdateStatus }: Service, client: Client): Promise<void> {
+  if (UpdateStatus?.State !== "rollback_completed") return;
+  const request = { body: Spec, query: { version: Version.Index } };
+  await client.post(`${wholeSpecPrefix}/services/${ID}/update`, request).catch((error: unknown) => {
+    // Somebody has changed the service meanwhile.
+    if (!hasCode(error, "stale-version")) throw error;
+  });
 }
 
 /** A running update changes the version of its service. */

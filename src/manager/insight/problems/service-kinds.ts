@@ -200,7 +200,7 @@ export const serviceKinds = {
     },
   },
   "update-rolled-back": {
-    about: "An update has failed, and the service went back to its previous spec. The next update ends this.",
+    about: "An update has failed, and the service went back to its previous spec. The next update or deploy ends this.",
     find({ service: { name, updateStatus: update, rolledBack } }) {
       const isBack = update?.state === UpdateState.ROLLBACK_STARTED || update?.state === UpdateState.ROLLBACK_COMPLETED;
       if (!isBack || !rolledBack?.isAutomatic) return undefined;
