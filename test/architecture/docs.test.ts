@@ -7,7 +7,8 @@ import { describe, expect, test } from "vitest";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const besideTests = ["test/api/garbage/garbage.md", "test/raft/raft-bugs.md", "test/scenarios/service-create.md"];
-const pages = ["README.md", "CONTRIBUTING.md", ...besideTests, ...below("docs").filter((path) => path.endsWith(".md"))];
+const manual = ["docs", "examples"].flatMap(below).filter((path) => path.endsWith(".md"));
+const pages = ["README.md", "CONTRIBUTING.md", ...besideTests, ...manual];
 
 test("each rule that code or docs cite is stated once, in a comment beside a test", () => {
   const code = [...below("src"), ...below("test")].filter((path) => path.endsWith(".ts")).map(read);
