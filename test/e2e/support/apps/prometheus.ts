@@ -1,0 +1,22 @@
+// Debian's Prometheus, laid out like the official image.
+
+import { programPath } from "../../../support/programs.js";
+import { type Image, layBusybox, layProgram } from "../images.js";
+import { layFile, layFolders } from "./files.js";
+
+export const prometheusImage: Image = {
+  name: "prom/prometheus:v3.5.0",
+  changes: [
+    'ENTRYPOINT ["/bin/prometheus"]',
+    'CMD ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]',
+    ...["USER nobody", "WORKDIR /prometheus", "VOLUME /prometheus", "EXPOSE 9090"],
+  ],
+  recipe: "apps-prometheus-1",
+  keepsOwners: true,
+  async fill(root) {
+    await layBusybox(root);
+    await layProgram(root, programPath("prometheus"), "bin/prometheus");
+    layFile(root, "etc/prometheus/prometheus.yml", "scrape_configs: []\n");
+    layFolders(root, 65_534, ["prometheus"]);
+  },
+};
