@@ -56,6 +56,8 @@ export {
   conflictingPortIn,
   lostAddressOf,
   lostAddressText,
+  lostPathWarning,
+  lostPeersOf,
   networkWarnings,
   noKernelText,
   notProbedText,

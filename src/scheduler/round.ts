@@ -85,9 +85,14 @@ export class Round {
     else if (group.tasks.size > 0) pending.wake(group);
   }
 
-  #place(group: Group, taskIds: readonly string[], nowMs: number): readonly Placement[] {
+  /** Tries the nodes in `among` first. */
+  #place(
+    group: Group,
+    taskIds: readonly string[],
+    nowMs: number,
+    among = this.#cluster.preferredNodes(taskIds[0] ?? ""),
+  ): readonly Placement[] {
     const { nodes } = this.#cluster;
-    const among = this.#cluster.preferredNodes(taskIds[0] ?? "");
     const placements = among ? [...place(nodes, { ...group, among }, taskIds, nowMs)] : [];
     if (placements.length < taskIds.length)
       placements.push(...place(nodes, group, taskIds.slice(placements.length), nowMs));
@@ -112,14 +117,21 @@ export class Round {
     return placed;
   }
 
-  /** Places the tasks one by one whose rules must not count the task that they replace. Returns how many. */
+  /**
+   * Places the tasks one by one whose rules must not count the task that they replace, or that must stay within the reach
+   * of its visitors. Returns how many.
+   */
   #placeReplacements(group: PendingGroup, nowMs: number): number {
-    if (group.needs.affinity === undefined) return 0;
+    const { nodes } = this.#cluster;
+    const isCut = group.replaces !== undefined && group.needs.overlayMtu > 0 && !nodes.lostPaths.isEmpty;
+    if (group.needs.affinity === undefined && !isCut) return 0;
     let placed = 0;
-    for (const taskId of [...(group.replaces?.keys() ?? [])]) {
+    for (const [taskId, replacedId] of [...(group.replaces ?? [])]) {
       if (placed >= turnMax) break;
       const own = this.#groupOfTask(group, taskId);
-      const [placement] = own === group ? [] : this.#place(own, [taskId], nowMs);
+      const oldNode = isCut ? nodes.get(this.#view.table("task").get(replacedId)?.nodeId ?? "") : undefined;
+      const heirs = oldNode?.isReady ? nodes.lostPaths.heirsOf(oldNode) : undefined;
+      const [placement] = own === group && !heirs ? [] : this.#place(own, [taskId], nowMs, heirs);
       if (placement === undefined) continue;
       this.#assign(placement, group);
       placed += 1;

@@ -27,6 +27,15 @@ export function conflictingPortIn(warning: string): string | undefined {
   return warning === portConflictWarning(port, address) ? port : undefined;
 }
 
+export function lostPathWarning(address: string, udpPort: number): string {
+  return `all packets to ${address} are lost: check that UDP port ${udpPort} is open in both directions`;
+}
+
+/** The data-path addresses in the node's `lostPathWarning`s. */
+export function lostPeersOf(node: Node): readonly string[] {
+  return networkWarnings(node).flatMap((warning) => /^all packets to (\S+) are lost:/.exec(warning)?.[1] ?? []);
+}
+
 /** A node's report that its host lacks its address. The address follows this text. */
 export const lostAddressText = "no network device has the data-path address ";
 

@@ -3,6 +3,7 @@
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { Census, type CensusSource } from "../affinity/census.js";
 import { Failures } from "./failures.js";
+import { LostPaths } from "./lost-paths.js";
 import { NodeInfo, type Occupant } from "./node-info.js";
 
 export class NodeSet {
@@ -13,6 +14,7 @@ export class NodeSet {
   readonly #holders = new Map<string, Set<NodeInfo>>();
   /** The node of each task. */
   readonly #nodeByTask = new Map<string, NodeInfo>();
+  #lostPaths: LostPaths | undefined;
 
   constructor(homes: CensusSource["homes"] = () => []) {
     const tasks = (id: string) => Array.from(this.holders(id) ?? [], (info) => [info.node, info.countOf(id)] as const);
@@ -21,6 +23,10 @@ export class NodeSet {
 
   get size(): number {
     return this.#infos.size;
+  }
+
+  get lostPaths(): LostPaths {
+    return (this.#lostPaths ??= new LostPaths(this.all()));
   }
 
   get(nodeId: string): NodeInfo | undefined {
@@ -39,6 +45,7 @@ export class NodeSet {
   /** A new node, or a new row of a known one. */
   put(node: Node): NodeInfo {
     this.census.forgetAll();
+    this.#lostPaths = undefined;
     const known = this.#infos.get(node.id);
     if (known !== undefined) known.replaceWith(node);
     const info = known ?? new NodeInfo(node);
@@ -51,6 +58,7 @@ export class NodeSet {
     if (info === undefined) return;
     for (const taskId of [...info.occupants.keys()]) this.vacate(taskId);
     this.census.forgetAll();
+    this.#lostPaths = undefined;
     info.leave();
     this.#infos.delete(nodeId);
     this.failures.forgetNode(info);

@@ -26,6 +26,11 @@ export interface ScoreContext extends PlacementRequest {
 }
 
 export const scorers: readonly Scorer[] = [
+  {
+    name: "lost paths",
+    isActive: (needs) => needs.overlayMtu > 0,
+    prepare: ({ nodes: { lostPaths } }) => (lostPaths.isEmpty ? () => 0 : (info) => lostPaths.scoreOf(info)),
+  },
   { name: "disk pressure", prepare: () => (info) => (info.node.status?.diskPressure ? 1 : 0) },
   {
     name: "recent failures",

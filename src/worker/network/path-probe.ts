@@ -7,7 +7,7 @@
 
 import { type Clock, getOrInsert, type Log, messageOf, sleep } from "../../base/index.js";
 import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
-import { isEncrypted } from "../../model/index.js";
+import { isEncrypted, lostPathWarning } from "../../model/index.js";
 import type { NetworkRows } from "./rows.js";
 import { defaultUdpPort } from "./tables.js";
 import type { Warnings } from "./warnings.js";
@@ -133,7 +133,7 @@ export class PathProbe {
       if (state === "small") {
         texts.push(`large packets to ${host} are lost: the path does not carry an overlay MTU of ${targets[0]?.mtu}`);
       } else if (state === "none") {
-        texts.push(`all packets to ${host} are lost: check that UDP port ${udpPort} is open in both directions`);
+        texts.push(lostPathWarning(host, udpPort));
         lost.push(path);
       }
     }

@@ -1,0 +1,42 @@
+// Which ready nodes cannot reach each other in their overlay networks. A path is lost if either end says so.
+
+import { getOrInsert, groupBy } from "../../base/index.js";
+import { NodeState } from "../../gen/skep/v1/objects.js";
+import { lostPeersOf } from "../../model/index.js";
+import type { NodeInfo } from "./node-info.js";
+
+export class LostPaths {
+  readonly #ready: readonly NodeInfo[];
+  readonly #peers = new Map<NodeInfo, Set<NodeInfo>>();
+
+  constructor(nodes: Iterable<NodeInfo>) {
+    this.#ready = [...nodes].filter(({ node }) => node.status?.state === NodeState.READY);
+    const reporting = this.#ready.filter(({ node }) => lostPeersOf(node).length > 0);
+    const byAddress = groupBy(
+      reporting.length > 0 ? this.#ready : [],
+      ({ node }) => node.description?.overlay?.dataPathAddr,
+    );
+    for (const info of reporting) {
+      for (const peer of lostPeersOf(info.node).flatMap((address) => byAddress.get(address) ?? [])) {
+        getOrInsert(this.#peers, info, () => new Set()).add(peer);
+        getOrInsert(this.#peers, peer, () => new Set()).add(info);
+      }
+    }
+  }
+
+  get isEmpty(): boolean {
+    return this.#peers.size === 0;
+  }
+
+  /** Lower is better. If the swarm has split into halves, the managers come first. */
+  scoreOf(info: NodeInfo): number {
+    const count = this.#peers.get(info)?.size ?? 0;
+    return count + (2 * count >= this.#ready.length && !info.node.manager ? 0.5 : 0);
+  }
+
+  /** The nodes that can take a task from `old` without losing a visitor. Each node that reaches `old` reaches them too. */
+  heirsOf(old: NodeInfo): ReadonlySet<NodeInfo> {
+    const wasLost = (peer: NodeInfo): boolean => this.#peers.get(old)?.has(peer) ?? false;
+    return new Set(this.#ready.filter((info) => [...(this.#peers.get(info) ?? [])].every(wasLost)));
+  }
+}
