@@ -1,0 +1,60 @@
+// Both ends of a measured TCP connection.
+//   node stream-peer.mjs serve PORT
+//   node stream-peer.mjs down|up PORT BYTES     prints the milliseconds
+//   node stream-peer.mjs ask PORT COUNT         the same for small questions, one after the other
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import process from "node:process";
+
+const [mode, port, amount] = process.argv.slice(2).map((word, at) => (at === 0 ? word : Number(word)));
+const block = Buffer.alloc(256 * 1024, 1);
+
+if (mode === "serve") createServer({ allowHalfOpen: true, noDelay: true }, serve).listen(port);
+else {
+  const startMs = performance.now();
+  const socket = connect({ host: "127.0.0.1", port, noDelay: true, allowHalfOpen: true });
+  socket.write(`${mode} ${amount}\n`);
+  await once(socket, "data");
+  await { ask, up, down }[mode](socket);
+  console.log(performance.now() - startMs);
+  socket.destroy();
+}
+
+async function ask(socket) {
+  for (let asked = 0; asked < amount; asked++) {
+    socket.write("select 1");
+    await once(socket, "data");
+  }
+}
+
+async function up(socket) {
+  const [[answer]] = await Promise.all([once(socket, "data"), send(socket, amount)]);
+  if (Number(answer) !== amount) throw new Error("bytes are missing");
+}
+
+async function down(socket) {
+  socket.write("go");
+  if ((await count(socket)) !== amount) throw new Error("bytes are missing");
+}
+
+async function serve(socket) {
+  socket.on("error", () => socket.destroy());
+  const [asked, bytes] = String((await once(socket, "data"))[0]).split(" ");
+  socket.write("ready");
+  if (asked === "ask") socket.pipe(socket);
+  else if (asked === "up") socket.end(String(await count(socket)));
+  else socket.once("data", () => send(socket, Number(bytes)));
+}
+
+async function send(socket, bytes) {
+  for (let left = bytes; left > 0; left -= block.length)
+    if (!socket.write(block.subarray(0, left))) await once(socket, "drain");
+  socket.end();
+}
+
+async function count(socket) {
+  let bytes = 0;
+  socket.on("data", ({ length }) => (bytes += length));
+  await once(socket, "end");
+  return bytes;
+}
