@@ -216,13 +216,25 @@ export interface Operations {
       by?: string;
     };
     body: { Cmd: string[]; Env?: string[]; User?: string; WorkingDir?: string; AttachStdin?: boolean; Tty?: boolean };
-    answer: { ID: string; TaskID: string };
+    answer: {
+      ID: string;
+      TaskID: string;
+      /** Whether the input may come through `stream`. */
+      CanStream?: boolean;
+    };
     status: 201;
   };
   /** Starts the command. The answer has Docker's 8-byte frames: 1 stdout, 2 stderr, 3 failure, 4 exit code. */
   "POST /exec/{id}/start": { answer: Bytes };
   /** Sends input to the command. */
-  "POST /exec/{id}/input": Input;
+  "POST /exec/{id}/input": Input & {
+    query: {
+      /** Waits for the bytes before the offset, which another request brings. */
+      early?: boolean;
+    };
+  };
+  /** Sends the whole input as one body of any length, and ends the input after its last byte. */
+  "POST /exec/{id}/stream": { body: Bytes; status: 200 };
   /** Ends the input of the command. */
   "POST /exec/{id}/close": { status: 200 };
   /** Resizes the terminal of the command. */

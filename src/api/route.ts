@@ -124,8 +124,8 @@ type Redaction = Rule | "nothing";
 export interface LocalRoute extends Declared {
   readonly where: "here";
   readonly handle: (call: Call) => HandlerResult | Promise<HandlerResult>;
-  /** The handler reads the body itself, as a stream: `request.upload`. */
-  readonly upload?: true;
+  /** The handler reads the body itself, as a stream: `request.upload`. An `endless` body may rest for any time. */
+  readonly upload?: true | "endless";
   /** The handler leaves the change to the engine, or to a route of the leader that logs it. */
   readonly delegates?: true;
   /** For the requests that the handler passes to the engine. */

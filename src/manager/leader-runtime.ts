@@ -91,7 +91,7 @@ export class LeaderRuntime {
     this.ca = new Ca(modulesOf("ca"));
     this.logs = new LogBroker(modules);
     const agentSources = { managers: () => managerPeers(managerStatuses), logs: this.logs };
-    this.execs = new ExecBroker({ ...modules, offer: (nodeId, id) => this.dispatcher.offerExec(nodeId, id) });
+    this.execs = new ExecBroker({ ...modules, offer: (nodeId, offer) => this.dispatcher.offerExec(nodeId, offer) });
     this.usage = new UsageCollector(modules);
     const usageReported = this.usage.report.bind(this.usage);
     const disksReported = this.usage.reportDisks.bind(this.usage);

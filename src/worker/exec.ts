@@ -1,16 +1,13 @@
 // Runs one command of `service exec` on this node: passes the leader's orders to the engine, and the output back.
 
-import { type Log, messageOf, Queue, SwarmError, Wake } from "../base/index.js";
+import { asBuffer, type Log, messageOf, Queue, SwarmError, Wake } from "../base/index.js";
 import type { Engine, ExecProcess } from "../engine/index.js";
-import type { ExecCommand, ExecOrder, ExecReport, TerminalSize } from "../gen/skep/v1/exec.js";
-import { execPieceBytesMax, execPiecesMax } from "../model/index.js";
+import type { ExecCommand, ExecOffer, ExecOrder, ExecReport, TerminalSize } from "../gen/skep/v1/exec.js";
+import { execMessagesMax, execPieceBytesMax, execWindowBytes, execWindowsOf } from "../model/index.js";
 import { type ProbeRequest } from "./probe/probe.js";
 
-/** More than can wait, because input and output each wait for their answers. */
-const reportsMax = 100;
-
 /** Opens the stream of a command to the leader. The stream ends when `reports` throws. */
-export type AttachExec = (reports: AsyncIterable<ExecReport>) => AsyncIterable<ExecOrder>;
+export type AttachExec = (reports: AsyncIterable<ExecReport>, isFramed: boolean) => AsyncIterable<ExecOrder>;
 
 /** The containers of `service run` that wait for their clients, by id. The function starts the container. */
 export type AwaitingClient = Map<string, () => Promise<void>>;
@@ -31,16 +28,17 @@ export interface ExecModules {
 export class ExecRun {
   readonly #id: string;
   readonly #modules: ExecModules;
-  readonly #reports = new Queue<ExecReport>("reports of an exec", reportsMax);
+  readonly #reports = new Queue<ExecReport>("reports of an exec", execMessagesMax);
   readonly #done = new AbortController();
   readonly #outputAcked = new Wake();
-  #chunksInFlight = 0;
+  readonly #windows: ReturnType<typeof execWindowsOf>;
   #process: ExecProcess | undefined;
   /** The newest size that the engine does not have yet. */
   #size: TerminalSize | undefined;
 
-  constructor(id: string, modules: ExecModules) {
-    this.#id = id;
+  constructor({ execId, windowBytes }: ExecOffer, modules: ExecModules) {
+    this.#id = execId;
+    this.#windows = execWindowsOf(windowBytes && Math.min(windowBytes, execWindowBytes));
     this.#modules = modules;
   }
 
@@ -51,9 +49,10 @@ export class ExecRun {
       this.#done.abort();
     };
     signal.addEventListener("abort", stop, { once: true, signal: this.#done.signal });
-    this.#report({ $case: "execId", value: this.#id });
+    const { hasBytes } = this.#windows;
+    this.#reports.push({ report: { $case: "execId", value: this.#id }, hasWindow: hasBytes });
     try {
-      for await (const { order } of attach(this.#reports)) if (order) await this.#handleOrder(order);
+      for await (const { order } of attach(this.#reports, hasBytes)) if (order) await this.#handleOrder(order);
     } catch (error) {
       this.#modules.log.info("exec interrupted", { exec: this.#id, reason: messageOf(error) });
     } finally {
@@ -67,17 +66,24 @@ export class ExecRun {
       case "start":
         return this.#start(order.value).catch((error: unknown) => this.#fail(error));
       case "input":
-        return void this.#process?.write(order.value).then(() => this.#report({ $case: "inputTaken", value: true }));
+        return void this.#process?.write(order.value).then(() => this.#confirm(order.value));
       case "inputEnd":
         return this.#process?.endInput();
       case "resize":
         return void this.#resize(order.value);
       case "outputTaken":
-        this.#chunksInFlight -= 1;
+      case "outputBytesTaken":
+        this.#windows.output.release(Number(order.value));
         return this.#outputAcked.notify();
       default:
         return order satisfies never;
     }
+  }
+
+  #confirm(input: Uint8Array): void {
+    const value = this.#windows.input.read(input.length);
+    if (value > 0)
+      this.#report(this.#windows.hasBytes ? { $case: "inputBytesTaken", value } : { $case: "inputTaken", value: true });
   }
 
   async #start(command: ExecCommand): Promise<void> {
@@ -108,9 +114,10 @@ export class ExecRun {
   async #sendOutput(running: ExecProcess): Promise<void> {
     for await (const { stream, payload } of running.output) {
       for (let at = 0; at < payload.length; at += execPieceBytesMax) {
-        while (this.#chunksInFlight >= execPiecesMax) await this.#outputAcked.wait(this.#done.signal);
-        this.#chunksInFlight += 1;
-        this.#report({ $case: stream, value: Buffer.from(payload.subarray(at, at + execPieceBytesMax)) });
+        while (!this.#windows.output.hasRoom) await this.#outputAcked.wait(this.#done.signal);
+        const value = asBuffer(payload.subarray(at, at + execPieceBytesMax));
+        this.#windows.output.add(value.length);
+        this.#report({ $case: stream, value });
       }
     }
     this.#report({ $case: "exitCode", value: await running.exitCode() });

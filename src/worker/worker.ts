@@ -207,9 +207,9 @@ export class Worker {
         this.#transfers,
         () => this.#runSignal,
       ),
-      exec: (execId, attach) => {
+      exec: (offer, attach) => {
         if (this.#runSignal)
-          void new ExecRun(execId, { ...modules, awaitingClient: this.#awaitingClient }).run(attach, this.#runSignal);
+          void new ExecRun(offer, { ...modules, awaitingClient: this.#awaitingClient }).run(attach, this.#runSignal);
       },
       reporter: this.#reporter,
       known: () => this.#tasks.known,

@@ -150,6 +150,8 @@ test("input states its length, and is sent again after a stall of the leader", a
     },
   });
   const client = new Client({ address: { kind: "unix", path: "" }, host: "" }, world);
-  await sendInput("/skep/e", singleChunk(Buffer.from("dump")), client);
-  expect(seen).toEqual(["/skep/e/input?offset=0 4 dump", "/skep/e/input?offset=0 4 dump", "/skep/e/close"]);
+  await sendInput({ ID: "e" }, singleChunk(Buffer.from("dump")), client);
+  expect(seen).toEqual(
+    ["input?offset=0 4 dump", "input?offset=0 4 dump", "close"].map((end) => `/skep/v1/exec/e/${end}`),
+  );
 });

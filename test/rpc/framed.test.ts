@@ -422,3 +422,15 @@ describe("a close", () => {
 
 const ended = (code: number, details: string): Buffer =>
   frame(kinds.ended, LineEnd.encode({ code, details, removed: false }).finish());
+
+test("the receiver of a long message on a slow link shows that it lives", async () => {
+  const end = aConnection();
+  const { raw, clock } = end;
+  raw.write(frame(kinds.message, "", 100));
+  for (let count = 0; count < 4; count++) {
+    await clock.advance(pingMs * 0.6);
+    raw.write("x");
+    await new Promise(setImmediate);
+  }
+  expect(end.frames()).toEqual([kinds.pong, kinds.pong]);
+});

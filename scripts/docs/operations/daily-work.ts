@@ -4,6 +4,7 @@ import "../operations.js";
 interface CreatedExec {
   ID: string;
   TaskID: string;
+  CanStream?: boolean;
 }
 
 interface StackSelection {

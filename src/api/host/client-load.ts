@@ -12,6 +12,8 @@ import { acceptedClients, bodyBytes, onClosed } from "./request.js";
 const pipelinedMax = 4;
 /** @limit Access: bytes in the open requests of one credential at one manager */
 const credentialBytesMax = 64 * 1024 * 1024;
+/** A body that is read as a stream waits in its socket. */
+const streamedBytes = 128 * 1024;
 
 export class ClientLoad {
   readonly #requests = new WeakMap<Duplex, number>();
@@ -19,11 +21,16 @@ export class ClientLoad {
   readonly #bytes = new Map<string, number>();
 
   /** Counts the request until its response ends. Only the requests of an accepted client count. */
-  enter(message: IncomingMessage, response: ServerResponse): "counted" | "pipelined" | { readonly refusal: string } {
+  enter(
+    message: IncomingMessage,
+    response: ServerResponse,
+    isStreamed: () => boolean,
+  ): "counted" | "pipelined" | { readonly refusal: string } {
     const { socket } = message;
     const caller = acceptedClients.get(socket)?.caller;
     if (caller === undefined) return "counted";
-    const [id, bytes] = [(caller.kind === "remote" && caller.credentialId) || "", bodyBytes(message)];
+    const id = (caller.kind === "remote" && caller.credentialId) || "";
+    const bytes = bodyBytes(message) > streamedBytes && isStreamed() ? streamedBytes : bodyBytes(message);
     if ((this.#requests.get(socket) ?? 0) >= pipelinedMax) return "pipelined";
     if ((this.#bytes.get(id) ?? 0) + bytes > credentialBytesMax)
       return { refusal: `this credential has ${credentialBytesMax} bytes in open requests: wait until one has ended` };

@@ -3,8 +3,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { setImmediate } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
-import { SwarmError } from "../../base/index.js";
+import { SwarmError, Wake } from "../../base/index.js";
 import { type ApiRequest, type Caller, requestBytesMax } from "../index.js";
 
 export class BodyTooLarge extends Error {
@@ -140,8 +141,41 @@ export async function* uploadStream(message: IncomingMessage): AsyncGenerator<Ui
     // The plain iterator would also close the connection, and so lose the answer.
     for await (const chunk of message.iterator({ destroyOnReturn: false })) yield chunk as Buffer;
   } catch (error) {
-    throw new SwarmError("Aborted", "the client disconnected before it sent the whole body", { cause: error });
+    throw brokenUpload(error);
   }
+}
+
+/** The same, but it joins the chunks of one turn. TLS delivers 16 KiB at a time, and each would cost a message. */
+export async function* gatheredUpload(message: IncomingMessage): AsyncGenerator<Uint8Array, void, void> {
+  const [chunks, wake] = [[] as Buffer[], new Wake()];
+  let bytes = 0;
+  const gather = (chunk: Buffer): void => {
+    chunks.push(chunk);
+    if ((bytes += chunk.length) >= gatheredBytes) message.pause();
+    wake.notify();
+  };
+  message.on("data", gather);
+  for (const event of ["end", "close"]) message.on(event, () => wake.notify());
+  try {
+    while (chunks.length > 0 || !message.readableEnded) {
+      if (chunks.length > 0) {
+        await setImmediate();
+        const joined = Buffer.concat(chunks.splice(0));
+        bytes = 0;
+        message.resume();
+        yield joined;
+      } else if (message.destroyed) throw brokenUpload();
+      else await wake.next();
+    }
+  } finally {
+    message.off("data", gather);
+  }
+}
+
+const gatheredBytes = 192 * 1024;
+
+function brokenUpload(cause?: unknown): SwarmError {
+  return new SwarmError("Aborted", "the client disconnected before it sent the whole body", { cause });
 }
 
 /** Uses events, because an iterator takes twice as long as the work itself. */

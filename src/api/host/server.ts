@@ -30,6 +30,7 @@ import {
   BodyTimeout,
   BodyTooLarge,
   bodyTimeoutMs,
+  gatheredUpload,
   identifyCaller,
   noBody,
   parseTarget,
@@ -178,7 +179,7 @@ class RequestDispatcher {
     // A client that has vanished must not keep its `service run` for hours.
     server.on("connection", (socket) => socket.setKeepAlive?.(true, 60_000));
     server.on("request", (message: IncomingMessage, response: ServerResponse) => {
-      const entry = this.#load.enter(message, response);
+      const entry = this.#load.enter(message, response, () => this.#isEndless(message));
       if (entry === "pipelined") return void message.socket.destroy();
       if (entry !== "counted")
         return void respond(response, errorResponse(429, entry.refusal), connectionCloseHeader).catch(() => undefined);
@@ -198,6 +199,11 @@ class RequestDispatcher {
       ),
     );
     return server;
+  }
+
+  #isEndless(message: IncomingMessage): boolean {
+    const { route } = this.#api.destination(message.method ?? "GET", parseTarget(message).path) ?? {};
+    return route?.where === "here" && route.upload === "endless";
   }
 
   #onRequest(message: IncomingMessage, response: ServerResponse): void {
@@ -223,7 +229,7 @@ class RequestDispatcher {
       if (refusal) return respond(response, refusal, connectionCloseHeader);
       return this.#proxyToEngine(message, response, target);
     }
-    if (route?.where === "here" && route.upload) return this.#handleApiRequest(message, response, target);
+    if (route?.where === "here" && route.upload) return this.#handleUpload(message, response, target, route.upload);
     let body: Uint8Array;
     try {
       body = await receiveBody(message, this.#timeouts.bodyMs);
@@ -238,11 +244,12 @@ class RequestDispatcher {
     await respond(response, answer, route ? this.#api.headers() : {});
   }
 
-  async #handleApiRequest(message: IncomingMessage, response: ServerResponse, target: Target): Promise<void> {
+  async #handleUpload(message: IncomingMessage, response: ServerResponse, target: Target, kind: true | "endless") {
     const request = apiRequest(this.#newId, message, response, target, noBody);
     // The body may take long, but must not stop for this time.
-    message.setTimeout(this.#timeouts.bodyMs, () => message.destroy());
-    const answer = await this.#api.handle({ ...request, upload: uploadStream(message) });
+    if (kind !== "endless") message.setTimeout(this.#timeouts.bodyMs, () => message.destroy());
+    const upload = kind === "endless" ? gatheredUpload(message) : uploadStream(message);
+    const answer = await this.#api.handle({ ...request, upload });
     // Some clients read the answer only after sending everything.
     message.resume();
     if (!("passToEngine" in answer)) await respond(response, answer, this.#api.headers());

@@ -1,8 +1,8 @@
-// /skep/v1/services/{id}/exec and /skep/v1/exec/{id}/…: runs a command in a task. All are plain requests, so every
-// manager can forward them.
+// /skep/v1/services/{id}/exec and /skep/v1/exec/{id}/…: runs a command in a task. All but `stream` are plain requests,
+// so every manager can forward them.
 
 import { frameOf, messageOf } from "../../base/index.js";
-import { findService } from "../../manager/control/index.js";
+import { findService, hasOlderManagers } from "../../manager/control/index.js";
 import { type ExecHandle, type ExecOutput, type ExecRequest, permissionDenied } from "../../model/index.js";
 import { ownExecOnly, runsCommand } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
@@ -11,8 +11,12 @@ import { callerFields } from "../changes.js";
 import { printable } from "../decode/body.js";
 import { decodeConnection, decodeExec, decodeOffset, decodeSize } from "../decode/exec.js";
 import { type ApiResponse, bytesOf, done, jsonText } from "../http.js";
-import { atLeader, type Route, streamAtLeader } from "../route.js";
+import { atLeader, here, type Route, streamAtLeader } from "../route.js";
+import { streamInput } from "../stream-input.js";
 import { leaderPart } from "../to-leader.js";
+
+const inputRoute = atLeader("POST", "/skep/v1/exec/{id}/input", ["stream", "task", "exec", ownExecOnly], input);
+const closeRoute = atLeader("POST", "/skep/v1/exec/{id}/close", ["stream", "task", "exec", ownExecOnly], close);
 
 export const execRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/services/{id}/exec", ["exec", "service", "exec", runsCommand], create),
@@ -24,8 +28,14 @@ export const execRoutes: readonly Route[] = [
   ),
   atLeader("POST", "/skep/v1/services/{id}/connect", ["stream", "service", "exec", runsCommand], connect),
   streamAtLeader("POST", "/skep/v1/exec/{id}/start", ["stream", "task", "exec", ownExecOnly], start),
-  atLeader("POST", "/skep/v1/exec/{id}/input", ["stream", "task", "exec", ownExecOnly], input),
-  atLeader("POST", "/skep/v1/exec/{id}/close", ["stream", "task", "exec", ownExecOnly], close),
+  inputRoute,
+  closeRoute,
+  {
+    ...here("POST", "/skep/v1/exec/{id}/stream", ["stream", "task", "exec", ownExecOnly], (call) =>
+      streamInput(call, inputRoute, closeRoute),
+    ),
+    upload: "endless",
+  },
   atLeader("POST", "/skep/v1/exec/{id}/resize", ["stream", "task", "exec", ownExecOnly], resize),
 ];
 
@@ -39,7 +49,9 @@ function create(call: LeaderCall): ApiResponse {
 export function createExec(call: LeaderCall, command: ExecRequest["command"], claimedName?: string): ApiResponse {
   const { request, logFields } = requestFor(call, command, claimedName);
   const { id, taskId } = leaderPart(call, "execs").create(request);
-  return { ...jsonText(JSON.stringify({ ID: id, TaskID: taskId }), 201), logFields };
+  // Any manager may get the stream. The socket of a task passes on only whole requests.
+  const CanStream = !hasOlderManagers(call.control.view) && call.request.caller.kind !== "task";
+  return { ...jsonText(JSON.stringify({ ID: id, TaskID: taskId, CanStream }), 201), logFields };
 }
 
 function openForward(call: LeaderCall): ApiResponse {
@@ -77,7 +89,8 @@ async function start(call: LeaderCall): Promise<ApiResponse> {
 async function input(call: LeaderCall): Promise<ApiResponse> {
   const { query, request } = call;
   const offset = decodeOffset(query);
-  return jsonText(JSON.stringify({ Offset: await ownExec(call).write(offset, request.body, request.closed()) }));
+  const Offset = await ownExec(call).write(offset, request.body, request.closed(), query.flag("early"));
+  return jsonText(JSON.stringify({ Offset }));
 }
 
 function close(call: LeaderCall): ApiResponse {

@@ -9,6 +9,7 @@ import type {
   ManagerPeer,
   UsageReport,
 } from "../../gen/skep/v1/dispatcher.js";
+import type { ExecOffer } from "../../gen/skep/v1/exec.js";
 import { type Attachment, type Node, NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
 import { deepEqual, hasStaging, isServing, type SessionPeer } from "../../model/index.js";
 import {
@@ -125,8 +126,8 @@ export class Dispatcher {
   }
 
   /** Asks the node to open a stream for a command. False: the node has no session that listens. */
-  offerExec(nodeId: string, execId: string): boolean {
-    return this.#sessions.of(nodeId)?.request({ $case: "exec", value: { execId } }) ?? false;
+  offerExec(nodeId: string, offer: ExecOffer): boolean {
+    return this.#sessions.of(nodeId)?.request({ $case: "exec", value: offer }) ?? false;
   }
 
   /**

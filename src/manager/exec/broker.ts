@@ -5,7 +5,7 @@
 
 import { type Gauge, type Metrics, newId, type Random, SwarmError, Wake } from "../../base/index.js";
 import type { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.js";
-import type { ExecHandle, ExecRequest, Execs } from "../../model/index.js";
+import { type ExecHandle, type ExecRequest, type Execs, execWindowBytes } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import { Relay, type RelayModules } from "./relay.js";
 import { chooseExecTarget } from "./target.js";
@@ -17,6 +17,8 @@ const connectionsMax = 300;
 /** @limit Requests: time for which one audit record covers the new connections of a port-forward */
 const forwardMs = 60 * 60_000;
 const forwardsMax = 1_000;
+/** @limit Requests: commands and connections with the whole window; later ones get an eighth of it */
+const wideWindowsMax = 32;
 
 export interface ExecBrokerModules extends Omit<RelayModules, "ended"> {
   readonly store: View;
@@ -51,7 +53,8 @@ export class ExecBroker implements Execs {
     }
     const target = chooseExecTarget(store, request);
     const id = newId(random);
-    const relay = new Relay({ id, target, request }, { ...this.#modules, ended: () => this.#forget(id) });
+    const windowBytes = execWindowBytes / (this.#relays.size < wideWindowsMax ? 1 : 8);
+    const relay = new Relay({ id, target, request, windowBytes }, { ...this.#modules, ended: () => this.#forget(id) });
     this.#relays.set(id, relay);
     this.#measure();
     return relay;
@@ -91,8 +94,8 @@ export class ExecBroker implements Execs {
   async *attach(nodeId: string, incoming: AsyncIterable<ExecReport>): AsyncGenerator<ExecOrder, void, void> {
     const reports = incoming[Symbol.asyncIterator]();
     const first = await reports.next();
-    const report = first.done ? undefined : first.value.report;
-    yield* this.get(report?.$case === "execId" ? report.value : "").attach(nodeId, reports);
+    const { report, hasWindow = false } = first.done ? {} : first.value;
+    yield* this.get(report?.$case === "execId" ? report.value : "").attach(nodeId, reports, hasWindow);
   }
 
   async run(signal: AbortSignal): Promise<void> {

@@ -1,7 +1,10 @@
 // Carries one command between its client and its node: created → offered → attached → running → over.
 
 import {
+  asBuffer,
+  atMost,
   type Clock,
+  deferred,
   type ErrorKind,
   type Log,
   type LogFields,
@@ -11,13 +14,14 @@ import {
   type Timer,
   Wake,
 } from "../../base/index.js";
-import type { ExecOrder, ExecReport, TerminalSize } from "../../gen/skep/v1/exec.js";
+import type { ExecOffer, ExecOrder, ExecReport, TerminalSize } from "../../gen/skep/v1/exec.js";
 import {
   type ExecHandle,
   type ExecOutput,
   type ExecRequest,
+  execMessagesMax,
   execPieceBytesMax,
-  execPiecesMax,
+  execWindowsOf,
 } from "../../model/index.js";
 import type { ExecTarget } from "./target.js";
 
@@ -25,20 +29,20 @@ import type { ExecTarget } from "./target.js";
 const startTimeoutMs = 20_000;
 /** A write waits this long for the command to read. Then the client asks again, so that no request runs too long. */
 const writeTimeoutMs = 10_000;
-const ordersMax = 100;
 const programLengthMax = 200;
 
 export interface RelayOptions {
   readonly id: string;
   readonly target: ExecTarget;
   readonly request: ExecRequest;
+  readonly windowBytes: number;
 }
 
 export interface RelayModules {
   readonly clock: Clock;
   readonly log: Log;
   /** Asks the node to open a stream. False: the node has no session. */
-  readonly offer: (nodeId: string, execId: string) => boolean;
+  readonly offer: (nodeId: string, offer: ExecOffer) => boolean;
   readonly ended: () => void;
 }
 
@@ -48,16 +52,16 @@ export class Relay implements ExecHandle {
   readonly owner: string;
   readonly #options: RelayOptions;
   readonly #modules: RelayModules;
-  readonly #orders = new Queue<ExecOrder>("orders of an exec", ordersMax);
-  /** It has one more place, for the exit code. */
-  readonly #output = new Queue<ExecOutput>("output of an exec", execPiecesMax + 1);
+  readonly #orders = new Queue<ExecOrder>("orders of an exec", execMessagesMax);
+  readonly #output = new Queue<ExecOutput>("output of an exec", execMessagesMax);
   readonly #startTimer: Timer;
   readonly #started = new Wake();
-  readonly #inputTaken = new Wake();
+  /** Resolves when a waiting write should look again. */
+  #inputMoved = deferred();
+  #windows = execWindowsOf(undefined);
   #phase: "created" | "offered" | "attached" | "running" | "over" = "created";
   #failure: SwarmError | undefined;
   #inputBytes = 0;
-  #isInputInFlight = false;
   #isInputOpen: boolean;
 
   constructor(options: RelayOptions, modules: RelayModules) {
@@ -90,23 +94,30 @@ export class Relay implements ExecHandle {
     this.#phase = "offered";
     this.#logStart();
     signal.addEventListener("abort", () => this.fail("the client has gone"), { once: true });
-    if (!this.#modules.offer(nodeId, this.id)) this.fail(`node ${nodeName} is not connected to the leader: try again`);
+    const offer = { execId: this.id, windowBytes: this.#options.windowBytes };
+    if (!this.#modules.offer(nodeId, offer)) this.fail(`node ${nodeName} is not connected to the leader: try again`);
     await this.#started.next();
     if (this.#failure) throw this.#failure;
     return this.#read();
   }
 
-  async write(offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number> {
-    if (this.#isInputInFlight) await this.#inputTaken.waitAtMost(this.#modules.clock, writeTimeoutMs, signal);
+  async write(offset: number, bytes: Uint8Array, signal: AbortSignal, mayBeEarly = false): Promise<number> {
+    const { clock } = this.#modules;
+    const isEarly = (): boolean => offset > this.#inputBytes;
+    const mustWait = (): boolean => this.#phase !== "over" && (isEarly() ? mayBeEarly : !this.#windows.input.hasRoom);
+    for (const endMs = clock.monotonic() + writeTimeoutMs; mustWait() && clock.monotonic() < endMs; )
+      await atMost(clock, endMs - clock.monotonic(), this.#inputMoved.promise);
+    signal.throwIfAborted();
     if (!this.#isInputOpen) throw new SwarmError("FailedPrecondition", "the input of this exec is closed");
-    if (offset > this.#inputBytes)
+    if (isEarly() && !mayBeEarly)
       throw new SwarmError("InvalidArgument", `offset: the next byte of input is ${this.#inputBytes}`);
     // X1: a repeated request brings bytes that were taken already.
     const piece = bytes.subarray(this.#inputBytes - offset).subarray(0, execPieceBytesMax);
-    if (piece.length > 0 && !this.#isInputInFlight) {
-      this.#order({ $case: "input", value: Buffer.from(piece) });
-      this.#isInputInFlight = true;
+    if (piece.length > 0 && !isEarly() && this.#windows.input.hasRoom) {
+      this.#order({ $case: "input", value: asBuffer(piece) });
+      this.#windows.input.add(piece.length);
       this.#inputBytes += piece.length;
+      this.#wakeWrites();
     }
     return this.#inputBytes;
   }
@@ -123,12 +134,16 @@ export class Relay implements ExecHandle {
   }
 
   /** offered → attached (X3). */
-  attach(nodeId: string, reports: AsyncIterator<ExecReport>): AsyncIterable<ExecOrder> {
+  attach(nodeId: string, reports: AsyncIterator<ExecReport>, hasWindow: boolean): AsyncIterable<ExecOrder> {
     const { target } = this.#options;
     if (this.#phase !== "offered" || nodeId !== target.nodeId) {
       throw new SwarmError("PermissionDenied", "Permission denied: this exec is not waiting for this node");
     }
     this.#phase = "attached";
+    if (hasWindow) this.#windows = execWindowsOf(this.#options.windowBytes);
+    // One piece of input may be waiting already.
+    if (hasWindow && this.#inputBytes > 0) this.#windows.input.add(this.#inputBytes);
+    this.#wakeWrites();
     this.#readReports(reports).catch((error: unknown) =>
       this.fail(`the connection to node ${target.nodeName} broke: ${messageOf(error)}`),
     );
@@ -161,10 +176,13 @@ export class Relay implements ExecHandle {
         return this.#started.notify();
       case "stdout":
       case "stderr":
+        if (!this.#windows.output.hasRoom) throw new SwarmError("ResourceExhausted", "it sent more than the window");
+        this.#windows.output.add(report.value.length);
         return this.#output.push(report);
       case "inputTaken":
-        this.#isInputInFlight = false;
-        return this.#inputTaken.notify();
+      case "inputBytesTaken":
+        this.#windows.input.release(Number(report.value));
+        return this.#wakeWrites();
       case "exitCode":
         this.#output.push(report);
         return this.#end({ exitCode: report.value });
@@ -175,16 +193,25 @@ export class Relay implements ExecHandle {
     }
   }
 
-  /** Yields the output. X4: the node may send another piece when the client asks for the next piece. */
+  /** Yields the output. X4: a piece counts as read when the client asks for the next piece. */
   async *#read(): AsyncGenerator<ExecOutput, void, void> {
     try {
       for await (const piece of this.#output) {
         yield piece;
-        this.#order({ $case: "outputTaken", value: true });
+        const value = piece.$case === "exitCode" ? 0 : this.#windows.output.read(piece.value.length);
+        if (value === 0) continue;
+        this.#order(
+          this.#windows.hasBytes ? { $case: "outputBytesTaken", value } : { $case: "outputTaken", value: true },
+        );
       }
     } finally {
       this.fail("the client has gone");
     }
+  }
+
+  #wakeWrites(): void {
+    this.#inputMoved.resolve();
+    this.#inputMoved = deferred();
   }
 
   #order(order: ExecOrder["order"]): void {
@@ -213,7 +240,7 @@ export class Relay implements ExecHandle {
     this.#orders.end();
     this.#output.end(this.#failure);
     this.#started.notify();
-    this.#inputTaken.notify();
+    this.#wakeWrites();
     this.#modules.ended();
   }
 }

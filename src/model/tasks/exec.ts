@@ -4,8 +4,55 @@ import type { ExecCommand, TerminalSize } from "../../gen/skep/v1/exec.js";
 
 /** The largest piece of input or output. */
 export const execPieceBytesMax = 256 * 1024;
-/** The maximum number of pieces of output that a node sends before the client has read one. */
-export const execPiecesMax = 4;
+/** @limit Requests: unconfirmed bytes in each direction of a command or a forwarded connection */
+export const execWindowBytes = 4 * 1024 * 1024;
+/** A tiny piece counts as this many bytes, which bounds the number of waiting pieces. */
+const pieceBytesMin = 1_024;
+/** More messages than can wait in one direction. */
+export const execMessagesMax = execWindowBytes / pieceBytesMin + 100;
+
+/** Without `bytes`, the windows count pieces, and each piece is confirmed. @compat 0.5 */
+export function execWindowsOf(bytes: number | undefined) {
+  const windowOf = (pieces: number): ExecWindow =>
+    bytes ? new ExecWindow(bytes, (length) => Math.max(length, pieceBytesMin)) : new ExecWindow(pieces, () => 1);
+  return { input: windowOf(1), output: windowOf(4), hasBytes: Boolean(bytes) };
+}
+
+/** The flow control of one direction. Sender and receiver each have one, of the same size. */
+class ExecWindow {
+  readonly #size: number;
+  readonly #costOf: (length: number) => number;
+  #open = 0;
+  #read = 0;
+
+  constructor(size: number, costOf: (length: number) => number) {
+    this.#size = size;
+    this.#costOf = costOf;
+  }
+
+  get hasRoom(): boolean {
+    return this.#open < this.#size;
+  }
+
+  /** Counts a piece that is on its way. */
+  add(length: number): void {
+    this.#open += this.#costOf(length);
+  }
+
+  /** For the sender: the receiver has confirmed this much. */
+  release(amount: number): void {
+    this.#open = Math.max(0, this.#open - amount);
+  }
+
+  /** For the receiver: notes a piece as read. Returns the amount to confirm, which is 0 until a quarter has gathered. */
+  read(length: number): number {
+    this.#read += this.#costOf(length);
+    const amount = this.#read >= this.#size / 4 ? this.#read : 0;
+    this.#read -= amount;
+    this.release(amount);
+    return amount;
+  }
+}
 
 export interface ExecRequest {
   /** A slot's number, a node, or the end of a task's name; empty: any running task. */
@@ -29,8 +76,11 @@ export interface ExecHandle {
   readonly owner: string;
   /** Resolves when the command runs. The output ends with the exit code, or throws. Works once. */
   start(signal: AbortSignal): Promise<AsyncIterable<ExecOutput>>;
-  /** Offers the input from `offset` on. Resolves with the count of all bytes taken, which stays while nobody reads. */
-  write(offset: number, bytes: Uint8Array, signal: AbortSignal): Promise<number>;
+  /**
+   * Offers the input from `offset` on. Resolves with the count of all bytes taken, which stays while nobody reads.
+   * `mayBeEarly`: the bytes before the offset may still be on their way.
+   */
+  write(offset: number, bytes: Uint8Array, signal: AbortSignal, mayBeEarly?: boolean): Promise<number>;
   endInput(): void;
   resize(size: TerminalSize): void;
 }

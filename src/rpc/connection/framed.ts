@@ -50,6 +50,7 @@ export class FramedConnection {
   #partsBytes = 0;
   #neededBytes = headerBytes;
   #lastReceivedMs: number;
+  #lastReassuredMs: number;
   #timer: Timer | undefined;
   #phase: "open" | "leaving" | "over" = "open";
   #failure: Error | undefined;
@@ -58,6 +59,7 @@ export class FramedConnection {
     this.#options = options;
     this.#clock = modules.clock;
     this.#lastReceivedMs = modules.clock.monotonic();
+    this.#lastReassuredMs = this.#lastReceivedMs;
   }
 
   /** Nothing is read before this call. */
@@ -149,7 +151,7 @@ export class FramedConnection {
     this.#partsBytes += chunk.length;
     if (this.#partsBytes < this.#neededBytes) {
       if (this.#parts.length >= partsMax) this.#parts = [Buffer.concat(this.#parts, this.#partsBytes)];
-      return;
+      return this.#reassure();
     }
     let rest = this.#parts.length === 1 ? chunk : Buffer.concat(this.#parts, this.#partsBytes);
     this.#neededBytes = headerBytes;
@@ -167,6 +169,13 @@ export class FramedConnection {
     }
     this.#parts = rest.length > 0 ? [rest] : [];
     this.#partsBytes = rest.length;
+  }
+
+  /** Tells the sender of long messages that they arrive. On a slow link its own ping waits behind megabytes. */
+  #reassure(): void {
+    if (this.#lastReceivedMs - this.#lastReassuredMs < this.#options.pingMs) return;
+    this.#lastReassuredMs = this.#lastReceivedMs;
+    this.#answerPing();
   }
 
   #handleFrame(kind: number | undefined, payload: Buffer): void {

@@ -21,6 +21,9 @@ export interface LeaderLinkModules {
   readonly log: Log;
 }
 
+/** The unread bytes of one streamed answer. HTTP/2's 64 KiB would allow 0.6 MB/s at a round trip of 100 ms. */
+const windowBytes = 2 * 1024 * 1024;
+
 type Stream = ClientDuplexStream<ForwardedRequest, ForwardedAnswer>;
 
 export class LeaderLink {
@@ -148,7 +151,7 @@ class Channel {
     this.addr = addr;
     this.credentials = credentials;
     this.#clock = clock;
-    this.client = clientTo(ForwardClient, addr, { as: credentials });
+    this.client = clientTo(ForwardClient, addr, { as: credentials }, { "grpc-node.flow_control_window": windowBytes });
   }
 
   /** The connection for short requests; a new one if the last has ended. */

@@ -20,6 +20,8 @@ export interface FramedBinding {
   /** The protocol's name in the TLS handshake (ALPN), with its version. */
   readonly protocol: string;
   readonly access: Access;
+  /** For a protocol with a connection for each request. */
+  readonly connectionsPerNodeMax?: number;
   /** Called for an allowed peer. Nothing is read before this returns; `connection.open()` accepts the connection. */
   serve(connection: FramedConnection, context: CallContext): FramedConnectionEvents;
 }
@@ -65,7 +67,7 @@ export class FramedServer {
     const { closing, swarm } = this.#modules;
     const events = binding.serve(connection, { peer, closing });
     const nodeId = peer.node?.nodeId ?? "";
-    const forget = this.#track(connection, `${binding.protocol} ${nodeId}`);
+    const forget = this.#track(connection, `${binding.protocol} ${nodeId}`, binding.connectionsPerNodeMax);
     return {
       ...events,
       ended: (error) => {
@@ -83,19 +85,15 @@ export class FramedServer {
    * Keeps the newest connections: if there are too many, the oldest is ended. Returns a function that forgets this
    * connection.
    */
-  #track(connection: FramedConnection, key: string): () => void {
+  #track(connection: FramedConnection, key: string, max = connectionsPerNodeMax): () => void {
     const connections = this.#open.get(key) ?? new Set();
     this.#open.set(key, connections.add(connection));
     const [oldest] = connections;
-    if (connections.size > connectionsPerNodeMax) oldest?.end(tooManyConnections);
+    if (connections.size > max)
+      oldest?.end({ code: status.RESOURCE_EXHAUSTED, details: `more than ${max} connections from one node` });
     return () => {
       connections.delete(connection);
       if (connections.size === 0 && this.#open.get(key) === connections) this.#open.delete(key);
     };
   }
 }
-
-const tooManyConnections = {
-  code: status.RESOURCE_EXHAUSTED,
-  details: `more than ${connectionsPerNodeMax} connections from one node`,
-};

@@ -6,8 +6,9 @@ import type { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.js";
 import { ExecService } from "../../gen/skep/v1/exec_service.js";
 import { NotTheLeader } from "../connection/status.js";
 import { type StreamCall, serveStream } from "../connection/stream.js";
-import { members } from "../server/access.js";
+import { members, type Peer } from "../server/access.js";
 import { type Binding, defineBinding } from "../server/binding.js";
+import { framedExecBinding } from "./exec-framed.js";
 
 export interface ExecCalls {
   attach(nodeId: string, reports: AsyncIterable<ExecReport>): AsyncIterable<ExecOrder>;
@@ -15,12 +16,13 @@ export interface ExecCalls {
 
 /** `leading`: undefined while this manager does not lead. */
 export function execBinding(leading: () => ExecCalls | undefined, log: Log): Binding {
-  const answer = ({ peer, incoming }: StreamCall<ExecReport>): AsyncIterable<ExecOrder> => {
-    invariant(peer.node !== undefined, "an exec is of a member (R1)");
+  const ordersFor = ({ node }: Peer, reports: AsyncIterable<ExecReport>): AsyncIterable<ExecOrder> => {
+    invariant(node !== undefined, "an exec is of a member (R1)");
     const execs = leading();
     if (execs === undefined) throw new NotTheLeader("");
-    return execs.attach(peer.node.nodeId, incoming);
+    return execs.attach(node.nodeId, reports);
   };
+  const answer = ({ peer, incoming }: StreamCall<ExecReport>) => ordersFor(peer, incoming);
   const attach = (call: ServerDuplexStream<ExecReport, ExecOrder>): void => void serveStream(call, answer, log);
-  return defineBinding(ExecService, { attach: members }, { attach });
+  return defineBinding(ExecService, { attach: members }, { attach }, framedExecBinding(ordersFor, log));
 }

@@ -1,4 +1,5 @@
-// The client of the Exec service. Each command has a connection of its own, as each request for logs has.
+// The client of the Exec service, for a leader that offers no window. @compat 0.5
+// Each command has a connection of its own, as each request for logs has.
 
 import { Metadata, type ServiceError } from "@grpc/grpc-js";
 import type { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.js";

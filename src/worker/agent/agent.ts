@@ -16,6 +16,7 @@ import {
   type SessionState,
   type UsageReport,
 } from "../../gen/skep/v1/dispatcher.js";
+import type { ExecOffer } from "../../gen/skep/v1/exec.js";
 import type { NodeDescription } from "../../gen/skep/v1/objects.js";
 import type { SiteReport } from "../../gen/skep/v1/sites.js";
 import type { AttachExec } from "../exec.js";
@@ -58,7 +59,7 @@ export interface AgentModules extends Omit<World, "metrics"> {
   readonly logs: LogReaders;
   readonly transfers?: Pick<TransferJobs, "sessionEnded">;
   /** Runs a command that the leader offers. It may outlive the session. */
-  readonly exec: (execId: string, attach: AttachExec) => void;
+  readonly exec: (offer: ExecOffer, attach: AttachExec) => void;
   readonly handlers: RequestHandlers;
   /** Another manager leads; empty: none is known. */
   readonly leaderIs: (addr: string) => void;
@@ -237,8 +238,8 @@ export class Agent {
       onPrePulls: (pulls) => this.#modules.onPrePulls?.(pulls),
       onNeededImages: (answer) => this.#modules.onNeededImages?.(answer),
       onSites: (change) => this.#modules.sites?.apply(change),
-      onExecRequest: (execId) => {
-        if (connection.attach) this.#modules.exec(execId, connection.attach);
+      onExecRequest: (offer) => {
+        if (connection.attach) this.#modules.exec(offer, connection.attach);
       },
       onLogSubscriptions: ({ subscriptions }) => {
         if (connection.publish) logs.setSubscriptions(subscriptions, connection.publish.bind(connection));

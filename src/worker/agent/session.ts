@@ -16,6 +16,7 @@ import {
   type SessionState,
   type Welcome,
 } from "../../gen/skep/v1/dispatcher.js";
+import type { ExecOffer } from "../../gen/skep/v1/exec.js";
 import type { LogBatch, LogSubscriptions } from "../../gen/skep/v1/logs.js";
 import type { SiteChange } from "../../gen/skep/v1/sites.js";
 import { isNodeRequest, type NodeRequest } from "../../model/index.js";
@@ -70,7 +71,7 @@ export interface SessionEvents {
   readonly onPrePulls: (pulls: readonly PrePull[]) => void;
   readonly onNeededImages?: (answer: NeededImages) => void;
   readonly onSites?: (change: SiteChange) => void;
-  readonly onExecRequest: (execId: string) => void;
+  readonly onExecRequest: (offer: ExecOffer) => void;
   readonly onLogSubscriptions: (wanted: LogSubscriptions) => void;
 }
 
@@ -176,7 +177,7 @@ export class AgentSession {
       case "prePulls":
         return this.#events.onPrePulls(message.value.pulls);
       case "exec":
-        return this.#events.onExecRequest(message.value.execId);
+        return this.#events.onExecRequest(message.value);
       case "logs":
         return this.#events.onLogSubscriptions(message.value);
       case "attachments":

@@ -1,4 +1,4 @@
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { Queue, silentLog, silentMetrics } from "../../../src/base/index.js";
 import { ExecCommand, type ExecReport } from "../../../src/gen/skep/v1/exec.js";
 import { Node, NodeState, Service, Task, TaskState } from "../../../src/gen/skep/v1/objects.js";
@@ -63,17 +63,17 @@ const create = (slot = "") =>
     caller: {},
   });
 
-function attach(nodeId: string, execId: string) {
+function attach(nodeId: string, execId: string, hasWindow = false) {
   const reports = new Queue<ExecReport>("reports", 100);
-  reports.push({ report: { $case: "execId", value: execId } });
+  reports.push({ report: { $case: "execId", value: execId }, hasWindow });
   reports.push({ report: { $case: "started", value: true } });
   return { reports, orders: broker.attach(nodeId, reports) };
 }
 
-async function running() {
+async function running(hasWindow = false) {
   const exec = create();
   const started = exec.start(signal);
-  const node = attach("new", exec.id);
+  const node = attach("new", exec.id, hasWindow);
   await node.orders.next();
   return { exec, output: (await started)[Symbol.asyncIterator](), ...node };
 }
@@ -128,6 +128,42 @@ test("input is not taken while the command does not read (X4)", async () => {
   const second = exec.write(1, Buffer.from("b"), signal);
   await clock.advance(10_000);
   expect(await second).toBe(1);
+});
+
+describe("a node with a window", () => {
+  const piece = Buffer.alloc(256 * 1024);
+  const mib = 1024 * 1024;
+
+  test("gets 4 MiB of input before it confirms any, and more afterwards (X4)", async () => {
+    const { exec, reports } = await running(true);
+    for (let offset = 0; offset < 4 * mib; ) offset = await exec.write(offset, piece, signal);
+    const blocked = exec.write(4 * mib, piece, signal);
+    await clock.advance(10_000);
+    expect(await blocked).toBe(4 * mib);
+    reports.push({ report: { $case: "inputBytesTaken", value: mib } });
+    expect(await exec.write(4 * mib, piece, signal)).toBe(4 * mib + piece.length);
+  });
+
+  test("gets early pieces in their order, and each once (X1)", async () => {
+    const { exec, orders } = await running(true);
+    const offered = [2, 1, 2, 0].map((at) => exec.write(at, Buffer.from("abc".charAt(at)), signal, true));
+    expect(await Promise.all(offered)).toEqual([3, 2, 3, 1]);
+    for (const text of "abc") expect((await orders.next()).value?.order?.value).toEqual(Buffer.from(text));
+  });
+
+  test("hears of read output after each quarter of the window", async () => {
+    const { output, reports, orders } = await running(true);
+    for (let count = 0; count < 5; count++) reports.push({ report: { $case: "stdout", value: piece } });
+    for (let count = 0; count < 5; count++) await output.next();
+    expect((await orders.next()).value).toEqual({ order: { $case: "outputBytesTaken", value: mib } });
+  });
+
+  test("loses the exec if it sends more than the window (X4)", async () => {
+    const { exec, reports, orders } = await running(true);
+    for (let count = 0; count < 17; count++) reports.push({ report: { $case: "stdout", value: piece } });
+    expect((await orders.next()).done).toBe(true);
+    expect(() => broker.get(exec.id)).toThrow("No such exec");
+  });
 });
 
 test("commands that are never started release their slots", async () => {

@@ -11,8 +11,13 @@ export const frameKinds = { stderr: 2, failure: 3, exitCode: 4 } as const;
 /** As in `ssh`, so that a script can tell a lost connection from the usual exit codes of its command. */
 export const connectionLostCode = 255;
 
-export interface CreatedExec {
-  readonly path: string;
+/** The daemon's answer to the creation of an exec. */
+export interface NewExec {
+  readonly ID: string;
+  readonly CanStream?: boolean;
+}
+
+interface CreatedExec extends NewExec {
   readonly hasInput: boolean;
   readonly hasTty: boolean;
 }
@@ -29,11 +34,12 @@ export class ExecInterrupted extends CliError {
 
 /** Starts the command, and resolves with its exit code. */
 export async function runExec(
-  { path, hasInput, hasTty }: CreatedExec,
+  { hasInput, hasTty, ...exec }: CreatedExec,
   parts: CommandContext,
   input = (signal: AbortSignal) => parts.world.stdin.bytes(signal),
 ): Promise<number> {
   const { client, world } = parts;
+  const path = execPath(exec);
   const over = new AbortController();
   const { signal } = over;
   // An unknown exec has ended, and its output says how.
@@ -43,7 +49,7 @@ export async function runExec(
   // The terminal must be restored before the same signal closes the input.
   signal.addEventListener("abort", () => restore?.(), { once: true });
   try {
-    if (hasInput) sendInput(path, input(signal), client.until(signal)).catch(fail);
+    if (hasInput) sendInput(exec, input(signal), client.until(signal)).catch(fail);
     if (hasTty) sendSizes(path, parts, signal);
     return await showOutput(body, world);
   } catch (error) {
@@ -67,8 +73,18 @@ async function showOutput(body: AsyncIterable<Uint8Array>, { stdout, stderr }: W
   throw new CliError("the output ended without an exit code");
 }
 
-/** Sends input to the command. The daemon takes only as much as the command reads. The rest is offered again. */
-export async function sendInput(path: string, input: AsyncIterable<Uint8Array>, client: Client): Promise<void> {
+export function execPath({ ID }: NewExec): string {
+  return `/skep/v1/exec/${ID}`;
+}
+
+/** Sends input to the command, as fast as the command reads it. */
+export async function sendInput(exec: NewExec, input: AsyncIterable<Uint8Array>, client: Client): Promise<void> {
+  if (exec.CanStream) await client.post(`${execPath(exec)}/stream`, { upload: input, isEndless: true });
+  else await sendPieces(execPath(exec), input, client);
+}
+
+/** Sends a request for each piece. What the command does not read yet is offered again. */
+async function sendPieces(path: string, input: AsyncIterable<Uint8Array>, client: Client): Promise<void> {
   let offset = 0;
   for await (const chunk of input) {
     for (const first = offset; offset < first + chunk.length; ) {

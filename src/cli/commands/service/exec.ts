@@ -7,7 +7,7 @@ import { checkEnv } from "../../flags/checks.js";
 import { type FlagValues } from "../../flags/flag.js";
 import { type World } from "../../world.js";
 import { environment } from "./env.js";
-import { runExec } from "./exec-streams.js";
+import { type NewExec, runExec } from "./exec-streams.js";
 
 export const commandFlags = {
   env: list("Set environment variables", { short: "e" }, checkEnv),
@@ -33,10 +33,10 @@ export const exec = verb({
     const { rows: h, columns: w } = terminal.size();
     const query = { h, w, by: env["SUDO_USER"] ?? env["USER"] };
     if (target === "") throw new CliError("the name of the service is empty");
-    const { ID } = await client
-      .post<{ readonly ID: string }>(`/skep/v1/services/${segment(target)}/exec`, { body, query })
+    const created = await client
+      .post<NewExec>(`/skep/v1/services/${segment(target)}/exec`, { body, query })
       .catch(needsNewerManagers("service exec"));
-    return runExec({ path: `/skep/v1/exec/${ID}`, hasInput: body.AttachStdin, hasTty: body.Tty }, { client, world });
+    return runExec({ ...created, hasInput: body.AttachStdin, hasTty: body.Tty }, { client, world });
   },
 });
 

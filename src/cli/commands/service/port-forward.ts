@@ -7,7 +7,7 @@ import { type Client, segment } from "../../client.js";
 import { type CommandContext, verb } from "../../command.js";
 import { CliError, isNotFound, needsNewerManagers } from "../../errors.js";
 import { untilInterrupted } from "../../interrupt.js";
-import { frameKinds, sendInput } from "./exec-streams.js";
+import { execPath, frameKinds, type NewExec, sendInput } from "./exec-streams.js";
 import { rawFrames } from "./log-frames.js";
 
 /** @limit Requests: parallel connections to one port of a `service port-forward` */
@@ -91,15 +91,13 @@ async function listen(forward: Forward, { client, world }: CommandContext, signa
 /** Carries one connection. Each connection finds its own task, so the forward outlives tasks and leaders. */
 async function carry(socket: Socket, forward: Forward, client: Client, fail: (error: unknown) => void): Promise<void> {
   const { target, port } = forward;
-  const connect = () =>
-    client.post<{ readonly ID: string }>(`/skep/v1/services/${segment(target)}/connect`, { query: { port } });
-  const { ID } = await connect().catch((error: unknown) =>
+  const connect = () => client.post<NewExec>(`/skep/v1/services/${segment(target)}/connect`, { query: { port } });
+  const exec = await connect().catch((error: unknown) =>
     isNotFound(error) ? open(forward, client).then(connect) : Promise.reject(error),
   );
-  const path = `/skep/v1/exec/${ID}`;
-  const { body } = await client.stream(`${path}/start`, { isEndless: true }, "POST");
+  const { body } = await client.stream(`${execPath(exec)}/start`, { isEndless: true }, "POST");
   // An unknown exec has ended, and its output says how.
-  sendInput(path, socket.iterator({ destroyOnReturn: false }), client).catch(
+  sendInput(exec, socket.iterator({ destroyOnReturn: false }), client).catch(
     (error: unknown) => isNotFound(error) || fail(error),
   );
   let isReset = true;

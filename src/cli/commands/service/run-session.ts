@@ -5,7 +5,7 @@ import { oneOffLeaseMs } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, ignoreCliError } from "../../errors.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
-import { type CreatedExec, connectionLostCode, ExecInterrupted, runExec } from "./exec-streams.js";
+import { connectionLostCode, ExecInterrupted, type NewExec, runExec } from "./exec-streams.js";
 
 /** @limit Requests: wait of a `service run` for its container, including the pull */
 const startWaitMaxMs = 30 * 60_000;
@@ -18,8 +18,14 @@ const retryMs = 1_000;
 /** The codes of `docker run`. */
 const codes = { notStarted: 125, notExecutable: 126, notFound: 127, interrupted: 130 } as const;
 
+interface CreatedRun {
+  readonly path: string;
+  readonly hasInput: boolean;
+  readonly hasTty: boolean;
+}
+
 export class RunSession {
-  readonly #run: CreatedExec;
+  readonly #run: CreatedRun;
   readonly #context: CommandContext;
   readonly #over = new AbortController();
   #input: AsyncIterator<Uint8Array> | undefined;
@@ -29,7 +35,7 @@ export class RunSession {
   #isInputPartial = false;
   #removal: Promise<unknown> | undefined;
 
-  constructor(run: CreatedExec, context: CommandContext) {
+  constructor(run: CreatedRun, context: CommandContext) {
     this.#run = run;
     this.#context = context;
   }
@@ -86,10 +92,8 @@ export class RunSession {
     const { client, world } = this.#context;
     const { rows: h, columns: w } = world.terminal.size();
     const query = { h, w, stdin: hasInput };
-    const { ID } = await client.post<{ readonly ID: string }>(`${this.#run.path}/attach`, { query });
-    return runExec({ ...this.#run, hasInput, path: `/skep/v1/exec/${ID}` }, this.#context, (signal) =>
-      this.#read(signal),
-    );
+    const created = await client.post<NewExec>(`${this.#run.path}/attach`, { query });
+    return runExec({ ...created, hasInput, hasTty: this.#run.hasTty }, this.#context, (signal) => this.#read(signal));
   }
 
   /** Yields the input until this attachment ends, and leaves it open for the next attachment. */

@@ -11,6 +11,8 @@ export const protobufPackage = "skep.v1";
 
 export interface ExecOffer {
   readonly execId: string;
+  /** The node may answer on a framed connection, with this many unconfirmed bytes in each direction. */
+  readonly windowBytes?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -49,6 +51,7 @@ export interface ExecOrder {
     | { readonly $case: "inputEnd"; readonly value: boolean }
     | { readonly $case: "resize"; readonly value: TerminalSize }
     | { readonly $case: "outputTaken"; readonly value: boolean }
+    | { readonly $case: "outputBytesTaken"; readonly value: number }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -63,18 +66,24 @@ export interface ExecReport {
     | { readonly $case: "inputTaken"; readonly value: boolean }
     | { readonly $case: "exitCode"; readonly value: number }
     | { readonly $case: "failure"; readonly value: string }
+    | { readonly $case: "inputBytesTaken"; readonly value: number }
     | undefined;
+  /** In the first message: the node uses the window of the offer. */
+  readonly hasWindow?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 function createBaseExecOffer(): ExecOffer {
-  return { execId: "" };
+  return { execId: "", windowBytes: undefined };
 }
 
 export const ExecOffer = {
   encode(message: ExecOffer, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.execId !== "") {
       writer.uint32(10).string(message.execId);
+    }
+    if (message.windowBytes !== undefined) {
+      writer.uint32(16).uint32(message.windowBytes);
     }
     writeUnknown(message, writer);
     return writer;
@@ -94,6 +103,13 @@ export const ExecOffer = {
 
           message.execId = reader.string();
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.windowBytes = reader.uint32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -110,6 +126,7 @@ export const ExecOffer = {
     const message = createBaseExecOffer() as any;
     copyUnknown(object, message);
     message.execId = object.execId ?? "";
+    message.windowBytes = object.windowBytes ?? undefined;
     return message;
   },
 };
@@ -341,6 +358,9 @@ export const ExecOrder = {
       case "outputTaken":
         writer.uint32(40).bool(message.order.value);
         break;
+      case "outputBytesTaken":
+        writer.uint32(48).uint32(message.order.value);
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -388,6 +408,13 @@ export const ExecOrder = {
 
           message.order = { $case: "outputTaken", value: reader.bool() };
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.order = { $case: "outputBytesTaken", value: reader.uint32() };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -418,12 +445,17 @@ export const ExecOrder = {
     if (object.order?.$case === "outputTaken" && object.order?.value !== undefined && object.order?.value !== null) {
       message.order = { $case: "outputTaken", value: object.order.value };
     }
+    if (
+      object.order?.$case === "outputBytesTaken" && object.order?.value !== undefined && object.order?.value !== null
+    ) {
+      message.order = { $case: "outputBytesTaken", value: object.order.value };
+    }
     return message;
   },
 };
 
 function createBaseExecReport(): ExecReport {
-  return { report: undefined };
+  return { report: undefined, hasWindow: undefined };
 }
 
 export const ExecReport = {
@@ -450,6 +482,12 @@ export const ExecReport = {
       case "failure":
         writer.uint32(58).string(message.report.value);
         break;
+      case "inputBytesTaken":
+        writer.uint32(72).uint32(message.report.value);
+        break;
+    }
+    if (message.hasWindow !== undefined) {
+      writer.uint32(64).bool(message.hasWindow);
     }
     writeUnknown(message, writer);
     return writer;
@@ -511,6 +549,20 @@ export const ExecReport = {
 
           message.report = { $case: "failure", value: reader.string() };
           continue;
+        case 9:
+          if (tag !== 72) {
+            break;
+          }
+
+          message.report = { $case: "inputBytesTaken", value: reader.uint32() };
+          continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.hasWindow = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -547,6 +599,12 @@ export const ExecReport = {
     if (object.report?.$case === "failure" && object.report?.value !== undefined && object.report?.value !== null) {
       message.report = { $case: "failure", value: object.report.value };
     }
+    if (
+      object.report?.$case === "inputBytesTaken" && object.report?.value !== undefined && object.report?.value !== null
+    ) {
+      message.report = { $case: "inputBytesTaken", value: object.report.value };
+    }
+    message.hasWindow = object.hasWindow ?? undefined;
     return message;
   },
 };

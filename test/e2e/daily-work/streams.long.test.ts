@@ -1,0 +1,68 @@
+// The streams of `service exec` between releases, and when their client goes away.
+
+import { createHash, randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { createCredential } from "../support/credentials.js";
+import { skepProgram } from "../support/daemon.js";
+import { busybox, type Host, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { fifthRelease, releasedProgram } from "../support/release.js";
+import { replaceDaemon, startSwarm } from "../support/swarm.js";
+
+const content = randomBytes(20e6);
+const digest = createHash("sha256").update(content).digest("hex");
+
+let hosts: Hosts;
+let manager: Host;
+let worker: Host;
+
+/** `$EXEC` runs a command in the task on the worker. */
+function shell(script: string, { cli = skepProgram, access = "" } = {}) {
+  const reach = access ? { SKEP_ACCESS: access } : { SKEP_HOST: `unix://${manager.daemon.socketPath}` };
+  const env = { ...reach, EXEC: `${cli.join(" ")} service exec web` };
+  return manager.exec(["sh", "-c", `cd ${manager.folder}; ${script}`], { env, mayFail: true, timeoutMs: 180_000 });
+}
+
+async function expectEcho(cli: readonly string[]): Promise<void> {
+  await expect.poll(async () => (await shell("$EXEC true", { cli })).code).toBe(0);
+  expect((await shell("$EXEC cat < content | sha256sum", { cli })).stdout).toBe(`${digest}  -\n`);
+}
+
+onRealHosts("streams", () => {
+  beforeAll(async () => {
+    hosts = await startHosts(2);
+    [manager, worker] = [hosts.host(1), hosts.host(2)];
+    for (const host of hosts.all) host.daemon.program = releasedProgram(fifthRelease);
+    await startSwarm(hosts);
+    await manager.skep(["swarm", "update", "--dispatcher-heartbeat", "30s"]);
+    const flags = "--no-resolve-image --name web --constraint node.role==worker --update-monitor 1ms";
+    await manager.skep(["service", "create", ...flags.split(" "), busybox.name, "sleep", "9999"]);
+    writeFileSync(join(manager.folder, "content"), content);
+  });
+  afterAll(() => hosts?.end());
+
+  test("pass unchanged with a leader of 0.5, a worker of 0.5 and a CLI of 0.5", async () => {
+    await replaceDaemon(hosts, worker, skepProgram, manager);
+    await expectEcho(skepProgram);
+    await replaceDaemon(hosts, worker, releasedProgram(fifthRelease), manager);
+    await replaceDaemon(hosts, manager, skepProgram, manager);
+    await expectEcho(skepProgram);
+    await replaceDaemon(hosts, worker, skepProgram, manager);
+    await expectEcho(releasedProgram(fifthRelease));
+    await expectEcho(skepProgram);
+  });
+
+  test("input that waits behind a command that does not read arrives whole", async () => {
+    expect((await shell("$EXEC sh -c 'sleep 25; sha256sum' < content")).stdout).toBe(`${digest}  -\n`);
+  });
+
+  test("a revoked credential ends its stream", async () => {
+    const { variable } = await createCredential(manager, "laptop", ["--role", "admin"]);
+    const running = shell("yes | $EXEC sh -c 'touch /began; cat >/dev/null'", { access: variable });
+    await expect.poll(async () => (await shell("$EXEC ls /began")).code).toBe(0);
+    await manager.skep(["access", "revoke", "laptop"]);
+    expect((await running).code).toBe(255);
+  });
+});
