@@ -189,6 +189,19 @@ describe("a rollback", () => {
     expect(await statuses("a.test/")).toEqual([401]);
   });
 
+  test("does not bring back a host port that leads around the password", async () => {
+    const { skep, deploy, host } = await start();
+    const bound = () =>
+      host.engine.containers
+        .filter(({ phase }) => phase.kind === "running")
+        .flatMap(({ config }) => Object.keys(config.HostConfig.PortBindings ?? {}));
+    await deploy({ web: { ...web, ports: [{ target: 80, published: 8080, mode: "host" }] } });
+    expect(bound()).toEqual(["80/tcp"]);
+    await deploy({ web: locked });
+    expect(await skep("stack rollback shop")).toMatchObject({ exit: 0 });
+    expect(bound()).toEqual([]);
+  });
+
   test("does not bring back a published port that leads around the password", async () => {
     const { skep, deploy, statuses, host } = await start();
     const isOpen = () => host.kernel.tables.balancer.rules?.frontends.has("tcp/8080");
