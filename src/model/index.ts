@@ -54,6 +54,7 @@ export * from "./networks/subnet6.js";
 export * from "./networks/underlay.js";
 export {
   conflictingPortIn,
+  hasLostPath,
   lostAddressOf,
   lostAddressText,
   lostPathWarning,

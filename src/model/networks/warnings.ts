@@ -36,6 +36,12 @@ export function lostPeersOf(node: Node): readonly string[] {
   return networkWarnings(node).flatMap((warning) => /^all packets to (\S+) are lost:/.exec(warning)?.[1] ?? []);
 }
 
+/** Whether either node reports that its packets to the other are lost. */
+export function hasLostPath(a: Node, b: Node): boolean {
+  const lacks = (from: Node, to: Node) => lostPeersOf(from).includes(to.description?.overlay?.dataPathAddr ?? "");
+  return lacks(a, b) || lacks(b, a);
+}
+
 /** A node's report that its host lacks its address. The address follows this text. */
 export const lostAddressText = "no network device has the data-path address ";
 

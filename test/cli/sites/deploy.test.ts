@@ -133,3 +133,16 @@ test("a container that speaks only TLS fails its deploy, and the old release sta
   expect(err).toMatch(/shop_first: .*gets no requests, because it speaks only TLS on 80\/tcp/);
   expect(cluster.running("shop_web").map(({ image }) => image)).toEqual([expect.stringMatching(/^a\b/)]);
 });
+
+test("a deploy names the proxy that no longer reaches the site", async () => {
+  const { cluster, deploy } = await start();
+  const on = (host: string) =>
+    routed("web").replace("deploy: {", `deploy: {placement: {constraints: [node.hostname==${host}]}, `);
+  await deploy(on("w1"));
+  cluster.network.cut("w1", "w2");
+  cluster.network.cut("w2", "w1");
+  await cluster.advance(30_000);
+  const { out, err } = await deploy(on("w2"));
+  expect(err).toContain("the proxy on w1 cannot connect to the tasks of shop_web");
+  expect(out).not.toContain("is served");
+});

@@ -6,6 +6,7 @@ import type { Node, Service, Task } from "../../../gen/skep/v1/objects.js";
 import {
   type AbsentProxy,
   type CertificateState,
+  hasLostPath,
   isStopped,
   isWanted,
   nodeName,
@@ -141,7 +142,8 @@ export class SiteJudge {
     if (serving.length === 0)
       return [fault("failed", "tasks", `no task of ${name} serves it`, `'skep service explain ${name}'`)];
     const isNew = serving.every((task) => this.#nowMs - statusAtMs(task) < spreadMs);
-    return [reachJudgement(name, states, isNew), this.#answerJudgement(service, serving)];
+    const homes = [...new Set(serving.map(({ nodeId }) => nodeId))].flatMap((id) => view.table("node").get(id) ?? []);
+    return [reachJudgement(name, states, homes, isNew), this.#answerJudgement(service, serving)];
   }
 
   #answerJudgement({ id, name }: Service, serving: readonly Task[]): Judgement | undefined {
@@ -202,8 +204,16 @@ function proxyJudgement(states: readonly ProxyState[] | undefined): Judgement | 
   return fault(state, "proxy", reason, proxyOffRemedy(failed[0].node));
 }
 
-function reachJudgement(service: string, states: readonly ProxyState[], isNew: boolean): Judgement | undefined {
-  const cut = isNew ? [] : states.filter(({ reach }) => reach === "unreachable");
+/** `homes`: the nodes of the present tasks. A proxy's own verdict may still be about earlier tasks. */
+function reachJudgement(
+  service: string,
+  states: readonly ProxyState[],
+  homes: readonly Node[],
+  isNew: boolean,
+): Judgement | undefined {
+  const cut = states.filter(
+    ({ node, reach }) => (reach === "unreachable" && !isNew) || homes.every((home) => hasLostPath(node, home)),
+  );
   if (cut[0] !== undefined) {
     const reason = `the proxy on ${namesOf(cut)} cannot connect to the tasks of ${service}`;
     const remedy = `'skep doctor' on ${nodeName(cut[0].node)}, and 'skep service logs ${service}'`;
