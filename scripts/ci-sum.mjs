@@ -1,16 +1,21 @@
 // Repeats the failures in vitest's JSON reports, and prints, only in the last line, `N passed, N failed, N skipped`.
 //   node scripts/ci-sum.mjs STEPS FOLDER
 // STEPS are those that failed. One without a failed test (lint, a build …) counts as a failure.
+// A report named `*.again` is of tests that ran a second time, with another program. It is not counted.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 
 const [redSteps, folder] = process.argv.slice(2);
-const names = readdirSync(folder).filter((name) => name.endsWith(".json"));
-const reports = names.map((name) => JSON.parse(readFileSync(join(folder, name), "utf8")));
+const read = (ending) =>
+  readdirSync(folder).flatMap((name) =>
+    name.endsWith(ending) ? JSON.parse(readFileSync(join(folder, name), "utf8")) : [],
+  );
+const reports = read(".json");
+const results = [...reports, ...read(".again")].flatMap(({ testResults = [] }) => testResults);
 const all = (field) => reports.reduce((sum, report) => sum + report[field], 0);
 
-for (const { name, status, message, assertionResults } of reports.flatMap(({ testResults = [] }) => testResults)) {
+for (const { name, status, message, assertionResults } of results) {
   if (status !== "failed") continue;
   console.log(`FAIL ${name} ${message}`);
   for (const { fullName, failureMessages } of assertionResults.filter((each) => each.status === "failed"))

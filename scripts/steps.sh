@@ -7,7 +7,8 @@ red_steps=
 # on_engine VERSION NAME SECONDS FILE…
 on_engine() {
   step "$2 on Docker Engine $1" "$3" env SKEP_REAL_HOSTS=required "SKEP_ENGINE=$1" \
-    npx vitest run --project e2e --project long --reporter=default "${@:4}"
+    npx vitest run --project e2e --project long --reporter=default --reporter=json \
+    --outputFile=".cache/tests/engine-$1.again" "${@:4}"
 }
 
 # step NAME SECONDS COMMAND…

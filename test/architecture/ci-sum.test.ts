@@ -24,4 +24,13 @@ describe("the summary line of CI", () => {
     expect(run.stdout.includes("adds: 1 is not 2")).toBe(reports.includes(red));
     expect(run.status).toBe(status);
   });
+
+  test("names a failure of a second run, and counts only its step", () => {
+    const folder = mkdtempSync(join(tmpdir(), "skep-ci-sum-"));
+    writeFileSync(join(folder, "0.json"), JSON.stringify(good));
+    writeFileSync(join(folder, "haproxy.again"), JSON.stringify(red));
+    const { stdout } = spawnSync(process.execPath, ["scripts/ci-sum.mjs", "1", folder], { encoding: "utf8" });
+    rmSync(folder, { recursive: true });
+    expect(stdout).toMatch(/adds: 1 is not 2\n7 passed, 1 failed, 3 skipped\n$/);
+  });
 });
