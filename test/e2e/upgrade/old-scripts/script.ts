@@ -74,7 +74,7 @@ function deploy({ random, cli, stack, project }: State, folder: string, hasGit: 
   const from = `cd ${folder} && ${folder === "laptop" ? "on-laptop " : ""}${cli} stack`;
   const flags = `-c compose.yaml${random.chance(0.8) ? " --prune" : ""}`;
   const timeout = `--timeout ${project.services.some(isBroken) ? "10s" : "5m"}`;
-  // Docker's CLI would wait for ever for a task that cannot start.
+  // Docker's CLI would wait forever for a task that cannot start.
   const wait =
     cli === "docker" ? "--detach" : one(random, [timeout, timeout, timeout, `${timeout} --quiet`, "--detach"]);
   const shared = { stack, setUp, deploys: { project, folder, edit } };

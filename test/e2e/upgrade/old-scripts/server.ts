@@ -30,7 +30,7 @@ export const images: readonly Image[] = ["app:1", "app:2", "blog:1", "blog:2"].m
 }));
 
 const stepMsMax = 600_000;
-/** A task that waits for ever must not hold the script up. */
+/** A task that waits forever must not hold the script up. */
 const settleMsMax = 60_000;
 
 export class Server {

@@ -1,4 +1,4 @@
-// Makes the data beside this file anew, with the daemon of a released, built checkout. All keys and passwords are made
+// Makes the data beside this file again, with the daemon of a released, built checkout. All keys and passwords are made
 // here, and protect nothing. ONLY=stacks, drill, rollback or shop makes one swarm.
 // Needs root on x86-64, dockerd, rsync, restic, haproxy, nft, iptables, pebble, htpasswd, git, openssl and gcc.
 import { execFileSync } from "node:child_process";

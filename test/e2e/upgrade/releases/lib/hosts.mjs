@@ -174,7 +174,7 @@ export function repeats(what) {
   lastRepeat = what;
 }
 
-/** On a busy machine the managers elect anew. A request that was refused for that reason is sent again. */
+/** On a busy machine the managers hold another election. A request that was refused for that reason is sent again. */
 async function withLeader(send) {
   for (const end = performance.now() + 60_000; ; await pause(200)) {
     const answer = await send();
