@@ -171,7 +171,7 @@ export const backsUpVolumes: DeployerRule = {
 };
 
 export const prunesStackVolumes: DeployerRule = {
-  check: (deployer, { id }) => deployer.requireStack("each such volume", id),
+  check: (deployer, { id }) => deployer.requireOwnStack(id),
 };
 
 /** `FinalSpec`: the spec with the networks that do not exist yet. So a deploy is refused before it makes them. */

@@ -22,7 +22,7 @@ import { judgeRoom } from "../rollback-room.js";
 import { atLeader, type Route } from "../route.js";
 import { withNodeFacts } from "../volumes/judge.js";
 
-const ownStack: DeployerRule = { check: (deployer, call) => deployer.requireStack("each such release", nameOf(call)) };
+const ownStack: DeployerRule = { check: (deployer, call) => deployer.requireOwnStack(nameOf(call)) };
 
 /** The services get the volumes of the old release again. */
 const rollsStackBack: DeployerRule = {

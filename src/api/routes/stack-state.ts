@@ -11,7 +11,7 @@ import { atLeader, type Route } from "../route.js";
 /** Each request needs the rights to all services, so that a refusal leaves no stack half stopped. */
 const stopsStack: DeployerRule = {
   check(deployer, call) {
-    deployer.requireStack("each such service", decodeName("stack", call.id));
+    deployer.requireOwnStack(decodeName("stack", call.id));
     for (const service of new Stack(deployer.view, call.id).services.values()) deployer.requireService(service);
   },
 };

@@ -49,7 +49,7 @@ const mayMountAll: DeployerRule = {
 
 const plansData: DeployerRule = {
   check(deployer, call) {
-    deployer.requireStack("each such plan", call.id);
+    deployer.requireOwnStack(call.id);
     const { services } = new Stack(deployer.view, call.id);
     for (const spec of specsIn(call)) {
       const name = spec.annotations?.name ?? "";

@@ -7,7 +7,7 @@ import { apiTransport } from "../../../cli/support/cluster.js";
 import { fakeWorld } from "../../../cli/support/world.js";
 import { privileged, service, twoStacks } from "./swarm.js";
 
-async function start() {
+async function start(stack = "shop") {
   const swarm = await twoStacks();
   const { api, store } = swarm;
   const credentialId = store.table("credential").oldest()?.id ?? "";
@@ -16,7 +16,7 @@ async function start() {
     const first = "first: {image: a, secrets: [new]}";
     const file = `services: {${first}, ${services}}\nsecrets: {new: {content: a}}\n${rest}`;
     const world = fakeWorld({ transport, sleepsInRealTime: true, files: { [resolve("compose.yaml")]: file } });
-    const exit = await runCli(["stack", "deploy", "-d", "--resolve-image=never", ...flags, "shop"], world);
+    const exit = await runCli(["stack", "deploy", "-d", "--resolve-image=never", ...flags, stack], world);
     return { exit, err: world.err() };
   };
   const objects = () => [
@@ -62,6 +62,11 @@ test.each([
   const before = objects();
   expect(await deploy(services, rest, ...flags)).toEqual({ exit: 1, err: expect.stringContaining(text) });
   expect(objects()).toEqual(before);
+});
+
+test("the refusal of another stack says so in plain words", async () => {
+  const { deploy } = await start("pr-7");
+  expect((await deploy("web: {image: a}")).err).toContain("you may not deploy or change the stack pr-7");
 });
 
 test("a rollback does not bring back a service that has more rights than the deployer", async () => {

@@ -41,6 +41,15 @@ export class Reach {
     return `the stack${stacks.length === 1 ? "" : "s"} ${stacks.join(", ")}`;
   }
 
+  /** For a request about a stack as a whole. */
+  requireOwnStack(stack: string): void {
+    if (managesStack(this.rights, stack)) return;
+    throw permissionDenied(
+      `you may not deploy or change the stack ${stack}: you need the role deployer for that stack, and have it for ${this.stacksText}`,
+      "outside-stacks",
+    );
+  }
+
   requireStack(subject: string, stack: string | undefined): void {
     if (managesStack(this.rights, stack)) return;
     const [place, needed] = stack === undefined ? ["no stack", "all stacks"] : [`the stack ${stack}`, "that stack"];
