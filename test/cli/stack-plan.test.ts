@@ -157,3 +157,24 @@ describe("with a leader that plans only single services", () => {
     expect((await stack("deploy", { a: { share: 200 } })).err).toContain("would stop running tasks");
   });
 });
+
+test("a plan names each change in the words of its flag, without JSON", async () => {
+  const { stack } = await running({ a: {} });
+  const keys = [
+    "volumes: ['data:/data:ro', {type: tmpfs, target: /tmp, tmpfs: {size: 1024}}]",
+    "healthcheck: {test: curl -f localhost, retries: 2}",
+    "ulimits: {nofile: 64}, sysctls: {net.core.somaxconn: 9}, stop_signal: SIGINT, dns: [10.0.0.1]",
+  ];
+  const { out } = await stack("plan", { a: { keys: keys.join(", ") } });
+  expect(out.match(/^ {4}\S.*/gm)?.map((line) => line.trim().replace(/ {2,}/, "  "))).toMatchInlineSnapshot(`
+    [
+      "dns-config-nameservers  +10.0.0.1",
+      "stop-signal  (none) → SIGINT",
+      "mount  +shop_data:/data:ro +/tmp (type=tmpfs,size-bytes=1024)",
+      "health-cmd  (none) → curl -f localhost",
+      "health-retries  (none) → 2",
+      "sysctls net.core.somaxconn  (none) → 9",
+      "ulimits  +name=nofile,hard=64,soft=64",
+    ]
+  `);
+});

@@ -1,14 +1,21 @@
 // The differences between two specs, one per line. Each is named after its flag, if there is one, and uses that flag's
 // units.
-import type { PlannedChange } from "../../../docker/index.js";
+import { type Mount, type PlannedChange, stackLabel } from "../../../docker/index.js";
 import type { Paint } from "../../colour.js";
 import { showBytes, showDuration } from "../../flags/quantities.js";
 import { familiarImage } from "../images/names.js";
 
 export function changeLines(changes: readonly PlannedChange[], paint: Paint): readonly string[] {
-  const named = changes.map((change) => ({ ...change, ...fieldFormatFor(change.Field) }));
+  const named = changes.map(withFormat);
   const width = Math.max(0, ...named.map(({ name }) => name.length));
   return named.map(({ name, show, Old, New }) => `  ${name.padEnd(width)}   ${diffText(Old, New, show, paint)}`);
+}
+
+function withFormat({ Field, Old, New }: PlannedChange) {
+  const format = fieldFormatFor(Field);
+  const joined = (value: unknown): unknown =>
+    format.isOneValue && Array.isArray(value) ? value.join(" ").replace(/^CMD(-SHELL)? /, "") : value;
+  return { ...format, Old: joined(Old), New: joined(New) };
 }
 
 export interface ChangedValues {
@@ -18,8 +25,8 @@ export interface ChangedValues {
 }
 
 /** A list that only changed its order is removed and added as a whole. */
-export function changedValues({ Field, Old, New }: PlannedChange): ChangedValues {
-  const { name, show } = fieldFormatFor(Field);
+export function changedValues(change: PlannedChange): ChangedValues {
+  const { name, show, Old, New } = withFormat(change);
   const [was, is] = [[Old ?? []].flat().map(show), [New ?? []].flat().map(show)];
   const [removed, added] = [without(was, is), without(is, was)];
   return removed.length + added.length > 0 ? { name, removed, added } : { name, removed: was, added: is };
@@ -45,13 +52,46 @@ function diffText(old: unknown, now: unknown, show: Formatter, paint: Paint): st
   return `${old === undefined ? "(none)" : show(old)} → ${now === undefined ? "(none)" : show(now)}`;
 }
 
-const formatPlain: Formatter = (value) =>
-  typeof value === "string" ? (value === "" ? '""' : value) : JSON.stringify(value);
+const formatPlain: Formatter = (value) => {
+  if (typeof value === "string") return value === "" ? '""' : value;
+  return typeof value === "object" && value !== null ? fieldsOf(value).join(",") || "{}" : JSON.stringify(value);
+};
+
+/** The values of an object as `name=value`, as in the flags that take several. */
+function fieldsOf(object: object): readonly string[] {
+  return Object.entries(object).flatMap(([key, value]: [string, unknown]) => {
+    if (Array.isArray(value)) return value.map((each) => `${flagWord(key)}=${formatPlain(each)}`);
+    if (typeof value === "object" && value !== null) return fieldsOf(value);
+    return value === true
+      ? flagWord(key)
+      : value === false || value === ""
+        ? []
+        : `${flagWord(key)}=${formatPlain(value)}`;
+  });
+}
+
+/** Turns `StopSignal` into `stop-signal`. The key of a user's map stays as it is. */
+function flagWord(key: string): string {
+  return /^[A-Z][A-Za-z]*$/.test(key)
+    ? key.replaceAll(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z]{2})/g, "-").toLowerCase()
+    : key;
+}
+
 const time: Formatter = (value) => (typeof value === "number" ? showDuration(value) : formatPlain(value));
 const bytes: Formatter = (value) => (typeof value === "number" ? showBytes(value) : formatPlain(value));
 const cpus: Formatter = (value) => (typeof value === "number" ? String(value / 1e9) : formatPlain(value));
 const image: Formatter = (value) => (typeof value === "string" ? imageText(value) : formatPlain(value));
 const port: Formatter = (value) => portText(value as Readonly<Record<string, unknown>>);
+
+/** `data:/var/lib/data:ro`, and then the options that the user has chosen. */
+const mount: Formatter = (value) => {
+  const { Type, Source, Target, ReadOnly, BindOptions, VolumeOptions, ...others } = value as Mount;
+  const { [stackLabel]: _, ...Labels } = VolumeOptions?.Labels ?? {};
+  const kind = Type === "volume" || Type === "bind" ? {} : { Type };
+  const options = fieldsOf([kind, { ...BindOptions, CreateMountpoint: false }, { ...VolumeOptions, Labels }, others]);
+  const paths = [Source || [], Target, ReadOnly ? "ro" : []].flat().join(":");
+  return options.length > 0 ? `${paths} (${options.join(",")})` : paths;
+};
 
 function imageText(value: string): string {
   const [, digest] = /@(sha256:[0-9a-f]{3})[0-9a-f]{61}$/.exec(value) ?? [];
@@ -71,6 +111,8 @@ function portText({
 interface FieldFormat {
   readonly name: string;
   readonly show: Formatter;
+  /** The list holds the words of a command. */
+  readonly isOneValue?: boolean;
 }
 
 function fieldFormatFor(field: string): FieldFormat {
@@ -78,7 +120,11 @@ function fieldFormatFor(field: string): FieldFormat {
   if (known !== undefined) return known;
   for (const [prefix, name] of maps)
     if (field.startsWith(prefix)) return { name: `${name} ${field.slice(prefix.length)}`, show: formatPlain };
-  return { name: field, show: formatPlain };
+  if (!field.startsWith("TaskTemplate.")) return { name: field, show: formatPlain };
+  const parts = field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, "").split(".");
+  const own = parts.findIndex((part) => !/^[A-Z][A-Za-z]*$/.test(part));
+  const [words, key] = own < 0 ? [parts, []] : [parts.slice(0, own), [parts.slice(own).join(".")]];
+  return { name: [words.map(flagWord).join("-"), ...key].join(" "), show: formatPlain };
 }
 
 const maps = [
@@ -101,7 +147,13 @@ const fieldFormats: Readonly<Record<string, FieldFormat>> = {
   [`${container}.Hostname`]: { name: "hostname", show: formatPlain },
   [`${container}.User`]: { name: "user", show: formatPlain },
   [`${container}.Dir`]: { name: "workdir", show: formatPlain },
-  [`${container}.Mounts`]: { name: "mount", show: formatPlain },
+  [`${container}.Mounts`]: { name: "mount", show: mount },
+  [`${container}.Secrets`]: { name: "secret", show: formatPlain },
+  [`${container}.Configs`]: { name: "config", show: formatPlain },
+  [`${container}.Healthcheck.Test`]: { name: "health-cmd", show: formatPlain, isOneValue: true },
+  [`${container}.Healthcheck.Retries`]: { name: "health-retries", show: formatPlain },
+  [`${container}.Healthcheck.StartInterval`]: { name: "health-start-interval", show: time },
+  "TaskTemplate.Networks": { name: "network", show: formatPlain },
   [`${container}.StopGracePeriod`]: { name: "stop-grace-period", show: time },
   [`${container}.Healthcheck.Interval`]: { name: "health-interval", show: time },
   [`${container}.Healthcheck.Timeout`]: { name: "health-timeout", show: time },
