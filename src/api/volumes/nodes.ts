@@ -35,6 +35,11 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
   const withinMs = measure ? measureTimeoutMs : listTimeoutMs;
   const queriedRows = rows();
   const folders = queriedRows.filter(({ id }) => isBindFolder(id));
+  const isSaving = (name: string): boolean =>
+    call.shared.modules.node.leading()?.backups?.progressOf(name) !== undefined;
+  // A backup may end while the nodes answer.
+  const wereSaving = new Set(queriedRows.map(({ id }) => id).filter(isSaving));
+  const isBeingSaved = (name: string): boolean => wereSaving.has(name) || isSaving(name);
   const [named, bound] = await Promise.all([
     volumes.list({ names: names?.filter((name) => !isBindFolder(name)), measure, withinMs }),
     volumes.list({
@@ -46,7 +51,10 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
   ]);
   const ids = new Set(queriedRows.map(({ id }) => id));
   const rowsOf = (isFolder: boolean) => rows().filter(({ id }) => ids.has(id) && isBindFolder(id) === isFolder);
-  const found = [...buildSurvey(view, rowsOf(false), named), ...buildSurvey(view, rowsOf(true), bound)];
+  const found = [
+    ...buildSurvey(view, rowsOf(false), named, isBeingSaved),
+    ...buildSurvey(view, rowsOf(true), bound, isBeingSaved),
+  ];
   const shown = (copy: SwarmVolumeCopy): SwarmVolumeCopy =>
     seesLabelled(call.rights, copy.Labels) ? copy : { ...copy, Options: redactOptions(copy.Options) };
   return {

@@ -30,6 +30,7 @@ export function buildSurvey(
   view: View,
   rows: readonly Volume[],
   answers: readonly NodeCopies[],
+  isBeingSaved: (name: string) => boolean,
 ): readonly SwarmVolume[] {
   const users = volumeUsers(view);
   const nested = nestedVolumes(view);
@@ -42,7 +43,7 @@ export function buildSurvey(
       encodeCopy(
         each,
         encodeVolumeNode(each.nodeId, nodes, each.nodeId === stored?.home ? stored.hostname : ""),
-        each.copy.name === name ? copyRole(view, each, stored, named) : extraCopyRole(each, stored),
+        each.copy.name === name ? copyRole(view, each, stored, named) : extraCopyRole(each, stored, isBeingSaved(name)),
       ),
     );
     const services = named.map(({ service }) => service.name).sort();
@@ -92,9 +93,9 @@ function copyRole(
   return users.some(({ service }) => nodesWriting(view, service.id, copy.name).includes(nodeId)) ? "local" : "stale";
 }
 
-function extraCopyRole({ nodeId, copy }: FoundCopy, row: Volume | undefined): CopyRole {
+function extraCopyRole({ nodeId, copy }: FoundCopy, row: Volume | undefined, isBeingSaved: boolean): CopyRole {
   if (parseCopyName(copy.name)?.kind === "aside") return "set aside";
-  return row?.move?.to === nodeId ? "staging" : "unfinished";
+  return row?.move?.to === nodeId || (isBeingSaved && row?.home === nodeId) ? "staging" : "unfinished";
 }
 
 function encodeCopy({ copy, presence }: FoundCopy, node: VolumeNode, role: CopyRole): SwarmVolumeCopy {

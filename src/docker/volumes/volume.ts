@@ -71,7 +71,7 @@ export interface VolumeNode {
 
 /**
  * `local`: a node's own volume, which has no home. `remote`: the data is not on the node. `set aside`: an older copy
- * that a move found on its target. `staging`: a move fills it. `unfinished`: its move has ended.
+ * that a move found on its target. `staging`: a move or a backup uses it. `unfinished`: that has ended.
  */
 export type CopyRole = "home" | "stale" | "local" | "remote" | "set aside" | "staging" | "unfinished";
 
