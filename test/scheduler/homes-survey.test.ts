@@ -98,6 +98,17 @@ describe("R-521 a volume without a row", () => {
 });
 
 describe("a node that does not answer", () => {
+  test("is not blamed while no other node has answered either", async () => {
+    const w = await started();
+    for (const name of ["n1", "n2", "n3"]) w.mute.add(name);
+    await w.add("db1");
+    await w.clock.advance(5_000);
+    expect(w.where("db1")).not.toContain("has not answered");
+    w.mute.clear();
+    await w.clock.advance(15_000);
+    expect(w.where("db1")).toBe("n1");
+  });
+
   test.each(["frozen", "down"])("and is %s delays a new volume by 15 s, with a reason and a warning", async (how) => {
     const w = await started();
     if (how === "down") await w.node("n3", down);

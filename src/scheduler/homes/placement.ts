@@ -298,12 +298,14 @@ class Decision {
     const isUnsure = row === undefined ? needsLookup && mayWrite(view, "volume") : row.isUnverified || row.home === "";
     if (!isUnsure) return undefined;
     const finding = findings.of(data);
-    if (finding?.isFinal === false) {
+    // While no node at all has answered, the question is only slow.
+    const isSlow = finding?.isFinal === false && finding.silent.length === view.table("node").size;
+    if (finding?.isFinal === false && !isSlow) {
       const names = finding.silent.slice(0, listedNodesMax).map((id) => nodeNameById(view, id));
       const text = `${dataName(data.id)} may be on a node that has not answered: ${names.join(", ")}`;
       return waiting("unanswered", data.id, text);
     }
-    if (finding === undefined || row?.isUnverified)
+    if (finding === undefined || isSlow || row?.isUnverified)
       return waiting("asking", data.id, `the nodes are being asked for ${dataName(data.id)}`);
     this.inputs.findings.set(data.id, finding);
     return undefined;
