@@ -37,7 +37,7 @@ const taskWaitMs = 120_000;
 const pollMs = 500;
 
 const pauseRemedy =
-  "Save a dump with the label skep.backup.dump, or keep the engine's data on XFS, which clones files.";
+  "On a busy host, a later try may pass. If each try fails, save a dump with the label skep.backup.dump, or keep the engine's data on XFS, which clones files.";
 const roomRemedy = "The disk has no room for a copy: free some space, or save a dump with the label skep.backup.dump.";
 
 /** Each volume gets one outcome, unless it only came along with volumes that all failed. */

@@ -45,6 +45,11 @@ export function bringsSettings(target: string): boolean {
   );
 }
 
+/** Many images also keep their data at such a path. So the name counts only if the tasks have written nothing there. */
+export function mayHoldSettings(target: string): boolean {
+  return /^\/etc\/|\/(conf|config|settings)(\/|$)/.test(target);
+}
+
 /** The files that only keep a folder in a Git repository. */
 export const folderPlaceholders: ReadonlySet<string> = new Set([".gitkeep", ".keep", ".gitignore"]);
 

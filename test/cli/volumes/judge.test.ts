@@ -137,6 +137,32 @@ describe("two stacks", () => {
   });
 });
 
+test("a folder with settings is no problem for the backups, until a task writes to it", async () => {
+  const { cluster, skep, write, deploy, problems, taskWrites } = await startServer();
+  await write("/mqtt/config/mosquitto.conf");
+  await skep("backup init /mnt/backups");
+  await deploy("/mqtt", [service("broker", "a", "./config:/mosquitto/config")]);
+  const unsaved = () => problems().filter((message) => message.startsWith("No backup holds"));
+  for (let round = 0; round < 18; round++) {
+    expect(unsaved()).toEqual([]);
+    await cluster.advance(10_000);
+  }
+  await taskWrites("shop_broker", "/mosquitto/config");
+  await cluster.advance(90_000);
+  expect(unsaved()).toEqual([expect.stringContaining("/mqtt/config")]);
+});
+
+test("old uploads are a problem for the backups, although no task has changed them", async () => {
+  const { cluster, skep, write, deploy, problems } = await startServer();
+  await write("/shop/uploads/photo");
+  await skep("backup init /mnt/backups");
+  await deploy("/shop", [service("web", "a", "./uploads:/uploads")]);
+  for (const waitMs of [0, 180_000]) {
+    await cluster.advance(waitMs);
+    expect(problems()).toContainEqual(expect.stringContaining("No backup holds all that shop_web writes"));
+  }
+});
+
 describe("findings", () => {
   test("the first deploy names each folder", async () => {
     const { deploy } = await startServer();

@@ -19,6 +19,7 @@ import {
   isOnNode,
   isWanted,
   localDataOf,
+  mayHoldSettings,
   oneHomeRemedy,
   writtenDataOf,
 } from "../../../model/index.js";
@@ -46,7 +47,7 @@ export function unsavedData(view: View, plans: readonly BackupPlan[]): readonly 
     unsavedOfService(view, service).map((each) => ({
       ...each,
       service: service.name,
-      isProblem: !isAccepted(specOf(view, service), each),
+      isProblem: !isAccepted(view, specOf(view, service), each),
     })),
   );
   const ofPlans = plans.flatMap((plan) => {
@@ -85,10 +86,11 @@ export function unsavedOfService(view: View, service: Service): readonly Unsaved
   return [...named, ...anonymous, ...awaited];
 }
 
-/** Whether the service's labels accept that no backup holds the data. A cache may start empty anyway. */
-export function isAccepted(spec: ServiceSpec, { name, target }: Unsaved): boolean {
+/** Whether the service's labels accept that no backup holds the data, or it is settings that the tasks only read. */
+export function isAccepted(view: View, spec: ServiceSpec, { name, target }: Unsaved): boolean {
   if (backupSchedule.of(spec) === "off" || dataPolicy.of(spec) === "prefer") return true;
   if (isBindFolder(name) && bringsSettings(target)) return true;
+  if (mayHoldSettings(target) && view.table("mountedFolder").get(name)?.isOnlyRead) return true;
   return backupUnsaved.of(spec)?.some((path) => cleanPath(path) === cleanPath(target)) ?? false;
 }
 

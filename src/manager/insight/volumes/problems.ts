@@ -5,7 +5,6 @@ import type { VolumeRecord } from "../../../docker/index.js";
 import { type Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
-  backupSchedule,
   backupUnsaved,
   dataLabel,
   dataName,
@@ -14,8 +13,10 @@ import {
   isWanted,
   keepsReplicasTogether,
   type LocalData,
+  mayHoldSettings,
   oneHomeRemedy,
   sharedDataOf,
+  statusAtMs,
 } from "../../../model/index.js";
 import {
   isContested,
@@ -34,6 +35,8 @@ import { type Finding, type ProblemKinds, type SwarmFacts } from "../problems/ki
 import type { ServiceFacts } from "../problems/service-facts.js";
 
 const namesMax = 5;
+/** By then the leader knows whether the first tasks of a service only read a folder. */
+const firstSearchMs = 90_000;
 
 type Subject = Pick<ServiceFacts, "service" | "spec">;
 type Rows = Pick<SwarmFacts, "view">;
@@ -65,14 +68,17 @@ export const serviceDataKinds = {
   },
   "data-unsaved": {
     about: "Backups are on, and none holds some data that a service writes.",
-    find({ service, spec, running, waiting }, { view }) {
+    find({ service, spec, running, waiting, tasks }, { view, nowMs }) {
       // Data gets its home when the first task is placed.
       const isStarting = running === 0 && waiting.length > 0;
       if (!areBackupsOn(view) || isStarting) return undefined;
+      const isNew = tasks.every((task) => isWanted(task) && Math.abs(nowMs - statusAtMs(task)) < firstSearchMs);
+      const isUnsearched = (name: string, target: string): boolean =>
+        isNew && running > 0 && mayHoldSettings(target) && view.table("mountedFolder").get(name) !== undefined;
       return unsavedOfService(view, service)
-        .filter((each) => !isAccepted(spec, each))
+        .filter((each) => !isAccepted(view, spec, each) && !isUnsearched(each.name, each.target))
         .map(({ name, target, reason, remedies }): Finding => {
-          const accept = `the label ${backupUnsaved.name}=${target} to accept that, or ${backupSchedule.name}=off to save nothing of the service`;
+          const accept = `the label ${backupUnsaved.name}=${target} to accept that`;
           const [first, ...others] = [...remedies, accept];
           const message = `No backup holds all that ${service.name} writes to ${name}, because ${reason}.`;
           return { severity: "warning", message, remedies: [first, ...others], key: name };
