@@ -84,6 +84,8 @@ export interface Convergence extends Verdict {
   readonly Error?: string;
   /** Only while a task keeps failing, and its next try comes too late to wait for. Its restarts continue. */
   readonly CrashLoop?: { readonly FailedAgoMs: number };
+  /** What the tasks that do not run yet are doing. Absent: nothing that has lasted more than a moment. */
+  readonly Activity?: Activity;
   /** Set while a task with data works on its start. It may be upgrading the data, so nothing should stop it. */
   readonly StartsWithData?: boolean;
   /** Why the service may not work although its tasks run, in whole sentences. */
@@ -96,6 +98,15 @@ export interface Convergence extends Verdict {
   readonly Sites?: readonly SiteRoute[];
   /** The task of each slot or node. */
   readonly Tasks: readonly SlotProgress[];
+}
+
+export interface Activity {
+  /** `stopping`: a new task waits for the old task. `waiting`: it waits for anything else. Later releases add steps. */
+  readonly Step: "waiting" | "pulling" | "preparing" | "stopping" | "starting";
+  /** For people, such as `pulling on h1`. */
+  readonly Text: string;
+  /** How far the step has come. */
+  readonly Detail?: string;
 }
 
 export interface SlotProgress {
@@ -117,6 +128,8 @@ export interface ServiceFacts {
   readonly spec: ServiceSpec;
   readonly update: UpdateStatus | undefined;
   readonly changedAtMs: number;
+  /** When a task with an older spec last made way for its successor. That is progress, too. */
+  readonly handoverAtMs?: number;
   readonly isStaged?: boolean;
   /** In a global mode: the nodes that should have a task, whatever its spec is. */
   readonly nodeCount: number;
@@ -138,6 +151,8 @@ export interface TaskFacts {
   readonly isRetry: boolean;
   /** Whether the task is starting, but its health gives no hope that this ends soon. */
   readonly isUnhealthy?: boolean;
+  /** Whether the node of the task that it replaces pulls its image. */
+  readonly isPulling?: boolean;
   /** When the task's restart delay ends. */
   readonly notBeforeMs?: number | undefined;
   readonly error: string | undefined;
@@ -172,9 +187,11 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
   const outcome = hasEnded && !restartsForever(spec) ? outcomeOf(spec, slots, expected) : undefined;
   const quietMs = age(latest(isComplete ? slots : tasks));
   // A pull, a start and a running job are progress, because the engine or the user's program bounds them.
-  const isActive = ({ state }: TaskFacts): boolean => ["preparing", "starting", isJob && "running"].includes(state);
+  const isActive = ({ state, isPulling = false }: TaskFacts): boolean =>
+    isPulling || ["preparing", "starting", isJob && "running"].includes(state);
   const advanced = tasks.filter((task) => !task.isRetry || (isRunning(task) && age(task.sinceMs) >= stableMs));
-  const idleMs = slots.some((task) => !task.isRetry && !task.isUnhealthy && isActive(task)) ? 0 : age(latest(advanced));
+  const progressAtMs = Math.max(latest(advanced), service.handoverAtMs ?? 0);
+  const idleMs = slots.some((task) => !task.isRetry && !task.isUnhealthy && isActive(task)) ? 0 : age(progressAtMs);
 
   const verdict = (): Verdict => {
     const needsTasks = total > 0 && !(isJob && isComplete) && outcome !== "completed";

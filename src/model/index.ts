@@ -139,6 +139,7 @@ export {
   pausedError,
   probeOf,
 } from "./tasks/probe.js";
+export * from "./tasks/pulling.js";
 export {
   backoffMaxMs,
   mayRestart,

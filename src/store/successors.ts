@@ -40,7 +40,7 @@ export function pullStateOf(view: View, old: Task, candidate: Task): PullState {
   if (!isServing(old) || !needsImage(view, old, candidate)) return { kind: "done" };
   if (!reportsPulls(view, old)) return { kind: pullsForSite(view, old, candidate) ? "pulling" : "done" };
   const pull = old.status?.container?.successorPull;
-  if (pull?.successorId !== candidate.id) return { kind: "pulling" };
+  if (pull?.successorId !== candidate.id || pull.progress !== undefined) return { kind: "pulling" };
   return pull.error === "" ? { kind: "done" } : { kind: "failed", error: pull.error };
 }
 

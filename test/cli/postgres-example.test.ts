@@ -8,19 +8,23 @@ import { expect, onTestFinished, test } from "vitest";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { blocksOf } from "../support/manual.js";
 import { commandLineOf } from "./support/cluster.js";
+import { withProblems } from "./support/problems.js";
 
 const folder = "examples/postgres";
 
-test("the example and the guide's application deploy without a warning, and one member is saved", async () => {
-  const skep = commandLineOf(await SimCluster.start({ hosts: 3, isSilent: true }));
+test("the example and the guide's application deploy without a warning or a problem, and one member is saved", async () => {
+  const cluster = await SimCluster.start({ hosts: 3, isSilent: true });
+  const skep = commandLineOf(cluster);
   const own = Object.fromEntries(readdirSync(folder).map((name) => [name, readFileSync(`${folder}/${name}`, "utf8")]));
   const shop = blocksOf(readFileSync("docs/guides/postgres.md", "utf8"), "yaml")[0] ?? "";
   // This cluster builds nothing.
   const compose = own["compose.yaml"]?.replace("build: .", "image: database") ?? "";
   const files = { ...own, "compose.yaml": compose, "admin.password": "a", "app.password": "b", "shop.yaml": shop };
   await skep("backup init /mnt/backups");
-  for (const words of ["postgres", "-c shop.yaml shop"])
-    expect(await skep(`stack deploy --resolve-image=never ${words}`, { files })).toMatchObject({ exit: 0, err: "" });
+  for (const words of ["postgres", "-c shop.yaml shop"]) {
+    const deploy = () => skep(`stack deploy --resolve-image=never ${words}`, { files });
+    expect(await withProblems(cluster, deploy)).toMatchObject({ exit: 0, err: "", problems: [] });
+  }
   const { out } = await skep(["volume", "ls", "--format", "{{.Name}} {{.Node}}"]);
   expect(new Set(out.match(/(?<=postgres_pg-\d )\w+/g)).size).toBe(3);
   const schedules = await skep(["backup", "ls", "--format", "{{.Name}} {{.Schedule}}"]);

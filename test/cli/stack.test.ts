@@ -128,13 +128,12 @@ describe("deploy", () => {
       shop_db: 0/1 running
       shop_migrate: not created yet, waits for shop_db
       shop_web: not created yet, waits for shop_migrate
+      shop_db: 0/1 running, starting on w1
       Creating service shop_migrate
       shop_db: 1/1 running, verifying
-      shop_migrate: starting
       shop_migrate: 0/1 completed
       Creating service shop_web
       shop_migrate: 1/1 completed
-      shop_web: starting
       shop_web: 0/2 running
       shop_web: 2/2 running, verifying
       shop_db: 1/1 running
@@ -179,15 +178,13 @@ describe("deploy", () => {
     const { cluster, deploy, containersOf } = await start();
     const broken = shop.replace("sleep 1", "'false'");
     expect((await deploy(broken)).err).toMatchInlineSnapshot(`
-      "shop_migrate.0 failed on w2: task: non-zero exit (1)
-      the deploy of shop failed:
+      "the deploy of shop failed:
         shop_migrate: failed: task: non-zero exit (1)
         shop_web: not created yet, waits for shop_migrate
-      See 'skep stack logs shop' and 'skep service explain SERVICE', then deploy again.
       The state of shop now:
         shop_db: 1 task of release 1
         shop_migrate: not completed in release 1
-      No release has converged yet, so there is none to go back to.
+      No release has converged yet. See 'skep service explain shop_migrate', then deploy again.
       "
     `);
     expect(await deploy(broken)).toMatchObject(failure("shop_web: not created yet"));

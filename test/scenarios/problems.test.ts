@@ -83,7 +83,7 @@ test("a paused update ends with its rollback", async () => {
   const { run, has } = await start();
   await run("service create --name web --replicas 2 web");
   await run(`service update -d ${behaving("-add", "exit=1@1s")} web`);
-  await has("tasks-failing", "update-paused");
+  await has("update-paused");
   await run("service rollback -d web");
   await has();
 });

@@ -41,7 +41,8 @@ function realOutput(stream: NodeJS.WriteStream): Output {
   return {
     isTerminal: stream.isTTY === true,
     get columns() {
-      return stream.columns ?? defaultColumns;
+      // A terminal without a window, as under `ssh -tt` in a CI job, has 0 columns.
+      return stream.columns || defaultColumns;
     },
     drained: () => new Promise((resolve) => (stream.writableNeedDrain ? stream.once("drain", resolve) : resolve())),
     write: (text) => void stream.write(text),

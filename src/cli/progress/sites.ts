@@ -1,12 +1,15 @@
 // Waits for the sites of services whose tasks run, and prints their URLs.
 
-import { escapeControls } from "../../base/index.js";
+import { escapeControls, groupBy, listSome } from "../../base/index.js";
 import { type Convergence, type SiteRoute, stallLimitMs } from "../../docker/index.js";
 import { CliError } from "../errors.js";
 import type { World } from "../world.js";
 import type { ProgressView } from "./render.js";
 
 const pollMs = 500;
+/** The causes that an error names, and the routes that it names for each. */
+const causesMax = 2;
+const urlsMax = 3;
 /** A shorter wait is not worth a line. */
 const tellAfterMs = 2_000;
 /**
@@ -30,7 +33,7 @@ export interface SiteWait {
   readonly signal: AbortSignal;
 }
 
-/** @throws CliError that names each route that does not work, with its remedy */
+/** @throws CliError that names the routes that do not work, with their remedies */
 export async function waitForSites(wait: SiteWait): Promise<void> {
   const { poll, view, world, signal, withinMs = stallLimitMs } = wait;
   const routesIn = (verdicts: readonly Convergence[]) => verdicts.flatMap(({ Sites = [] }) => Sites);
@@ -55,12 +58,15 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
   for (const line of routes.filter((each) => !broken.includes(each)).map(readyLine))
     if (!wait.printed?.has(line)) view.note(line);
   if (broken.length === 0) return;
-  const lines = broken.flatMap((route) => [
-    `  ${faultLine(route)}`,
-    ...(route.Fault?.Remedy ? [`    ${escapeControls(route.Fault.Remedy)}`] : []),
-  ]);
+  const groups = [...groupBy(broken, ({ Fault }) => Fault?.Reason).values()];
+  const lines = groups.slice(0, causesMax).flatMap((group) => {
+    const [urls, fault] = [group.map(({ URL }) => URL), group[0]?.Fault];
+    const remedy = fault?.Remedy ? [`    ${escapeControls(fault.Remedy)}`] : [];
+    return [`  ${listSome(urls, urlsMax)}: ${escapeControls(fault?.Reason ?? "")}`, ...remedy];
+  });
   const subject = broken.length === 1 ? "a site does" : "sites do";
-  throw new CliError([`the services are deployed, but ${subject} not work:`, ...lines].join("\n"));
+  const others = groups.length > causesMax ? " ('skep site ls' has all of them)" : "";
+  throw new CliError([`the services are deployed, but ${subject} not work${others}:`, ...lines].join("\n"));
 }
 
 /** Prints the URLs that a service's new tasks serve already, while the command still watches for a crash. */

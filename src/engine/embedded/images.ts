@@ -54,7 +54,7 @@ export class Images {
     for (let step = 1; step <= pullSteps; step++) {
       await engineRun.sleep(takesMs / pullSteps, signal);
       await engineRun.untilResponsive(signal);
-      onProgress({ status: "Downloading", currentBytes: step, totalBytes: pullSteps });
+      onProgress({ status: "Downloading", currentBytes: step * stepBytes, totalBytes: pullSteps * stepBytes });
     }
     if (fault && "message" in fault) throw new SwarmError("Unknown", fault.message);
     const refusal = registryError(name);
@@ -63,6 +63,7 @@ export class Images {
 }
 
 const pullSteps = 4;
+const stepBytes = 20e6;
 
 async function stall(image: string, engineRun: EngineRun, signal: AbortSignal): Promise<never> {
   await engineRun.sleep(bounds.pullStallMs, signal);

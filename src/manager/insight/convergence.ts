@@ -33,6 +33,7 @@ import {
 import { specOf, taskSpecOf, type View } from "../../store/index.js";
 import { countTasks, isUpToDate } from "../control/index.js";
 import { waitCauseOf } from "./explain/waits.js";
+import { awaitsPull, lastHandoverMs } from "./handover.js";
 import { hostname } from "./names.js";
 import { dataWaitIn } from "./volumes/help.js";
 
@@ -44,7 +45,8 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
     service.updateStatus?.canary
       ? roleOf(task) !== "canary" || (isWanted(task) && stateOf(task) < TaskState.RUNNING)
       : isUpToDate(view, task) && roleOf(task) !== "canary";
-  const own = [...view.table("task").by("service", service.id)]
+  const all = [...view.table("task").by("service", service.id)];
+  const own = all
     .filter((task) => (iteration === undefined || task.jobIteration === iteration) && isJudged(task))
     .sort((a, b) => createdAtMs(b) - createdAtMs(a));
   const tasks = own.map((task) => taskFacts(view, task, nowMs)).reverse();
@@ -63,6 +65,7 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
       spec: encodeServiceSpec(spec),
       update,
       changedAtMs,
+      handoverAtMs: lastHandoverMs(all.filter((task) => task.revision !== service.revision)),
       isStaged: isStaged(service),
       nodeCount: desired + completed,
       tasks,
@@ -88,6 +91,7 @@ function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {
     isNodeDown: view.table("node").get(task.nodeId)?.status?.state === NodeState.DOWN,
     state: isCutShort ? "failed" : (stateText(shownState(task)) as TaskFacts["state"]),
     ...(task.status?.container?.health && !isReady(task) && { isUnhealthy: true }),
+    ...(wait && awaitsPull(view, task) && { isPulling: true }),
     desired: shownDesiredState(task),
     createdAtMs: createdAtMs(task),
     sinceMs: wait?.sinceMs ?? statusAtMs(task),

@@ -1,7 +1,15 @@
 // Decides which slots and services a committed change concerns. Only those are queued.
 
 import { millis } from "../../base/index.js";
-import { type Cluster, type Node, NodeState, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import {
+  type Cluster,
+  type Node,
+  NodeState,
+  type Service,
+  type SuccessorPull,
+  type Task,
+  TaskState,
+} from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
@@ -232,7 +240,8 @@ function advancesHandover(view: View, row: Task | undefined, previous: Task | un
 /** Whether the task's node has reported the end of a pull for the task's replacement. */
 function hasPullEnded(row: Task, previous: Task): boolean {
   const [now, before] = [row.status?.container, previous.status?.container];
-  return now?.prePulled !== before?.prePulled || now?.successorPull?.successorId !== before?.successorPull?.successorId;
+  const endedFor = (pull?: SuccessorPull) => (pull?.progress === undefined ? pull?.successorId : undefined);
+  return now?.prePulled !== before?.prePulled || endedFor(now?.successorPull) !== endedFor(before?.successorPull);
 }
 
 /** Whether a task has stopped, lost its node or got it back, while its slot has another wanted task. */

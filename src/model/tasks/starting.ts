@@ -5,6 +5,11 @@ export function startingText(reason?: string): string {
   return reason === undefined ? "starting" : `starting: ${reason}`;
 }
 
+/** The `reason` of such a text. */
+export function startingReasonIn(text: string): string | undefined {
+  return text.slice(startingText("").length) || undefined;
+}
+
 export function isStartingText(text = ""): boolean {
   return text === startingText() || text.startsWith(startingText(""));
 }

@@ -102,8 +102,8 @@ export class Images {
   }
 
   /** Resolves when a task could be created from the image. Rejects with the error that such a task would get. */
-  ensure(wanted: PrePull, signal: AbortSignal): Promise<void> {
-    return this.use({ wanted, order: 0, onProgress: () => {}, signal }, async () => {
+  ensure(wanted: PrePull, signal: AbortSignal, onProgress: ImageUser["onProgress"]): Promise<void> {
+    return this.use({ wanted, order: 0, onProgress, signal }, async () => {
       if (await orAborted(this.#hasImage(wanted.image), signal)) return;
       throw new SwarmError("NotFound", `No such image: ${wanted.image}`);
     });

@@ -1,9 +1,11 @@
 // Pulls the image of a replacement that needs this task's room, and reports the result. The task stops only after that.
 
 import { isKind, messageOf, SwarmError, sleep, truncate } from "../../base/index.js";
+import type { PullProgress } from "../../engine/index.js";
 import type { PrePull } from "../../gen/skep/v1/dispatcher.js";
 import { type SuccessorPull, TaskState } from "../../gen/skep/v1/objects.js";
 import { deepEqual } from "../../model/index.js";
+import { progressMs, progressText } from "../tasks/status.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 /** The pause after the engine gave no answer. That says nothing about the image. */
@@ -14,10 +16,17 @@ export const successorPullStep: MakeTaskStep = (task, { awaitedPull, images, clo
   let current: { readonly successorId: string; readonly stop: AbortController } | undefined;
   let result: SuccessorPull | undefined;
 
-  const errorOf = async (pull: PrePull, signal: AbortSignal): Promise<string> => {
+  const errorOf = async (pull: PrePull, successorId: string, signal: AbortSignal): Promise<string> => {
+    let toldAtMs = clock.monotonic();
+    const onProgress = (progress: PullProgress): void => {
+      if (signal.aborted || clock.monotonic() - toldAtMs < progressMs) return;
+      toldAtMs = clock.monotonic();
+      result = { successorId, error: "", progress: progressText(progress) };
+      task.wake.notify();
+    };
     for (;;) {
       try {
-        await images.ensure(pull, signal);
+        await images.ensure(pull, signal, onProgress);
         return "";
       } catch (error) {
         signal.throwIfAborted();
@@ -31,7 +40,7 @@ export const successorPullStep: MakeTaskStep = (task, { awaitedPull, images, clo
     const stop = new AbortController();
     const signal = AbortSignal.any([task.waits, stop.signal]);
     current = { successorId, stop };
-    errorOf(pull, signal).then(
+    errorOf(pull, successorId, signal).then(
       (error) => {
         if (signal.aborted) return;
         result = { successorId, error };

@@ -3,11 +3,12 @@
 import { wallTime } from "../../base/index.js";
 import type { AnonymousMount, Container, PullProgress } from "../../engine/index.js";
 import { type ContainerStatus, TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
+import { pullingText } from "../../model/index.js";
 import { portStatus } from "../container/ports.js";
 import type { ObservedContainer, Report } from "./step.js";
 
 /** Time between two reports of a pull's progress. */
-const progressMs = 5_000;
+export const progressMs = 5_000;
 /** @limit Volumes: anonymous volumes that a task reports, each with a path of at most 256 characters */
 const anonymousPathsMax = 32;
 const pathLengthMax = 256;
@@ -55,10 +56,13 @@ export class PullProgressThrottle {
  * beginning of the state.
  */
 function withProgress(status: TaskStatus, image: string, progress: PullProgress): TaskStatus {
-  const { currentBytes, totalBytes } = progress;
+  return { ...status, message: pullingText(image, progressText(progress)) };
+}
+
+export function progressText({ status, currentBytes, totalBytes }: PullProgress): string {
   const percent = Math.floor((100 * currentBytes) / totalBytes);
   const amount = totalBytes > 0 ? ` ${megabytes(currentBytes)} of ${megabytes(totalBytes)} MB, ${percent} %` : "";
-  return { ...status, message: `preparing: pulling ${image}: ${progress.status}${amount}` };
+  return `${status}${amount}`;
 }
 
 function megabytes(bytes: number): string {

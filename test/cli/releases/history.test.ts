@@ -124,13 +124,12 @@ test("a failed deploy says that the site is down", async () => {
   expect((await deploy([`web: {image: b, ${crash}, ${pausing}}`])).err).toContain("http://shop.test does not answer");
 });
 
-test("a failed deploy does not advise a release that was taken back", async () => {
+test("the way further back skips a release that was taken back", async () => {
   const { release, deploy, ok } = await startShop();
   for (const name of ["a", "b", "c"]) await release([`web: {image: ${name}, ${site}}`]);
   await ok("stack rollback shop");
-  expect((await deploy([`web: {image: d, ${crash}, ${site}}`])).err).toContain(
-    "skep stack rollback --plan --to 1 shop",
-  );
+  await deploy([`web: {image: d, ${crash}, ${site}}`]);
+  expect((await ok("stack rollback shop")).out).toContain("skep stack rollback --plan --to 1 shop");
 });
 
 test("after a service has rolled itself back, `stack rollback` does not go back further", async () => {
@@ -138,9 +137,11 @@ test("after a service has rolled itself back, `stack rollback` does not go back 
   const safe = withPolicy("order: start-first, failure_action: rollback");
   for (const name of ["a", "b"]) await release([`web: {image: ${name}, ${safe}}`]);
   expect((await deploy([`web: {image: c, ${crash}, ${safe}}`])).err).toContain(
+    "is on release 2, the last that converged. See 'skep service explain shop_web'",
+  );
+  expect((await ok("stack rollback shop")).out).toContain(
     "is on release 2, the last that converged.\nTo see a way further back, run: skep stack rollback --plan --to 1 shop",
   );
-  await ok("stack rollback shop");
   expect([image("web"), await history()]).toEqual(["b", ["3|rolled back|web", "2 *|converged|web", "1|converged|web"]]);
 });
 

@@ -287,6 +287,6 @@ describe("data", () => {
   test("--rollback-on-failure removes nothing after a first deploy", async () => {
     const { deploy, image } = await startShop();
     const { err } = await deploy([db("image: a"), `web: {image: a, ${crash}}`], "--rollback-on-failure");
-    expect([image("db"), err]).toEqual(["a", expect.stringContaining("none to go back to")]);
+    expect([image("db"), err]).toEqual(["a", expect.stringContaining("No release has converged yet")]);
   });
 });

@@ -6,6 +6,7 @@ import { type HttpTransport, runCli, type World } from "../../../src/cli/index.j
 import { createInsight } from "../../../src/manager/insight/index.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
 import { FakeNode } from "../../api/fixture.js";
+import type { Screen } from "./screen.js";
 import { answer, fakeWorld } from "./world.js";
 
 export interface CommandOptions {
@@ -15,6 +16,8 @@ export interface CommandOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Whether errors go to `out` too, as on a terminal. */
   readonly isMerged?: boolean;
+  /** Takes both outputs. */
+  readonly screen?: Screen;
   readonly interruptAtMs?: number;
   readonly runProgram?: World["runProgram"] | undefined;
 }
@@ -38,7 +41,7 @@ export function commandLineOf(cluster: SimCluster, { isOlderLeader = false, regi
     return registry && image ? registry(decodeURIComponent(image)) : api(address, request);
   };
   return async (line: string | readonly string[], options: CommandOptions = {}) => {
-    const { files = {}, stdin = "", env = {}, interruptAtMs } = options;
+    const { files = {}, stdin = "", env = {}, interruptAtMs, screen } = options;
     const named = Object.entries(files).map(([name, text]) => [resolve(name), text] as const);
     const fake = fakeWorld({ transport, stdin, env, files: Object.fromEntries(named) });
     const opened = new Wake();
@@ -46,6 +49,7 @@ export function commandLineOf(cluster: SimCluster, { isOlderLeader = false, regi
       ...fake,
       runProgram: options.runProgram ?? fake.runProgram,
       stderr: options.isMerged ? fake.stdout : fake.stderr,
+      ...(screen && { stdout: screen, stderr: screen, terminal: { ...fake.terminal, size: () => screen } }),
       openFile: (path) => {
         // Docker's configuration is read before any import.
         if (!path.includes(".docker/")) opened.notify();

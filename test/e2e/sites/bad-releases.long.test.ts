@@ -55,7 +55,7 @@ const badReleases: Readonly<Record<string, Release>> = {
     says: /rolled back: .*did no more work/,
     isForOneWriter: true,
   },
-  "a missing image": { service: { image: "localhost:1/missing:1" }, says: /localhost:1.*rolled back/s },
+  "a missing image": { service: { image: "localhost:1/missing:1" }, says: /rolled back.*localhost:1/s },
   "a failing migration": {
     service: { command: server("bad"), pre_start: [{ command: ["false"] }] },
     says: /pre-start/,

@@ -593,7 +593,7 @@ describe("images", () => {
     await bench.assign(task("t4"));
     await bench.until(RUNNING, "t4");
     expect(pullsTotal).toBe(1);
-    expect(bench.told).toContain("t1 PREPARING preparing: pulling busybox: Downloading 0.0 of 0.0 MB, 50 %");
+    expect(bench.told).toContain("t1 PREPARING preparing: pulling busybox: Downloading 40.0 of 80.0 MB, 50 %");
     await bench.clock.advance(20_000);
     await bench.assign(task("t5"));
     await bench.until(RUNNING, "t5");

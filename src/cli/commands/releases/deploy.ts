@@ -6,13 +6,14 @@ import type { CommandContext } from "../../command.js";
 import { CliError, hasCode } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
+import { DeployFailure } from "../../progress/failure.js";
 import { isTemporary } from "../../progress/wait.js";
 import type { StackChanges } from "../stack/changes.js";
 import { type FollowOptions, followRollback, printRollback } from "./follow.js";
 import { StackLock, whenUnlocked } from "./lock.js";
 import { readStackHistory, stackPath } from "./path.js";
 import { findCommit, messageFlag } from "./source.js";
-import { stateLines } from "./state.js";
+import { readState } from "./state.js";
 
 export const releaseFlags = {
   message: messageFlag,
@@ -80,14 +81,15 @@ async function deployWithoutRelease<T>(
   return prepared;
 }
 
-/** Ends the release, and returns the error with the state of the stack. */
+/** Ends the release, and returns the error with the state of the stack and one next step. */
 async function afterFailure(
   error: CliError,
   lock: StackLock,
   options: ReleaseOptions,
   context: CommandContext,
 ): Promise<CliError> {
-  const lines = [error.message];
+  const steps = error instanceof DeployFailure ? error.steps : undefined;
+  const lines = [error instanceof DeployFailure ? error.report : error.message];
   // Ctrl-C and a lost connection say nothing about the release.
   const hasFailed =
     error.exitCode === 1 && !lock.lost.aborted && !hasCode(error.cause ?? error, "lock-lost") && !isTemporary(error);
@@ -98,7 +100,9 @@ async function afterFailure(
     lines.push(`--rollback-on-failure: ${failure.message}`);
   }
   await lock.release(hasFailed ? "failed" : undefined);
-  return new CliError([...lines, ...(await stateLines(options.stack, context))].join("\n"), error.exitCode, error);
+  const state = await readState(options.stack, error.message, context);
+  const step = steps?.fix ?? state.wayBack ?? [state.standing ?? [], steps?.otherwise ?? []].flat().join(" ");
+  return new CliError([...lines, ...state.lines, step].filter(Boolean).join("\n"), error.exitCode, error);
 }
 
 /** Hands the lock over to a rollback, so that no other deploy comes between. */

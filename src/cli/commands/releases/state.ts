@@ -1,23 +1,71 @@
 // The last lines of a failed deploy: which services run which release, whether each site answers, and the way back.
 
-import { escapeControls, plural } from "../../../base/index.js";
+import { escapeControls, groupBy, plural } from "../../../base/index.js";
 import type { Convergence, ServiceRelease, SiteRoute, StackHistory } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { ignoreCliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
+import { isDeployed } from "../../progress/status.js";
 import { readStackHistory } from "./path.js";
 
-/** Empty if the managers do not answer, so that the deploy's own error is not lost. */
+type Verdicts = ReadonlyMap<string, Convergence>;
+
+/** @limit Stacks: lines about services in the state after a failed deploy */
+const serviceLinesMax = 3;
+const siteLinesMax = 2;
+
+interface StackState {
+  readonly lines: readonly string[];
+  /** The command that returns to a release that worked. */
+  readonly wayBack?: string;
+  /** Why there is no such command. */
+  readonly standing?: string;
+  /** For a user who is not content with the release that works. */
+  readonly further?: string;
+}
+
+/** The state with all ways back, for a user who has asked for a rollback. */
 export async function stateLines(stack: string, context: CommandContext): Promise<readonly string[]> {
+  const { lines, ...ways } = await readState(stack, "", context);
+  return [...lines, ...[ways.wayBack, ways.standing, ways.further].flatMap((line) => line ?? [])];
+}
+
+/** `said`: the error, whose causes are not repeated. No lines if the managers do not answer, so that the error is not lost. */
+export async function readState(stack: string, said: string, context: CommandContext): Promise<StackState> {
   const history = await readStackHistory(stack, context.client).catch(ignoreCliError);
   const verdicts = history && (await new ConvergencePoller({ stack }, context).poll().catch(ignoreCliError));
-  if (!history?.Releases.length || verdicts === undefined) return [];
-  return [
-    `The state of ${stack} now:`,
-    ...history.Services.map((service) => `  ${service.Name}: ${serviceText(service, verdicts.get(service.ID))}`),
-    ...siteLines(verdicts).map((line) => `  ${line}`),
-    ...wayBack(stack, history),
-  ];
+  if (!history?.Releases.length || verdicts === undefined) return { lines: [] };
+  const lines = [...serviceLines(history.Services, verdicts), ...fewSiteLines(verdicts, said)];
+  return {
+    lines: [`The state of ${stack} now:`, ...lines.map((line) => `  ${line}`)],
+    ...wayBack(stack, history, verdicts),
+  };
+}
+
+/** In a large stack, the services that lack their tasks get the lines. */
+function serviceLines(services: readonly ServiceRelease[], verdicts: Verdicts): readonly string[] {
+  const lineOf = (service: ServiceRelease) => `${service.Name}: ${serviceText(service, verdicts.get(service.ID))}`;
+  if (services.length <= serviceLinesMax) return services.map(lineOf);
+  const isWell = ({ ID }: ServiceRelease): boolean => isDeployed(verdicts.get(ID));
+  const shown = services.filter((each) => !isWell(each)).slice(0, serviceLinesMax - 1);
+  const others = services.filter((each) => !shown.includes(each));
+  const counts = [...groupBy(others, ({ Release }) => Release)]
+    .sort(([a], [b]) => b - a)
+    .map(([release, group]) => `${group.length} on ${releaseText(release)}`);
+  return [...shown.map(lineOf), `${others.length} ${shown.length > 0 ? "more " : ""}services: ${counts.join(", ")}`];
+}
+
+function fewSiteLines(verdicts: Verdicts, said: string): readonly string[] {
+  const routes = routesOf(verdicts).toSorted((a, b) => Number(a.State === "ready") - Number(b.State === "ready"));
+  const lines = routes.map((route) => siteLine(route, said));
+  if (lines.length <= siteLinesMax) return lines;
+  const others = routes.slice(siteLinesMax - 1);
+  const ready = others.filter(({ State }) => State === "ready").length;
+  return [...lines.slice(0, siteLinesMax - 1), `${others.length} more routes, of which ${ready} answer`];
+}
+
+function releaseText(number: number): string {
+  return number === 0 ? "a change without a release" : `release ${number}`;
 }
 
 /** `2 tasks of release 11, no task of release 12` */
@@ -26,25 +74,28 @@ export function serviceText(
   verdict: Convergence | undefined,
   lack = "no task",
 ): string {
-  const of = (number: number): string => (number === 0 ? "a change without a release" : `release ${number}`);
-  if (verdict?.Reason === "stopped") return `stopped with ${of(Release)}`;
-  if (verdict?.Reason === "scheduled") return `scheduled with ${of(Release)}`;
+  if (verdict?.Reason === "stopped") return `stopped with ${releaseText(Release)}`;
+  if (verdict?.Reason === "scheduled") return `scheduled with ${releaseText(Release)}`;
   if (RunsOnce && Running.length === 0)
-    return `${verdict?.State === "converged" ? "completed" : "not completed"} in ${of(Release)}`;
-  const missing = Running.some((each) => each.Release === Release) ? [] : [`${lack} of ${of(Release)}`];
-  return [...Running.map((each) => `${plural(each.Tasks, "task")} of ${of(each.Release)}`), ...missing].join(", ");
+    return `${verdict?.State === "converged" ? "completed" : "not completed"} in ${releaseText(Release)}`;
+  const missing = Running.some((each) => each.Release === Release) ? [] : [`${lack} of ${releaseText(Release)}`];
+  return [...Running.map((each) => `${plural(each.Tasks, "task")} of ${releaseText(each.Release)}`), ...missing].join(
+    ", ",
+  );
 }
 
-/** A route that two services have gets the line of the service that serves it. */
-export function siteLines(verdicts: ReadonlyMap<string, Convergence>): readonly string[] {
+export function siteLines(verdicts: Verdicts): readonly string[] {
+  return routesOf(verdicts).map((route) => siteLine(route));
+}
+
+/** A route that two services have counts for the service that serves it. */
+function routesOf(verdicts: Verdicts): readonly SiteRoute[] {
   const routes = [...verdicts.values()].flatMap(({ Sites = [] }) => Sites);
   const served = new Set(routes.flatMap(({ URL, Fault }) => (Fault?.Kind === "conflict" ? [] : URL)));
-  return routes
-    .filter(({ URL, Fault }) => Fault?.Kind !== "conflict" || !served.has(URL))
-    .map((route) => `${route.URL} ${siteText(route)}`);
+  return routes.filter(({ URL, Fault }) => Fault?.Kind !== "conflict" || !served.has(URL));
 }
 
-function siteText({ State, Fault }: SiteRoute): string {
+function siteLine({ URL, State, Fault }: SiteRoute, said = ""): string {
   const words = {
     ready: "answers",
     degraded: "answers in part",
@@ -52,13 +103,14 @@ function siteText({ State, Fault }: SiteRoute): string {
     failed: "does not answer",
     stopped: "is stopped",
   };
-  return `${words[State]}${Fault ? `: ${escapeControls(Fault.Reason)}` : ""}`;
+  const reason = escapeControls(Fault?.Reason ?? "");
+  return `${URL} ${words[State]}${said.includes(reason) ? "" : `: ${reason}`}`;
 }
 
-function wayBack(stack: string, { Releases, Services }: StackHistory): readonly string[] {
+function wayBack(stack: string, { Releases, Services }: StackHistory, verdicts: Verdicts): Omit<StackState, "lines"> {
   const good = Releases.find(({ Result }) => Result === "converged");
-  if (good === undefined) return ["No release has converged yet, so there is none to go back to."];
-  if (good === Releases[0]) return [];
+  if (good === undefined) return { standing: "No release has converged yet." };
+  if (good === Releases[0]) return {};
   const isBack = ({ RunsOnce, Release, Running }: ServiceRelease): boolean =>
     RunsOnce || [{ Release }, ...Running].every((each) => each.Release === good.Number);
   const isUndone = (number: number): boolean =>
@@ -69,10 +121,11 @@ function wayBack(stack: string, { Releases, Services }: StackHistory): readonly 
   const earlier = Releases.find(
     ({ Result, Number: number }) => Result === "converged" && number < good.Number && !isUndone(number),
   );
-  const further = earlier
-    ? [`To see a way further back, run: skep stack rollback --plan --to ${earlier.Number} ${stack}`]
-    : [];
-  return good.Current && Services.every(isBack)
-    ? [`The stack is on release ${good.Number}, the last that converged.`, ...further]
-    : [`To go back to release ${good.Number}, run: skep stack rollback ${stack}`];
+  if (!good.Current || !Services.every(isBack))
+    return { wayBack: `To go back to release ${good.Number}, run: skep stack rollback ${stack}` };
+  const standing = `The stack is on release ${good.Number}, the last that converged.`;
+  const works = [...verdicts.values()].every((verdict) => isDeployed(verdict) || verdict.State === "verifying");
+  if (earlier === undefined) return { standing };
+  const further = `To see a way further back, run: skep stack rollback --plan --to ${earlier.Number} ${stack}`;
+  return works ? { standing, further } : { wayBack: `${standing} ${further}` };
 }

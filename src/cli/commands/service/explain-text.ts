@@ -79,6 +79,26 @@ export function failureText(answer: Explanation): string {
   return lines.length === 0 ? "" : `${[...lines, ...helpLines(WouldHelp)].join("\n")}\n`;
 }
 
+/** The least that a failed deploy says about a service. */
+export interface Brief {
+  /** `line` has the `reason`, and says whom it concerns. */
+  readonly cause: { readonly line: string; readonly reason: string } | undefined;
+  readonly outputs: readonly string[];
+  readonly fix: string | undefined;
+}
+
+export function briefOf(answer: Explanation): Brief {
+  const { Failures, Update, Waits, Lacking, Outputs = [], WouldHelp } = escapeTexts(answer);
+  const failed = Update?.FailedTask ?? Failures.find(({ Recovered }) => !Recovered);
+  const wait = Waits.find(({ Stage }) => Stage === "scheduler" || Stage === "allocator");
+  const [cause] = [
+    failed ? { line: failedTaskLine(failed), reason: failed.Error } : [],
+    wait ? { line: `${wait.Tasks[0]} waits: ${wait.Reason}`, reason: wait.Reason } : [],
+    Lacking.map((lacking) => ({ line: shortageLine(lacking), reason: lacking.Reason })),
+  ].flat();
+  return { cause, outputs: Outputs.slice(0, 1).flatMap(outputLines), fix: helpLines(WouldHelp.slice(0, 1))[0] };
+}
+
 /** The failed healthchecks of tasks that still start. "": there are none. */
 export function healthcheckText(answer: Explanation): string {
   const checks = (escapeTexts(answer).Outputs ?? []).filter(({ Healthcheck }) => Healthcheck);
@@ -91,7 +111,7 @@ function siteLines({ Sites = [], Waits, Failures, Update }: Explanation): readon
   const isStopping = Waits.some(({ Stage }) => Stage === "predecessor");
   const isStarting = Update?.State === "updating" && Waits.some(({ Stage }) => Stage === "node");
   const isReplacing = Failures.length === 0 && (isStopping || isStarting);
-  const held = Sites.filter(({ State, Fault }) => isReplacing && State === "failed" && Fault?.Kind === "tasks");
+  const held = Sites.filter(({ State, Fault }) => isReplacing && State !== "stopped" && Fault?.Kind === "tasks");
   const lines = Sites.map((site) =>
     held.includes(site) ? `Requests to ${site.URL} wait for the new task.` : siteLine(site),
   );

@@ -1,15 +1,17 @@
 // Sends the services of a stack as their dependencies allow, and waits until all of them run.
 
-import { escapeControls } from "../../../base/index.js";
 import type { Dependency } from "../../../compose/index.js";
 import { type Convergence, stableMs, stallLimitMs } from "../../../docker/index.js";
 import { httpRoutes } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
-import { Explainer } from "../../progress/explainer.js";
-import { ProgressView } from "../../progress/render.js";
+import { EarlyHints } from "../../progress/early-hints.js";
+import { DeployFailure, describeUnfinished, readExplanation } from "../../progress/failure.js";
+import type { ProgressView } from "../../progress/render.js";
+import { type ServiceLine, ServiceLines } from "../../progress/service-lines.js";
 import { printEarlyUrls, waitForSites } from "../../progress/sites.js";
+import { isDeployed, progressLine, statusText } from "../../progress/status.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { printHints, warningPrinter } from "../../progress/warnings.js";
 import { humanDuration } from "../../words.js";
@@ -30,17 +32,15 @@ export interface DeploymentOptions<Change> {
 interface Member<Change = DeployedChange> {
   readonly change: Change;
   /** Absent: the service is not sent yet. */
-  sent?: { readonly id: string; readonly explainer: Explainer };
+  sent?: { readonly id: string };
   verdict?: Convergence;
+  /** Whether a line has shown the service short of its goal. */
+  wasOpen?: boolean;
 }
 
 /** `service_started` holds a service back at most this long after the last progress of its dependency. */
 const startWaitMaxMs = 10_000;
 const interruptedCode = 130;
-/** A terminal cannot redraw more lines than it has. */
-const redrawnLinesMax = 20;
-/** @limit Stacks: failing services whose last output a deploy prints */
-const explainedMax = 10;
 
 /** Another user has stopped the stack. */
 export class StoppedMeanwhile extends CliError {}
@@ -50,7 +50,9 @@ export class Deployment<Change extends DeployedChange> {
   readonly #context: CommandContext;
   readonly #members: ReadonlyMap<string, Member<Change>>;
   readonly #successors: ReadonlyMap<string, readonly string[]>;
+  readonly #lines: ServiceLines;
   readonly #view: ProgressView;
+  readonly #hints: EarlyHints;
   readonly #printedUrls = new Set<string>();
   readonly #stop = new AbortController();
 
@@ -59,9 +61,9 @@ export class Deployment<Change extends DeployedChange> {
     this.#context = parts;
     this.#members = new Map(options.changes.map((change) => [change.name, { change }]));
     this.#successors = routeSuccessors(options.detaches ? [] : options.changes);
-    const { stdout } = parts.world;
-    const isTerminal = stdout.isTerminal && options.changes.length <= redrawnLinesMax;
-    this.#view = new ProgressView({ ...stdout, isTerminal, ...(options.isQuiet && { write: () => undefined }) });
+    this.#lines = new ServiceLines(parts.world, options.isQuiet);
+    this.#view = this.#lines.view;
+    this.#hints = new EarlyHints(this.#view, parts);
   }
 
   /**
@@ -76,7 +78,7 @@ export class Deployment<Change extends DeployedChange> {
       return this.#allMembers.every(({ verdict }) => verdict?.State === "converged");
     } catch (error) {
       cancelled?.throwIfAborted();
-      throw this.#stop.signal.aborted ? this.#failure("was interrupted", interruptedCode) : error;
+      throw this.#stop.signal.aborted ? await this.#failure("was interrupted", interruptedCode) : error;
     } finally {
       forget();
     }
@@ -93,17 +95,21 @@ export class Deployment<Change extends DeployedChange> {
       this.#record(await retryDuringOutage(() => poller.poll(signal), world, signal));
       for (const { verdict } of this.#allMembers) if (verdict) warn(verdict);
       await this.#sendReady();
-      await this.#show();
       if (this.#allMembers.every(({ verdict }) => isDeployed(verdict))) {
-        await this.#explainEnd();
+        this.#show(true);
+        this.#printHints();
         await this.#awaitSites(poller, startMs);
         return this.#view.note(this.#successText());
       }
       const reason = this.#abortReason(startMs, world.monotonic());
       if (reason !== undefined) {
-        await this.#explainEnd();
-        throw this.#failure(reason);
+        this.#view.erase();
+        this.#printHints();
+        throw await this.#failure(reason);
       }
+      this.#show();
+      for (const { change, verdict } of this.#allMembers)
+        if (verdict) await this.#hints.consider(change.name, verdict, signal);
       await world.sleep(pollMs, signal);
     }
   }
@@ -119,11 +125,8 @@ export class Deployment<Change extends DeployedChange> {
     await waitForSites({ verdicts, poll, withinMs, printed: this.#printedUrls, view: this.#view, world, signal });
   }
 
-  /** Prints the hints for the services that run, and the last output of those that fail. */
-  async #explainEnd(): Promise<void> {
+  #printHints(): void {
     for (const { verdict } of this.#allMembers) if (verdict) printHints(verdict, this.#view, this.#context.world);
-    const failing = this.#allMembers.filter(({ sent, verdict }) => sent && !isDeployed(verdict));
-    for (const { sent } of failing.slice(0, explainedMax)) await sent?.explainer.explainFailure(this.#stop.signal);
   }
 
   #successText(): string {
@@ -147,7 +150,7 @@ export class Deployment<Change extends DeployedChange> {
       const subject = `${late.join(", ")} ${late.length === 1 ? "is" : "are"}`;
       if (late.length > 0) world.stderr.write(`WARNING: ${member.change.name} starts although ${subject} not ready\n`);
       const id = await this.#options.send(member.change, this.#context);
-      member.sent = { id, explainer: new Explainer(id, { ...this.#context, view: this.#view }, "") };
+      member.sent = { id };
     }
   }
 
@@ -194,25 +197,32 @@ export class Deployment<Change extends DeployedChange> {
     }
   }
 
-  async #show(): Promise<void> {
+  #show(isLast = false): void {
     for (const { verdict } of this.#allMembers) if (verdict) printEarlyUrls(verdict, this.#view, this.#printedUrls);
-    this.#view.show(
-      this.#allMembers.map((member) => this.#statusLine(member)),
-      [],
-      [],
+    this.#lines.show(
+      this.#allMembers.map((member) => this.#lineOf(member)),
+      isLast,
     );
-    for (const { sent, verdict } of this.#allMembers) {
-      if (verdict) await sent?.explainer.explainStart(verdict, this.#stop.signal);
-      if (verdict?.State === "progressing" || verdict?.State === "stalled")
-        await sent?.explainer.explain(verdict.IdleMs, this.#stop.signal);
-    }
   }
 
-  #statusLine({ change, sent, verdict }: Member): string {
-    if (sent) return `${change.name}: ${verdict ? statusText(verdict) : "starting"}`;
+  #lineOf(member: Member): ServiceLine {
+    const { change, sent, verdict } = member;
+    if (verdict === undefined) {
+      const text = this.#statusText(member);
+      return { name: change.name, live: text, logged: text, states: sent ? [] : ["unsent"], isDone: false };
+    }
+    const line = progressLine(change.name, verdict);
+    // A log has just said that the service is up to date.
+    const isKnown = change.action === "keep" && !change.present?.Stopped && line.isDone && !member.wasOpen;
+    member.wasOpen ||= !line.isDone;
+    return isKnown ? { ...line, states: [] } : line;
+  }
+
+  #statusText({ change, sent, verdict }: Member): string {
+    if (sent) return verdict ? statusText(verdict) : "starting";
     const { verb } = this.#options;
     const done = verb !== "deploy" ? `${verb}ed` : change.present ? "updated" : "created";
-    return `${change.name}: not ${done} yet, waits for ${this.#awaitedBy(change).join(", ")}`;
+    return `not ${done} yet, waits for ${this.#awaitedBy(change).join(", ")}`;
   }
 
   #abortReason(startMs: number, nowMs: number): string | undefined {
@@ -229,16 +239,19 @@ export class Deployment<Change extends DeployedChange> {
     return isStalled ? `made no progress for ${humanDuration(idleMs)}` : undefined;
   }
 
-  #failure(reason: string, exitCode = 1): CliError {
+  async #failure(reason: string, exitCode = 1): Promise<CliError> {
     const { stack, verb } = this.#options;
-    const lines = [
-      `the ${verb} of ${stack} ${reason}:`,
-      ...this.#allMembers
-        .filter(({ verdict }) => !isDeployed(verdict))
-        .map((member) => `  ${this.#statusLine(member)}`),
-      `See 'skep stack logs ${stack}' and 'skep service explain SERVICE', then ${verb} again.`,
-    ];
-    return new CliError(lines.join("\n"), exitCode);
+    this.#view.erase();
+    const unfinished = this.#allMembers
+      .filter(({ verdict }) => !isDeployed(verdict))
+      .map((member) => ({ name: member.change.name, status: this.#statusText(member), verdict: member.verdict }));
+    // A user who has pressed Ctrl-C wants the prompt back, and a node may be slow to send its log.
+    const explain = async (id: string) =>
+      exitCode === 1 ? readExplanation(id, true, this.#context, this.#stop.signal) : undefined;
+    const { lines, fix, first = "SERVICE" } = await describeUnfinished(unfinished, explain);
+    const otherwise = `See 'skep service explain ${first}', then ${verb} again.`;
+    const steps = { fix: this.#hints.hasTold(fix) ? undefined : fix, otherwise };
+    return new DeployFailure([`the ${verb} of ${stack} ${reason}:`, ...lines], steps, exitCode);
   }
 }
 
@@ -255,37 +268,17 @@ function onlyCrashLoopsRemain(all: readonly (Convergence | undefined)[], open: t
   return loops.length > 0 && open.every(isStuck) && loops.every(({ FailedAgoMs }) => FailedAgoMs + stableMs <= idleMs);
 }
 
-/** Whether a service has reached its goal. Canaries that wait are the goal of their deploy. */
-function isDeployed(verdict: Convergence | undefined): boolean {
-  return verdict?.State === "converged" || (verdict?.State === "waiting" && verdict.Reason === "canaries");
-}
-
-/** `2/3 running` */
-function statusText({ State, Reason, Update, Mode, Done, Total, Error }: Convergence): string {
-  if (Reason === "port-closed" || Reason === "slow-start") return escapeControls(Error ?? "");
-  if (Reason === "held") return "held, so it does not run in Skep: 'skep move start' releases it";
-  if (Reason === "update-paused" || Update?.Canary || Update?.State === "rollback_started")
-    return Update?.Message ?? "";
-  if (State === "failed" && Update?.State === "rollback_completed")
-    return `the update failed and was rolled back${escapeControls(/: .*/.exec(Update.Message ?? "")?.[0] ?? "")}`;
-  if (Reason === "scheduled") return "scheduled";
-  if (Reason === "tasks-ended") return State === "failed" ? `failed: ${escapeControls(Error ?? "")}` : "completed";
-  const counts = `${Done}/${Total} ${(Mode.ReplicatedJob ?? Mode.GlobalJob) ? "completed" : "running"}`;
-  if (State === "verifying") return `${counts}, verifying`;
-  return Error ? `${counts} (${escapeControls(Error)})` : counts;
-}
-
 /** `waived`: the condition does not hold, but the dependent service starts. A task runs only once it is healthy. */
 function dependencyGate(
   { condition, isRequired }: Dependency,
   verdict: Convergence | undefined,
 ): "open" | "waived" | "closed" {
   if (verdict === undefined) return "closed";
-  const { State, Started, IdleMs } = verdict;
+  const { State, Started, IdleMs, Activity } = verdict;
   const isOrderOnly = condition === "service_started";
   if (State === "converged" || State === "verifying" || (isOrderOnly && Started)) return "open";
   if (isDeployed(verdict)) return "open";
-  return (State === "failed" || State === "waiting" || IdleMs >= startWaitMaxMs) && (isOrderOnly || !isRequired)
-    ? "waived"
-    : "closed";
+  // The old task's grace period bounds the wait for its end.
+  const isStuck = IdleMs >= startWaitMaxMs && Activity?.Step !== "stopping";
+  return (State === "failed" || State === "waiting" || isStuck) && (isOrderOnly || !isRequired) ? "waived" : "closed";
 }

@@ -670,7 +670,7 @@ export interface ContainerStatus {
   readonly unnamed?:
     | UnnamedVolumes
     | undefined;
-  /** The last pull that has ended on this node, for a replacement that needs this task's room. */
+  /** The last pull on this node, for a replacement that needs this task's room. */
   readonly successorPull?: SuccessorPull | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -679,6 +679,8 @@ export interface SuccessorPull {
   readonly successorId: string;
   /** Empty: the node has the image. */
   readonly error: string;
+  /** Present: the pull goes on, and has come this far. */
+  readonly progress?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4819,7 +4821,7 @@ export const ContainerStatus = {
 };
 
 function createBaseSuccessorPull(): SuccessorPull {
-  return { successorId: "", error: "" };
+  return { successorId: "", error: "", progress: undefined };
 }
 
 export const SuccessorPull = {
@@ -4829,6 +4831,9 @@ export const SuccessorPull = {
     }
     if (message.error !== "") {
       writer.uint32(18).string(message.error);
+    }
+    if (message.progress !== undefined) {
+      writer.uint32(26).string(message.progress);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4855,6 +4860,13 @@ export const SuccessorPull = {
 
           message.error = reader.string();
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.progress = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4872,6 +4884,7 @@ export const SuccessorPull = {
     copyUnknown(object, message);
     message.successorId = object.successorId ?? "";
     message.error = object.error ?? "";
+    message.progress = object.progress ?? undefined;
     return message;
   },
 };

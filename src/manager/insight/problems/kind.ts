@@ -41,7 +41,7 @@ export interface Finding {
 }
 
 /**
- * A node may take this long to join, and a task to start, before that is a problem.
- * @limit Logs and boards: wait of a joining node or a starting task until it is a problem
+ * A node may take this long to join, and a task may wait for its node, before that is a problem.
+ * @limit Logs and boards: wait of a joining node or a waiting task until it is a problem
  */
 export const startGraceMs = 60_000;

@@ -6,10 +6,12 @@ import {
   type ExplainedFailure,
   type ExplainedNote,
   type ProblemSeverity,
+  stallLimitMs,
 } from "../../../docker/index.js";
 import { NodeState, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
 import {
   activityOf,
+  closedRouteWaitOf,
   type HealthFault,
   healthPrefixes,
   isActive,
@@ -17,10 +19,14 @@ import {
   isGlobal,
   isJob,
   isLive,
+  isOnNode,
   isScheduled,
+  isStartingText,
+  isStartingWithData,
   isUnhealthy,
   isWanted,
   pausedError,
+  pullProgressIn,
   replicasOf,
   runIn,
   stateOf,
@@ -29,12 +35,13 @@ import {
   trafficNoteOf,
   unhealthyError,
 } from "../../../model/index.js";
-import { canRollBack, predecessorOf, taskSpecOf } from "../../../store/index.js";
+import { canRollBack, predecessorOf, taskSpecOf, type View } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
 import { adminSocketOf } from "../access.js";
 import { certificateKinds } from "../certificates/problems.js";
 import { explain } from "../explain/explain.js";
 import { waitCauseOf } from "../explain/waits.js";
+import { awaitsPull, lastHandoverMs } from "../handover.js";
 import { imageKinds } from "../images/problems.js";
 import { hostname, slotName } from "../names.js";
 import { closedPortHints, listensElsewhere } from "../networks/closed-ports.js";
@@ -47,12 +54,15 @@ import type { ServiceFacts } from "./service-facts.js";
 
 /** The orchestrator fills an empty slot, or starts a delayed task, within this time. */
 const refillMs = 5_000;
+const rescheduleMs = 2_000;
 
 export const serviceKinds = {
   "tasks-failing": {
     about: "Tasks of a service have failed, and their replacements have not run for five minutes yet.",
     find(facts) {
-      const { service, spec, failures } = facts;
+      const { service, spec } = facts;
+      const ofUpdate = failuresOfPausedUpdate(facts);
+      const failures = facts.failures.filter((each) => !ofUpdate.includes(each));
       const worst = failures.find(({ Recovered }) => !Recovered) ?? failures[0];
       if (worst === undefined || isJob(spec)) return undefined;
       const more = failures.length > 1 ? " Other slots have failed too." : "";
@@ -125,7 +135,8 @@ export const serviceKinds = {
     find: (facts, swarm) => waitFinding(facts, swarm, (task) => blockOf(task, swarm) === "data"),
   },
   "replicas-missing": {
-    about: "A service lacks tasks for another reason, such as a start that takes over a minute.",
+    about:
+      "A service lacks tasks for another reason, such as a node that does not start them, or a pull or a start that has taken five minutes.",
     find(facts, swarm) {
       const { service, spec, running, waiting, failures } = facts;
       if (!activityOf(service).startsTasks || failures.some(({ Recovered }) => !Recovered)) return undefined;
@@ -180,17 +191,16 @@ export const serviceKinds = {
     },
   },
   "update-paused": {
-    about: "A failure has paused an update or a rollback.",
+    about: "A failure has paused an update or a rollback. Its failing tasks are part of this problem.",
     find(facts, { view }) {
       const { name, updateStatus: update } = facts.service;
-      const isPaused = update?.state === UpdateState.PAUSED || update?.state === UpdateState.ROLLBACK_PAUSED;
-      if (!isPaused || update.isPausedByUser || update.canary) return undefined;
-      // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
-      if (facts.verdict.Outcome === "completed") return undefined;
+      if (update === undefined || !isPausedByFailure(facts)) return undefined;
+      const [failure] = failuresOfPausedUpdate(facts);
+      const cause = failure ? ` ${countText(facts)} ${failureText(failure)}` : "";
       const isRollback = update.state === UpdateState.ROLLBACK_PAUSED;
       return {
         severity: "failure",
-        message: `The ${isRollback ? "rollback" : "update"} of ${name} is paused: ${update.message}.`,
+        message: `The ${isRollback ? "rollback" : "update"} of ${name} is paused: ${update.message}.${cause}`,
         remedies: [
           `'skep service update ${name}' with a correction`,
           ...(isRollback || !canRollBack(view, facts.service) ? [] : [`'skep service rollback ${name}'`]),
@@ -301,6 +311,20 @@ export const stoppedServiceKinds: ProblemKinds<ServiceFacts> = {
   ...imageKinds,
 };
 
+function isPausedByFailure(facts: ServiceFacts): boolean {
+  const update = facts.service.updateStatus;
+  const isPaused = update?.state === UpdateState.PAUSED || update?.state === UpdateState.ROLLBACK_PAUSED;
+  // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
+  return isPaused && !update.isPausedByUser && !update.canary && facts.verdict.Outcome !== "completed";
+}
+
+/** A task of an older spec fails for a cause of its own. */
+function failuresOfPausedUpdate(facts: ServiceFacts): readonly ExplainedFailure[] {
+  if (!isPausedByFailure(facts)) return [];
+  const updated = new Set(facts.tasks.flatMap(({ id, revision }) => (revision === facts.service.revision ? id : [])));
+  return facts.failures.filter(({ TaskID = "" }) => updated.has(TaskID));
+}
+
 /** Reports faults of health. The task with the oldest fault stands for all. `who`: `web.1 on h2 is` */
 function healthFinding({ service, tasks }: ServiceFacts, { view }: SwarmFacts, fault: HealthFault) {
   const faulty = tasks.filter((task) => isActive(task) && isLive(task) && task.status?.container?.health === fault);
@@ -378,6 +402,9 @@ function isAboutFailedRun({ Feature, Reason }: ExplainedNote): boolean {
 function blockOf(task: Task, { view, nowMs }: SwarmFacts): "room" | "data" | undefined {
   const stage = task.wait && waitCauseOf(view, task).stage;
   if (stage !== "scheduler") return stage === "allocator" ? "room" : undefined;
+  // The scheduler has yet to see that the old task has left its room.
+  const old = predecessorOf(view, task)?.task;
+  if (old && !isOnNode(old) && Math.abs(nowMs - lastHandoverMs([old])) < rescheduleMs) return undefined;
   const cause = dataWaitIn(view, task, nowMs)?.cause;
   if (cause === undefined) return "room";
   return cause === "asking" || cause === "moving" || cause === "unavailable" ? undefined : "data";
@@ -386,12 +413,28 @@ function blockOf(task: Task, { view, nowMs }: SwarmFacts): "room" | "data" | und
 /** A wait with a known end, such as a restart delay, is as the user asked. */
 function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
   if (task.status?.container?.health) return false;
-  const { sinceMs, untilMs = 0 } = waitCauseOf(view, task);
-  if (Math.abs(nowMs - sinceMs) <= startGraceMs || untilMs > nowMs) return false;
-  // A task keeps its state for a moment after such a wait has ended.
+  const { sinceMs, untilMs = 0, reason } = waitCauseOf(view, task);
+  if (Math.abs(nowMs - sinceMs) <= graceMsOf(view, task, reason) || untilMs > nowMs) return false;
   const old = predecessorOf(view, task)?.task;
+  const handoverMs = lastHandoverMs(old ? [old] : []);
+  const isStopping = old && !isWanted(old) && isOnNode(old);
+  const stepMs = isStopping ? stopTimeoutMs(taskSpecOf(view, old)) : 0;
+  if (Math.abs(nowMs - handoverMs) <= stepMs + refillMs) return false;
+  // A task keeps its state for a moment after such a wait has ended.
   const freedMs = Math.max(millis(task.meta?.updatedAt), millis(task.restart?.notBefore), old ? statusAtMs(old) : 0);
   return Math.abs(nowMs - freedMs) > refillMs;
+}
+
+/** How long a task may wait without news. A pull and a start are work, and get more time than other waits. */
+function graceMsOf(view: View, task: Task, reason: string): number {
+  if (awaitsPull(view, task)) return Number.POSITIVE_INFINITY;
+  // Otherwise its node is away, or lacks something.
+  if (reason !== task.status?.message) return startGraceMs;
+  const spec = taskSpecOf(view, task);
+  // These starts have their own findings.
+  if (closedRouteWaitOf(task, spec) || isStartingWithData(task, spec)) return Number.POSITIVE_INFINITY;
+  if (isStartingText(reason)) return stallLimitMs + millis(spec.task?.container?.healthcheck?.startPeriod);
+  return reason === "preparing" || pullProgressIn(reason) !== undefined ? stallLimitMs : startGraceMs;
 }
 
 function waitFinding(facts: ServiceFacts, swarm: SwarmFacts, isMeant: (task: Task) => boolean): Finding | undefined {

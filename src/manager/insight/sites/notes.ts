@@ -1,6 +1,5 @@
 // What `plan`, `explain` and a waiting command say about the labels and the ports of sites.
 
-import { millis } from "../../../base/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
@@ -17,13 +16,13 @@ import {
   statusAtMs,
   tlsOnlyText,
 } from "../../../model/index.js";
-import { certificateFor, pullingNodeFor, specOf, type View } from "../../../store/index.js";
+import { certificateFor, specOf, type View } from "../../../store/index.js";
 import { isUpToDate } from "../../control/index.js";
-import { bySlot, hostname, slotName } from "../names.js";
+import { bySlot, slotName } from "../names.js";
 import { closedPortRemedy } from "../networks/closed-ports.js";
 import { protectionForecast } from "./protection.js";
 
-/** A command names a closed port after this time. */
+/** `explain` names a closed port after this time. */
 const tellAfterMs = 10_000;
 
 export interface ClosedRoute {
@@ -59,17 +58,6 @@ export function closedRouteOf(view: View, service: Service, nowMs: number): Clos
       return { text, isOverdue, sinceMs: statusAtMs(task) };
     });
   return found.find(({ isOverdue }) => isOverdue) ?? found[0];
-}
-
-/** Says why an update has not moved for a while. Its new task shows no progress, because it has no node yet. */
-export function pullWaitWarnings(view: View, service: Service, nowMs: number): readonly string[] {
-  if (!isUpdating(service) || nowMs - millis(service.updateStatus?.startedAt) < tellAfterMs) return [];
-  const [nodeId] = [...view.table("task").by("service", service.id)].flatMap(
-    (task) => pullingNodeFor(view, task) ?? [],
-  );
-  return nodeId
-    ? [`${hostname(view, nodeId)} still pulls the new image of ${service.name}. The old task serves meanwhile.`]
-    : [];
 }
 
 /** For a label that an earlier release stored. */

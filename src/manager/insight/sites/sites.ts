@@ -1,12 +1,14 @@
 // Judges each route from its tasks, its certificate, the nodes' proxies and the answers that they counted.
 
 import { listSome, plural } from "../../../base/index.js";
-import type { SiteFault, SiteRoute } from "../../../docker/index.js";
-import type { Node, Service, Task } from "../../../gen/skep/v1/objects.js";
+import { type SiteFault, type SiteRoute, stallLimitMs } from "../../../docker/index.js";
+import { type Node, NodeState, type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
   type AbsentProxy,
   type CertificateState,
   hasLostPath,
+  isActive,
+  isStaged,
   isStopped,
   isWanted,
   nodeName,
@@ -17,6 +19,7 @@ import {
   routeUrl,
   siteClaimsOf,
   stackOf,
+  stateOf,
   statusAtMs,
 } from "../../../model/index.js";
 import {
@@ -30,6 +33,7 @@ import {
 } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
 import { timeText } from "../names.js";
+import { closedRouteOf } from "./notes.js";
 import { ProtectionJudge } from "./protection.js";
 
 /** @limit Sites: failed requests in a row after which a site has failed */
@@ -139,11 +143,27 @@ export class SiteJudge {
     const serving = [...view.table("task").by("service", id)].filter(
       (task) => isWanted(task) && isTaskRunning(view, task) && taskSpecOf(view, task).sites !== undefined,
     );
+    if (serving.length === 0 && this.#isStarting(service))
+      return [fault("pending", "tasks", `a task of ${name} is starting`, `'skep service explain ${name}'`)];
     if (serving.length === 0)
       return [fault("failed", "tasks", `no task of ${name} serves it`, `'skep service explain ${name}'`)];
     const isNew = serving.every((task) => this.#nowMs - statusAtMs(task) < spreadMs);
     const homes = [...new Set(serving.map(({ nodeId }) => nodeId))].flatMap((id) => view.table("node").get(id) ?? []);
     return [reachJudgement(name, states, homes, isNew), this.#answerJudgement(service, serving)];
+  }
+
+  /** Whether a task is on its first try, and nothing holds it up. */
+  #isStarting(service: Service): boolean {
+    const isOnItsWay = (task: Task): boolean =>
+      isActive(task) &&
+      stateOf(task) < TaskState.RUNNING &&
+      !task.wait &&
+      !task.restart?.backoffMs &&
+      !task.status?.container?.health &&
+      this.#view.table("node").get(task.nodeId)?.status?.state !== NodeState.DOWN &&
+      this.#nowMs - statusAtMs(task) < stallLimitMs;
+    if (isStaged(service) || closedRouteOf(this.#view, service, this.#nowMs)?.isOverdue) return false;
+    return [...this.#view.table("task").by("service", service.id)].some(isOnItsWay);
   }
 
   #answerJudgement({ id, name }: Service, serving: readonly Task[]): Judgement | undefined {

@@ -4,25 +4,21 @@ import type { Convergence } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { anonymousText, hasOneSlot, isJob, type Note, nestedWarning } from "../../../model/index.js";
 import { anonymousVolumesOf, specOf, type View } from "../../../store/index.js";
+import { activityOfService } from "../activity.js";
 import { convergenceOf } from "../convergence.js";
 import { diskWaitWarnings } from "../disk-waits.js";
 import { closedPortHints } from "../networks/closed-ports.js";
 import { portConflictWarnings } from "../networks/warnings.js";
 import { withProbation } from "../probation.js";
 import { keptFileWarnings } from "../project-files.js";
-import { closedRouteOf, idleHttpLabelText, pullWaitWarnings } from "../sites/notes.js";
+import { closedRouteOf, idleHttpLabelText } from "../sites/notes.js";
 import { dataStartOf } from "../slow-starts.js";
 import { unconfirmedWarnings } from "../unconfirmed.js";
 
 export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
   const verdict = convergenceOf(view, service, nowMs);
   const closed = closedRouteOf(view, service, nowMs);
-  const Warnings = [
-    ...anonymousVolumesOf(view, service).nested.map(nestedWarning),
-    ...diskWaitWarnings(view, service),
-    ...pullWaitWarnings(view, service, nowMs),
-    ...(closed && !closed.isOverdue ? [closed.text] : []),
-  ];
+  const Warnings = [...anonymousVolumesOf(view, service).nested.map(nestedWarning), ...diskWaitWarnings(view, service)];
   const FinalWarnings = [
     ...unconfirmedWarnings(view, service),
     ...portConflictWarnings(view, service),
@@ -31,7 +27,9 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
   ];
   const Hints = closedPortHints(view, service);
   const start = dataStartOf(view, service, nowMs);
+  const Activity = activityOfService(view, service, nowMs);
   const texts = {
+    ...(Activity && { Activity }),
     ...(start && { StartsWithData: true }),
     ...(Warnings.length > 0 && { Warnings }),
     ...(FinalWarnings.length > 0 && { FinalWarnings }),

@@ -31,7 +31,7 @@ import { isCreatedByUpdate, isRollingBack, isUpdating, type ServiceContext } fro
  */
 export const progressDeadlineMs = 10 * 60_000;
 /**
- * The node reports only the end of such a pull. It gives up by itself if the pull makes no progress.
+ * Only the end of such a pull has a time. The node gives up by itself if the pull makes no progress.
  * @limit Services: pull for a task that needs the room of the task that it replaces
  */
 const pullDeadlineMs = 2 * 60 * 60_000;

@@ -1,0 +1,95 @@
+// The end of a deploy that has failed: each cause once, the last lines of the programs, and one next step.
+// `service explain` has the details.
+
+import { groupBy, listSome, plural } from "../../base/index.js";
+import type { Convergence, Explanation } from "../../docker/index.js";
+import type { CommandContext } from "../command.js";
+import { briefOf } from "../commands/service/explain-text.js";
+import { CliError, ignoreCliError } from "../errors.js";
+
+/** @limit Stacks: lines with causes at the end of a failed deploy */
+const causeLinesMax = 4;
+const namesMax = 3;
+
+/** A service that the deploy has not brought to its goal. */
+export interface Unfinished {
+  readonly name: string;
+  readonly status: string;
+  /** Absent: the deploy has not sent the service. */
+  readonly verdict: Convergence | undefined;
+}
+
+export interface NextSteps {
+  /** A step that suits the cause. */
+  readonly fix: string | undefined;
+  readonly otherwise: string;
+}
+
+export class DeployFailure extends CliError {
+  /** The message without its next step. */
+  readonly report: string;
+  readonly steps: NextSteps;
+
+  constructor(report: readonly string[], steps: NextSteps, exitCode: number) {
+    super([...report, steps.fix ?? steps.otherwise].join("\n"), exitCode);
+    this.report = report.join("\n");
+    this.steps = steps;
+  }
+}
+
+/** Undefined: no manager answers, or it has another version. */
+export function readExplanation(
+  id: string,
+  output: boolean,
+  { client }: CommandContext,
+  signal: AbortSignal,
+): Promise<Explanation | undefined> {
+  return client
+    .get<Explanation>(`/skep/v1/services/${id}/explain`, { query: output ? { output } : {}, signal })
+    .catch(ignoreCliError);
+}
+
+/** The lines about the services, a fix, and the service to look at first. Services with the same status share a line. */
+export async function describeUnfinished(
+  services: readonly Unfinished[],
+  explain: (id: string) => Promise<Explanation | undefined>,
+): Promise<{
+  readonly lines: readonly string[];
+  readonly fix: string | undefined;
+  readonly first: string | undefined;
+}> {
+  const ranked = services.toSorted((a, b) => rankOf(a) - rankOf(b));
+  const groups = [...groupBy(ranked, ({ status }) => status).values()];
+  const [causes, outputs, fixes]: [string[], string[], string[]] = [[], [], []];
+  let leftOut = services.length;
+  for (const group of groups) {
+    const [{ name, status, verdict }] = group as [Unfinished];
+    const room = causeLinesMax - causes.length - Number(leftOut > group.length);
+    if (room < 1) break;
+    const explanation = verdict && (await explain(verdict.ID));
+    const brief = explanation && briefOf(explanation);
+    const names = group.map((each) => each.name);
+    const cause = brief?.cause && !namesCause(status, brief.cause.reason, verdict) ? [`  ${brief.cause.line}`] : [];
+    if (room < 1 + cause.length) break;
+    causes.push(`  ${listSome(names, namesMax)}: ${status}`, ...cause);
+    outputs.push(...(brief?.outputs ?? []));
+    // A rollback could start the old release on data that is half upgraded.
+    if (verdict?.StartsWithData) fixes.unshift(`Follow the start with 'skep service logs -f ${name}'. It goes on.`);
+    else if (brief?.fix) fixes.push(brief.fix);
+    leftOut -= group.length;
+  }
+  const more = leftOut > 0 ? [`  … and ${plural(leftOut, "more service")}`] : [];
+  return { lines: [...causes, ...more, ...outputs], fix: fixes[0], first: ranked.find(({ verdict }) => verdict)?.name };
+}
+
+/** Failed services come first, and those that only wait for others last. */
+function rankOf({ verdict }: Unfinished): number {
+  if (verdict === undefined) return 3;
+  if (verdict.State === "failed" || verdict.Reason === "restarting") return 0;
+  return verdict.Activity?.Step === "waiting" || verdict.State === "stalled" ? 1 : 2;
+}
+
+function namesCause(status: string, reason: string, verdict: Convergence | undefined): boolean {
+  // After such a colon comes the cause for which the leader has stopped the task.
+  return status.includes(reason) || /^the update [^:]*: /.test(status) || verdict?.Activity?.Step === "waiting";
+}

@@ -1,0 +1,24 @@
+// While a task makes way for its successor, the successor's own status stands still. Its wait is not that old.
+
+import { millis } from "../../base/index.js";
+import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { isServing, isWanted, stateOf } from "../../model/index.js";
+import { lacksNode, predecessorOf, pullingNodeFor, type View } from "../../store/index.js";
+
+/**
+ * Whether the old task's node pulls this task's image, or has just done so. The node gives up a pull that makes no
+ * progress.
+ */
+export function awaitsPull(view: View, task: Task): boolean {
+  if (!lacksNode(task)) return false;
+  const old = predecessorOf(view, task)?.task;
+  const pull = old && isServing(old) ? old.status?.container?.successorPull : undefined;
+  return (pull?.successorId === task.id && pull.error === "") || pullingNodeFor(view, task) !== undefined;
+}
+
+/** When one of these tasks was last told to stop, or stopped. 0: never. */
+export function lastHandoverMs(tasks: readonly Task[]): number {
+  const makesWay = (task: Task): boolean =>
+    stateOf(task) === TaskState.SHUTDOWN || (stateOf(task) === TaskState.RUNNING && !isWanted(task));
+  return tasks.reduce((last, task) => (makesWay(task) ? Math.max(last, millis(task.meta?.updatedAt)) : last), 0);
+}

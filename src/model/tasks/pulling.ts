@@ -1,0 +1,11 @@
+// The status of a task whose node pulls its image.
+
+/** `progress`: such as `Downloading 1.0 of 8.0 MB, 12 %`. */
+export function pullingText(image: string, progress: string): string {
+  return `preparing: pulling ${image}: ${progress}`;
+}
+
+/** The `progress` of a status message. Undefined: the message is not about a pull. */
+export function pullProgressIn(text = ""): string | undefined {
+  return /^preparing: pulling \S+: (.*)$/.exec(text)?.[1];
+}
