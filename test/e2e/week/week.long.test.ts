@@ -64,9 +64,11 @@ onRealHosts(...needs([...weekPrograms, "weed"], "a user's week"), () => {
         const old = await releasedDeb(commit);
         await using hosts = await startHosts(2, { images: [] });
         const week = await Week.start(hosts, old);
+        week.hasOldManager = true;
 
         await live(week, "the first deploy", setUp);
         await live(week, "the manager's upgrade", () => upgrade(week, week.first, deb));
+        week.hasOldManager = false;
         await live(week, "a new release beside an old worker", release);
         await live(week, "the worker's upgrade", () => upgrade(week, week.last, deb));
         await askDoctor(week);

@@ -4,6 +4,7 @@ import { setTimeout } from "node:timers/promises";
 import { expect } from "vitest";
 import type { BareHost } from "../bare-host.js";
 import type { Shutdown } from "../host.js";
+import { quietDeploy } from "../quiet-deploy.js";
 import { containersOf, until } from "./check.js";
 import { site } from "./outside.js";
 import type { Week } from "./week.js";
@@ -41,7 +42,10 @@ export function release(week: Week): Promise<void> {
 }
 
 async function deployGoodRelease(week: Week): Promise<void> {
-  const { code, stdout, stderr } = await week.deploy();
+  const deploy = () => week.deploy();
+  const { code, stdout, stderr } = await (week.hasOldManager
+    ? deploy()
+    : quietDeploy(() => week.listProblems(), deploy));
   expect(code, stdout + stderr).toBe(0);
   expect(stdout).toContain(`https://${site}`);
   week.release = week.migrations.length;

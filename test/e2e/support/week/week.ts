@@ -3,6 +3,7 @@
 
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import type { Problem, ProblemList } from "../../../../src/docker/index.js";
 import { programPath } from "../../../support/programs.js";
 import { BareHost } from "../bare-host.js";
 import type { Hosts } from "../hosts.js";
@@ -42,6 +43,8 @@ export class Week {
   readonly orders: number[] = [];
   /** The problems that Skep must list, each as its kind and its object's name. */
   problems: readonly string[] = [];
+  /** Whether the manager runs an earlier release, whose correct deploys may warn. */
+  hasOldManager = false;
 
   private constructor(outside: Outside, all: readonly BareHost[]) {
     this.outside = outside;
@@ -71,6 +74,11 @@ export class Week {
   /** A column of `node ls`. */
   nodeField({ host }: BareHost, field: string): Promise<string> {
     return this.type(`skep node ls --filter name=${host.name} --format {{.${field}}}`);
+  }
+
+  async listProblems(): Promise<readonly Problem[]> {
+    const answer = await this.type("curl -fsS --unix-socket /run/skep/skep.sock http://skep/skep/v1/problems");
+    return (JSON.parse(answer) as ProblemList).Problems;
   }
 
   /** Changes a file in the shop's folder. */
