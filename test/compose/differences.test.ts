@@ -1,0 +1,175 @@
+// The comparison with Docker Compose on real hosts allows some differences. Here each has a planted bug just outside it.
+
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { allowances, type Difference, explain } from "../e2e/support/compose/differences.js";
+import { bare, type Project, plainProject, type Service } from "../e2e/support/compose/project.js";
+
+/** A fact of the first service, with its values under Compose and under Skep. */
+type Seen = readonly [string, string | undefined, string | undefined];
+
+interface Situation {
+  readonly history: readonly Project[];
+  readonly seen: Seen;
+  readonly others?: readonly Difference[];
+  /** The services that Skep has replaced. */
+  readonly replaced?: readonly number[];
+}
+
+function rowOf({ history, seen: [fact, compose, skep], others = [], replaced = [0] }: Situation): string | undefined {
+  const circumstances = { history, earlier: [], isNew: (id: number) => replaced.includes(id) };
+  return explain([{ service: 0, fact, compose, skep }, ...others], circumstances)[0]?.row;
+}
+
+const steps = (...services: Partial<Service>[]) => services.map((service) => plainProject(service));
+const laptop = (service: Partial<Service>, files = {}) => ({ ...plainProject(service), isFromLaptop: true, files });
+const bySkep: Seen = ["container", "kept", "new"];
+const byCompose: Seen = ["container", "new", "kept"];
+const newBuild = (keys = {}) => steps({ image: "moving", keys }, { image: "moving", build: 2, keys });
+const conf = { mounts: { "/etc/app": { type: "bind", source: "./conf" } }, keys: { user: "7:8" } } as const;
+const page = (text: string) => ({ ...plainProject({ keys: { configs: ["page"] } }), page: text });
+const token = steps({ keys: { secrets: ["token"] } });
+const store = { image: "store:1" };
+const namedStore = { ...store, mounts: { "/var/lib/store": { type: "volume", source: "data" } } } as const;
+const needing = (restart: boolean) => [
+  plainProject({ needs: { 1: { condition: "service_started", restart } } }, { id: 1 }),
+];
+
+/** What differs, the allowed situation, and the changes that each make it a fault. */
+const cases: readonly (readonly [string, Situation, ...Partial<Situation>[]])[] = [
+  [
+    "a new build of a tag",
+    { history: newBuild(), seen: ["variable BUILD", "1", "2"] },
+    { history: newBuild({ pull_policy: "missing" }) },
+    { seen: ["variable BUILD", "2", "1"] },
+  ],
+  [
+    "a restart for a new build",
+    { history: newBuild(), seen: bySkep },
+    { history: newBuild({ pull_policy: "missing" }) },
+    { history: steps({ image: "moving" }, { image: "moving" }) },
+  ],
+  [
+    "a number without quotes",
+    { history: steps({ environment: { A: bare("1.10") } }), seen: ["variable A", "1.1", "1.10"] },
+    { seen: ["variable A", "1.10", "1.1"] },
+  ],
+  [
+    "Compose's name of a container",
+    { history: steps({}), seen: ["name shop-web-1", "service 0", ""] },
+    { seen: ["name web", "service 0", ""] },
+    { seen: ["name shop-web-1", "service 0", "service 1"] },
+  ],
+  [
+    "the search domain",
+    { history: steps({}), seen: ["search", "search corp.test", "search skep.internal corp.test"] },
+    { seen: ["search", "search corp.test", "search skep.internal"] },
+  ],
+  [
+    "the mount of a secret",
+    { history: token, seen: ["mount /run/secrets/token", "ro", "tmpfs ro,relatime"] },
+    { seen: ["mount /run/secrets/token", "ro", "tmpfs rw,relatime"] },
+  ],
+  [
+    "the mode of a secret",
+    { history: token, seen: ["file /run/secrets/token", "-rw-r--r-- 0:0", "-r--r--r-- 0:0"] },
+    { seen: ["file /run/secrets/token", "-rw-r--r-- 0:0", "-r-------- 0:0"] },
+  ],
+  [
+    "a secret that only root may read",
+    {
+      history: steps({ keys: { secrets: [{ source: "token", mode: bare("0400") }] } }),
+      seen: ["content /run/secrets/token", "hush", ""],
+    },
+    { history: token },
+  ],
+  [
+    "new content of a config",
+    { history: [page("old"), page("new")], seen: ["content /page", "old", "new"] },
+    { replaced: [] },
+    { history: [page("old"), page("old")] },
+  ],
+  [
+    "a restart for a config",
+    { history: [page("old"), page("new")], seen: bySkep },
+    { history: [page("old"), page("old")] },
+  ],
+  [
+    "a restart for sent files",
+    { history: [laptop(conf), laptop(conf, { "conf/a": "" })], seen: bySkep },
+    { history: [laptop(conf), laptop(conf, { "html/a": "" })] },
+  ],
+  [
+    "the owner of sent files",
+    { history: [laptop(conf)], seen: ["file /etc/app/a", "-rwxr-xr-x 0:0", "-rwxr-xr-x 7:8"] },
+    { seen: ["file /etc/app/a", "-rwxr-xr-x 0:0", "-rw-r--r-- 7:8"] },
+    { history: steps(conf) },
+  ],
+  [
+    "a loss where the image has files",
+    { history: steps({ image: "site:1" }), seen: ["file /var/www/step0-by0", "-rw-r--r-- 0:0", undefined] },
+    { history: steps(store), seen: ["file /var/lib/store/step0-by0", "-rw-r--r-- 0:0", undefined] },
+    { seen: ["file /var/www/index.html", "-rw-r--r-- 0:0", undefined] },
+  ],
+  [
+    "files that follow into a named volume",
+    { history: steps(store, namedStore), seen: ["content /var/lib/store/step0-by0", undefined, "written"] },
+    { history: steps(namedStore, namedStore) },
+  ],
+  [
+    "a volume that outlasts its path",
+    { history: steps(store, {}), seen: ["mount /var/lib/store", undefined, "rw"] },
+    { history: steps(namedStore, {}) },
+  ],
+  [
+    "the tmpfs of a restarted container",
+    { history: needing(true), seen: ["file /scratch", "drwxr-xr-x 0:0", "drwxrwxrwt 0:0"], replaced: [0, 1] },
+    { replaced: [0] },
+  ],
+  [
+    "a task that stays",
+    { history: needing(true), seen: byCompose, replaced: [] },
+    { replaced: [1] },
+    { history: steps({}, { keys: { labels: ["a"] } }) },
+  ],
+  [
+    "a restart after a dependency",
+    { history: needing(true), seen: bySkep, replaced: [0, 1] },
+    { history: needing(false) },
+    { replaced: [0] },
+  ],
+  [
+    "a file in a sent folder with another owner",
+    {
+      history: [laptop(conf)],
+      seen: ["content /etc/app/step0-by0", undefined, "written"],
+      others: [{ service: 0, fact: "file /etc/app", compose: "drwxr-xr-x 0:0", skep: "drwxr-xr-x 7:8" }],
+    },
+    { others: [] },
+  ],
+  [
+    "a refusal to replace a folder",
+    { history: steps(conf, { mounts: { "/etc/app": { type: "volume" } } }), seen: ["exit", "0", "1"] },
+    { history: steps(conf, {}) },
+  ],
+  [
+    "a task that still stops",
+    { history: steps({}, { name: "other" }), seen: ["leftovers", "stopped", "stopping"] },
+    { history: steps({}, {}) },
+  ],
+];
+
+test.each(cases.map(([name, allowed, ...bugs]) => ({ name, allowed, bugs })))(
+  "$name is allowed, and a bug beside it is a fault",
+  ({ allowed, bugs }) => {
+    expect(rowOf(allowed)).toBeDefined();
+    expect(bugs.map((bug) => rowOf({ ...allowed, ...bug }))).toEqual(bugs.map(() => undefined));
+  },
+);
+
+test("each allowed difference names a row of the guide", () => {
+  const guide = readFileSync("docs/guides/from-compose.md", "utf8");
+  const [, table = ""] = /## Keys that differ\n(.*?)\n## /s.exec(guide) ?? [];
+  const rows = [...table.matchAll(/^\| (.+?) \|/gm)].map(([, first]) => first);
+  expect(allowances.map(({ row }) => row).filter((row) => !rows.includes(row))).toEqual([]);
+});

@@ -1,0 +1,25 @@
+// A few drawn projects run under Docker Compose and under Skep. compose.long.test.ts runs many more.
+
+import { test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { compare } from "../support/compose/compare.js";
+import { plainProject } from "../support/compose/project.js";
+import { testSeeds } from "../support/compose/seeds.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+
+onRealHosts(...needs(["docker-compose-2", "git"], "Skep beside Docker Compose"), () => {
+  const hosts = testSeeds([1, 2, 3]);
+
+  test.concurrent("finds a planted bug that hands no unnamed volume to the next task", async ({ expect }) => {
+    const story = ["store:1", "store:2"].map((image) => ({ project: plainProject({ image }), edits: [] }));
+    // Each task of a global service gets a new volume.
+    const deploy = { mode: "global", update_config: { monitor: "100ms" } };
+    const { faults } = await compare(hosts(), story, ({ services: [service] }) =>
+      plainProject({ ...service, keys: { deploy } }),
+    );
+    expect(faults.map(({ fact, skep }) => [fact, skep])).toEqual([
+      ["file /var/lib/store/step0-by0", undefined],
+      ["content /var/lib/store/step0-by0", undefined],
+    ]);
+  });
+});

@@ -1,0 +1,239 @@
+// The differences between Docker Compose and Skep that `docs/guides/from-compose.md` states. Every other one is a fault.
+
+import { isDeepStrictEqual } from "node:util";
+import { filledFolders } from "./images.js";
+import { bare, type Payload, type Project, payloadsOf, type Service, unnamedVolumes } from "./project.js";
+
+export interface Difference {
+  /** The id of the service whose container sees it. */
+  readonly service: number;
+  readonly fact: string;
+  readonly compose: string | undefined;
+  readonly skep: string | undefined;
+}
+
+export interface Explained extends Difference {
+  /** The first cell of the guide's row. Undefined: it is a fault. */
+  readonly row: string | undefined;
+}
+
+export interface Circumstances {
+  /** The project at each step up to this one. */
+  readonly history: readonly Project[];
+  /** The differences of the step before. */
+  readonly earlier: readonly Explained[];
+  /** Whether Skep has started a new container for this service. */
+  readonly isNew: (id: number) => boolean;
+}
+
+/** A difference that merely lasts keeps its row. */
+export function explain(differences: readonly Difference[], circumstances: Circumstances): readonly Explained[] {
+  return differences.map((difference) => {
+    const lasting = circumstances.earlier.find(
+      ({ row, ...old }) => old.fact !== "container" && isDeepStrictEqual(old, difference),
+    );
+    const one = caseOf(difference, differences, circumstances);
+    return { ...difference, row: lasting?.row ?? allowances.find(({ allows }) => allows(one))?.row };
+  });
+}
+
+interface Case extends Omit<Difference, "service">, Circumstances {
+  /** The fact `file /data/x` has the kind `file` and the subject `/data/x`. */
+  readonly kind: string;
+  readonly subject: string;
+  readonly project: Project;
+  readonly service: Service;
+  /** The same at the step before. For a new service they equal the present ones. */
+  readonly oldProject: Project;
+  readonly oldService: Service;
+  readonly payload: Payload | undefined;
+  readonly onlyReplacedBy: "Compose" | "Skep" | undefined;
+  readonly all: readonly Difference[];
+}
+
+function caseOf(difference: Difference, all: readonly Difference[], circumstances: Circumstances): Case {
+  const find = ({ services }: Project) => services.find(({ id }) => id === difference.service);
+  const project = circumstances.history.at(-1) as Project;
+  const service = find(project) as Service;
+  const oldProject = circumstances.history.at(-2) ?? project;
+  const [kind = "", subject = ""] = difference.fact.split(" ");
+  return {
+    ...difference,
+    ...circumstances,
+    kind,
+    subject,
+    project,
+    service,
+    oldProject,
+    all,
+    oldService: find(oldProject) ?? service,
+    payload: payloadsOf(service).find(({ path }) => path === subject),
+    onlyReplacedBy: kind === "container" ? (difference.skep === "new" ? "Skep" : "Compose") : undefined,
+  };
+}
+
+export const allowances: readonly { readonly row: string; readonly allows: (one: Case) => boolean }[] = [
+  {
+    row: "`image`",
+    allows({ fact, skep, onlyReplacedBy, service, all }) {
+      if (service.image !== "moving" || service.keys["pull_policy"] !== undefined) return false;
+      const hasNewerBuild = all.some((each) => each.service === service.id && each.fact === "variable BUILD");
+      return fact === "variable BUILD" ? skep === `${service.build}` : onlyReplacedBy === "Skep" && hasNewerBuild;
+    },
+  },
+  {
+    row: "`image`",
+    // The tag has returned to the build that Compose still runs.
+    allows: ({ onlyReplacedBy, service, oldService }) =>
+      onlyReplacedBy === "Skep" && service.keys["pull_policy"] === undefined && service.build !== oldService.build,
+  },
+  {
+    row: "a number in `environment`",
+    allows: ({ kind, subject, compose, skep = "", service }) =>
+      kind === "variable" && service.environment[subject] === bare(skep) && compose === rewritten[skep],
+  },
+  {
+    row: "`container_name`, `links`",
+    allows: ({ kind, subject, skep, project }) =>
+      kind === "name" && skep === "" && project.services.some(({ name }) => subject === `${project.name}-${name}-1`),
+  },
+  {
+    row: "`dns_search`",
+    allows: ({ fact, compose = "search", skep }) =>
+      fact === "search" && skep === compose.replace("search", "search skep.internal"),
+  },
+  {
+    row: "`secrets`, `configs`",
+    allows({ kind, compose, skep, payload }) {
+      if (payload === undefined) return false;
+      const { mode = "0444", uid = "0", gid = "0" } = payload;
+      if (kind === "mount") return /^tmpfs ro\b/.test(skep ?? "");
+      if (kind === "content") return payload.isFromFile && mode === "0400" && skep === "";
+      return kind === "file" && compose !== undefined && skep === `${modes[mode]} ${uid}:${gid}`;
+    },
+  },
+  {
+    row: "`secrets`, `configs`",
+    allows({ kind, payload, onlyReplacedBy, service, project, oldProject, isNew }) {
+      const hasChanged = ({ source }: Payload) => contentOf(source, project) !== contentOf(source, oldProject);
+      if (kind === "content") return payload?.isFromFile === false && hasChanged(payload) && isNew(service.id);
+      return onlyReplacedBy === "Skep" && payloadsOf(service).some(hasChanged);
+    },
+  },
+  {
+    row: "`./file:/path`",
+    allows: ({ onlyReplacedBy, service, project, oldProject }) =>
+      onlyReplacedBy === "Skep" &&
+      project.isFromLaptop &&
+      Object.values(service.mounts).some(
+        ({ source = "" }) => !isDeepStrictEqual(filesAt(source, project), filesAt(source, oldProject)),
+      ),
+  },
+  {
+    row: "`./file:/path`",
+    allows({ kind, subject, compose, skep, service, project, history, all }) {
+      const [folder] =
+        Object.entries(service.mounts).find(([path, { type }]) => type === "bind" && isIn(subject, path)) ?? [];
+      if (!project.isFromLaptop || folder === undefined) return false;
+      // With another owner of the folder, other users can write there.
+      if (isWritten(subject)) return all.some((each) => each.service === service.id && each.fact === `file ${folder}`);
+      const owners = history.flatMap(({ services }) => services.map(ownerOf));
+      return kind === "file" && owners.some((owner) => skep === compose?.replace("0:0", owner));
+    },
+  },
+  {
+    row: "`./file:/path`",
+    allows: ({ fact, project, oldProject }) =>
+      fact === "exit" &&
+      oldProject.services.some(({ id, mounts }) =>
+        Object.entries(project.services.find((each) => each.id === id)?.mounts ?? {}).some(
+          ([path, { type }]) => type === "volume" && mounts[path]?.type === "bind",
+        ),
+      ),
+  },
+  {
+    row: "a removed service",
+    allows: ({ fact, project, oldProject }) =>
+      fact === "leftovers" &&
+      oldProject.services.some(({ name }) => project.services.every((each) => each.name !== name)),
+  },
+  {
+    row: "a volume without a name",
+    allows: ({ subject, skep, service, isNew }) =>
+      isWritten(subject) &&
+      skep === undefined &&
+      isNew(service.id) &&
+      unnamedVolumes(service).some((path) => filledFolders.includes(path) && isIn(subject, path)),
+  },
+  {
+    row: "a volume without a name",
+    allows({ subject, compose, history }) {
+      const writers = history.flatMap(({ services }, step) =>
+        services.filter(({ id }) => subject.endsWith(`/step${step}-by${id}`)),
+      );
+      return compose === undefined && writers.flatMap(unnamedVolumes).some((path) => isIn(subject, path));
+    },
+  },
+  {
+    row: "a volume without a name",
+    allows({ subject, compose, service, history }) {
+      const once = history.flatMap(({ services }) =>
+        services.filter(({ id }) => id === service.id).flatMap(unnamedVolumes),
+      );
+      const dropped = once.filter((path) => !service.mounts[path] && !unnamedVolumes(service).includes(path));
+      return compose === undefined && dropped.some((path) => isIn(subject, path));
+    },
+  },
+  {
+    row: "a changed key",
+    allows: ({ onlyReplacedBy, service, oldService, isNew }) =>
+      onlyReplacedBy === "Compose" &&
+      // All other keys of a container are facts, so a stale container would differ in them.
+      ["labels", "healthcheck"].every((key) => isDeepStrictEqual(service.keys[key], oldService.keys[key])) &&
+      !restartsWith(service).some(isNew),
+  },
+  {
+    row: "a changed key",
+    allows: ({ onlyReplacedBy, service, isNew }) => onlyReplacedBy === "Skep" && restartsWith(service).some(isNew),
+  },
+  {
+    row: "a changed key",
+    // Compose starts the old container again, whose tmpfs then gets the mode of its mount point.
+    allows: ({ fact, compose = "", service, isNew }) =>
+      fact === "file /scratch" && compose.startsWith("drwxr-xr-x") && restartsWith(service).some(isNew),
+  },
+];
+
+const rewritten: Readonly<Record<string, string>> = { "1.10": "1.1", "0755": "493", "1e3": "1000" };
+
+const modes: Readonly<Record<string, string>> = {
+  "0400": "-r--------",
+  "0440": "-r--r-----",
+  "0444": "-r--r--r--",
+  "0555": "-r-xr-xr-x",
+};
+
+const isIn = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`);
+
+/** Whether a container has written this file. */
+const isWritten = (path: string): boolean => /\/step\d+-by\d+$/.test(path);
+
+const restartsWith = ({ needs }: Service): readonly number[] =>
+  Object.entries(needs).flatMap(([id, { restart }]) => (restart ? [Number(id)] : []));
+
+const filesAt = (source: string, { files }: Project): unknown =>
+  Object.entries(files).filter(([path]) => isIn(`./${path}`, source.replace(/\/$/, "")));
+
+function contentOf(source: string, { files, shell, page }: Project): string | undefined {
+  const tag = /^TAG=(.*)/m.exec(files[".env"] ?? "")?.[1] ?? "";
+  const password = shell["PASSWORD"];
+  return { token: files["token.txt"], settings: files["settings.ini"], password, page: page.replace("{TAG}", tag) }[
+    source
+  ];
+}
+
+function ownerOf({ keys }: Service): string {
+  const user = ((keys["user"] as string | undefined) ?? "").replaceAll(/\$\{\w+:-(\d+)\}/g, "$1");
+  const [, uid = "0", gid = "0"] = /^(\d+)(?::(\d+))?$/.exec(user) ?? [];
+  return `${uid}:${gid}`;
+}

@@ -1,0 +1,31 @@
+// The tests that compare seeds with Docker Compose. All seeds of a file share two hosts, and run side by side.
+
+import { afterAll, beforeAll, test } from "vitest";
+import { type Hosts, startHosts } from "../hosts.js";
+import { compare } from "./compare.js";
+import { prepareSides } from "./sides.js";
+import { storyOf } from "./story.js";
+
+/** Adds a test for each seed to the present `describe`. Returns the hosts for further tests. */
+export function testSeeds(seeds: readonly number[]): () => Hosts {
+  let hosts: Hosts;
+  const rows = new Map<string, number>();
+  let facts = 0;
+
+  beforeAll(async () => {
+    hosts = await startHosts(2, { images: [] });
+    await prepareSides(hosts);
+  });
+  afterAll(async () => {
+    console.info(`${facts} facts were compared. Differences by row: ${JSON.stringify(Object.fromEntries(rows))}`);
+    await hosts?.end();
+  });
+
+  test.concurrent.for(seeds)("seed %i differs only as the guide says", async (seed, { expect }) => {
+    const outcome = await compare(hosts, storyOf(seed));
+    facts += outcome.facts;
+    for (const row of outcome.rows) rows.set(row, (rows.get(row) ?? 0) + 1);
+    expect(outcome.faults, `${JSON.stringify(outcome.faults)}\n${outcome.report}`).toEqual([]);
+  });
+  return () => hosts;
+}
