@@ -166,6 +166,13 @@ describe("a new build of the same tag", () => {
     expect(await stack("deploy", `${db}, environment: [A=1]`)).toMatchObject({ exit: 0, err: "" });
   });
 
+  test("is not claimed when a service has run the node's own copy", async () => {
+    const { stack, load } = await start();
+    await load("reg.test/db:2");
+    await stack("deploy", `${db}, pull_policy: missing`);
+    expect((await stack("deploy", db)).err).toContain("only because it changes from the node's copy of reg.test/db:2");
+  });
+
   test("stays away when pull_policy: missing is added, and comes with --resolve-image always", async () => {
     const { stack, registry, running } = await start();
     await stack("deploy", db);

@@ -30,7 +30,11 @@ export function newDigestWarnings(changes: readonly ServiceChange[]): readonly s
       plan.Changes.every(({ Field }) => !Field.startsWith("TaskTemplate.") || /\.(Image|Platforms)$/.test(Field)) &&
       spec.TaskTemplate.ForceUpdate === present.Spec.TaskTemplate.ForceUpdate;
     if (!isByLookUp || !isAlone || !hasData(present.Spec)) return [];
-    return `${name} has data, and restarts only because the registry has a new build of ${tag}. With pull_policy: missing it would keep its image. pull_policy: always ends this warning.`;
+    // Without a digest, nobody knows which build the tasks run.
+    const cause = hasDigest(imageOf(present.Spec))
+      ? `the registry has a new build of ${tag}`
+      : `it changes from the node's copy of ${tag} to the registry's`;
+    return `${name} has data, and restarts only because ${cause}. With pull_policy: missing it would keep its image. pull_policy: always ends this warning.`;
   });
 }
 
