@@ -50,6 +50,11 @@ const cases: readonly (readonly [string, Situation, ...Partial<Situation>[]])[] 
     { history: steps({ image: "moving" }, { image: "moving" }) },
   ],
   [
+    "a restart for the first look-up",
+    { history: steps({ keys: { pull_policy: "missing" } }, {}), seen: bySkep },
+    { history: steps({}, { keys: { pull_policy: "missing" } }) },
+  ],
+  [
     "a number without quotes",
     { history: steps({ environment: { A: bare("1.10") } }), seen: ["variable A", "1.1", "1.10"] },
     { seen: ["variable A", "1.10", "1.1"] },

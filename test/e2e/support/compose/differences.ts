@@ -30,7 +30,7 @@ export interface Circumstances {
 export function explain(differences: readonly Difference[], circumstances: Circumstances): readonly Explained[] {
   return differences.map((difference) => {
     const lasting = circumstances.earlier.find(
-      ({ row, ...old }) => old.fact !== "container" && isDeepStrictEqual(old, difference),
+      (old) => old.fact !== "container" && isDeepStrictEqual(old, { ...difference, row: old.row }),
     );
     const one = caseOf(difference, differences, circumstances);
     return { ...difference, row: lasting?.row ?? allowances.find(({ allows }) => allows(one))?.row };
@@ -86,6 +86,11 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
     // The tag has returned to the build that Compose still runs.
     allows: ({ onlyReplacedBy, service, oldService }) =>
       onlyReplacedBy === "Skep" && service.keys["pull_policy"] === undefined && service.build !== oldService.build,
+  },
+  {
+    row: "`image`",
+    allows: ({ onlyReplacedBy, service, oldService }) =>
+      onlyReplacedBy === "Skep" && looksUp(service) && !looksUp(oldService),
   },
   {
     row: "a number in `environment`",
@@ -217,6 +222,8 @@ const isIn = (path: string, folder: string): boolean => `${path}/`.startsWith(`$
 
 /** Whether a container has written this file. */
 const isWritten = (path: string): boolean => /\/step\d+-by\d+$/.test(path);
+
+const looksUp = ({ keys }: Service): boolean => (keys["pull_policy"] ?? "always") === "always";
 
 const restartsWith = ({ needs }: Service): readonly number[] =>
   Object.entries(needs).flatMap(([id, { restart }]) => (restart ? [Number(id)] : []));
