@@ -66,7 +66,11 @@ class UnnamedVolumes implements TaskStep {
     const filled = await this.#withImageFiles(config.Image, [...kept, ...fresh], calls);
     const clash = kept.find((path) => filled.includes(path));
     if (clash && serviceLabels[dataLabel] !== "prefer") throw clashError(clash);
-    const paths = fresh.filter((path) => !filled.includes(path));
+    // A newer assignment may have come since the config was made, with a volume whose first write is known by now.
+    const late = given
+      .filter((mount) => isKeptMount(mount) && !config.HostConfig.Mounts?.some(({ Source }) => Source === mount.source))
+      .map(({ target }) => target);
+    const paths = [...fresh, ...late].filter((path) => !filled.includes(path));
     const isReplaced = ({ Target }: EngineMount): boolean =>
       paths.includes(cleanPath(Target)) || (kept.includes(Target) && filled.includes(Target));
     const named = containerMounts(paths.map((path) => keptMount(serviceName, stackIn(serviceLabels), path))).Mounts;

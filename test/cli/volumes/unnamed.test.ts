@@ -1,5 +1,6 @@
 // Volumes that a Compose file does not name, on whole clusters in memory.
 import { expect, test } from "vitest";
+import { sleep } from "../../../src/base/index.js";
 import { keptMount } from "../../../src/model/index.js";
 import { startBlog } from "./blog.js";
 
@@ -32,6 +33,22 @@ test("a write in the last moment reaches the next task, also into a volume that 
     await deploy({ volumes });
     expect(seen()).toEqual(["upload"]);
   }
+});
+
+test("a first write reaches the next task if its node learns of the volume while it looks for the image", async () => {
+  const { cluster, deploy, write, seen } = await startBlog();
+  const image = `blog:1@sha256:${"1".repeat(64)}`;
+  await deploy({ image });
+  await write("upload", { waitMs: 0 });
+  for (const { engine } of cluster.hosts) {
+    const hasImage = engine.hasImage.bind(engine);
+    engine.hasImage = (name, signal) => sleep(engine.clock, 4_000, signal).then(() => hasImage(name, signal));
+  }
+  // The end of the old task lets the next task start, so its node gets a new assignment.
+  const [old] = cluster.running("blog_app");
+  cluster.clock.after(2_000, () => cluster.host(old?.host ?? "").engine.killProcess(old?.containerId ?? ""));
+  await deploy({ image });
+  expect(seen()).toEqual(["upload"]);
 });
 
 test("an image with files of its own fails on written files, until the user chooses between them", async () => {
