@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { commandLineOf } from "./support/cluster.js";
+import { withProblems } from "./support/problems.js";
 
 const ownFiles = { "db.password": "secret\n", "users.password": `ann:$2y$05$${"a".repeat(53)}\n` };
 
@@ -11,15 +12,19 @@ test.each([
   ["wordpress", ["app_db", "app_html"]],
   ["gitea", ["app_data", "app_db"]],
   ["prometheus", ["app_data"]],
-])("the example %s deploys without a warning, and backups save its volumes", async (name, volumes) => {
+])("the example %s deploys without a warning or a problem, and backups save its volumes", async (name, volumes) => {
   const cluster = await SimCluster.start({ hosts: 2, isSilent: true });
   const skep = commandLineOf(cluster);
   const files = { ...ownFiles, "compose.yaml": readFileSync(`examples/${name}/compose.yaml`, "utf8") };
   await skep("backup init /mnt/backups");
   const deploy = "stack deploy --detach --resolve-image=never app";
   expect(await skep(deploy, { files })).toMatchObject({ exit: 1, err: expect.stringContaining("into .env") });
-  expect(await skep(deploy, { files, env: { DOMAIN: "app.example.com" } })).toMatchObject({ exit: 0, err: "" });
-  await cluster.advance(60_000);
+  const started = await withProblems(cluster, async () => {
+    const result = await skep(deploy, { files, env: { DOMAIN: "app.example.com" } });
+    await cluster.advance(60_000);
+    return result;
+  });
+  expect(started).toMatchObject({ exit: 0, err: "", problems: [] });
   const schedules = await skep(["backup", "ls", "--format", "{{.Name}} {{.Schedule}}"]);
   expect(schedules.out.match(/^app\S+(?= @daily)/gm)).toEqual(volumes);
 });
