@@ -81,7 +81,7 @@ test("a scheduler that only ranks by lost paths breaks that", async () => {
 
 test("a manager that a single worker does not reach gets the new tasks", () => {
   const [manager, worker] = ["m", "w"].map((id, at) => {
-    const texts = at === 0 ? [lostPathWarning("10.0.0.1", 4789)] : [];
+    const texts: readonly string[] = at === 0 ? [lostPathWarning("10.0.0.1", 4789)] : [];
     const overlay = { dataPathAddr: `10.0.0.${at}`, warnings: { texts } };
     const row = {
       id,

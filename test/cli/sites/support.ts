@@ -16,7 +16,7 @@ export interface StackService {
   readonly labels?: Labels;
   readonly image?: string;
   readonly crashes?: boolean;
-  readonly ports?: readonly string[];
+  readonly ports?: readonly (string | object)[];
 }
 
 export type StackFile = Readonly<Record<string, StackService>>;
