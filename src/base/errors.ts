@@ -57,6 +57,7 @@ export type ErrorCode =
   | "home-may-run"
   | "long-pause"
   | "stack-locked"
+  | "stack-held"
   | "lock-lost"
   | "no-leader"
   | "outcome-unknown";

@@ -205,6 +205,8 @@ export interface PlanRequest {
 
 /** POST /skep/v1/stacks/plan. */
 export interface StackPlanRequest {
+  /** The names of the secrets and configs that get new content before the services change. */
+  readonly Rotate?: readonly string[];
   /** Ids or names of the services that are removed first. */
   readonly Remove?: readonly string[];
   readonly Services: readonly StackPlanService[];
@@ -218,6 +220,8 @@ export interface StackPlanService extends PlanRequest {
 export interface StackPlan {
   /** In the order of `Services`. Each plan counts the room that the other changes take and free. */
   readonly Plans: readonly Plan[];
+  /** Names each change by hand that the request would undo, in whole sentences. */
+  readonly Dropped?: readonly string[];
 }
 
 /** The answer: what the change would do. Nothing was changed. */

@@ -12,6 +12,13 @@ export interface StackHistory {
   readonly RollbackTo?: number;
   /** The deploy or rollback that holds the stack's lock, for people. */
   readonly LockedBy?: string;
+  readonly Hold?: StackHold;
+}
+
+/** A person has intervened, so a deploy with `--auto` is refused. Only a stack that gets such deploys shows it. */
+export interface StackHold {
+  /** For people, such as `alice rolled it back to release 11`. */
+  readonly Reason: string;
 }
 
 /** Where a release comes from. All of it is the user's text. */
@@ -54,6 +61,12 @@ export interface ServiceRelease {
 export interface StackLockResponse {
   /** The deploy adds `?lock=TOKEN` to its requests. Absent: a manager is too old for releases. */
   readonly Token?: string;
+  /** Why the command has nothing to do. There is no lock then. */
+  readonly Skipped?: string;
+  /** Repeats the request. A leader before 0.6 ignores that field. */
+  readonly Auto?: number;
+  /** The deploy must announce its services even if it changes none, because its release ends a hold. */
+  readonly NeedsRelease?: true;
 }
 
 export interface DeployStartRequest {
@@ -94,6 +107,8 @@ export interface StackRollback {
     readonly Name: string;
     readonly Changes: readonly string[];
   }[];
+  /** The stack gets automatic deploys, which the rollback holds back. */
+  readonly Holds?: true;
   /** What the rollback does not undo, in whole sentences. */
   readonly Warnings: readonly string[];
 }
@@ -102,4 +117,6 @@ export interface StackRollback {
 export interface StackLockRequest extends ReleaseSource {
   /** The holder removes the stack. */
   readonly Removal?: boolean;
+  /** The number of the CI's run. The highest number wins, and a held stack is refused. */
+  readonly Auto?: number;
 }

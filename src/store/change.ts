@@ -28,6 +28,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   image: TableCode.IMAGE,
   release: TableCode.RELEASE,
   stackLock: TableCode.STACK_LOCK,
+  stack: TableCode.STACK,
   leftFolders: TableCode.LEFT_FOLDERS,
   mountedFolder: TableCode.MOUNTED_FOLDER,
   leftGuards: TableCode.LEFT_GUARDS,

@@ -2,7 +2,8 @@
 
 import type { Revision } from "../gen/skep/v1/objects.js";
 import type { Release } from "../gen/skep/v1/releases.js";
-import { stackOf } from "../model/index.js";
+import { stackIn, stackOf } from "../model/index.js";
+import { specOf } from "./joins.js";
 import type { View } from "./view.js";
 
 export function releaseId(stack: string, number: number): string {
@@ -19,4 +20,13 @@ export function isReleased(view: View, { serviceId, number, spec }: Revision): b
   return releasesOf(view, stackOf(spec) ?? "").some(({ services }) =>
     services.some((each) => each.serviceId === serviceId && each.revision === number),
   );
+}
+
+/** A stack exists while it has a service, a network or a lock. */
+export function existingStacks(view: View): ReadonlySet<string | undefined> {
+  return new Set([
+    ...[...view.table("service").all()].map((service) => stackOf(specOf(view, service))),
+    ...[...view.table("network").all()].map(({ labels, removedAt }) => (removedAt ? undefined : stackIn(labels))),
+    ...[...view.table("stackLock").all()].map(({ id }) => id),
+  ]);
 }

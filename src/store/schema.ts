@@ -22,7 +22,7 @@ import type {
   Task,
 } from "../gen/skep/v1/objects.js";
 import type { Protection } from "../gen/skep/v1/protection.js";
-import type { LeftGuards, Release, StackLock } from "../gen/skep/v1/releases.js";
+import type { LeftGuards, Release, StackLock, StackRecord } from "../gen/skep/v1/releases.js";
 
 import type { LeftFolders, MountedFolder, Volume } from "../gen/skep/v1/volume.js";
 import { isOrBecomesManager, payloadName } from "../model/index.js";
@@ -44,6 +44,7 @@ export interface Rows {
   image: Image;
   release: Release;
   stackLock: StackLock;
+  stack: StackRecord;
   leftFolders: LeftFolders;
   mountedFolder: MountedFolder;
   leftGuards: LeftGuards;
@@ -82,6 +83,7 @@ export interface Indexes {
   image: "repository";
   release: "stack";
   stackLock: never;
+  stack: never;
   leftFolders: never;
   mountedFolder: never;
   leftGuards: never;
@@ -150,6 +152,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   image: { repository: byField((image) => image.id.split("@", 1)[0] ?? "") },
   release: { stack: byField((release) => release.stack) },
   stackLock: {},
+  stack: {},
   leftFolders: {},
   mountedFolder: {},
   leftGuards: {},

@@ -19,7 +19,7 @@ export function decodeOrigin(body: Reader, author: string): ReleaseOrigin {
   const commit = body.text("Commit");
   if (!/^([0-9a-f]{7,64})?$/.test(commit)) throw invalid("Commit must have 7 to 64 hexadecimal digits");
   const [subject, message] = [decodeText(body, "Subject"), decodeText(body, "Message")];
-  return { author, commit, subject, message, isDirty: body.flag("Dirty") };
+  return { author, commit, subject, message, isDirty: body.flag("Dirty"), auto: body.optionalCount("Auto") };
 }
 
 export function decodeText(body: Reader, field: string): string {

@@ -15,6 +15,7 @@ import {
   type RollbackPlan,
   releasesRunBy,
   type Stack,
+  shownHoldOf,
 } from "../../manager/control/index.js";
 import type { ReleaseResult } from "../../model/index.js";
 
@@ -22,6 +23,7 @@ import type { ReleaseResult } from "../../model/index.js";
 export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHistory {
   const [current, target] = [currentRelease(stack), stack.rollbackTarget];
   const lock = stack.view.table("stackLock").get(stack.name);
+  const hold = shownHoldOf(stack);
   return {
     Releases: stack.releases.map((each) =>
       encodeRelease(showsErrors ? each : { ...each, error: "" }, each === current),
@@ -30,6 +32,7 @@ export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHis
     Differences: stack.differences().map(({ name, changes }) => ({ Name: name, Changes: changes })),
     ...(target && { RollbackTo: target.number }),
     ...(lock && { LockedBy: holderText(lock) }),
+    ...(hold && { Hold: { Reason: hold.reason } }),
   };
 }
 

@@ -18,8 +18,17 @@ import {
 } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeSpec, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { findNode, findService, previousSpecOf, type ServiceRequest, specOf } from "../../manager/control/index.js";
-import { acceptFindings, findingText, withDefaults } from "../../model/index.js";
+import {
+  droppedHotfixes,
+  findNode,
+  findService,
+  previousSpecOf,
+  type ServiceRequest,
+  Stack,
+  type StackRequest,
+  specOf,
+} from "../../manager/control/index.js";
+import { acceptFindings, findingText, stackOf, withDefaults } from "../../model/index.js";
 import { plansService, plansStack } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
@@ -103,10 +112,18 @@ async function planStack(call: LeaderCall): Promise<ApiResponse> {
     nowMs,
     call.shared.modules.node.leading()?.volumes,
   );
+  const Dropped = droppedBy(call, { removals: body.texts("Remove"), changes }, body.texts("Rotate"));
   const answer: StackPlan = {
+    ...(Dropped.length > 0 && { Dropped }),
     Plans: await Promise.all(planned.map((each, at) => answerOf(call, each, warningsOf(changes[at])))),
   };
   return jsonText(toJson(answer));
+}
+
+function droppedBy({ control }: LeaderCall, request: StackRequest, rotated: readonly string[]): readonly string[] {
+  const stack = new Stack(control.view, stackOf(request.changes[0]?.spec) ?? "");
+  if (!stack.hasDrifted) return [];
+  return droppedHotfixes(stack, new Stack(control.services.dryRunAll(request).draft, stack.name), rotated);
 }
 
 async function judged<T extends ServiceRequest>(call: LeaderCall, request: T): Promise<T> {

@@ -1,7 +1,7 @@
 // /skep/v1/stacks/{id}: the releases of a stack, the lock of a deploy, and rollbacks. Docker has no such calls.
 
-import { type StackLockResponse, toJson } from "../../docker/index.js";
-import { Stack } from "../../manager/control/index.js";
+import { type StackLockResponse, type StackRollback, toJson } from "../../docker/index.js";
+import { Stack, shownHoldOf } from "../../manager/control/index.js";
 import { acceptFindings, managesStack, withAllowed } from "../../model/index.js";
 import type { DeployerRule } from "../access/deployer-rules.js";
 import { isDeployer } from "../access/permits.js";
@@ -61,8 +61,15 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
   const { control, request } = call;
   const body = readBody(request, "StackLockRequest");
   const origin = decodeOrigin(body, userOf(request.caller));
-  const Token = await control.releases.lock(request.id, nameOf(call), origin, body.flag("Removal"));
-  return jsonText(toJson({ ...(Token && { Token }) } satisfies StackLockResponse));
+  const asked = { origin, isRemoval: body.flag("Removal") };
+  const { token, skipped, needsRelease } = await control.releases.lock(request.id, nameOf(call), asked);
+  const answer: StackLockResponse = {
+    ...(token && { Token: token }),
+    ...(skipped && { Skipped: skipped }),
+    ...(origin.auto !== undefined && { Auto: origin.auto }),
+    ...(needsRelease && { NeedsRelease: true }),
+  };
+  return jsonText(toJson(answer));
 }
 
 async function renew(call: LeaderCall): Promise<ApiResponse> {
@@ -120,7 +127,9 @@ async function rollBack(call: LeaderCall): Promise<ApiResponse> {
     },
     facts,
   );
-  return jsonText(toJson(encodeRollback({ ...started, warnings: plan.warnings }, started.release)));
+  const answer = encodeRollback({ ...started, warnings: plan.warnings }, started.release);
+  const holds = started.release > 0 && !tokenOf(call) && shownHoldOf(new Stack(control.view, call.id));
+  return jsonText(toJson({ ...answer, ...(holds && { Holds: true }) } satisfies StackRollback));
 }
 
 /** Whether the stack is in a state that is worth returning to. */

@@ -56,6 +56,7 @@ export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
 export { countPath } from "./project-files.js";
 export { currentRelease, releasesRunBy } from "./releases/history.js";
+export { droppedHotfixes, shownHoldOf } from "./releases/hold.js";
 export { ReleaseLoop } from "./releases/loop.js";
 export type { RollbackOptions, RollbackPlan } from "./releases/plan.js";
 export type { JudgeService, ServiceProgress } from "./releases/progress.js";

@@ -66,7 +66,12 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   [/\/services\/plan$/, plan],
   [/\/stacks\/plan$/, stackPlan],
   [/\/data-plan$/, () => ({ body: { Services: [], Prune: true, Folders: { "/srv/shop/data": "/data" } } })],
-  [/\/stacks\/.*\/lock$/, () => ({ body: { Commit: "9f3c2ab", Subject: "a", Dirty: true, Message: "b" } })],
+  [
+    /\/stacks\/.*\/lock$/,
+    ({ random }) => ({
+      body: { Commit: "9f3c2ab", Subject: "a", Dirty: true, Message: "b", ...some(random, { Auto: 7, Removal: true }) },
+    }),
+  ],
   [
     /\/stacks\/.*\/deploy$/,
     () => ({ query: { lock: "a" }, body: { Services: [{ Name: "a", After: ["b"], Pending: true }] } }),

@@ -18,6 +18,14 @@ export async function startShop(options: Parameters<typeof SimCluster.start>[0] 
   /** The variables of the next commands. KEY is the content of the secret `key`. */
   const env: Record<string, string> = { KEY: "one" };
 
+  /** Without a value, the folder is no checkout. */
+  const git: { isDirty?: boolean | undefined } = {};
+  const runGit: World["runProgram"] = async (_, command) => ({
+    code: 0,
+    stdout: command.includes("log") ? "41d07e9\nFix" : git.isDirty ? " M compose.yaml" : "",
+    stderr: "",
+  });
+
   async function begin(line: string, services?: readonly string[], transport: HttpTransport = direct) {
     const rest = "secrets: {key: {environment: KEY}, shared: {external: true}}\nvolumes: {data: {}, other: {}}";
     const files = services && { [resolve("compose.yaml")]: `services:\n  ${services.join("\n  ")}\n${rest}` };
@@ -26,6 +34,7 @@ export async function startShop(options: Parameters<typeof SimCluster.start>[0] 
     let thawAtMs = 0;
     const world: World = {
       ...fake,
+      ...(git.isDirty !== undefined && { runProgram: runGit }),
       transport: async (address, request) => {
         if (!services || request.path.includes("/stacks/")) connected.notify();
         if (thawAtMs > clock.monotonic()) await sleep(clock, thawAtMs - clock.monotonic());
@@ -59,6 +68,7 @@ export async function startShop(options: Parameters<typeof SimCluster.start>[0] 
     cluster,
     direct,
     env,
+    git,
     begin,
     skep,
     beginDeploy,

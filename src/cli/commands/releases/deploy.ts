@@ -9,6 +9,7 @@ import { ConvergencePoller } from "../../progress/convergence.js";
 import { DeployFailure } from "../../progress/failure.js";
 import { isTemporary } from "../../progress/wait.js";
 import type { StackChanges } from "../stack/changes.js";
+import { autoFlag } from "./auto.js";
 import { type FollowOptions, followRollback, printRollback } from "./follow.js";
 import { StackLock, whenUnlocked } from "./lock.js";
 import { readStackHistory, stackPath } from "./path.js";
@@ -16,6 +17,7 @@ import { findCommit, messageFlag } from "./source.js";
 import { readState } from "./state.js";
 
 export const releaseFlags = {
+  auto: autoFlag,
   message: messageFlag,
   "rollback-on-failure": toggle("Return the whole stack to the last release that worked if the deploy fails"),
 };
@@ -27,6 +29,7 @@ interface ReleaseOptions extends FollowOptions {
   /** The first Compose file, whose checkout gives the commit. */
   readonly file: string | undefined;
   readonly message: string | undefined;
+  readonly auto: number | undefined;
   readonly prunes: boolean;
   readonly rollsBack: boolean;
 }
@@ -43,9 +46,14 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
   phases: DeployPhases<T>,
   context: CommandContext,
 ): Promise<T> {
-  const { world } = context;
+  const [{ world }, { auto }] = [context, options];
   const source = { ...(await findCommit(dirname(options.file ?? "."), world)), Message: options.message ?? "" };
-  const lock = await StackLock.take(options.stack, source, options.timeoutMs, context);
+  const lock = await StackLock.take(
+    options.stack,
+    { ...source, ...(auto !== undefined && { Auto: auto }) },
+    options.timeoutMs,
+    context,
+  );
   if (lock === undefined) return deployWithoutRelease(options, phases, context);
   try {
     const prepared = await lock

@@ -14,10 +14,12 @@ import { retryDuringOutage } from "../../progress/wait.js";
 import { humanDuration } from "../../words.js";
 import type { World } from "../../world.js";
 import type { StackChanges } from "../stack/changes.js";
+import { Skipped } from "./auto.js";
 import { stackPath } from "./path.js";
 
 /** @limit Stacks: waiting for another deploy, without --timeout */
 const lockWaitMaxMs = 30 * 60_000;
+const daemonPrefix = "Error response from daemon: ";
 const retryMs = 1_000;
 /** @limit Stacks: wait of an interrupted command for the release of its lock */
 const unlockWaitMs = 2_000;
@@ -26,27 +28,37 @@ const renewEveryMs = lockLeaseMs / 6;
 export class StackLock {
   /** Its writes carry the lock's token, so the leader refuses them once the lock is lost. */
   readonly client: Client;
+  readonly answer: StackLockResponse;
   readonly #stack: string;
   readonly #world: World;
   readonly #lost = new AbortController();
   readonly #released = new AbortController();
   readonly #renewing: Promise<void>;
 
-  private constructor(stack: string, token: string, { client, world }: CommandContext) {
-    this.client = client.withWriteQuery({ lock: token });
+  private constructor(stack: string, answer: StackLockResponse, { client, world }: CommandContext) {
+    this.client = client.withWriteQuery({ lock: answer.Token });
+    this.answer = answer;
     this.#stack = stack;
     this.#world = world;
     this.#renewing = this.#keepRenewing();
   }
 
-  /** Waits for the deploy that has the lock. Undefined: the managers are too old for releases. */
+  /**
+   * Waits for the deploy that has the lock. Undefined: the managers are too old for releases.
+   * @throws Skipped
+   */
   static async take(stack: string, body: StackLockRequest, waitMs: number | undefined, context: CommandContext) {
     const request = () => context.client.post<StackLockResponse>(stackPath(stack, "lock"), { body });
     const answer = await whenUnlocked(stack, request, waitMs, context.world).catch((error: unknown) =>
       // @compat 0.4
-      hasCode(error, "unknown-route") ? undefined : Promise.reject(error),
+      hasCode(error, "unknown-route") ? undefined : Promise.reject(plainIfHeld(error)),
     );
-    return answer?.Token === undefined ? undefined : new StackLock(stack, answer.Token, context);
+    if (answer?.Skipped) throw new Skipped(answer.Skipped);
+    const lock = answer?.Token === undefined ? undefined : new StackLock(stack, answer, context);
+    // @compat 0.5
+    if (answer?.Auto === body.Auto) return lock;
+    await lock?.release();
+    throw new CliError("--auto needs a newer Skep on every manager. Nothing was changed.");
   }
 
   /** Aborts with the leader's error when the lock is no longer ours. */
@@ -56,7 +68,8 @@ export class StackLock {
 
   /** Tells the leader what the deploy will send. So the leader can judge the release without this process. */
   async announce({ services, orphans }: StackChanges, prunes: boolean): Promise<void> {
-    if (services.every(({ action }) => action === "keep") && !(prunes && orphans.length > 0)) return;
+    const isUnchanged = services.every(({ action }) => action === "keep") && !(prunes && orphans.length > 0);
+    if (isUnchanged && !this.answer.NeedsRelease) return;
     if (services.length + orphans.length > releasedServicesMax)
       return this.#world.stderr.write(
         `WARNING: a stack of more than ${releasedServicesMax} services gets no release\n`,
@@ -68,7 +81,9 @@ export class StackLock {
         Pending: action !== "keep",
       })),
     };
-    await this.client.post(stackPath(this.#stack, "deploy"), { body });
+    await this.client
+      .post(stackPath(this.#stack, "deploy"), { body })
+      .catch((error: unknown) => Promise.reject(plainIfHeld(error)));
   }
 
   /** Frees the stack, once. If the request fails, the lock runs out and the leader finds the result. */
@@ -117,6 +132,11 @@ export class StackLock {
   }
 }
 
+/** A hold is the answer that the user has asked for, and no error of the daemon. */
+function plainIfHeld(error: unknown): unknown {
+  return hasCode(error, "stack-held") ? new CliError(error.message.replace(daemonPrefix, "")) : error;
+}
+
 /** Repeats a request while another deploy or rollback has the stack, and names that holder. */
 export async function whenUnlocked<T>(
   stack: string,
@@ -130,7 +150,7 @@ export async function whenUnlocked<T>(
       return await (told ? retryDuringOutage(request, world) : request());
     } catch (error) {
       if (!hasCode(error, "stack-locked")) throw error;
-      const text = `${error.message.replace("Error response from daemon: ", "")}. 'skep stack cancel ${stack}' ends it.`;
+      const text = `${error.message.replace(daemonPrefix, "")}. 'skep stack cancel ${stack}' ends it.`;
       if (world.monotonic() - startMs >= maxMs)
         throw new CliError(`gave up after ${humanDuration(maxMs).toLowerCase()}, and changed nothing: ${text}`);
       if (text !== told) world.stderr.write(`Waiting: ${text}\n`);

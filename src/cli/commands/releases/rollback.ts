@@ -13,6 +13,7 @@ import { whenUnlocked } from "./lock.js";
 import { stackPath } from "./path.js";
 import { messageFlag } from "./source.js";
 import { stateLines } from "./state.js";
+import { holdText } from "./words.js";
 
 export const rollback = verb({
   name: "rollback",
@@ -47,6 +48,7 @@ export const rollback = verb({
     // The target is chosen before the wait. Otherwise two users who roll back together would go back by two releases.
     const started = await whenUnlocked(stack, () => ask("rollback", plan.To), timeoutMs, world);
     printRollback(stack, started, world);
+    if (started.Holds) world.stdout.write(`Stack ${stack} is now held. ${holdText}\n`);
     if (started.Release === undefined)
       return (await stateLines(stack, { client, world })).forEach((line) => world.stdout.write(`${line}\n`));
     if (flags.detach) return;

@@ -3,6 +3,8 @@
 import { listSome } from "../../../base/index.js";
 import type { StackHistory, StackRelease } from "../../../docker/index.js";
 
+export const holdText = "Deploys with --auto fail until somebody deploys without it.";
+
 /** `41d07e9 +dirty` */
 export function commitText({ Commit = "", Dirty }: StackRelease): string {
   return `${Commit.slice(0, 7)}${Dirty ? " +dirty" : ""}`;
@@ -23,10 +25,11 @@ export function messageText({ Author, RollbackTo, Message, Subject }: StackRelea
 }
 
 /** What the list of releases does not show, in whole sentences. */
-export function historyNotes({ Releases: [newest], Differences, LockedBy }: StackHistory): readonly string[] {
+export function historyNotes({ Releases: [newest], Differences, LockedBy, Hold }: StackHistory): readonly string[] {
   return [
     ...(newest?.Error ? [`Release ${newest.Number}: ${newest.Error}.`] : []),
     ...Differences.map(({ Name, Changes }) => `${Name} differs from its last release: ${Changes.join(", ")}.`),
     ...(LockedBy ? [`The stack is locked for ${LockedBy}.`] : []),
+    ...(Hold ? [`The stack is held: ${Hold.Reason}. ${holdText}`] : []),
   ];
 }

@@ -109,14 +109,15 @@ export async function stackChanges(
   const orphans = members.filter((service) => !wanted.has(objectName(service)));
   const pruned = flags.prune === true ? orphans : [];
   for (const orphan of pruned) await requireRightToRemove(orphan, client);
-  const services = await planTogether([...facts.earlier.values()], pruned, client);
+  const rotated = resources.payloads.flatMap(({ action, name }) => (action === "rotate" ? name : []));
+  const { services, dropped = [] } = await planTogether([...facts.earlier.values()], pruned, rotated, client);
   const present = candidates.flatMap(({ present }) =>
     present && !hasClientLabel(present.Spec) ? withNetworkNames(present.Spec, resources.networkNames) : [],
   );
   const takeover = await stack.takeover(present);
   for (const warning of takeover.warnings) parts.world.stderr.write(`WARNING: ${warning}\n`);
   const losses = services.flatMap(({ action, plan }) => (action === "keep" ? [] : (plan.Losses ?? [])));
-  return { resources, takeover, services, orphans, warnings: [...warnings, ...losses] };
+  return { resources, takeover, services, orphans, warnings: [...warnings, ...losses, ...dropped] };
 }
 
 /** Checks the right to remove a service by asking for a plan, which needs the same rights. */

@@ -4,6 +4,7 @@ import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
+import { unlessSkipped } from "../releases/auto.js";
 import { deployAsRelease, FailedRelease, releaseFlags } from "../releases/deploy.js";
 import { warn } from "../volumes/words.js";
 import { buildFlags, withBuiltImages } from "./builds.js";
@@ -56,10 +57,16 @@ export const deploy = verb({
       warn([...missingImageLines(changes.services), ...newDigestWarnings(changes.services)], world);
       return { stack, changes, options };
     };
-    const release = { ...options, rollsBack, message: flags.message, file: flags["compose-file"]?.[0] };
-    const { changes } = await deployAsRelease(release, { prepare, apply }, { client, world });
+    const release = {
+      ...options,
+      rollsBack,
+      message: flags.message,
+      auto: flags.auto,
+      file: flags["compose-file"]?.[0],
+    };
+    const done = await unlessSkipped(deployAsRelease(release, { prepare, apply }, { client, world }), world);
     // It comes last, so that an outage of the registry holds back no other change.
-    const doubt = uncheckedImagesError(changes.services);
+    const doubt = done && uncheckedImagesError(done.changes.services);
     if (doubt !== undefined) throw new CliError(doubt);
   },
 });

@@ -8,6 +8,7 @@ import { toggle } from "../../flags/basic.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { compareNatural } from "../../words.js";
+import { autoFlag, unlessSkipped } from "../releases/auto.js";
 import { StackLock } from "../releases/lock.js";
 import { byName, listStackObjects, objectName } from "./members.js";
 
@@ -22,6 +23,7 @@ export const rm = verb({
   args: someArguments,
   offers: { names: ["stack"] },
   flags: {
+    auto: autoFlag,
     detach: toggle("Do not wait for the tasks to stop", { short: "d" }),
     volumes: toggle("Also remove the volumes that the stack created, on all nodes", { short: "v" }),
   },
@@ -34,15 +36,26 @@ export const rm = verb({
       const count = objects + (volumes ? await removeVolumes(stack, { client, world }) : 0);
       if (count === 0) world.stderr.write(`Nothing found in stack: ${stack}\n`);
     };
-    await forEach(args, (stack) => whileLocked(stack, () => remove(stack), { client, world }));
+    await forEach(args, (stack) =>
+      unlessSkipped(
+        whileLocked(stack, flags.auto, () => remove(stack), { client, world }),
+        world,
+      ),
+    );
   },
 });
 
 /** Waits for a deploy or a rollback of the stack, and lets the next deploy wait until `work` has ended. */
-async function whileLocked(stack: string, work: () => Promise<void>, parts: CommandContext): Promise<void> {
-  const lock = await StackLock.take(stack, { Removal: true }, undefined, parts).catch((error: unknown) =>
+async function whileLocked(
+  stack: string,
+  auto: number | undefined,
+  work: () => Promise<void>,
+  parts: CommandContext,
+): Promise<void> {
+  const body = { Removal: true, ...(auto !== undefined && { Auto: auto }) };
+  const lock = await StackLock.take(stack, body, undefined, parts).catch((error: unknown) =>
     // Docker allows names that no lock can have. A caller without rights gets the refusal of the removal itself.
-    error instanceof DaemonError && error.status < 500 ? undefined : Promise.reject(error),
+    auto === undefined && error instanceof DaemonError && error.status < 500 ? undefined : Promise.reject(error),
   );
   try {
     await (lock ? lock.freeOnSignal(work) : work());

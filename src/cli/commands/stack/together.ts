@@ -21,27 +21,30 @@ import { wholeSpecPrefix } from "./specs.js";
 export async function planTogether(
   changes: readonly ServiceChange[],
   pruned: readonly Service[],
+  Rotate: readonly string[],
   client: Client,
-): Promise<readonly ServiceChange[]> {
+): Promise<{ readonly services: readonly ServiceChange[]; readonly dropped?: readonly string[] }> {
   const sent = changes.filter(({ action }) => action !== "keep");
-  if (sent.length === 0) return changes;
+  if (sent.length === 0) return { services: changes };
   const replaced = sent.flatMap(({ action, present }) => (action === "replace" && present ? present : []));
   const body: StackPlanRequest = {
+    ...(Rotate.length > 0 && { Rotate }),
     Remove: [...pruned, ...replaced].map(({ ID }) => ID),
     Services: sent.map((change) => ({ ...change.request, After: awaitedServices(change) })),
   };
   try {
-    const { Plans } = await client.post<StackPlan>(`${wholeSpecPrefix}/skep/v1/stacks/plan`, { body });
-    return changes.map((change) => {
+    const { Plans, Dropped = [] } = await client.post<StackPlan>(`${wholeSpecPrefix}/skep/v1/stacks/plan`, { body });
+    const services = changes.map((change) => {
       const plan = Plans[sent.indexOf(change)];
       return plan
         ? { ...change, plan: { ...withSiteNotesOf(change.plan, plan), Changes: change.plan.Changes } }
         : change;
     });
+    return { services, dropped: Dropped };
   } catch (error) {
     // Docker's own swarm (SKEP_ALLOW_ENGINE) lacks the route, and a large stack does not fit one request.
     if (!hasCode(error, "unknown-route") && !(error instanceof DaemonError && error.status === 413)) throw error;
-    return changes.map((change) => ({ ...change, mayFitLater: mayFitLater(change, changes, pruned) }));
+    return { services: changes.map((change) => ({ ...change, mayFitLater: mayFitLater(change, changes, pruned) })) };
   }
 }
 

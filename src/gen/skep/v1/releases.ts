@@ -7,6 +7,7 @@
 /* eslint-disable */
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
+import { Timestamp } from "../../google/protobuf/timestamp.js";
 import { Rights } from "./access.js";
 import { Meta } from "./objects.js";
 
@@ -34,6 +35,8 @@ export interface Release {
   readonly rollbackTo: number;
   /** Why the leader ended the release. */
   readonly error: string;
+  /** A user has asked for this rollback. Absent: a failed deploy has. */
+  readonly isRequested?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -44,6 +47,8 @@ export interface ReleaseOrigin {
   /** The checkout had changes that were not committed. */
   readonly isDirty: boolean;
   readonly message: string;
+  /** The number of the run that made an automatic deploy. */
+  readonly auto?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -132,6 +137,25 @@ export interface RollbackStep {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
+/** A stack that gets automatic deploys. The row outlives the stack for a day. */
+export interface StackRecord {
+  /** The stack's name. */
+  readonly id: string;
+  readonly meta:
+    | Meta
+    | undefined;
+  /** The run with the highest number. Absent: a user has deployed since. */
+  readonly auto: AutoRun | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface AutoRun {
+  readonly number: number;
+  readonly commit: string;
+  readonly at: Timestamp | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
 /**
  * The protected routes that a stack has given up, or would give up in a rollback. From format 6 on, they are rows of
  * the table `protection`.
@@ -170,6 +194,7 @@ function createBaseRelease(): Release {
     previous: 0,
     rollbackTo: 0,
     error: "",
+    isRequested: undefined,
   };
 }
 
@@ -207,6 +232,9 @@ export const Release = {
     }
     if (message.error !== "") {
       writer.uint32(90).string(message.error);
+    }
+    if (message.isRequested !== undefined) {
+      writer.uint32(5760).bool(message.isRequested);
     }
     writeUnknown(message, writer);
     return writer;
@@ -296,6 +324,13 @@ export const Release = {
 
           message.error = reader.string();
           continue;
+        case 720:
+          if (tag !== 5760) {
+            break;
+          }
+
+          message.isRequested = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -324,12 +359,13 @@ export const Release = {
     message.previous = object.previous ?? 0;
     message.rollbackTo = object.rollbackTo ?? 0;
     message.error = object.error ?? "";
+    message.isRequested = object.isRequested ?? undefined;
     return message;
   },
 };
 
 function createBaseReleaseOrigin(): ReleaseOrigin {
-  return { author: "", commit: "", subject: "", isDirty: false, message: "" };
+  return { author: "", commit: "", subject: "", isDirty: false, message: "", auto: undefined };
 }
 
 export const ReleaseOrigin = {
@@ -348,6 +384,9 @@ export const ReleaseOrigin = {
     }
     if (message.message !== "") {
       writer.uint32(42).string(message.message);
+    }
+    if (message.auto !== undefined) {
+      writer.uint32(5760).uint64(message.auto);
     }
     writeUnknown(message, writer);
     return writer;
@@ -395,6 +434,13 @@ export const ReleaseOrigin = {
 
           message.message = reader.string();
           continue;
+        case 720:
+          if (tag !== 5760) {
+            break;
+          }
+
+          message.auto = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -415,6 +461,7 @@ export const ReleaseOrigin = {
     message.subject = object.subject ?? "";
     message.isDirty = object.isDirty ?? false;
     message.message = object.message ?? "";
+    message.auto = object.auto ?? undefined;
     return message;
   },
 };
@@ -979,6 +1026,144 @@ export const RollbackStep = {
     message.after = object.after?.map((e) => e) || [];
     message.isLast = object.isLast ?? false;
     message.keepsReplicas = object.keepsReplicas ?? false;
+    return message;
+  },
+};
+
+function createBaseStackRecord(): StackRecord {
+  return { id: "", meta: undefined, auto: undefined };
+}
+
+export const StackRecord = {
+  encode(message: StackRecord, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.meta !== undefined) {
+      Meta.encode(message.meta, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.auto !== undefined) {
+      AutoRun.encode(message.auto, writer.uint32(26).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StackRecord {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStackRecord() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.meta = Meta.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.auto = AutoRun.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<StackRecord>, I>>(base?: I): StackRecord {
+    return StackRecord.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<StackRecord>, I>>(object: I): StackRecord {
+    const message = createBaseStackRecord() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.meta = (object.meta !== undefined && object.meta !== null) ? Meta.fromPartial(object.meta) : undefined;
+    message.auto = (object.auto !== undefined && object.auto !== null) ? AutoRun.fromPartial(object.auto) : undefined;
+    return message;
+  },
+};
+
+function createBaseAutoRun(): AutoRun {
+  return { number: 0, commit: "", at: undefined };
+}
+
+export const AutoRun = {
+  encode(message: AutoRun, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.commit !== "") {
+      writer.uint32(18).string(message.commit);
+    }
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(26).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AutoRun {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAutoRun() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.commit = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<AutoRun>, I>>(base?: I): AutoRun {
+    return AutoRun.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AutoRun>, I>>(object: I): AutoRun {
+    const message = createBaseAutoRun() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.commit = object.commit ?? "";
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
     return message;
   },
 };

@@ -29,7 +29,7 @@ import {
   TaskStatus,
 } from "./objects.js";
 import { Protection } from "./protection.js";
-import { LeftGuards, Release, StackLock } from "./releases.js";
+import { LeftGuards, Release, StackLock, StackRecord } from "./releases.js";
 import { LeftFolders, MountedFolder, Volume } from "./volume.js";
 
 export const protobufPackage = "skep.v1";
@@ -62,6 +62,7 @@ export const Table = {
   MOUNTED_FOLDER: 660,
   LEFT_GUARDS: 531,
   PROTECTION: 690,
+  STACK: 720,
   BACKUP: 200,
 } as const;
 
@@ -95,6 +96,7 @@ export namespace Table {
   export type MOUNTED_FOLDER = typeof Table.MOUNTED_FOLDER;
   export type LEFT_GUARDS = typeof Table.LEFT_GUARDS;
   export type PROTECTION = typeof Table.PROTECTION;
+  export type STACK = typeof Table.STACK;
   export type BACKUP = typeof Table.BACKUP;
 }
 
@@ -149,6 +151,7 @@ export interface Row {
     | { readonly $case: "mountedFolder"; readonly value: MountedFolder }
     | { readonly $case: "leftGuards"; readonly value: LeftGuards }
     | { readonly $case: "protection"; readonly value: Protection }
+    | { readonly $case: "stack"; readonly value: StackRecord }
     | { readonly $case: "backup"; readonly value: BackupRecord }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -464,6 +467,9 @@ export const Row = {
       case "protection":
         Protection.encode(message.row.value, writer.uint32(5522).fork()).ldelim();
         break;
+      case "stack":
+        StackRecord.encode(message.row.value, writer.uint32(5762).fork()).ldelim();
+        break;
       case "backup":
         BackupRecord.encode(message.row.value, writer.uint32(1602).fork()).ldelim();
         break;
@@ -661,6 +667,13 @@ export const Row = {
 
           message.row = { $case: "protection", value: Protection.decode(reader, reader.uint32()) };
           continue;
+        case 720:
+          if (tag !== 5762) {
+            break;
+          }
+
+          message.row = { $case: "stack", value: StackRecord.decode(reader, reader.uint32()) };
+          continue;
         case 200:
           if (tag !== 1602) {
             break;
@@ -760,6 +773,9 @@ export const Row = {
     }
     if (object.row?.$case === "protection" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "protection", value: Protection.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "stack" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "stack", value: StackRecord.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "backup" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "backup", value: BackupRecord.fromPartial(object.row.value) };

@@ -3,15 +3,15 @@
 
 import { type Counter, getOrInsert, invariant, type Random, SwarmError, truncate } from "../../../base/index.js";
 import type { Release, RollbackStep, StackLock } from "../../../gen/skep/v1/releases.js";
-import { lockLeaseMs, stackIn, stackOf } from "../../../model/index.js";
+import { lockLeaseMs } from "../../../model/index.js";
 import {
   ChangeTooLarge,
+  existingStacks,
   LeaderLoop,
   type LoopModules,
   NotLeader,
   type RowChange,
   releasesOf,
-  specOf,
   type Transaction,
   UnknownOutcome,
   type View,
@@ -185,13 +185,8 @@ function isRefusal(error: unknown): error is SwarmError {
   return error instanceof ChangeTooLarge || (error instanceof SwarmError && error.kind !== "ResourceExhausted");
 }
 
-/** A stack exists while it has a service, a network or a lock. */
 function releasesOfRemovedStacks(view: View): readonly Release[] {
   if (view.table("release").size === 0) return [];
-  const stacks = new Set([
-    ...[...view.table("service").all()].map((service) => stackOf(specOf(view, service))),
-    ...[...view.table("network").all()].map(({ labels, removedAt }) => (removedAt ? undefined : stackIn(labels))),
-    ...[...view.table("stackLock").all()].map(({ id }) => id),
-  ]);
+  const stacks = existingStacks(view);
   return [...view.table("release").all()].filter(({ stack }) => !stacks.has(stack));
 }

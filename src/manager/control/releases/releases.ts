@@ -13,6 +13,8 @@ import { mayWrite, requireWritable, type Transaction, type View } from "../../..
 import { lookAgainAtSites } from "../certificates/look-again.js";
 import type { NodeFacts } from "../volumes/facts.js";
 import type { PartModules } from "../write.js";
+import { heldText, needsRelease } from "./hold.js";
+import { noteRefusal, noteRun, supersededText } from "./order.js";
 import { planRollback, type RollbackOptions, type RollbackPlan } from "./plan.js";
 import { endLock, openRelease, recordWrite } from "./record.js";
 import { Stack } from "./stack.js";
@@ -30,6 +32,19 @@ interface RollbackRequest extends RollbackOptions {
   readonly wasConverged: boolean;
 }
 
+interface LockRequest {
+  readonly origin: ReleaseOrigin;
+  readonly isRemoval: boolean;
+}
+
+/** Empty: a manager is too old for releases. */
+interface LockResult {
+  readonly token?: string;
+  /** Why the command has nothing to do. */
+  readonly skipped?: string;
+  readonly needsRelease?: boolean;
+}
+
 export class Releases {
   readonly #modules: PartModules;
 
@@ -37,20 +52,24 @@ export class Releases {
     this.#modules = modules;
   }
 
-  /** Takes the stack's lock, and returns its token. Undefined: a manager is too old for releases. */
-  async lock(requestId: string, stack: string, origin: ReleaseOrigin, isRemoval = false): Promise<string | undefined> {
-    const { store, writes, random } = this.#modules;
+  /** Takes the stack's lock, unless a newer run has come first or a person has intervened. */
+  async lock(requestId: string, name: string, request: LockRequest): Promise<LockResult> {
+    const { store, writes, random, clock } = this.#modules;
+    const { origin, isRemoval } = request;
+    if (origin.auto !== undefined) requireWritable(store, "stack", "--auto");
     // @compat 0.4
-    if (!mayWrite(store, "stackLock")) return undefined;
+    if (!mayWrite(store, "stackLock")) return {};
     const token = newId(random);
-    return writes.once(requestId, (tx) => {
-      requireUnlocked(tx, stack);
-      const lock = { id: stack, token, origin, since: tx.version, ...(isRemoval && { isRemoval }) };
-      tx.put("stackLock", StackLock.fromPartial(lock));
-      // A deploy that changes no service makes no other write.
-      for (const { id } of new Stack(tx, stack).services.values()) lookAgainAtSites(tx, id, this.#modules.clock.now());
-      return token;
+    const answer = await writes.once(requestId, (tx) => {
+      const denial = takeLock(tx, name, request, token, clock.now());
+      // A leader of any release can repeat the bare token.
+      return denial ? JSON.stringify(denial) : token;
     });
+    if (!answer.startsWith("{"))
+      return { token: answer, needsRelease: !isRemoval && needsRelease(new Stack(store, name), origin) };
+    const denial = JSON.parse(answer) as Denial;
+    if ("held" in denial) throw heldError(denial.held);
+    return denial;
   }
 
   renew(stack: string, token: string): Promise<void> {
@@ -58,10 +77,17 @@ export class Releases {
   }
 
   /** Stores what the deploy is about to send. From now on its writes make a release. */
-  async start(requestId: string, stack: string, token: string, deploy: StartedDeploy): Promise<void> {
+  async start(requestId: string, name: string, token: string, deploy: StartedDeploy): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
-      requireFewServices(new Stack(tx, stack), deploy.services);
-      tx.put("stackLock", { ...heldLock(tx, stack, token), deploy });
+      const stack = new Stack(tx, name);
+      requireFewServices(stack, deploy.services);
+      const lock = { ...heldLock(tx, name, token), deploy };
+      const { origin = ReleaseOrigin.fromPartial({}) } = lock;
+      // A hotfix does not wait for the lock, so it may have come during the build.
+      const held = heldText(stack, origin, this.#modules.clock.now());
+      if (held) throw heldError(held);
+      const release = lock.release || (needsRelease(stack, origin) ? openRelease(tx, stack, lock).number : 0);
+      tx.put("stackLock", { ...lock, release });
       return "";
     });
   }
@@ -119,13 +145,36 @@ export class Releases {
         deploy: { services, wasConverged },
         rollback: { ...caller, steps: steps.map(({ changes: _changes, spec: _spec, ...step }) => step) },
       };
-      const release = openRelease(tx, stack, lock, target).number;
-      tx.put("stackLock", { ...lock, release });
-      return String(release);
+      const release = openRelease(tx, stack, lock, target);
+      if (!token) tx.put("release", { ...release, isRequested: true });
+      tx.put("stackLock", { ...lock, release: release.number });
+      return String(release.number);
     });
     return { ...plan, release: Number(number) };
   }
 }
+
+type Denial = { readonly skipped: string } | { readonly held: string };
+
+function takeLock(tx: Transaction, id: string, request: LockRequest, token: string, nowMs: number): Denial | undefined {
+  const { origin, isRemoval } = request;
+  const skipped = origin.auto === undefined ? undefined : supersededText(tx, id, origin.auto, nowMs);
+  if (skipped) return { skipped };
+  requireUnlocked(tx, id);
+  const stack = new Stack(tx, id);
+  const held = heldText(stack, origin, nowMs, isRemoval);
+  if (held) {
+    noteRefusal(tx, id);
+    return { held };
+  }
+  noteRun(tx, id, origin, nowMs);
+  tx.put("stackLock", StackLock.fromPartial({ id, token, origin, since: tx.version, ...(isRemoval && { isRemoval }) }));
+  // A deploy that changes no service makes no other write.
+  for (const service of stack.services.values()) lookAgainAtSites(tx, service.id, nowMs);
+  return undefined;
+}
+
+const heldError = (text: string) => new SwarmError("FailedPrecondition", text, { code: "stack-held" });
 
 /** Runs a write that carries a deploy's token. It is refused once the deploy has lost its lock. */
 export function underLock<T>(tx: Transaction, token: string, write: () => T): T {

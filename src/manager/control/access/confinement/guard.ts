@@ -33,6 +33,8 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
   },
   release: (deployer, before, after) => deployer.requireStack("the release", (before ?? after)?.stack),
   stackLock: (deployer, before, after) => deployer.requireStack("the lock", (before ?? after)?.id),
+  // A write also deletes the rows of stacks that have long been removed.
+  stack: (deployer, _, after) => after && deployer.requireStack("the run", after.id),
   certificate(_, before, after) {
     if (!onlyEndsWait(before, after))
       throw permissionDenied("a change of a certificate needs the role admin", "needs-role-admin");

@@ -1,0 +1,34 @@
+// The flag with which a CI marks its deploys and removals.
+
+import { CliError } from "../../errors.js";
+import { flag } from "../../flags/flag.js";
+import type { World } from "../../world.js";
+
+export const autoFlag = flag(
+  { label: "number", parse: parseRun },
+  "Number of the CI's run: skip if a higher number has run, and fail if a person has intervened",
+  {},
+);
+
+/** The command has nothing to do, and that is no failure. */
+export class Skipped extends CliError {
+  constructor(reason: string) {
+    super(`Skipped: ${reason}.`);
+  }
+}
+
+/** Resolves with undefined if the work was skipped. */
+export async function unlessSkipped<T>(work: Promise<T>, world: World): Promise<T | undefined> {
+  try {
+    return await work;
+  } catch (error) {
+    if (!(error instanceof Skipped)) throw error;
+    world.stdout.write(`${error.message}\n`);
+    return undefined;
+  }
+}
+
+function parseRun(text: string): number {
+  if (!/^\d{1,15}$/.test(text)) throw new Error("must be a number of up to 15 digits, such as $GITHUB_RUN_ID");
+  return Number(text);
+}

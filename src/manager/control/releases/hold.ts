@@ -1,0 +1,107 @@
+// Finds what a person has done to a stack, and what an automatic deploy would undo. Pure: no hold is stored.
+
+import { humanDuration, listSome, millis } from "../../../base/index.js";
+import type { Release, ReleaseOrigin } from "../../../gen/skep/v1/releases.js";
+import { isStopped, payloadKinds, referencesOf } from "../../../model/index.js";
+import { isMinor, memberOf, type Stack } from "./stack.js";
+
+interface Hold {
+  readonly kind: "rollback" | "dirty" | "drift" | "stop";
+  /** Follows "is held:". It names the parts of a spec, and no value. */
+  readonly reason: string;
+  readonly sinceMs?: number;
+}
+
+const namedMax = 3;
+
+function holdOf(stack: Stack): Hold | undefined {
+  // The releases of a removed stack stay for a moment.
+  if (stack.services.size === 0) return undefined;
+  return driftHold(stack) ?? releaseHold(standingRelease(stack, stack.releases[0])) ?? stopHold(stack);
+}
+
+/** The hold for lists and boards. A stack without automatic deploys has nothing to hold back. */
+export function shownHoldOf(stack: Stack): Hold | undefined {
+  return stack.view.table("stack").get(stack.name) && holdOf(stack);
+}
+
+/** The refusal of an automatic deploy or removal. Undefined: it may go on. */
+export function heldText(stack: Stack, origin: ReleaseOrigin, nowMs: number, isRemoval = false): string | undefined {
+  const hold = origin.auto === undefined ? undefined : holdOf(stack);
+  if (hold === undefined) return undefined;
+  const age = hold.sinceMs ? `, ${humanDuration(Math.max(0, nowMs - hold.sinceMs)).toLowerCase()} ago` : "";
+  const commit = isRemoval ? "" : origin.commit.slice(0, 7);
+  const remedy = isRemoval
+    ? "Remove it without --auto"
+    : hold.kind === "stop"
+      ? `Run 'skep stack start ${stack.name}', or deploy once without --auto`
+      : "When the branch has the fix, deploy once without --auto";
+  const result = commit ? `Commit ${commit} was not deployed` : "Nothing was changed";
+  return `Stack ${stack.name} is held: ${hold.reason}${age}. ${result}.\n${remedy}.`;
+}
+
+/** Whether a user's deploy must make a release even if it changes nothing. Otherwise the hold would never end. */
+export function needsRelease(stack: Stack, { auto, isDirty }: ReleaseOrigin): boolean {
+  const kind = auto === undefined ? shownHoldOf(stack)?.kind : undefined;
+  return kind === "drift" || kind === "rollback" || (kind === "dirty" && !isDirty);
+}
+
+/** Names the changes by hand that a deploy replaces. `rotated`: the secrets and configs that it gives new content. */
+export function droppedHotfixes(before: Stack, after: Stack, rotated: readonly string[]): readonly string[] {
+  return before.differences().flatMap(({ name, changes }) => {
+    const [old, next] = [before.services.get(name), after.services.get(name)];
+    if (!old !== !next && changes[0] === (old ? "added" : "removed"))
+      return `${name} was ${changes[0]} by hand, and this deploy ${old ? "removes it" : "creates it again"}.`;
+    if (!old || !next) return [];
+    const spec = before.specOf(old);
+    const replaced = [
+      ...before.changesBetween(spec, after.specOf(next)),
+      ...payloadKinds
+        .filter((kind) => referencesOf(spec.task?.container, kind).some((each) => rotated.includes(each.name)))
+        .map((kind) => `${kind}s`),
+    ];
+    const parts = changes.filter((part) => replaced.includes(part) && !isMinor([part]));
+    return parts.length === 0 ? [] : `${name} was changed by hand, and this deploy replaces that: ${parts.join(", ")}.`;
+  });
+}
+
+/** The release whose state the stack has. A deploy that has failed and left no trace ends no hold. */
+function standingRelease(stack: Stack, release: Release | undefined): Release | undefined {
+  if (release === undefined || release.isRequested) return release;
+  const { result, changed, rollbackTo, number } = release;
+  const isUndone =
+    result === "rolled back" || (changed.length === 0 && result !== "converged" && result !== "deploying");
+  const earlier = rollbackTo || isUndone ? stack.release(rollbackTo || number - 1) : undefined;
+  return earlier ? standingRelease(stack, earlier) : release;
+}
+
+function releaseHold(release: Release | undefined): Hold | undefined {
+  if (release === undefined) return undefined;
+  const { origin, isRequested, rollbackTo, changed, meta } = release;
+  const sinceMs = millis(meta?.createdAt);
+  if (isRequested)
+    return { kind: "rollback", reason: `${origin?.author} rolled it back to release ${rollbackTo}`, sinceMs };
+  if (origin?.isDirty && origin.auto === undefined)
+    return { kind: "dirty", reason: `${origin.author} deployed changes that were not committed`, sinceMs };
+  // A failed deploy has returned to the hotfix that it found.
+  if (origin || changed.length === 0) return undefined;
+  return { kind: "drift", reason: `somebody has changed ${listSome(changed, namedMax)}` };
+}
+
+function driftHold(stack: Stack): Hold | undefined {
+  const texts = stack
+    .differences()
+    .flatMap(({ name, changes }) => (isMinor(changes) ? [] : `${name} (${changes.join(", ")})`));
+  return texts.length === 0
+    ? undefined
+    : { kind: "drift", reason: `somebody has changed ${listSome(texts, namedMax)}` };
+}
+
+/** No deploy starts a service that its file lacks. */
+function stopHold(stack: Stack): Hold | undefined {
+  if (stack.isStopped) return { kind: "stop", reason: "it is stopped" };
+  const names = [...stack.services.values()].flatMap((service) =>
+    isStopped(service) && !memberOf(stack.releases[0], service.name)?.isOrphan ? service.name : [],
+  );
+  return names.length === 0 ? undefined : { kind: "stop", reason: `somebody has stopped ${listSome(names, namedMax)}` };
+}
