@@ -389,6 +389,10 @@ export interface Operations {
     };
     answer: api.VolumeRemoval;
   };
+  /** Lists the previews and the held stacks. */
+  "GET /stacks": { answer: api.NamedStackState[] };
+  /** Ends a preview, whose lock the caller has. The leader then removes it with its volumes. */
+  "POST /stacks/{id}/remove": { query: { lock: string } };
   /** Lists the releases of a stack, and the release that each service runs. */
   "GET /stacks/{id}/history": { answer: api.StackHistory };
   /** Takes the lock of a stack for 30 s. While another deploy has it, the answer is 409. */

@@ -58,6 +58,7 @@ export type ErrorCode =
   | "long-pause"
   | "stack-locked"
   | "stack-held"
+  | "stack-busy"
   | "lock-lost"
   | "no-leader"
   | "outcome-unknown";

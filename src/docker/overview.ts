@@ -4,6 +4,7 @@ import type { Labels } from "./fields.js";
 import type { Explanation, PlacedTasks, PlannedData, ServiceModeName } from "./insight.js";
 import type { NodeAvailability, NodeRole, NodeState, Reachability } from "./node.js";
 import type { Problem, ProblemSeverity } from "./problems.js";
+import type { StackState } from "./releases.js";
 import type { UpdateStatus } from "./service.js";
 import type { PortConfig } from "./service-spec.js";
 import type { TaskState } from "./task.js";
@@ -70,6 +71,8 @@ export interface ServiceOverview extends Judged {
   readonly Name: string;
   /** Empty for a service outside of stacks. */
   readonly Stack: string;
+  /** Present if the stack is held, or a preview. */
+  readonly StackState?: StackState | undefined;
   readonly Image: string;
   readonly Mode: ServiceModeName;
   readonly Revision: number;

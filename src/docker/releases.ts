@@ -1,8 +1,10 @@
 // /skep/v1/stacks/{name}: history, lock and rollback. Docker has no such calls.
 
+import type { Preview } from "../gen/skep/v1/releases.js";
 import type { ReleaseResult } from "../model/index.js";
+import { timeText } from "./json/write.js";
 
-export interface StackHistory {
+export interface StackHistory extends StackState {
   /** Newest first. */
   readonly Releases: readonly StackRelease[];
   readonly Services: readonly ServiceRelease[];
@@ -12,7 +14,26 @@ export interface StackHistory {
   readonly RollbackTo?: number;
   /** The deploy or rollback that holds the stack's lock, for people. */
   readonly LockedBy?: string;
+}
+
+/** What is special about a stack. */
+export interface StackState {
   readonly Hold?: StackHold;
+  readonly Preview?: StackPreview;
+}
+
+/** An entry of GET /skep/v1/stacks. */
+export interface NamedStackState extends StackState {
+  readonly Name: string;
+}
+
+/** The leader removes such a stack with its volumes. */
+export interface StackPreview {
+  readonly ExpiresAt: string;
+  /** The preview has ended, and some of it is left. */
+  readonly Removing?: true;
+  /** What the removal has long been waiting for. */
+  readonly Obstacle?: string;
 }
 
 /** A person has intervened, so a deploy with `--auto` is refused. Only a stack that gets such deploys shows it. */
@@ -65,6 +86,8 @@ export interface StackLockResponse {
   readonly Skipped?: string;
   /** Repeats the request. A leader before 0.6 ignores that field. */
   readonly Auto?: number;
+  /** The stack is a preview. */
+  readonly Preview?: true;
   /** The deploy must announce its services even if it changes none, because its release ends a hold. */
   readonly NeedsRelease?: true;
 }
@@ -119,4 +142,24 @@ export interface StackLockRequest extends ReleaseSource {
   readonly Removal?: boolean;
   /** The number of the CI's run. The highest number wins, and a held stack is refused. */
   readonly Auto?: number;
+  /** Nanoseconds. It makes a new name a preview, and each deploy of a preview needs it. */
+  readonly ExpiresIn?: number;
+}
+
+export function encodeStackState({
+  preview,
+  hold,
+}: {
+  readonly preview?: Preview;
+  readonly hold?: string;
+}): StackState {
+  if (preview === undefined) return hold ? { Hold: { Reason: hold } } : {};
+  const { expiresAt, removal } = preview;
+  return {
+    Preview: {
+      ExpiresAt: timeText(expiresAt),
+      ...(removal && { Removing: true }),
+      ...(removal?.obstacle && { Obstacle: removal.obstacle }),
+    },
+  };
 }

@@ -14,6 +14,7 @@ import {
   Control,
   LoginRefresher,
   type ManagerStatuses,
+  PreviewLoop,
   ProtectionFiller,
   ReleaseLoop,
   SharedFolderWatcher,
@@ -147,6 +148,14 @@ export class LeaderRuntime {
       reaper: new Reaper(featureOf("reaper")),
       // It carries out the requests of users, so it writes as control.
       releases: new ReleaseLoop(featureOf("control")),
+      previews: new PreviewLoop({
+        ...featureOf("control"),
+        control,
+        isClockWrong: () =>
+          publicProblems(control, modules.clock.now()).some(
+            ({ Kind, Object: { ID } }) => Kind === "clock-skew" && ID === modules.self.nodeId,
+          ),
+      }),
       protection: new ProtectionFiller(featureOf("control")),
       sharedFolders: new SharedFolderWatcher(featureOf("control")),
       versions: new VersionReaper(featureOf("versions")),

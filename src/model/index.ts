@@ -82,6 +82,7 @@ export * from "./placement/constraints.js";
 export { buildPlatformOf, isPlatform, normalizeArchitecture, supportsAnyPlatform } from "./placement/platform.js";
 export * from "./placement/resources.js";
 export { spreadDescriptors, spreadPath } from "./placement/spread.js";
+export * from "./previews.js";
 export * from "./project-files.js";
 export * from "./releases.js";
 export * from "./replacement.js";

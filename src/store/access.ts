@@ -5,12 +5,14 @@ import type { Credential } from "../gen/skep/v1/access.js";
 import type { Confinement, Revision } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { confinementOfSpec, hasPermission, mountsToCheck, stackOf } from "../model/index.js";
+import { withPreviews } from "./previews.js";
 import type { View } from "./view.js";
 
 /** The mounts to check. A grant that the deployer got since its last change counts at once. Undefined: none. */
 export function confinementOf(view: View, serviceId: string, spec: ServiceSpec): Confinement | undefined {
   const whole = serviceConfinement(view, serviceId);
-  return whole && confinementOfSpec(whole, spec, view.table("credential").get(whole.credentialId)?.rights?.grants);
+  const grants = view.table("credential").get(whole?.credentialId ?? "")?.rights?.grants;
+  return whole && confinementOfSpec(withPreviews(view, whole), spec, grants);
 }
 
 /** The mark of a service, with the stacks that its deployer got since. Undefined: no deployer has changed it. */

@@ -4,6 +4,7 @@ import type { Revision } from "../gen/skep/v1/objects.js";
 import type { Release } from "../gen/skep/v1/releases.js";
 import { stackIn, stackOf } from "../model/index.js";
 import { specOf } from "./joins.js";
+import { previewsIn } from "./previews.js";
 import type { View } from "./view.js";
 
 export function releaseId(stack: string, number: number): string {
@@ -22,11 +23,12 @@ export function isReleased(view: View, { serviceId, number, spec }: Revision): b
   );
 }
 
-/** A stack exists while it has a service, a network or a lock. */
+/** A stack exists while it has a service, a network or a lock, or is a preview. */
 export function existingStacks(view: View): ReadonlySet<string | undefined> {
   return new Set([
     ...[...view.table("service").all()].map((service) => stackOf(specOf(view, service))),
     ...[...view.table("network").all()].map(({ labels, removedAt }) => (removedAt ? undefined : stackIn(labels))),
     ...[...view.table("stackLock").all()].map(({ id }) => id),
+    ...previewsIn(view).map(([name]) => name),
   ]);
 }

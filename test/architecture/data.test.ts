@@ -12,6 +12,7 @@ const others: Readonly<Record<string, string>> = {
   "compose/convert/pre-start.ts": "a warning about a Compose file, which has no stored spec yet",
   "model/volumes/unnamed.ts": "the volume that can take the files of an anonymous volume",
   "worker/container/role-socket.ts": "the container's root file system",
+  "manager/control/previews/rules.ts": "a preview may write no path of a host, also one that holds no data",
   "cli/flags/mount.ts": "the options of a flag",
 };
 /** Docker's engine and Docker's swarm have their own rules, and the simulator's checks must not share Skep's. */

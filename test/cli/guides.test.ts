@@ -14,6 +14,7 @@ const guides = [
   "data",
   "folders",
   "from-compose",
+  "git",
   "jobs",
   "monitoring",
   "networks",

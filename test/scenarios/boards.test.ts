@@ -127,3 +127,24 @@ test("the web board does not say 'Not running' of a service whose tasks run", as
   const { feed } = await withService({ replicas: 2 });
   expect([...feed.board.services.values()].map((each) => serviceState(each, "failed"))).toEqual(["Has a problem"]);
 });
+
+test("the boards follow a preview's end and a hold", async () => {
+  const { cluster, feed, skep, screen } = await withService({});
+  const files = { "compose.yaml": "services: {web: {image: web}}" };
+  await skep("stack deploy --resolve-image=never --auto 1 shop", { files });
+  await skep("stack deploy --resolve-image=never --expires 7d shop-pr-1", { files });
+  const states = async () => {
+    await cluster.advance(2_000);
+    return [...screen([]).matchAll(/(shop\S*)_web .*?(held |expires in \d days )?web\b/gm)]
+      .slice(0, 2)
+      .map(([, stack, state]) => `${stack}: ${state ?? ""}`);
+  };
+  expect(await states()).toEqual(["shop-pr-1: expires in 7 days ", "shop: "]);
+  await skep("service update --env-add A=1 shop_web");
+  expect(await states()).toContain("shop: held ");
+  expect([...feed.board.services.values()].find(({ Name }) => Name === "shop_web")?.StackState).toEqual({
+    Hold: { Reason: "somebody has changed shop_web (env)" },
+  });
+  await skep("stack deploy --resolve-image=never shop", { files });
+  expect(await states()).toContain("shop: ");
+});

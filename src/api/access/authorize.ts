@@ -2,7 +2,7 @@
 
 import { millis, SwarmError } from "../../base/index.js";
 import type { Rights } from "../../gen/skep/v1/access.js";
-import type { View } from "../../manager/control/index.js";
+import { type View, withPreviews } from "../../manager/control/index.js";
 import { adminRights, hasPermission, lowestRoleWith, roleName } from "../../model/index.js";
 import type { Caller } from "../caller.js";
 import type { Route } from "../route.js";
@@ -20,7 +20,7 @@ export function rightsOf(caller: Caller, view: View | undefined, nowMs: number):
   if (caller.kind === "task") return taskRights(caller, view);
   if (caller.kind !== "remote" || caller.credentialId === undefined) return adminRights;
   const credential = view?.table("credential").get(caller.credentialId);
-  if (credential?.rights === undefined)
+  if (view === undefined || credential?.rights === undefined)
     throw new SwarmError("Unauthenticated", "this credential was revoked: ask an admin for a new one", {
       code: "credential-revoked",
     });
@@ -30,7 +30,7 @@ export function rightsOf(caller: Caller, view: View | undefined, nowMs: number):
       `the credential ${credential.name} has expired: ask an admin for a new one`,
       { code: "credential-expired" },
     );
-  return credential.rights;
+  return withPreviews(view, credential.rights);
 }
 
 export function missingPermission(

@@ -1,6 +1,7 @@
 // The JSON of a stack's releases. It names the parts of a spec that changed, never their values.
 
 import {
+  encodeStackState,
   type ServiceRelease,
   type StackHistory,
   type StackRelease,
@@ -15,7 +16,7 @@ import {
   type RollbackPlan,
   releasesRunBy,
   type Stack,
-  shownHoldOf,
+  stackStateOf,
 } from "../../manager/control/index.js";
 import type { ReleaseResult } from "../../model/index.js";
 
@@ -23,7 +24,6 @@ import type { ReleaseResult } from "../../model/index.js";
 export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHistory {
   const [current, target] = [currentRelease(stack), stack.rollbackTarget];
   const lock = stack.view.table("stackLock").get(stack.name);
-  const hold = shownHoldOf(stack);
   return {
     Releases: stack.releases.map((each) =>
       encodeRelease(showsErrors ? each : { ...each, error: "" }, each === current),
@@ -32,7 +32,7 @@ export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHis
     Differences: stack.differences().map(({ name, changes }) => ({ Name: name, Changes: changes })),
     ...(target && { RollbackTo: target.number }),
     ...(lock && { LockedBy: holderText(lock) }),
-    ...(hold && { Hold: { Reason: hold.reason } }),
+    ...encodeStackState(stackStateOf(stack.view, stack.name)),
   };
 }
 

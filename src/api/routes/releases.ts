@@ -1,7 +1,15 @@
 // /skep/v1/stacks/{id}: the releases of a stack, the lock of a deploy, and rollbacks. Docker has no such calls.
 
-import { type StackLockResponse, type StackRollback, toJson } from "../../docker/index.js";
-import { Stack, shownHoldOf } from "../../manager/control/index.js";
+import { millis } from "../../base/index.js";
+import {
+  encodeStackState,
+  type NamedStackState,
+  type Reader,
+  type StackLockResponse,
+  type StackRollback,
+  toJson,
+} from "../../docker/index.js";
+import { previewOf, requireStackOrNewName, Stack, shownHoldOf, stackStates } from "../../manager/control/index.js";
 import { acceptFindings, managesStack, withAllowed } from "../../model/index.js";
 import type { DeployerRule } from "../access/deployer-rules.js";
 import { isDeployer } from "../access/permits.js";
@@ -21,8 +29,21 @@ import { type ApiResponse, done, jsonText } from "../http.js";
 import { judgeRoom } from "../rollback-room.js";
 import { atLeader, type Route } from "../route.js";
 import { withNodeFacts } from "../volumes/judge.js";
+import { requireNodeVolumes } from "../volumes/nodes.js";
 
 const ownStack: DeployerRule = { check: (deployer, call) => deployer.requireOwnStack(nameOf(call)) };
+
+/** A pattern also covers a name that is to become a preview. */
+const locksStack: DeployerRule = {
+  check(deployer, call) {
+    const body = readBody(call.request, "StackLockRequest");
+    if (body.has("ExpiresIn") || body.flag("Removal")) requireStackOrNewName(deployer, nameOf(call));
+    else ownStack.check?.(deployer, call);
+  },
+};
+
+/** @limit Stacks: a node's time to list its volumes for a new preview */
+const listMs = 5_000;
 
 /** The services get the volumes of the old release again. */
 const rollsStackBack: DeployerRule = {
@@ -38,8 +59,10 @@ const rollsStackBack: DeployerRule = {
 };
 
 export const releaseRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/stacks", ["read", "stack", "view"], list),
+  atLeader("POST", "/skep/v1/stacks/{id}/remove", ["remove", "stack", "deploy", ownStack], removePreview),
   atLeader("GET", "/skep/v1/stacks/{id}/history", ["read", "stack", "view"], history),
-  atLeader("POST", "/skep/v1/stacks/{id}/lock", ["lock", "stack", "deploy", ownStack], lock),
+  atLeader("POST", "/skep/v1/stacks/{id}/lock", ["lock", "stack", "deploy", locksStack], lock),
   atLeader("POST", "/skep/v1/stacks/{id}/renew", ["lock", "stack", "deploy", ownStack], renew),
   atLeader("POST", "/skep/v1/stacks/{id}/deploy", ["deploy", "stack", "deploy", ownStack], start),
   atLeader("POST", "/skep/v1/stacks/{id}/unlock", ["lock", "stack", "deploy", ownStack], unlock),
@@ -61,15 +84,39 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
   const { control, request } = call;
   const body = readBody(request, "StackLockRequest");
   const origin = decodeOrigin(body, userOf(request.caller));
-  const asked = { origin, isRemoval: body.flag("Removal") };
+  const isRemoval = body.flag("Removal");
+  const asked = { origin, isRemoval, preview: isRemoval ? undefined : await previewRequest(call, body) };
   const { token, skipped, needsRelease } = await control.releases.lock(request.id, nameOf(call), asked);
   const answer: StackLockResponse = {
     ...(token && { Token: token }),
     ...(skipped && { Skipped: skipped }),
     ...(origin.auto !== undefined && { Auto: origin.auto }),
+    ...(previewOf(control.view, call.id) && { Preview: true }),
     ...(needsRelease && { NeedsRelease: true }),
   };
   return jsonText(toJson(answer));
+}
+
+async function previewRequest(call: LeaderCall, body: Reader) {
+  const expiresIn = body.optionalDuration("ExpiresIn");
+  if (expiresIn === undefined) return undefined;
+  const isNew = previewOf(call.control.view, nameOf(call)) === undefined;
+  return {
+    validMs: Math.floor(millis(expiresIn)),
+    volumes: isNew ? await requireNodeVolumes(call).list({ withinMs: listMs }) : undefined,
+  };
+}
+
+async function removePreview(call: LeaderCall): Promise<ApiResponse> {
+  await call.control.releases.removePreview(call.request.id, nameOf(call), tokenOf(call));
+  return done();
+}
+
+function list({ control }: LeaderCall): ApiResponse {
+  const states = stackStates(control.view).map(
+    (each): NamedStackState => ({ Name: each.name, ...encodeStackState(each) }),
+  );
+  return jsonText(toJson(states));
 }
 
 async function renew(call: LeaderCall): Promise<ApiResponse> {

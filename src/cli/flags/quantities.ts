@@ -11,6 +11,9 @@ export function duration(usage: string, options: FlagOptions = {}): Flag<number>
 export const positiveDuration = (usage: string, options: FlagOptions = {}): Flag<number> =>
   flag({ label: "duration", parse: parsePositiveDuration }, usage, options);
 
+/** Nanoseconds. It also takes days. */
+export const validity = (usage: string): Flag<number> => flag({ label: "duration", parse: parseValidity }, usage, {});
+
 export function bytes(usage: string, options: FlagOptions = {}): Flag<number> {
   return flag({ label: "bytes", parse: parseBytes }, usage, options);
 }
@@ -24,6 +27,11 @@ function parsePositiveDuration(value: string): number {
   const parsed = parseDuration(value);
   if (parsed < 0) throw new Error("duration cannot be negative");
   return parsed;
+}
+
+function parseValidity(value: string): number {
+  const [, days, rest] = /^(\d{1,5})d(\d.*)?$/.exec(value) ?? [];
+  return parseDuration(days === undefined ? value : `${Number(days) * 24}h${rest ?? ""}`);
 }
 
 /** Formats a duration like Go: `1m30s`, `500ms`, `0s`. */

@@ -16,6 +16,7 @@ import {
   taskTag,
 } from "../board/select.js";
 import { familiarImage } from "../commands/images/names.js";
+import { stateText } from "../commands/releases/words.js";
 import { compareNatural } from "../words.js";
 import { ageText } from "./figures.js";
 import { mark } from "./paint.js";
@@ -54,7 +55,7 @@ function serviceTable(board: Board): Table {
       health: serviceHealth(service),
       cells: [countTasks([service.Explanation]).wanted, service.Explanation.Running, countWaiting(service)].map(String),
       usage: board.usage.Services[service.ID],
-      detail: () => imageLine(service),
+      detail: () => [...stackStateLine(service, board.atMs), ...imageLine(service)],
     })),
   };
 }
@@ -66,6 +67,11 @@ const rollouts: Readonly<Record<string, Line>> = {
   rollback_paused: [span("rollback paused ", "warning")],
   rollback_completed: [span("rolled back ", "idle")],
 };
+
+function stackStateLine({ StackState = {} }: ServiceOverview, nowMs: number): Line {
+  const text = stateText(StackState, nowMs);
+  return text ? [span(`${text} `, StackState.Hold ? "warning" : "idle")] : [];
+}
 
 export function imageLine(service: ServiceOverview): Line {
   const { Update, Image } = service;

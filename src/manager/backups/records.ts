@@ -21,6 +21,7 @@ import {
   specOf,
   type Transaction,
   type View,
+  withPreviews,
 } from "../../store/index.js";
 import { formerFolderOf } from "../control/index.js";
 import { formerKeepOf } from "./retention.js";
@@ -64,7 +65,8 @@ export function upToDate(
 function isOpenToDeployers(view: View, service: BackupPlan["service"]): boolean {
   if (service === undefined) return false;
   const stack = stackOf(specOf(view, service));
-  const mayChange = ({ rights }: Credential) => rights?.role === AccessRole.DEPLOYER && managesStack(rights, stack);
+  const mayChange = ({ rights }: Credential) =>
+    rights?.role === AccessRole.DEPLOYER && managesStack(withPreviews(view, rights), stack);
   return service.confinement !== undefined || [...view.table("credential").all()].some(mayChange);
 }
 

@@ -24,13 +24,16 @@ export {
   nestedVolumes,
   networkLackingNodeAddress,
   predecessorOf,
+  previewOf,
   revisionId,
   revisionsByImage,
   scaledSpecOf,
   specOf,
   taskSpecOf,
+  withPreviews,
 } from "../../store/index.js";
 export { Deployer } from "./access/confinement/deployer.js";
+export { requireStackOrNewName } from "./access/confinement/previews.js";
 export { copyNeeds, volumesOf } from "./access/confinement/volumes.js";
 export { findCredential, serverNamesIn } from "./access/credentials.js";
 export { lastRecordNumber, type Ring, recordsAfter } from "./audit/rings.js";
@@ -54,14 +57,17 @@ export { VersionReaper } from "./payloads/reaper.js";
 export type { RotationResult } from "./payloads/rotations.js";
 export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
+export { PreviewLoop } from "./previews/loop.js";
 export { countPath } from "./project-files.js";
 export { currentRelease, releasesRunBy } from "./releases/history.js";
 export { droppedHotfixes, shownHoldOf } from "./releases/hold.js";
+export { holderText } from "./releases/lock.js";
 export { ReleaseLoop } from "./releases/loop.js";
 export type { RollbackOptions, RollbackPlan } from "./releases/plan.js";
 export type { JudgeService, ServiceProgress } from "./releases/progress.js";
-export { holderText, lockedStackWarning, underLock } from "./releases/releases.js";
+export { lockedStackWarning, underLock } from "./releases/releases.js";
 export { Stack } from "./releases/stack.js";
+export { stackStateOf, stackStates } from "./releases/state.js";
 export { previousSpecOf } from "./revisions.js";
 export type { ServiceRequest, StackRequest } from "./services.js";
 export { plannedRouteWarnings, routeWarnings } from "./sites/protection.js";

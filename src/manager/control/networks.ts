@@ -15,6 +15,7 @@ import {
   parseSubnet,
   requestedVxlanId,
   type Subnet,
+  stackIn,
   stateOf,
   subnet6Of,
   subnets6Overlap,
@@ -28,6 +29,7 @@ import { nameKey, requireWritable, specOf, type Transaction, type View } from ".
 import { deployerOf } from "./access/confinement/guard.js";
 import { findNetwork } from "./find.js";
 import { checkIngressUnused, checkNoIngress } from "./ingress.js";
+import { checkPreviewObject } from "./previews/rules.js";
 import type { PartModules } from "./write.js";
 
 /**
@@ -72,6 +74,7 @@ function createNetwork(
   requireWritable(tx, "network.spec", driver === "overlay" ? "an overlay network" : "a node-local network");
   const kind = driver === "overlay" ? { spec } : { nodeLocal: { spec, configFrom } };
   deployerOf(tx)?.requireNetwork(Network.fromPartial({ name, driver, labels, ...kind }), true);
+  checkPreviewObject(tx, "network", name, stackIn(labels));
   if (spec.ingress) checkNoIngress(tx);
   checkNameFree(tx, name);
   const others = [...tx.table("network").all()].filter((network) => !network.predefined && !network.removedAt);

@@ -22,6 +22,7 @@ import { withJobState } from "./jobs.js";
 import { withNetworkIds } from "./networks.js";
 import { specOfRun } from "./one-offs.js";
 import { checkPayloadsExist } from "./payloads/users.js";
+import { checkPreviewSpec } from "./previews/rules.js";
 import { removeService } from "./remove.js";
 import { restartService } from "./restart.js";
 import { putRevision } from "./revisions.js";
@@ -196,6 +197,7 @@ export function createService(
   const name = asked.annotations?.name ?? "";
   checkServiceLimits(asked);
   deployerOf(tx)?.requireAsked(asked);
+  checkPreviewSpec(tx, asked);
   if (isTaken(tx, name)) {
     throw rpcError("AlreadyExists", `name conflicts with an existing object: service ${name} already exists`);
   }

@@ -34,6 +34,7 @@ import { withLastGood, withRunningUpdate } from "./last-good.js";
 import { checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
+import { checkPreviewSpec } from "./previews/rules.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { recordRoutes } from "./sites/protection.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
@@ -74,6 +75,7 @@ export function updateService(
   if (options.rollback) return rollBack(tx, withOverlap(tx, service, options.data), wallTime(options.nowMs));
   checkServiceLimits(asked, current);
   deployerOf(tx)?.requireAsked(asked, current);
+  checkPreviewSpec(tx, asked);
   checkTaskCapacity(tx, asked, current);
   checkPayloadsExist(tx, asked, current);
   acceptFindings(judgeMounts(tx, asked, current));

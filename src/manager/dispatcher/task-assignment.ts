@@ -19,7 +19,15 @@ import {
   withSocketPlaceholders,
   withTaggedImage,
 } from "../../model/index.js";
-import { confinementOf, mayWrite, openPortsOf, serviceConfinement, taskSpecOf, type View } from "../../store/index.js";
+import {
+  confinementOf,
+  mayWrite,
+  openPortsOf,
+  serviceConfinement,
+  taskSpecOf,
+  type View,
+  withPreviews,
+} from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
 import { taskData } from "./task-data.js";
 
@@ -42,7 +50,8 @@ export function assignmentVersion(task: Task): number {
  */
 export function taskAssignment(view: View, task: Task): TaskAssignment {
   const spec = taskSpecOf(view, task);
-  const stacks = serviceConfinement(view, task.serviceId)?.stacks;
+  const mark = serviceConfinement(view, task.serviceId);
+  const stacks = mark && withPreviews(view, mark).stacks;
   const isOfDeployer = stacks !== undefined;
   const taskSpec = isOfDeployer ? withTaggedImage(withKept(spec)) : withKept(spec);
   const confinement = isOfDeployer ? confinementOf(view, task.serviceId, spec) : undefined;

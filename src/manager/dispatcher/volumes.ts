@@ -59,9 +59,9 @@ export class VolumeRequests implements NodeVolumes {
     return this.#remove(node, { label: "", value: "", names: [...names] });
   }
 
-  prune(label: string, value: string): Promise<readonly PrunedNode[]> {
+  prune(label: string, value: string, nodeIds?: readonly string[]): Promise<readonly PrunedNode[]> {
     const request = { label, value, names: [] };
-    const nodes = [...this.#modules.store.table("node").all()];
+    const nodes = [...this.#modules.store.table("node").all()].filter(({ id }) => nodeIds?.includes(id) ?? true);
     return Promise.all(nodes.map(async (node) => ({ ...(await this.#remove(node, request)), node })));
   }
 

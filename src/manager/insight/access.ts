@@ -1,8 +1,9 @@
-// Finds the tasks that hold the engine's socket or Skep's admin socket, for `plan`, `explain` and `doctor`.
+// Finds the tasks that hold the engine's socket or Skep's admin socket, for `plan`, `explain` and `doctor`. Also warns
+// before a credential that deploys expires.
 
-import { getOrInsert } from "../../base/index.js";
+import { getOrInsert, humanDuration, listSome, millis } from "../../base/index.js";
 import type { AdminSocket } from "../../docker/index.js";
-import type { Service, Task } from "../../gen/skep/v1/objects.js";
+import type { Cluster, Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   adminSocketPhrase,
@@ -12,7 +13,8 @@ import {
   requestedSocket,
   socketRole,
 } from "../../model/index.js";
-import { nodeNameById, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { nodeNameById, releasesOf, specOf, taskSpecOf, type View } from "../../store/index.js";
+import type { Finding, ProblemKinds } from "./problems/kind.js";
 
 const taskNamesMax = 5;
 
@@ -65,4 +67,33 @@ function remedyFor(spec: ServiceSpec): string {
   const sources = adminSocketSources(spec);
   if (sources.length > 0) return idleSocketLabelText(spec) ?? adminSocketRemedy(sources);
   return `An update has not replaced these tasks yet. See why: skep service explain ${spec.annotations?.name}`;
+}
+
+/** @limit Access: warning before the end of a credential that deploys, but at most half of its validity */
+const expiryWarningMs = 14 * 24 * 3_600_000;
+
+export const credentialKinds = {
+  "credential-expiring": {
+    about: "The credential that made the newest release of a stack expires soon, or has expired.",
+    find: (_, { view, nowMs }) =>
+      [...view.table("credential").all()].flatMap(({ id, name, meta, expiresAt }): Finding | readonly [] => {
+        const endMs = millis(expiresAt);
+        const sinceMs = endMs - Math.min(expiryWarningMs, (endMs - millis(meta?.createdAt)) / 2);
+        const stacks = nowMs < sinceMs ? [] : stacksDeployedBy(view, name);
+        if (stacks.length === 0) return [];
+        const end = nowMs < endMs ? `expires in ${humanDuration(endMs - nowMs).toLowerCase()}` : "has expired";
+        return {
+          severity: "warning",
+          message: `The credential ${name}, which deploys ${listSome(stacks, 3)}, ${end}.`,
+          remedies: [`give its user a new one with 'skep access create', and run 'skep access revoke ${name}'`],
+          sinceMs,
+          key: id,
+        };
+      }),
+  },
+} satisfies ProblemKinds<Cluster>;
+
+function stacksDeployedBy(view: View, author: string): readonly string[] {
+  const own = [...view.table("release").all()].filter(({ origin }) => origin?.author === author);
+  return own.flatMap((release) => (releasesOf(view, release.stack)[0] === release ? release.stack : [])).sort();
 }

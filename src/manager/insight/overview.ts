@@ -2,18 +2,21 @@
 // is compared. A slow reader skips states and needs no queue.
 
 import {
+  encodeStackState,
   type Judged,
   type OverviewChange,
   type Problem,
   type ProblemSeverity,
   type ServiceOverview,
+  type StackState,
   stateOfHome,
   type VolumeOverview,
 } from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
-import { declaredRulesOf, deepEqual } from "../../model/index.js";
+import type { Release, StackRecord } from "../../gen/skep/v1/releases.js";
+import { declaredRulesOf, deepEqual, stackOf } from "../../model/index.js";
 import { nameKey, specOf } from "../../store/index.js";
-import type { Control } from "../control/index.js";
+import { type Control, stackStates } from "../control/index.js";
 import { backupsOnBoard } from "./backups/backups.js";
 import { networkOverview, nodeOverview, serviceOverview, taskOverview } from "./overview-rows.js";
 import { volumeRecords } from "./volumes/data.js";
@@ -27,6 +30,9 @@ export class Overview {
   readonly #services = new Map<string, Service>();
   readonly #tasks = new Map<string, Task>();
   readonly #networks = new Map<string, Network>();
+  readonly #stacks = new Map<string, StackRecord>();
+  readonly #releases = new Map<string, Release>();
+  #stackStates: ReadonlyMap<string | undefined, StackState> = new Map();
   #volumes: ReadonlyMap<string, VolumeOverview> = new Map();
   /** When each service that changes with time was last explained. */
   readonly #explainedAtMs = new Map<string, number>();
@@ -62,9 +68,11 @@ export class Overview {
     }
     for (const ID of serviceIds) {
       const service = view.table("service").get(ID);
-      const Row = service && this.#judged("service", serviceOverview(view, service, nowMs));
+      const row = service && this.#judged("service", serviceOverview(view, service, nowMs));
+      const StackState = this.#stackStates.get(row?.Stack);
+      const Row = row && StackState ? { ...row, StackState } : row;
       // The tasks of another service can break a rule.
-      if (Row && (changesWithTime(Row.Explanation) || declaredRulesOf(specOf(view, service)).length > 0))
+      if (service && Row && (changesWithTime(Row.Explanation) || declaredRulesOf(specOf(view, service)).length > 0))
         this.#explainedAtMs.set(ID, nowMs);
       else this.#explainedAtMs.delete(ID);
       yield { Table: "services", ID, Row };
@@ -107,6 +115,8 @@ export class Overview {
     const tasks = catchUp(this.#tasks, view.table("task"));
     const networks = catchUp(this.#networks, view.table("network"));
     for (const { id } of services) serviceIds.add(id);
+    const others = [...catchUp(this.#stacks, view.table("stack")), ...catchUp(this.#releases, view.table("release"))];
+    if (services.length + others.length > 0) this.#readStackStates(serviceIds);
     for (const { id } of nodes) nodeIds.add(id);
     // The state of a node decides which tasks count as running, and where tasks could go.
     if (nodes.length > 0) for (const id of this.#services.keys()) serviceIds.add(id);
@@ -120,6 +130,17 @@ export class Overview {
       yield { Table: "networks", ID: network.id, Row };
     }
     yield* this.#volumeChanges(serviceIds);
+  }
+
+  /** Adds the services of each stack whose state has changed to the set. */
+  #readStackStates(serviceIds: Set<string>): void {
+    const [{ view }, before] = [this.#control, this.#stackStates];
+    this.#stackStates = new Map(stackStates(view).map((each) => [each.name, encodeStackState(each)]));
+    if (before.size + this.#stackStates.size === 0) return;
+    for (const service of view.table("service").all()) {
+      const stack = stackOf(specOf(view, service));
+      if (!deepEqual(before.get(stack), this.#stackStates.get(stack))) serviceIds.add(service.id);
+    }
   }
 
   /** Yields changed volumes. A volume's row also depends on nodes and services, so all rows are made and compared. */

@@ -38,7 +38,7 @@ const credentialValidMaxMs = 3_650 * 24 * 3_600_000;
 const credentialStacksMax = 100;
 
 const credentialName = /^[a-zA-Z0-9][\w.@-]{0,62}$/;
-const stackName = /^[a-zA-Z0-9][\w.-]{0,62}$/;
+const stackName = /^[a-zA-Z0-9](?:[\w.-]{0,62}|[\w-]{0,60}-\*)$/;
 const hostName = /^(?=.{1,253}$)\w([\w-]{0,61}\w)?(\.\w([\w-]{0,61}\w)?)*$/;
 
 export function validateCredential({ name, rights, validMs, serverNames }: CredentialRequest): void {
@@ -86,8 +86,8 @@ export function changedRights(rights: Rights, change: RightsChange): Rights {
 
 /** Whether a credential has lost a grant or a stack. */
 export function hasLostRights(before: Rights, after: Rights): boolean {
-  const losesStack =
-    before.stacks.length === 0 ? after.stacks.length > 0 : before.stacks.some((stack) => !managesStack(after, stack));
+  const isKept = (stack: string): boolean => after.stacks.includes(stack) || managesStack(after, stack);
+  const losesStack = before.stacks.length === 0 ? after.stacks.length > 0 : !before.stacks.every(isKept);
   return losesStack || before.grants.some((grant) => !after.grants.includes(grant));
 }
 
@@ -96,7 +96,8 @@ function validateRights({ role, stacks, grants }: Rights): void {
     throw invalid(`only a deployer has stacks and grants, and this credential has the role ${roleName(role)}`);
   if (stacks.length > credentialStacksMax) throw invalid(`a credential has at most ${credentialStacksMax} stacks`);
   const wrong = stacks.find((each) => !stackName.test(each));
-  if (wrong !== undefined) throw invalid(`${goQuote(wrong)} is not the name of a stack`);
+  if (wrong !== undefined)
+    throw invalid(`${goQuote(wrong)} is not the name of a stack, or a pattern of previews such as "shop-pr-*"`);
   validateGrants(grants);
 }
 

@@ -1,6 +1,7 @@
 // Roles, and the permissions that each role has.
 
 import { AccessRole, type Rights } from "../../gen/skep/v1/access.js";
+import { isStackPattern } from "../previews.js";
 
 /**
  * The right that a request needs. `view` reads state. `logs` reads the output of tasks, and `exec` runs commands in
@@ -34,7 +35,8 @@ export function hasPermission({ role }: Rights, permission: Permission): boolean
 /** Whether the caller sees and controls the objects of a stack. `undefined` stands for objects outside of stacks. */
 export function managesStack({ role, stacks }: Rights, stack: string | undefined): boolean {
   if (role !== AccessRole.DEPLOYER) return role === AccessRole.ADMIN;
-  return stacks.length === 0 || (stack !== undefined && stacks.includes(stack));
+  // A label can hold any text, but a pattern is no stack.
+  return stacks.length === 0 || (stack !== undefined && stacks.includes(stack) && !isStackPattern(stack));
 }
 
 export function roleName(role: AccessRole): string {

@@ -12,7 +12,7 @@ export interface NodeVolumes {
    */
   remove(nodeId: string, names: readonly string[]): Promise<Removal>;
   /** Removes the volumes whose label has this value, unless a container uses them. Never rejects. */
-  prune(label: string, value: string): Promise<readonly PrunedNode[]>;
+  prune(label: string, value: string, nodeIds?: readonly string[]): Promise<readonly PrunedNode[]>;
 }
 
 export interface CopiesQuery {

@@ -69,14 +69,20 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   [
     /\/stacks\/.*\/lock$/,
     ({ random }) => ({
-      body: { Commit: "9f3c2ab", Subject: "a", Dirty: true, Message: "b", ...some(random, { Auto: 7, Removal: true }) },
+      body: {
+        Commit: "9f3c2ab",
+        Subject: "a",
+        Dirty: true,
+        Message: "b",
+        ...some(random, { Auto: 7, Removal: true, ExpiresIn: 6e10 }),
+      },
     }),
   ],
   [
     /\/stacks\/.*\/deploy$/,
     () => ({ query: { lock: "a" }, body: { Services: [{ Name: "a", After: ["b"], Pending: true }] } }),
   ],
-  [/\/stacks\/.*\/renew$/, () => ({ query: { lock: "a" } })],
+  [/\/stacks\/.*\/(renew|remove)$/, () => ({ query: { lock: "a" } })],
   [/\/stacks\/.*\/unlock$/, () => ({ query: { lock: "a" }, body: { Result: "failed" } })],
   [
     /\/stacks\/.*\/rollback/,

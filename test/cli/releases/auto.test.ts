@@ -16,7 +16,7 @@ function orders<T>(items: readonly T[]): readonly (readonly T[])[] {
 }
 
 describe("the newest run wins", () => {
-  // https://github.com/PostHog/posthog/issues/9007, https://github.com/Dokploy/dokploy/issues/4203
+  // https://github.com/PostHog/posthog/issues/9007
   test.each([4, 2])("in every order of three deploys and the removal with number %i", async (removal) => {
     const { release, ok, image } = await startShop(oneHost);
     for (const [round, order] of orders([1, 2, 3, 4]).entries()) {

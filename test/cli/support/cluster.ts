@@ -29,13 +29,14 @@ const newId = () => `request${++count}`;
 
 interface ClusterOptions {
   readonly isOlderLeader?: boolean;
+  readonly caller?: Caller;
   /** Answers the look-up of an image, as the engine would. */
   readonly registry?: (image: string) => ReturnType<typeof answer>;
 }
 
-export function commandLineOf(cluster: SimCluster, { isOlderLeader = false, registry }: ClusterOptions = {}) {
+export function commandLineOf(cluster: SimCluster, { isOlderLeader = false, registry, caller }: ClusterOptions = {}) {
   const { clock } = cluster;
-  const api = transportOf(cluster, isOlderLeader);
+  const api = transportOf(cluster, isOlderLeader, caller);
   const transport: HttpTransport = async (address, request) => {
     const [, image] = /\/distribution\/(.+)\/json$/.exec(request.path) ?? [];
     return registry && image ? registry(decodeURIComponent(image)) : api(address, request);
@@ -68,7 +69,11 @@ export function commandLineOf(cluster: SimCluster, { isOlderLeader = false, regi
   };
 }
 
-export function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTransport {
+export function transportOf(
+  cluster: SimCluster,
+  isOlderLeader: boolean,
+  caller: Caller = { kind: "local" },
+): HttpTransport {
   const absent = () => Promise.reject(new SwarmError("Unavailable", "not in this test"));
   const api = new Api(
     { version: "0.1.0" },
@@ -87,7 +92,7 @@ export function transportOf(cluster: SimCluster, isOlderLeader: boolean): HttpTr
       insight: async () => createInsight(async () => undefined),
     },
   );
-  return apiTransport(api, { kind: "local" }, isOlderLeader);
+  return apiTransport(api, caller, isOlderLeader);
 }
 
 export function apiTransport(api: Api, caller: Caller, isOlderLeader = false): HttpTransport {

@@ -6,7 +6,7 @@ import { encodeAccessFile } from "../../access.js";
 import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { list, oneOf, text, toggle } from "../../flags/basic.js";
-import { flag } from "../../flags/flag.js";
+import { validity } from "../../flags/quantities.js";
 import { fileErrorText } from "../../text-file.js";
 
 export const create = verb({
@@ -17,15 +17,11 @@ export const create = verb({
   flags: {
     address: list("Address at which the client reaches a manager, as HOST[:PORT] (default: the managers' own)"),
     env: toggle("Print the value for SKEP_ACCESS instead of writing a file"),
-    expires: flag(
-      { label: "duration", parse: parseValidity },
-      "Time until it expires, such as 12h or 30d (default 90d)",
-      {},
-    ),
+    expires: validity("Time until it expires, such as 12h or 30d (default 90d)"),
     grant: list(`Give a deployer a further right: ${[...grantKinds.values()].map(({ usage }) => usage).join(", ")}`),
     output: text("File to write (default NAME.dockercontext)", { short: "o", offers: "files" }),
     role: oneOf(["viewer", "deployer", "admin"], 'Role of the credential ("viewer", "deployer", "admin")'),
-    stack: list("Limit a deployer to this stack", { offers: { names: ["stack"] } }),
+    stack: list('Limit a deployer to this stack, or to previews such as "shop-pr-*"', { offers: { names: ["stack"] } }),
   },
   async run({ flags, args: [name = ""], client, world }) {
     if (flags.role === undefined) throw new CliError("--role is required: viewer, deployer or admin");
@@ -65,11 +61,6 @@ export const create = verb({
 });
 
 /** Go's durations, and whole days before them: `30d`, `1d12h`. Nanoseconds. */
-function parseValidity(value: string): number {
-  const [, days, rest] = /^(\d{1,5})d(\d.*)?$/.exec(value) ?? [];
-  return parseDuration(days === undefined ? value : `${Number(days) * 24}h${rest ?? ""}`);
-}
-
 async function newKey(): Promise<{ readonly publicKey: string; readonly privateKey: string }> {
   const { generateKeyPairSync } = await import("node:crypto");
   return generateKeyPairSync("ec", {

@@ -30,6 +30,8 @@ interface ReleaseOptions extends FollowOptions {
   readonly file: string | undefined;
   readonly message: string | undefined;
   readonly auto: number | undefined;
+  /** Nanoseconds. */
+  readonly expires: number | undefined;
   readonly prunes: boolean;
   readonly rollsBack: boolean;
 }
@@ -46,14 +48,14 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
   phases: DeployPhases<T>,
   context: CommandContext,
 ): Promise<T> {
-  const [{ world }, { auto }] = [context, options];
+  const [{ world }, { auto, expires }] = [context, options];
   const source = { ...(await findCommit(dirname(options.file ?? "."), world)), Message: options.message ?? "" };
-  const lock = await StackLock.take(
-    options.stack,
-    { ...source, ...(auto !== undefined && { Auto: auto }) },
-    options.timeoutMs,
-    context,
-  );
+  const body = {
+    ...source,
+    ...(auto !== undefined && { Auto: auto }),
+    ...(expires !== undefined && { ExpiresIn: expires }),
+  };
+  const lock = await StackLock.take(options.stack, body, options.timeoutMs, context);
   if (lock === undefined) return deployWithoutRelease(options, phases, context);
   try {
     const prepared = await lock

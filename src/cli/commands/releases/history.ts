@@ -10,7 +10,7 @@ import { type Listing, renderListing } from "../../format.js";
 import { ellipsis, humanDuration, parseTimeMs } from "../../words.js";
 import { checkStackName } from "../stack/files.js";
 import { readStackHistory } from "./path.js";
-import { changedText, commitText, historyNotes, messageText } from "./words.js";
+import { changedText, commitText, historyNotes, messageText, stateText } from "./words.js";
 
 const shownServicesMax = 4;
 const shownMessageMax = 50;
@@ -25,7 +25,7 @@ export const history = verb({
   async run({ flags: { format, "no-trunc": isWhole = false }, args: [stack = ""], client, world }) {
     checkStackName(stack);
     const found = await readStackHistory(stack, client);
-    if (found.Releases.length + found.Services.length === 0 && !found.LockedBy)
+    if (found.Releases.length + found.Services.length === 0 && !found.LockedBy && !found.Preview)
       throw new CliError(`nothing found in stack: ${stack}`);
     world.stdout.write(
       format === undefined
@@ -39,7 +39,8 @@ export function stackHistoryText(stack: string, found: StackHistory, nowMs: numb
   const table = renderListing(listing(stack, nowMs, isWhole), found.Releases, { format: undefined, quiet: false });
   const none =
     found.Releases.length === 0 ? ["The next 'skep stack deploy' that changes a service makes a release."] : [];
-  const notes = [...none, ...historyNotes(found)].map((line) => `${escapeControls(line)}\n`);
+  const end = found.Preview ? [`Preview: ${stateText(found, nowMs)}, with its volumes.`] : [];
+  const notes = [...none, ...historyNotes(found), ...end].map((line) => `${escapeControls(line)}\n`);
   return notes.length === 0 ? table : `${table}\n${notes.join("")}`;
 }
 

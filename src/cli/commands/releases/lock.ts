@@ -1,5 +1,6 @@
 // Holds the lock of a stack during a deploy, so that two deploys never interleave.
 
+import { messageOf } from "../../../base/index.js";
 import type {
   DeployEndRequest,
   DeployStartRequest,
@@ -56,9 +57,11 @@ export class StackLock {
     if (answer?.Skipped) throw new Skipped(answer.Skipped);
     const lock = answer?.Token === undefined ? undefined : new StackLock(stack, answer, context);
     // @compat 0.5
-    if (answer?.Auto === body.Auto) return lock;
+    const ignored =
+      answer?.Auto !== body.Auto ? "--auto" : body.ExpiresIn !== undefined && !answer?.Preview && "--expires";
+    if (!ignored) return lock;
     await lock?.release();
-    throw new CliError("--auto needs a newer Skep on every manager. Nothing was changed.");
+    throw new CliError(`${ignored} needs a newer Skep on every manager. Nothing was changed.`);
   }
 
   /** Aborts with the leader's error when the lock is no longer ours. */
@@ -149,8 +152,9 @@ export async function whenUnlocked<T>(
     try {
       return await (told ? retryDuringOutage(request, world) : request());
     } catch (error) {
-      if (!hasCode(error, "stack-locked")) throw error;
-      const text = `${error.message.replace(daemonPrefix, "")}. 'skep stack cancel ${stack}' ends it.`;
+      const remedy = hasCode(error, "stack-locked") ? ` 'skep stack cancel ${stack}' ends it.` : "";
+      if (!remedy && !hasCode(error, "stack-busy")) throw error;
+      const text = `${messageOf(error).replace(daemonPrefix, "")}.${remedy}`;
       if (world.monotonic() - startMs >= maxMs)
         throw new CliError(`gave up after ${humanDuration(maxMs).toLowerCase()}, and changed nothing: ${text}`);
       if (text !== told) world.stderr.write(`Waiting: ${text}\n`);

@@ -1,7 +1,8 @@
 // The words about releases that the command line and the boards share. Pure.
 
 import { listSome } from "../../../base/index.js";
-import type { StackHistory, StackRelease } from "../../../docker/index.js";
+import type { StackHistory, StackRelease, StackState } from "../../../docker/index.js";
+import { humanDuration, parseTimeMs } from "../../words.js";
 
 export const holdText = "Deploys with --auto fail until somebody deploys without it.";
 
@@ -22,6 +23,14 @@ export function messageText({ Author, RollbackTo, Message, Subject }: StackRelea
   if (Author === undefined) return "changed outside a deploy";
   if (RollbackTo !== undefined) return `rollback to ${RollbackTo}${Message ? `: ${Message}` : ""}`;
   return Message || Subject || "";
+}
+
+/** `held`, `expires in 6 days`. Undefined: nothing is special about the stack. */
+export function stateText({ Hold, Preview }: StackState, nowMs: number): string | undefined {
+  if (Preview === undefined) return Hold && "held";
+  const leftMs = parseTimeMs(Preview.ExpiresAt) - nowMs;
+  if (Preview.Removing) return "being removed";
+  return leftMs < 1_000 ? "expires soon" : `expires in ${humanDuration(leftMs).toLowerCase()}`;
 }
 
 /** What the list of releases does not show, in whole sentences. */

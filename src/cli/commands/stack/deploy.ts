@@ -4,6 +4,8 @@ import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
+import { humanDuration } from "../../words.js";
+import { asPreview, expiresFlag } from "../previews.js";
 import { unlessSkipped } from "../releases/auto.js";
 import { deployAsRelease, FailedRelease, releaseFlags } from "../releases/deploy.js";
 import { warn } from "../volumes/words.js";
@@ -33,6 +35,7 @@ export const deploy = verb({
     ...buildFlags,
     ...releaseFlags,
     detach: toggle("Exit once all services are sent, instead of waiting for them to converge", { short: "d" }),
+    expires: expiresFlag,
     quiet: quietProgress,
     timeout: positiveDuration("Fail if the stack does not run after this time", { shown: "5m without progress" }),
   },
@@ -43,7 +46,7 @@ export const deploy = verb({
         "conflicting options: --rollback-on-failure must wait for the result, so leave out --detach",
         125,
       );
-    const read = await readStack(name, flags, world);
+    const read = asPreview(await readStack(name, flags, world), flags.expires);
     const timeoutMs = flags.timeout ? flags.timeout / 1e6 : undefined;
     const options = { stack: read.name, detaches, prunes, timeoutMs, isQuiet: flags.quiet === true };
     const prepare = async (parts: CommandContext): Promise<Prepared> => {
@@ -62,9 +65,14 @@ export const deploy = verb({
       rollsBack,
       message: flags.message,
       auto: flags.auto,
+      expires: flags.expires,
       file: flags["compose-file"]?.[0],
     };
     const done = await unlessSkipped(deployAsRelease(release, { prepare, apply }, { client, world }), world);
+    if (done && flags.expires)
+      world.stdout.write(
+        `Preview ${read.name} expires in ${humanDuration(flags.expires / 1e6).toLowerCase()}, with its volumes\n`,
+      );
     // It comes last, so that an outage of the registry holds back no other change.
     const doubt = done && uncheckedImagesError(done.changes.services);
     if (doubt !== undefined) throw new CliError(doubt);

@@ -1,15 +1,16 @@
 // `skep stack ls`, `ps` and `services`
 
 import { groupBy } from "../../../base/index.js";
-import { type Service, stackLabel } from "../../../docker/index.js";
+import { type NamedStackState, type Service, stackLabel } from "../../../docker/index.js";
 import { filtersParam } from "../../client.js";
 import { noArguments, oneArgument, verb } from "../../command.js";
-import { CliError } from "../../errors.js";
+import { CliError, isNotFound } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
 import { compareNatural } from "../../words.js";
+import { stateText } from "../releases/words.js";
 import { serviceListing } from "../service/ls.js";
 import { withNodes } from "../service/ps.js";
 import { printTasks, taskFlags } from "../tasks.js";
@@ -25,26 +26,33 @@ export const ls = verb({
   async run({ flags, client, world }) {
     const query = { filters: filtersParam({ label: [stackLabel] }) };
     const all = (await client.get<readonly Service[]>("/services", { query })).filter(({ OneOffOf }) => !OneOffOf);
-    const sorted = [...groupBy(all, ({ Spec }) => Spec.Labels?.[stackLabel] ?? "")].sort(([a], [b]) =>
-      compareNatural(a, b),
-    );
-    world.stdout.write(renderListing(listing, sorted, { format: flags.format, quiet: false }));
+    const members = groupBy(all, ({ Spec }) => Spec.Labels?.[stackLabel] ?? "");
+    const states = await client
+      .get<readonly NamedStackState[]>("/skep/v1/stacks")
+      // @compat 0.5
+      .catch((error: unknown) => (isNotFound(error) ? [] : Promise.reject(error)));
+    const notes = new Map(states.map((state) => [state.Name, stateText(state, world.now())]));
+    const rows = [...new Set([...members.keys(), ...notes.keys()])]
+      .sort(compareNatural)
+      .map((name) => [name, countText(members.get(name) ?? [], notes.get(name))] as const);
+    world.stdout.write(renderListing(listing, rows, { format: flags.format, quiet: false }));
   },
 });
 
-const listing: Listing<readonly [string, readonly Service[]]> = {
+const listing: Listing<readonly [name: string, services: string]> = {
   typeName: "*formatter.stackContext",
   headers: { Name: "NAME", Services: "SERVICES" },
   table: "{{.Name}}\t{{.Services}}",
   raw: "name: {{.Name}}\nservices: {{.Services}}\n",
   quiet: "{{.Name}}",
-  columns: ([name, members]) => ({ Name: () => name, Services: () => countText(members) }),
+  columns: ([name, count]) => ({ Name: () => name, Services: () => count }),
 };
 
-function countText(members: readonly Service[]): string {
+/** `3 (stopped, held)` */
+function countText(members: readonly Service[], state: string | undefined): string {
   const stopped = members.filter(({ Stopped }) => Stopped).length;
-  if (stopped === 0) return String(members.length);
-  return `${members.length} (${stopped < members.length ? `${stopped} ` : ""}stopped)`;
+  const notes = [stopped > 0 && `${stopped < members.length ? `${stopped} ` : ""}stopped`, state].filter(Boolean);
+  return notes.length === 0 ? String(members.length) : `${members.length} (${notes.join(", ")})`;
 }
 
 export const ps = verb({

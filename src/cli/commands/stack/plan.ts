@@ -7,6 +7,7 @@ import { CliError } from "../../errors.js";
 import { inspectFormat } from "../../flags/shared.js";
 import { withoutLogins } from "../../words.js";
 import { fetchVolumeRecords } from "../node/plan.js";
+import { asPreview, expiresFlag } from "../previews.js";
 import { renderOne } from "../render-one.js";
 import { dataName } from "../service/data-text.js";
 import { planLines } from "../service/plan-text.js";
@@ -25,9 +26,12 @@ export const plan = verb({
   about: "Show what 'stack deploy' would do, without doing it",
   args: { min: 0, max: 1 },
   offers: { names: ["stack"] },
-  flags: { ...fileFlags, ...changeFlags, ...buildFlags, format: inspectFormat },
+  flags: { ...fileFlags, ...changeFlags, ...buildFlags, expires: expiresFlag, format: inspectFormat },
   async run({ flags, args: [name], client, world }) {
-    const read = await withFallbackBuilds(await readStack(name, flags, world), flags, { client, world });
+    const read = await withFallbackBuilds(asPreview(await readStack(name, flags, world), flags.expires), flags, {
+      client,
+      world,
+    });
     const buildable = await withoutMissingSources(read, flags, { client, world });
     const builds = await planBuilds(buildable, flags, { client, world });
     const stack = await withPresentImages(buildable, flags, { client, world });

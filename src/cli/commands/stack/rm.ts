@@ -8,6 +8,7 @@ import { toggle } from "../../flags/basic.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { compareNatural } from "../../words.js";
+import { removePreview } from "../previews.js";
 import { autoFlag, unlessSkipped } from "../releases/auto.js";
 import { StackLock } from "../releases/lock.js";
 import { byName, listStackObjects, objectName } from "./members.js";
@@ -31,14 +32,15 @@ export const rm = verb({
     const { detach = false, volumes = false } = flags;
     if (detach && volumes)
       throw new CliError("conflicting options: --volumes must wait for the tasks, so leave out --detach");
-    const remove = async (stack: string): Promise<void> => {
+    const remove = async (stack: string, lock: StackLock | undefined): Promise<void> => {
+      if (lock?.answer.Preview) return removePreview(stack, lock, detach, { client, world });
       const objects = await removeStack(stack, detach, { client, world });
       const count = objects + (volumes ? await removeVolumes(stack, { client, world }) : 0);
       if (count === 0) world.stderr.write(`Nothing found in stack: ${stack}\n`);
     };
     await forEach(args, (stack) =>
       unlessSkipped(
-        whileLocked(stack, flags.auto, () => remove(stack), { client, world }),
+        whileLocked(stack, flags.auto, (lock) => remove(stack, lock), { client, world }),
         world,
       ),
     );
@@ -49,7 +51,7 @@ export const rm = verb({
 async function whileLocked(
   stack: string,
   auto: number | undefined,
-  work: () => Promise<void>,
+  work: (lock: StackLock | undefined) => Promise<void>,
   parts: CommandContext,
 ): Promise<void> {
   const body = { Removal: true, ...(auto !== undefined && { Auto: auto }) };
@@ -58,7 +60,7 @@ async function whileLocked(
     auto === undefined && error instanceof DaemonError && error.status < 500 ? undefined : Promise.reject(error),
   );
   try {
-    await (lock ? lock.freeOnSignal(work) : work());
+    await (lock ? lock.freeOnSignal(() => work(lock)) : work(undefined));
   } finally {
     await lock?.release();
   }

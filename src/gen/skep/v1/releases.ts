@@ -137,7 +137,7 @@ export interface RollbackStep {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** A stack that gets automatic deploys. The row outlives the stack for a day. */
+/** A preview, or a stack that gets automatic deploys. The row outlives the stack for a day. */
 export interface StackRecord {
   /** The stack's name. */
   readonly id: string;
@@ -146,13 +146,42 @@ export interface StackRecord {
     | undefined;
   /** The run with the highest number. Absent: a user has deployed since. */
   readonly auto: AutoRun | undefined;
+  readonly preview: Preview | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The leader removes such a stack with its volumes. */
+export interface Preview {
+  /** The time from the last deploy to the end. */
+  readonly validMs: number;
+  readonly expiresAt: Timestamp | undefined;
+  readonly createdAt:
+    | Timestamp
+    | undefined;
+  /** The ids of the nodes that did not list their volumes when the preview took its name. */
+  readonly unasked: readonly string[];
+  /** Present: the preview has ended. No deploy gets its name until all of it is gone. */
+  readonly removal: PreviewRemoval | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface PreviewRemoval {
+  readonly since:
+    | Timestamp
+    | undefined;
+  /** What the removal has long been waiting for. Empty: it goes on. */
+  readonly obstacle: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface AutoRun {
   readonly number: number;
   readonly commit: string;
-  readonly at: Timestamp | undefined;
+  readonly at:
+    | Timestamp
+    | undefined;
+  /** The run was about a preview, so it makes no deploy of an ordinary stack skip. */
+  readonly isOfPreview: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1031,7 +1060,7 @@ export const RollbackStep = {
 };
 
 function createBaseStackRecord(): StackRecord {
-  return { id: "", meta: undefined, auto: undefined };
+  return { id: "", meta: undefined, auto: undefined, preview: undefined };
 }
 
 export const StackRecord = {
@@ -1044,6 +1073,9 @@ export const StackRecord = {
     }
     if (message.auto !== undefined) {
       AutoRun.encode(message.auto, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.preview !== undefined) {
+      Preview.encode(message.preview, writer.uint32(34).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1077,6 +1109,13 @@ export const StackRecord = {
 
           message.auto = AutoRun.decode(reader, reader.uint32());
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.preview = Preview.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1095,12 +1134,178 @@ export const StackRecord = {
     message.id = object.id ?? "";
     message.meta = (object.meta !== undefined && object.meta !== null) ? Meta.fromPartial(object.meta) : undefined;
     message.auto = (object.auto !== undefined && object.auto !== null) ? AutoRun.fromPartial(object.auto) : undefined;
+    message.preview = (object.preview !== undefined && object.preview !== null)
+      ? Preview.fromPartial(object.preview)
+      : undefined;
+    return message;
+  },
+};
+
+function createBasePreview(): Preview {
+  return {
+    validMs: 0,
+    expiresAt: undefined,
+    createdAt: undefined,
+    unasked: [],
+    removal: undefined,
+  };
+}
+
+export const Preview = {
+  encode(message: Preview, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.validMs !== 0) {
+      writer.uint32(8).uint64(message.validMs);
+    }
+    if (message.expiresAt !== undefined) {
+      Timestamp.encode(message.expiresAt, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.createdAt !== undefined) {
+      Timestamp.encode(message.createdAt, writer.uint32(26).fork()).ldelim();
+    }
+    for (const v of message.unasked) {
+      writer.uint32(34).string(v!);
+    }
+    if (message.removal !== undefined) {
+      PreviewRemoval.encode(message.removal, writer.uint32(42).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Preview {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePreview() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.validMs = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.expiresAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.createdAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.unasked.push(reader.string());
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.removal = PreviewRemoval.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<Preview>, I>>(base?: I): Preview {
+    return Preview.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Preview>, I>>(object: I): Preview {
+    const message = createBasePreview() as any;
+    copyUnknown(object, message);
+    message.validMs = object.validMs ?? 0;
+    message.expiresAt = (object.expiresAt !== undefined && object.expiresAt !== null)
+      ? Timestamp.fromPartial(object.expiresAt)
+      : undefined;
+    message.createdAt = (object.createdAt !== undefined && object.createdAt !== null)
+      ? Timestamp.fromPartial(object.createdAt)
+      : undefined;
+    message.unasked = object.unasked?.map((e) => e) || [];
+    message.removal = (object.removal !== undefined && object.removal !== null)
+      ? PreviewRemoval.fromPartial(object.removal)
+      : undefined;
+    return message;
+  },
+};
+
+function createBasePreviewRemoval(): PreviewRemoval {
+  return { since: undefined, obstacle: "" };
+}
+
+export const PreviewRemoval = {
+  encode(message: PreviewRemoval, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.since !== undefined) {
+      Timestamp.encode(message.since, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.obstacle !== "") {
+      writer.uint32(18).string(message.obstacle);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PreviewRemoval {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePreviewRemoval() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.since = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.obstacle = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<PreviewRemoval>, I>>(base?: I): PreviewRemoval {
+    return PreviewRemoval.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<PreviewRemoval>, I>>(object: I): PreviewRemoval {
+    const message = createBasePreviewRemoval() as any;
+    copyUnknown(object, message);
+    message.since = (object.since !== undefined && object.since !== null)
+      ? Timestamp.fromPartial(object.since)
+      : undefined;
+    message.obstacle = object.obstacle ?? "";
     return message;
   },
 };
 
 function createBaseAutoRun(): AutoRun {
-  return { number: 0, commit: "", at: undefined };
+  return { number: 0, commit: "", at: undefined, isOfPreview: false };
 }
 
 export const AutoRun = {
@@ -1113,6 +1318,9 @@ export const AutoRun = {
     }
     if (message.at !== undefined) {
       Timestamp.encode(message.at, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.isOfPreview !== false) {
+      writer.uint32(32).bool(message.isOfPreview);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1146,6 +1354,13 @@ export const AutoRun = {
 
           message.at = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isOfPreview = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1164,6 +1379,7 @@ export const AutoRun = {
     message.number = object.number ?? 0;
     message.commit = object.commit ?? "";
     message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
+    message.isOfPreview = object.isOfPreview ?? false;
     return message;
   },
 };

@@ -7,6 +7,7 @@ import {
   type AccessPki,
   type CredentialRequest,
   changedRights,
+  isStackPattern,
   type RightsChange,
   validateCredential,
 } from "../../../model/index.js";
@@ -51,6 +52,7 @@ export class Credentials {
     const { store, writes, clock, accessPki } = this.#modules;
     requireWritable(store, "credential", "access create");
     validateCredential(request);
+    requireKnownRights(store, request.rights.stacks, request.rights.grants);
     if (accessPki === undefined) throw new SwarmError("Unimplemented", "this manager cannot sign credentials");
     const keyHash = accessPki.keyHash(request.publicKey);
     const fresh = store.table("credential").size === 0 ? await accessPki.createAuthority(clock.now()) : undefined;
@@ -72,6 +74,7 @@ export class Credentials {
     const { store, writes } = this.#modules;
     const id = await writes.once(requestId, (tx) => {
       const credential = findCredential(tx, nameOrId);
+      requireKnownRights(tx, change.addStacks, change.addGrants);
       tx.put("credential", { ...credential, rights: credential.rights && changedRights(credential.rights, change) });
       return credential.id;
     });
@@ -116,6 +119,11 @@ export class Credentials {
     tx.put("credential", { id, meta: undefined, name, rights, expiresAt, keyHash, serverNames: [...serverNames] });
     return id;
   }
+}
+
+function requireKnownRights(view: View, stacks: readonly string[], grants: readonly string[]): void {
+  if (stacks.some(isStackPattern) || grants.some((grant) => grant.startsWith("previews=")))
+    requireWritable(view, "stack", "a credential for previews");
 }
 
 /** Takes a new authority with the first credential. So revoking all credentials replaces a stolen authority. */

@@ -3,10 +3,18 @@
 import { newId, rpcError, wallTime } from "../../../base/index.js";
 import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { PayloadSpec } from "../../../gen/skep/v1/specs.js";
-import { type PayloadKind, payloadKinds, payloadName, settingUsing, validatePayload } from "../../../model/index.js";
+import {
+  type PayloadKind,
+  payloadKinds,
+  payloadName,
+  settingUsing,
+  stackOf,
+  validatePayload,
+} from "../../../model/index.js";
 import { mayWrite, requireWritable, type Transaction } from "../../../store/index.js";
 import { deployerOf } from "../access/confinement/guard.js";
 import { certificateUsers } from "../certificates/users.js";
+import { checkPreviewObject } from "../previews/rules.js";
 import { sitePayloadUsers } from "../sites/sites.js";
 import { outOfSequence } from "../version.js";
 import type { PartModules } from "../write.js";
@@ -34,6 +42,7 @@ export class Payloads {
     return this.#modules.writes.once(requestId, (tx) => {
       requireWritable(tx, kind, `a ${kind}`);
       deployerOf(tx)?.requirePayloadLabel(kind, row, undefined);
+      checkPreviewObject(tx, kind, name, stackOf(spec));
       if (versionsOf(tx, kind, name).length > 0) throw rpcError("AlreadyExists", `${kind} ${name} already exists`);
       putVersion(tx, kind, row);
       return row.id;
@@ -56,6 +65,7 @@ export class Payloads {
         throw rpcError("InvalidArgument", `only updates to Labels are allowed${hint}`);
       }
       if (version !== row.meta?.version) throw outOfSequence();
+      checkPreviewObject(tx, kind, payloadName(row), stackOf(asked));
       tx.put(kind, { ...row, spec: PayloadSpec.fromPartial({ ...row.spec, annotations: asked.annotations }) });
       return "";
     });

@@ -3,9 +3,10 @@
 import { newId, rpcError, wallTime } from "../../../base/index.js";
 import type { Payload, Service } from "../../../gen/skep/v1/objects.js";
 import { PayloadSpec, type TemplateDriver } from "../../../gen/skep/v1/specs.js";
-import { deepEqual, type PayloadKind, payloadName, validatePayload } from "../../../model/index.js";
+import { deepEqual, type PayloadKind, payloadName, stackOf, validatePayload } from "../../../model/index.js";
 import { checkAccountBinding, type Transaction, type View } from "../../../store/index.js";
 import { checkCertificateUsers } from "../certificates/users.js";
+import { checkPreviewObject } from "../previews/rules.js";
 import { checkSitePayloads, sitePayloadUsers } from "../sites/sites.js";
 import { rollbackStarted } from "../update.js";
 import { checkWebhookSecrets } from "../webhooks.js";
@@ -112,6 +113,7 @@ function putContent(tx: Transaction, { kind, name }: VersionRollout, id: string,
   const { data, labels = current.spec?.annotations?.labels ?? {}, templating = current.spec?.templating } = request;
   const spec = { annotations: { name, labels }, data, templating: templating?.name ? templating : undefined };
   validatePayload(kind, spec);
+  checkPreviewObject(tx, kind, name, stackOf(spec));
   const isChanged = !hasData(current, data) || !deepEqual(current.spec?.templating, spec.templating);
   if (isChanged) putVersion(tx, kind, { id, meta: undefined, spec, number: current.number + 1 });
   else if (!deepEqual(current.spec?.annotations, spec.annotations)) tx.put(kind, { ...current, spec });

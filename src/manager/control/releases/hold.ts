@@ -3,6 +3,7 @@
 import { humanDuration, listSome, millis } from "../../../base/index.js";
 import type { Release, ReleaseOrigin } from "../../../gen/skep/v1/releases.js";
 import { isStopped, payloadKinds, referencesOf } from "../../../model/index.js";
+import { previewOf } from "../../../store/index.js";
 import { isMinor, memberOf, type Stack } from "./stack.js";
 
 interface Hold {
@@ -16,7 +17,7 @@ const namedMax = 3;
 
 function holdOf(stack: Stack): Hold | undefined {
   // The releases of a removed stack stay for a moment.
-  if (stack.services.size === 0) return undefined;
+  if (stack.services.size === 0 || previewOf(stack.view, stack.name)) return undefined;
   return driftHold(stack) ?? releaseHold(standingRelease(stack, stack.releases[0])) ?? stopHold(stack);
 }
 

@@ -9,13 +9,21 @@ const runKeptMs = 24 * 3_600_000;
 /** @limit Stacks: removed stacks whose last run is remembered; the oldest goes first */
 const removedMax = 1_000;
 
+interface Run extends Pick<ReleaseOrigin, "auto" | "commit"> {
+  readonly isOfPreview: boolean;
+  readonly isRemoval: boolean;
+}
+
 /**
  * Says why a run must do nothing. Undefined: it may go on.
  * @throws if the newer run is old, because the CI may count anew, and then no deploy would ever run
  */
-export function supersededText(view: View, stack: string, number: number, nowMs: number): string | undefined {
+export function supersededText(view: View, stack: string, run: Run, nowMs: number): string | undefined {
+  const number = run.auto;
   const newest = view.table("stack").get(stack)?.auto;
-  if (newest === undefined || number >= newest.number) return undefined;
+  if (number === undefined || newest === undefined || number >= newest.number) return undefined;
+  // Whoever may deploy previews must not make the deploy of an ordinary stack skip.
+  if (newest.isOfPreview && !run.isOfPreview && !run.isRemoval) return undefined;
   const commit = newest.commit && ` (${newest.commit.slice(0, 7)})`;
   const text = `run ${newest.number}${commit} of ${stack} is newer than run ${number}`;
   if (isRecent(newest, nowMs)) return text;
@@ -26,12 +34,17 @@ export function supersededText(view: View, stack: string, number: number, nowMs:
   );
 }
 
-/** Stores the number of an automatic run. Any other deploy or removal clears it. */
-export function noteRun(tx: Transaction, stack: string, { auto, commit }: ReleaseOrigin, nowMs: number): void {
+/** Stores the number of an automatic run. Any other deploy clears it. */
+export function noteRun(
+  tx: Transaction,
+  stack: string,
+  { auto, commit, isOfPreview, isRemoval }: Run,
+  nowMs: number,
+): void {
   const row = tx.table("stack").get(stack);
-  if (auto === undefined) return row?.auto && tx.put("stack", { ...row, auto: undefined });
+  if (auto === undefined) return row?.auto && !isRemoval ? tx.put("stack", { ...row, auto: undefined }) : undefined;
   forgetRemovedStacks(tx, stack, nowMs);
-  const run = { number: auto, commit, at: wallTime(nowMs) };
+  const run = { number: auto, commit, isOfPreview, at: wallTime(nowMs) };
   tx.put("stack", { ...(row ?? StackRecord.fromPartial({ id: stack })), auto: run });
 }
 

@@ -5,23 +5,20 @@ import {
   type DeployedService,
   ReleaseOrigin,
   type RunningRollback,
-  StackLock,
+  type StackLock,
   type StartedDeploy,
 } from "../../../gen/skep/v1/releases.js";
 import { acceptFindings, lockLeaseMs, releasedServicesMax, withAllowed } from "../../../model/index.js";
 import { mayWrite, requireWritable, type Transaction, type View } from "../../../store/index.js";
-import { lookAgainAtSites } from "../certificates/look-again.js";
+import { endPreview, extendPreview } from "../previews/open.js";
 import type { NodeFacts } from "../volumes/facts.js";
 import type { PartModules } from "../write.js";
 import { heldText, needsRelease } from "./hold.js";
-import { noteRefusal, noteRun, supersededText } from "./order.js";
+import { type Denial, heldError, holderText, type LockRequest, requireUnlocked, takeLock } from "./lock.js";
 import { planRollback, type RollbackOptions, type RollbackPlan } from "./plan.js";
 import { endLock, openRelease, recordWrite } from "./record.js";
 import { Stack } from "./stack.js";
 import { trySteps } from "./steps.js";
-
-/** @limit Stacks: deploys and rollbacks at the same time */
-const locksMax = 1_000;
 
 interface RollbackRequest extends RollbackOptions {
   readonly author: string;
@@ -30,11 +27,6 @@ interface RollbackRequest extends RollbackOptions {
   readonly token: string;
   readonly caller: Omit<RunningRollback, "steps">;
   readonly wasConverged: boolean;
-}
-
-interface LockRequest {
-  readonly origin: ReleaseOrigin;
-  readonly isRemoval: boolean;
 }
 
 /** Empty: a manager is too old for releases. */
@@ -57,6 +49,7 @@ export class Releases {
     const { store, writes, random, clock } = this.#modules;
     const { origin, isRemoval } = request;
     if (origin.auto !== undefined) requireWritable(store, "stack", "--auto");
+    if (request.preview) requireWritable(store, "stack", "--expires");
     // @compat 0.4
     if (!mayWrite(store, "stackLock")) return {};
     const token = newId(random);
@@ -95,6 +88,16 @@ export class Releases {
   async unlock(requestId: string, stack: string, token: string, result?: "converged" | "failed"): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
       endLock(tx, heldLock(tx, stack, token), result);
+      extendPreview(tx, stack, this.#modules.clock.now());
+      return "";
+    });
+  }
+
+  /** Hands the lock of a preview over to the leader, which removes the preview. */
+  async removePreview(requestId: string, stack: string, token: string): Promise<void> {
+    await this.#modules.writes.once(requestId, (tx) => {
+      endLock(tx, heldLock(tx, stack, token));
+      endPreview(tx, stack, this.#modules.clock.now());
       return "";
     });
   }
@@ -154,28 +157,6 @@ export class Releases {
   }
 }
 
-type Denial = { readonly skipped: string } | { readonly held: string };
-
-function takeLock(tx: Transaction, id: string, request: LockRequest, token: string, nowMs: number): Denial | undefined {
-  const { origin, isRemoval } = request;
-  const skipped = origin.auto === undefined ? undefined : supersededText(tx, id, origin.auto, nowMs);
-  if (skipped) return { skipped };
-  requireUnlocked(tx, id);
-  const stack = new Stack(tx, id);
-  const held = heldText(stack, origin, nowMs, isRemoval);
-  if (held) {
-    noteRefusal(tx, id);
-    return { held };
-  }
-  noteRun(tx, id, origin, nowMs);
-  tx.put("stackLock", StackLock.fromPartial({ id, token, origin, since: tx.version, ...(isRemoval && { isRemoval }) }));
-  // A deploy that changes no service makes no other write.
-  for (const service of stack.services.values()) lookAgainAtSites(tx, service.id, nowMs);
-  return undefined;
-}
-
-const heldError = (text: string) => new SwarmError("FailedPrecondition", text, { code: "stack-held" });
-
 /** Runs a write that carries a deploy's token. It is refused once the deploy has lost its lock. */
 export function underLock<T>(tx: Transaction, token: string, write: () => T): T {
   if (token === "") return write();
@@ -191,12 +172,6 @@ export function lockedStackWarning(view: View, stack: string | undefined, token:
   return `Stack ${stack} is locked for ${holderText(lock)}, which may undo this change. 'skep stack cancel ${stack}' ends it.`;
 }
 
-/** `the deploy of 9f3c2ab by alice` */
-export function holderText({ origin, rollback, isRemoval }: StackLock): string {
-  const commit = origin?.commit && !rollback ? ` of ${origin.commit.slice(0, 7)}` : "";
-  return `the ${rollback ? "rollback" : isRemoval ? "removal" : "deploy"}${commit} by ${origin?.author}`;
-}
-
 function heldLock(view: View, stack: string, token: string): StackLock {
   const lock = view.table("stackLock").get(stack);
   if (lock?.token === token) return lock;
@@ -204,13 +179,6 @@ function heldLock(view: View, stack: string, token: string): StackLock {
   throw new SwarmError("FailedPrecondition", `the deploy has lost the lock of its stack: ${why}`, {
     code: "lock-lost",
   });
-}
-
-export function requireUnlocked(view: View, stack: string): void {
-  const lock = view.table("stackLock").get(stack);
-  if (lock === undefined && view.table("stackLock").size < locksMax) return;
-  const text = lock ? `stack ${stack} is locked for ${holderText(lock)}` : `${locksMax} deploys are under way`;
-  throw new SwarmError("AlreadyExists", text, { code: "stack-locked" });
 }
 
 function requireFewServices(stack: Stack, listed: readonly DeployedService[]): void {

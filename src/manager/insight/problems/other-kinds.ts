@@ -5,9 +5,11 @@ import type { ProblemSeverity, VolumeProblem, VolumeRecord } from "../../../dock
 import type { Login } from "../../../gen/skep/v1/login.js";
 import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.js";
 import { migrationConflicts, migrationText } from "../../../migration/insight/index.js";
+import { credentialKinds } from "../access.js";
 import { swarmBackupKinds, volumeBackupKinds } from "../backups/problems.js";
 import { drillKinds } from "../drill.js";
 import { massFailureKinds } from "../mass-failure.js";
+import { previewKinds } from "../previews.js";
 import { unchosenRiskText } from "../volumes/data.js";
 import { splitVolumeKinds } from "../volumes/problems.js";
 import type { Finding, ProblemKinds } from "./kind.js";
@@ -95,6 +97,8 @@ export const swarmKinds = {
     },
   },
   ...swarmBackupKinds,
+  ...previewKinds,
+  ...credentialKinds,
 } satisfies ProblemKinds<Cluster>;
 
 function volumeFinding(

@@ -1,11 +1,15 @@
-// The list of problems for a reader outside the swarm, who may see what a viewer sees.
+// The list of problems for a reader outside the swarm, who may see what a viewer sees. A broken preview
+// wakes nobody.
 
 import type { Problem } from "../../../docker/index.js";
 import { withPublicError, withPublicMessages } from "../../../model/index.js";
 import { mappedView } from "../../../store/index.js";
+import { isOfPreview } from "../previews.js";
 import { type ProblemSource, trackerOf } from "./tracker.js";
 
 export function publicProblems(source: ProblemSource, nowMs: number): readonly Problem[] {
   const visible = mappedView(source.view, { service: withPublicMessages, task: withPublicError });
-  return trackerOf(source).plainList(nowMs, visible);
+  return trackerOf(source)
+    .plainList(nowMs, visible)
+    .filter((problem) => !isOfPreview(source.view, problem));
 }

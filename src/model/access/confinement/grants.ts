@@ -1,6 +1,7 @@
 // The grants of a deployer. Each grant allows one kind of access that the role lacks.
 
 import { portMax, SwarmError, truncate } from "../../../base/index.js";
+import { previewsMax } from "../../previews.js";
 import { siteName } from "../../sites/routes.js";
 import { dockerSocketPaths } from "../socket-paths.js";
 
@@ -93,6 +94,12 @@ const kinds = {
     usage: "certificate=NAME",
     help: "Replace this secret of your own while it is the certificate of sites of others",
     accepts: isName,
+    isRoot: never,
+  },
+  previews: {
+    usage: "previews=NUMBER",
+    help: `Previews of each pattern at a time, up to ${previewsMax}`,
+    accepts: (value) => /^[1-9]\d*$/.test(value) && Number(value) <= previewsMax,
     isRoot: never,
   },
   network: { usage: "network=NAME", help: "Join a network of others", accepts: isName, isRoot: never },

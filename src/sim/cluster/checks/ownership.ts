@@ -158,7 +158,7 @@ const owners: Readonly<
       isInMaintenance: ["control"],
     },
   },
-  stack: { creates: ["control"], deletes: ["control"], fields: { auto: ["control"] } },
+  stack: { creates: ["control"], deletes: ["control"], fields: { auto: ["control"], preview: ["control"] } },
   // A failed deploy hands its lock over to a rollback.
   stackLock: {
     creates: ["control"],

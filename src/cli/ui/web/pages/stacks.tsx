@@ -6,6 +6,8 @@ import type { Board } from "../../../board/board.js";
 import { serviceHealth } from "../../../board/health.js";
 import { byName, groupByStack, isStopped, type Stack } from "../../../board/select.js";
 import { entrances } from "../../../commands/ports.js";
+import { stateText } from "../../../commands/releases/words.js";
+import { capitalize } from "../../../words.js";
 import { replicas } from "../format.js";
 import { Empty, Mark, PageHead, Section } from "../parts/basics.js";
 import { useFilter, useLimit } from "../parts/lists.js";
@@ -43,13 +45,15 @@ function Diagram({ board, stack, colours }: { board: Board; stack: Stack; colour
   const { name, services, networks } = stack;
   const [rows, more] = useLimit(services, 30);
   const lastRows = networks.map(({ ID }) => services.findLastIndex(({ NetworkIDs }) => NetworkIDs.includes(ID)));
+  const state = stateText(services[0]?.StackState ?? {}, board.atMs);
   const counts = `${plural(services.length, "service")}, ${plural(networks.length, "network")}`;
   return (
     <Section
       title={name || "Outside of stacks"}
       aside={
         <span class="muted">
-          {services.every(isStopped) && <b class="tag">Stopped</b>} {counts}
+          {services.every(isStopped) && <b class="tag">Stopped</b>} {state && <b class="tag">{capitalize(state)}</b>}{" "}
+          {counts}
         </span>
       }
     >

@@ -9,6 +9,7 @@ import { onlyEndsWait } from "../../certificates/look-again.js";
 import { versionsOf } from "../../payloads/versions.js";
 import { Deployer } from "./deployer.js";
 import { withConfinement } from "./mark.js";
+import { checkStackRecord } from "./previews.js";
 
 /** `after` is undefined for a deletion. The deployer's view does not have the write yet. */
 type Rule<Row> = (deployer: Deployer, before: Row | undefined, after: Row | undefined) => void;
@@ -34,7 +35,7 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
   release: (deployer, before, after) => deployer.requireStack("the release", (before ?? after)?.stack),
   stackLock: (deployer, before, after) => deployer.requireStack("the lock", (before ?? after)?.id),
   // A write also deletes the rows of stacks that have long been removed.
-  stack: (deployer, _, after) => after && deployer.requireStack("the run", after.id),
+  stack: (deployer, _, after) => after && checkStackRecord(deployer, after),
   certificate(_, before, after) {
     if (!onlyEndsWait(before, after))
       throw permissionDenied("a change of a certificate needs the role admin", "needs-role-admin");

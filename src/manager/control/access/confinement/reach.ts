@@ -4,7 +4,9 @@ import type { Rights } from "../../../../gen/skep/v1/access.js";
 import type { ServiceSpec } from "../../../../gen/skep/v1/specs.js";
 import {
   defaultDataPathPort,
+  isStackPattern,
   managesStack,
+  patternsFor,
   payloadKinds,
   permissionDenied,
   type SwarmFacts,
@@ -13,7 +15,7 @@ import {
   stackOf,
   unmetNeeds,
 } from "../../../../model/index.js";
-import { specOf, type View } from "../../../../store/index.js";
+import { specOf, type View, withPreviews } from "../../../../store/index.js";
 
 /** The engine's API, the managers, Skep's name server, and the gossip of a Docker swarm that still runs. */
 const usualPorts = [2375, 2376, 2377, 5300, 7946];
@@ -27,7 +29,7 @@ export class Reach {
 
   constructor(view: View, rights: Rights) {
     this.view = view;
-    this.rights = rights;
+    this.rights = withPreviews(view, rights);
     this.facts = { isSwarmPort: (port) => isSwarmPort(view, port), network: (id) => view.table("network").get(id) };
   }
 
@@ -37,21 +39,34 @@ export class Reach {
 
   /** `the stack shop`, `the stacks shop, blog` */
   get stacksText(): string {
-    const { stacks } = this.rights;
+    const stacks = this.rights.stacks.filter((stack) => patternsFor(this.rights.stacks, stack).length === 0);
     return `the stack${stacks.length === 1 ? "" : "s"} ${stacks.join(", ")}`;
+  }
+
+  manages(stack: string | undefined): boolean {
+    return managesStack(this.rights, stack);
   }
 
   /** For a request about a stack as a whole. */
   requireOwnStack(stack: string): void {
-    if (managesStack(this.rights, stack)) return;
+    if (this.manages(stack)) return;
+    this.#refuseByPattern(`you may not deploy or change the stack ${stack}`, stack);
     throw permissionDenied(
       `you may not deploy or change the stack ${stack}: you need the role deployer for that stack, and have it for ${this.stacksText}`,
       "outside-stacks",
     );
   }
 
+  #refuseByPattern(fact: string, stack = ""): void {
+    const [pattern] = patternsFor(this.rights.stacks, stack);
+    if (pattern === undefined) return;
+    const rule = `${pattern} covers only stacks that 'skep stack deploy --expires' has made`;
+    throw permissionDenied(`${fact}, which is no preview: ${rule}`, "outside-stacks");
+  }
+
   requireStack(subject: string, stack: string | undefined): void {
-    if (managesStack(this.rights, stack)) return;
+    if (this.manages(stack)) return;
+    this.#refuseByPattern(`${subject} belongs to the stack ${stack}`, stack);
     const [place, needed] = stack === undefined ? ["no stack", "all stacks"] : [`the stack ${stack}`, "that stack"];
     throw permissionDenied(
       `${subject} belongs to ${place}: you need the role deployer for ${needed}, and have it for ${this.stacksText}`,
@@ -90,7 +105,7 @@ export class Reach {
         ...payloadKinds.flatMap((kind) => [...view.table(kind).all()].map(({ spec }) => stackOf(spec))),
         ...[...view.table("credential").all()].flatMap(({ rights }) => rights?.stacks ?? []),
       ]),
-    ].flatMap((stack) => (stack === undefined || managesStack(this.rights, stack) ? [] : stack));
+    ].flatMap((stack) => (stack === undefined || isStackPattern(stack) || this.manages(stack) ? [] : stack));
     return this.#otherStacks;
   }
 }

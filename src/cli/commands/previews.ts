@@ -1,0 +1,62 @@
+// Fits a stack to its life as a preview, and follows the removal of a preview.
+
+import { escapeControls } from "../../base/index.js";
+import type { Stack } from "../../compose/index.js";
+import type { ServiceSpec } from "../../docker/index.js";
+import type { CommandContext } from "../command.js";
+import { validity } from "../flags/quantities.js";
+import { pollMs, retryDuringOutage } from "../progress/wait.js";
+import { withSlowNotice } from "../slow-notice.js";
+import type { StackLock } from "./releases/lock.js";
+import { readStackHistory, stackPath } from "./releases/path.js";
+import { withContainer, withTemplate } from "./stack/specs.js";
+
+export const expiresFlag = validity(
+  "Make a preview, which goes with its volumes this long after its last deploy, such as 7d",
+);
+
+/** @limit Stacks: memory of a preview's task, unless its file sets a limit */
+const memoryBytes = 1024 * 1024 * 1024;
+const oomScore = 500;
+
+/** A preview takes no port and no room from production, and dies first when memory runs out. */
+export function asPreview<S extends Stack>(stack: S, expires: number | undefined): S {
+  if (expires === undefined) return stack;
+  return { ...stack, services: stack.services.map((service) => ({ ...service, spec: previewSpec(service.spec) })) };
+}
+
+function previewSpec(spec: ServiceSpec): ServiceSpec {
+  const { ContainerSpec, Resources } = spec.TaskTemplate;
+  const { Reservations: _, Limits, ...others } = Resources ?? {};
+  const limited = withTemplate(spec, {
+    Resources: { ...others, Limits: { ...Limits, MemoryBytes: Limits?.MemoryBytes || memoryBytes } },
+  });
+  const labels = Object.entries(spec.Labels ?? {}).filter(([name]) => !name.startsWith("skep.backup."));
+  return {
+    ...withContainer(limited, { OomScoreAdj: ContainerSpec?.OomScoreAdj || oomScore }),
+    Labels: { ...Object.fromEntries(labels), "skep.backup": "off" },
+    EndpointSpec: { ...spec.EndpointSpec, Ports: [] },
+  };
+}
+
+/** The leader does the work, and bounds the wait: it names an obstacle that lasts. */
+export async function removePreview(
+  stack: string,
+  lock: StackLock,
+  detaches: boolean,
+  context: CommandContext,
+): Promise<void> {
+  const { client, world } = context;
+  await lock.client.post(stackPath(stack, "remove"));
+  lock.forget();
+  world.stdout.write(`Removing preview ${stack} with its volumes\n`);
+  const follow = async (): Promise<string | undefined> => {
+    for (; ; await world.sleep(pollMs)) {
+      const { Preview } = await retryDuringOutage(() => readStackHistory(stack, client), world);
+      if (!Preview?.Removing || Preview.Obstacle) return Preview?.Obstacle;
+    }
+  };
+  const obstacle = detaches ? undefined : await withSlowNotice(`the removal of ${stack}`, follow(), world);
+  if (obstacle)
+    world.stderr.write(`WARNING: the leader removes the rest of ${stack} later: ${escapeControls(obstacle)}\n`);
+}

@@ -1,0 +1,96 @@
+// Makes a new name a preview, and restarts the time of a preview. A stack that exists never becomes one.
+
+import { SwarmError, wallTime } from "../../../base/index.js";
+import { Preview, StackRecord } from "../../../gen/skep/v1/releases.js";
+import {
+  anonymousCopyLabels,
+  type NodeCopies,
+  nodeName,
+  payloadKinds,
+  payloadName,
+  previewsMax,
+  previewValidMaxMs,
+  stackIn,
+  stackOf,
+} from "../../../model/index.js";
+import { nameKey, previewOf, previewsIn, specOf, type Transaction, type View } from "../../../store/index.js";
+
+export interface PreviewRequest {
+  readonly validMs: number;
+  /** The volumes of all nodes. Undefined: the stack was a preview when the request came. */
+  readonly volumes: readonly NodeCopies[] | undefined;
+}
+
+/** For each deploy. `request` is undefined without `--expires`. */
+export function openPreview(tx: Transaction, id: string, request: PreviewRequest | undefined, nowMs: number): void {
+  const present = previewOf(tx, id);
+  if (request === undefined) {
+    // Otherwise a stack that somebody takes for production would expire.
+    if (present) throw refusal(`stack ${id} is a preview: deploy it with --expires, or remove it first`);
+    return;
+  }
+  const { validMs } = request;
+  if (!(validMs >= 1_000 && validMs <= previewValidMaxMs))
+    throw new SwarmError("InvalidArgument", `a preview must expire after 1s to ${previewValidMaxMs / 86_400_000}d`);
+  const preview = { ...(present ?? newPreview(tx, id, request, nowMs)), validMs, expiresAt: wallTime(nowMs + validMs) };
+  tx.put("stack", { ...(tx.table("stack").get(id) ?? StackRecord.fromPartial({ id })), preview });
+}
+
+/** The time counts from the end of a deploy, however long its build took. */
+export function extendPreview(tx: Transaction, id: string, nowMs: number): void {
+  const row = tx.table("stack").get(id);
+  if (row?.preview)
+    tx.put("stack", { ...row, preview: { ...row.preview, expiresAt: wallTime(nowMs + row.preview.validMs) } });
+}
+
+/** Hands the preview to the leader's loop. */
+export function endPreview(tx: Transaction, id: string, nowMs: number): void {
+  const row = tx.table("stack").get(id);
+  if (!row?.preview) throw refusal(`stack ${id} is no preview`);
+  tx.put("stack", { ...row, preview: { ...row.preview, removal: { since: wallTime(nowMs), obstacle: "" } } });
+}
+
+/** Names a stored object that has the stack's label or prefix. Undefined: the name is new. */
+export function objectOfStack(view: View, stack: string): string | undefined {
+  const all = [
+    ...[...view.table("service").all()].map((row) => ["service", row.name, stackOf(specOf(view, row))]),
+    ...[...view.table("network").all()].flatMap((row) =>
+      row.removedAt ? [] : [["network", row.name, stackIn(row.labels)]],
+    ),
+    ...payloadKinds.flatMap((kind) =>
+      [...view.table(kind).all()].flatMap((row) =>
+        row.removedAt ? [] : [[kind, payloadName(row), stackOf(row.spec)]],
+      ),
+    ),
+    ...[...view.table("volume").all()].map((row) => ["volume", row.id, row.stack]),
+    ...[...view.table("protection").all()].map((row) => ["protected route", row.id, row.stack]),
+  ];
+  const [kind, name] = all.find(([, name = "", owner]) => owner === stack || hasPrefix(name, stack)) ?? [];
+  return kind && `the ${kind} ${name}`;
+}
+
+function newPreview(view: View, stack: string, { volumes }: PreviewRequest, nowMs: number): Preview {
+  if (volumes === undefined)
+    throw new SwarmError("AlreadyExists", `the preview ${stack} has just been removed`, { code: "stack-busy" });
+  const object = objectOfStack(view, stack) ?? volumeOfStack(volumes, stack);
+  if (object) throw refusal(`--expires needs a new name or a preview, and ${stack} has ${object}`);
+  if (previewsIn(view).length >= previewsMax)
+    throw refusal(`the swarm has ${previewsMax} previews already: remove one with 'skep stack rm'`);
+  const unasked = volumes.flatMap(({ node, unanswered }) => (unanswered ? node.id : []));
+  return { ...Preview.fromPartial({}), createdAt: wallTime(nowMs), unasked };
+}
+
+/** Only a slot's only copy has a row. */
+function volumeOfStack(volumes: readonly NodeCopies[], stack: string): string | undefined {
+  for (const { node, copies = [] } of volumes) {
+    const copy = copies.find(
+      ({ name, labels }) =>
+        hasPrefix(name, stack) || [stackIn(labels), labels[anonymousCopyLabels.stack]].includes(stack),
+    );
+    if (copy) return `the volume ${copy.name} on ${nodeName(node)}`;
+  }
+  return undefined;
+}
+
+const hasPrefix = (name: string, stack: string): boolean => nameKey(name).startsWith(nameKey(`${stack}_`));
+const refusal = (text: string) => new SwarmError("FailedPrecondition", text);

@@ -1,0 +1,168 @@
+// Removes one preview that has ended. Each attempt finds in the store what is left, so any leader can go on.
+
+import { millis, SwarmError } from "../../../base/index.js";
+import { NodeState } from "../../../gen/skep/v1/objects.js";
+import type { Preview } from "../../../gen/skep/v1/releases.js";
+import {
+  type NodeVolumes,
+  nodeName,
+  payloadKinds,
+  payloadName,
+  reaches,
+  routeOfKey,
+  routesOf,
+  stackIn,
+  stackOf,
+} from "../../../model/index.js";
+import { releasesOf, revisionsByImage, specOf, type Transaction, type WriterModules } from "../../../store/index.js";
+import type { Control } from "../control.js";
+import { currentPayloads } from "../payloads/versions.js";
+import { volumeUsers } from "../volumes/users.js";
+import { lostLeadership } from "../write.js";
+import { clearNode } from "./volumes.js";
+
+export interface RemovalModules extends WriterModules {
+  readonly control: Pick<Control, "services" | "payloads" | "networks" | "requestId">;
+  readonly volumes: NodeVolumes;
+}
+
+export interface Wait {
+  readonly obstacle: string;
+  /** Tasks may take minutes to stop, and nothing is wrong. */
+  readonly isForTasks: boolean;
+}
+
+export class PreviewRemoval {
+  readonly #stack: string;
+  readonly #modules: RemovalModules;
+  /** The nodes that have nothing of the preview any more, each with its volumes that have the prefix. */
+  readonly #cleared = new Map<string, readonly string[]>();
+
+  constructor(stack: string, modules: RemovalModules) {
+    this.#stack = stack;
+    this.#modules = modules;
+  }
+
+  /** Resolves with undefined when the preview is gone. */
+  async attempt(preview: Preview): Promise<Wait | undefined> {
+    const refusals = await this.#removeServices();
+    const tasks = this.#tasksLeft();
+    if (tasks) return { obstacle: tasks, isForTasks: true };
+    const obstacles = [...refusals, ...(await this.#removeObjects()), ...(await this.#removeVolumes(preview))];
+    if (obstacles.length > 0) return { obstacle: [...new Set(obstacles)].join(", and "), isForTasks: false };
+    if (this.#revisionsLeft().length > 0) return { obstacle: "its tasks are still listed", isForTasks: true };
+    await this.#modules.writer.update((tx) => this.#forget(tx));
+    return undefined;
+  }
+
+  #isOwn(name: string, stack: string | undefined): boolean {
+    return stack === this.#stack && name.startsWith(`${stack}_`);
+  }
+
+  async #removeServices(): Promise<readonly string[]> {
+    const { store, writer, control } = this.#modules;
+    // A release keeps the revisions of removed services.
+    if (releasesOf(store, this.#stack).length > 0)
+      await writer.update((tx) => releasesOf(tx, this.#stack).forEach(({ id }) => tx.delete("release", id)));
+    const own = [...store.table("service").all()].filter((row) => this.#isOwn(row.name, stackOf(specOf(store, row))));
+    return this.#removeEach(own, (requestId, id) => control.services.remove(requestId, id));
+  }
+
+  #revisionsLeft() {
+    const { store } = this.#modules;
+    return [...store.table("revision").all()].filter(
+      ({ serviceId, spec }) => stackOf(spec) === this.#stack && !store.table("service").get(serviceId),
+    );
+  }
+
+  #tasksLeft(): string | undefined {
+    const { store } = this.#modules;
+    const node = this.#revisionsLeft()
+      .flatMap(({ id }) => [...store.table("task").by("revision", id)])
+      .map(({ nodeId }) => store.table("node").get(nodeId))
+      .find((each) => each && each.status?.state !== NodeState.DOWN);
+    return node && `a task on ${nodeName(node)} has not stopped`;
+  }
+
+  async #removeObjects(): Promise<readonly string[]> {
+    const { store, control } = this.#modules;
+    const refusals: string[] = [];
+    for (const kind of payloadKinds) {
+      const own = [...currentPayloads(store, kind)].filter((row) => this.#isOwn(payloadName(row), stackOf(row.spec)));
+      refusals.push(...(await this.#removeEach(own, (requestId, id) => control.payloads.remove(requestId, kind, id))));
+    }
+    const own = [...store.table("network").all()].filter(
+      (row) => !row.removedAt && this.#isOwn(row.name, stackIn(row.labels)),
+    );
+    return [...refusals, ...(await this.#removeEach(own, (requestId, id) => control.networks.remove(requestId, id)))];
+  }
+
+  /** Makes the requests of a user, so that an object stays while others use it. Resolves with the refusals. */
+  async #removeEach(
+    rows: readonly { readonly id: string }[],
+    remove: (requestId: string, id: string) => Promise<unknown>,
+  ): Promise<readonly string[]> {
+    const refusals: string[] = [];
+    for (const { id } of rows) {
+      await remove(this.#modules.control.requestId(), id).catch((error: unknown) => {
+        if (!(error instanceof SwarmError)) throw error;
+        if (lostLeadership(error)) throw error.cause;
+        if (error.kind !== "NotFound") refusals.push(error.message);
+      });
+    }
+    return refusals;
+  }
+
+  async #removeVolumes(preview: Preview): Promise<readonly string[]> {
+    const { store } = this.#modules;
+    // A move may still make a copy on a node that has none now.
+    const moving = [...store.table("volume").all()].find((row) => row.move && this.#isOwn(row.id, row.stack));
+    if (moving) return [`the volume ${moving.id} is moving`];
+    const nodes = [...store.table("node").all()].filter(({ id, status }) => {
+      const wasAlwaysDown =
+        preview.unasked.includes(id) &&
+        status?.state === NodeState.DOWN &&
+        millis(status.since) < millis(preview.createdAt);
+      return !wasAlwaysDown && !this.#cleared.has(id);
+    });
+    const obstacles = await Promise.all(
+      nodes.map(async (node) => {
+        const result = await clearNode(node, this.#stack, preview, this.#modules);
+        if ("obstacle" in result) return result.obstacle;
+        this.#cleared.set(
+          node.id,
+          result.staying.filter((name) => name.startsWith(`${this.#stack}_`)),
+        );
+        return [];
+      }),
+    );
+    return obstacles.flat();
+  }
+
+  /** Deletes the rows that outlive an ordinary stack, and frees the name. Certificates stay for a reopened preview. */
+  #forget(tx: Transaction): void {
+    const stack = this.#stack;
+    const row = tx.table("stack").get(stack);
+    if (!row?.preview?.removal) return;
+    const [users, staying] = [volumeUsers(tx), new Set([...this.#cleared.values()].flat())];
+    for (const { id, stack: owner = stack, move } of [...tx.table("volume").all()])
+      if (this.#isOwn(id, owner) && !move && !users.has(id) && !staying.has(id)) tx.delete("volume", id);
+    const named = revisionsByImage(tx);
+    for (const image of [...tx.table("image").all()])
+      if (image.stack === stack && !named.has(image.id)) tx.delete("image", image.id);
+    forgetProtection(tx, stack);
+    if (row.auto) tx.put("stack", { ...row, preview: undefined });
+    else tx.delete("stack", stack);
+  }
+}
+
+/** A row that also protects the route of another service passes to that service, because no removal opens a route. */
+function forgetProtection(tx: Transaction, stack: string): void {
+  for (const row of [...tx.table("protection").all()].filter((each) => each.stack === stack)) {
+    const heir = [...tx.table("service").all()].find((service) =>
+      routesOf(specOf(tx, service)).some((route) => reaches(routeOfKey(row.id), route)),
+    );
+    if (heir) tx.put("protection", { ...row, stack: stackOf(specOf(tx, heir)) ?? "", service: heir.name });
+    else tx.delete("protection", row.id);
+  }
+}

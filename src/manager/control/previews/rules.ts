@@ -1,0 +1,53 @@
+// Keeps a preview to itself, whoever asks. So it writes no data of others, and its removal takes all that it has made.
+
+import { rpcError } from "../../../base/index.js";
+import { type Mount, MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  isPlainVolume,
+  isReplacedBySocket,
+  patternOf,
+  routeKey,
+  routesOf,
+  stackIn,
+  stackOf,
+} from "../../../model/index.js";
+import { previewOf, type View } from "../../../store/index.js";
+import { withAskedSites } from "../sites/sites.js";
+
+/** For each service, network, secret and config that is written. */
+export function checkPreviewObject(view: View, kind: string, name: string, stack: string | undefined): void {
+  const preview = previewOf(view, stack);
+  if (preview?.removal) throw rpcError("FailedPrecondition", `the preview ${stack} is being removed`);
+  if (preview && !name.startsWith(`${stack}_`))
+    throw rpcError(
+      "InvalidArgument",
+      `the name of ${kind} ${name} must start with ${stack}_, because that stack is a preview`,
+    );
+}
+
+export function checkPreviewSpec(view: View, spec: ServiceSpec): void {
+  const stack = stackOf(spec);
+  if (stack === undefined || !previewOf(view, stack)) return;
+  checkPreviewObject(view, "service", spec.annotations?.name ?? "", stack);
+  const [fault] = [
+    ...(spec.task?.container?.mounts ?? []).flatMap((mount) => mountFault(mount, spec, stack) ?? []),
+    // The row would go with the preview.
+    ...routesOf(withAskedSites(view, spec, undefined)).flatMap((route) => {
+      const row = view.table("protection").get(routeKey(route));
+      return row && row.stack !== stack ? `serve ${row.id}, which is protected for others: use a name of its own` : [];
+    }),
+  ];
+  if (fault) throw rpcError("InvalidArgument", `the preview ${stack} cannot ${fault}`);
+}
+
+function mountFault(mount: Mount, spec: ServiceSpec, stack: string): string | undefined {
+  const { type, source, readOnly, volume } = mount;
+  if (type === MountType.BIND && !readOnly && !isReplacedBySocket(spec, mount))
+    return `write the folder ${source}: mount it read-only, or use a volume`;
+  if (type !== MountType.VOLUME) return undefined;
+  if (!isPlainVolume(volume?.driver?.name ?? "", volume?.driver?.options ?? {}))
+    return `mount a volume with a driver or driver options at ${mount.target}, because others may have the same data`;
+  if (source === "" || (patternOf(source, spec).head.startsWith(`${stack}_`) && stackIn(volume?.labels) === stack))
+    return undefined;
+  return `mount the volume ${source}: its volumes have the stack's label and prefix, so leave out "name" and "external"`;
+}

@@ -1,0 +1,71 @@
+// Removes the volumes of a preview from one node. A volume needs both the preview's prefix and its label.
+
+import { millis } from "../../../base/index.js";
+import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
+import type { Node } from "../../../gen/skep/v1/objects.js";
+import type { Preview } from "../../../gen/skep/v1/releases.js";
+import {
+  anonymousCopyLabels,
+  isAnonymousCopy,
+  type NodeVolumes,
+  nodeName,
+  parseCopyName,
+  stackIn,
+  stackLabel,
+} from "../../../model/index.js";
+import type { View } from "../../../store/index.js";
+import { volumeUsers } from "../volumes/users.js";
+
+/** `staying`: the node has nothing of the preview any more, and these other volumes. */
+export type Clearance = { readonly obstacle: string } | { readonly staying: readonly string[] };
+
+export async function clearNode(
+  node: Node,
+  stack: string,
+  preview: Preview,
+  { store, volumes }: { readonly store: View; readonly volumes: NodeVolumes },
+): Promise<Clearance> {
+  const silent = { obstacle: `${nodeName(node)} does not answer` };
+  const list = async () => (await volumes.list({ nodeIds: [node.id] }))[0]?.copies;
+  // An engine gives whole seconds.
+  const isOlder = ({ createdAt }: VolumeCopy): boolean =>
+    preview.unasked.includes(node.id) && !(Date.parse(createdAt) > millis(preview.createdAt) - 1_000);
+  const isOwn = (copy: VolumeCopy): boolean => isOfStack(store, copy, stack) && !isOlder(copy);
+
+  const before = await list();
+  if (before === undefined) return silent;
+  const isFree = freeIn(store);
+  // The removal by label also waits for the last containers, which may still set anonymous volumes aside.
+  if (before.every((copy) => stackIn(copy.labels) !== stack || (isOwn(copy) && isFree(copy) === true)))
+    await volumes.prune(stackLabel, stack, [node.id]);
+
+  const rest = await list();
+  if (rest === undefined) return silent;
+  const [own, judge] = [rest.filter(isOwn), freeIn(store)];
+  const names = own.flatMap((copy) => (judge(copy) === true ? copy.name : []));
+  const { errors } = names.length === 0 ? { errors: [] } : await volumes.remove(node.id, names);
+  const [obstacle] = [
+    ...own.map(judge).filter((verdict) => verdict !== true),
+    ...errors.map((text) => `${nodeName(node)}: ${text}`),
+  ];
+  return obstacle ? { obstacle } : { staying: rest.flatMap((copy) => (own.includes(copy) ? [] : volumeOf(copy))) };
+}
+
+/** A restored volume has no label, so its row tells. */
+function isOfStack(view: View, copy: VolumeCopy, stack: string): boolean {
+  if (isAnonymousCopy(copy.name, copy.labels)) return copy.labels[anonymousCopyLabels.stack] === stack;
+  const owner = stackIn(copy.labels) ?? view.table("volume").get(volumeOf(copy))?.stack;
+  return owner === stack && copy.name.startsWith(`${stack}_`);
+}
+
+/** Says why a copy must stay for now. An engine would not protect the volume of a service without a container. */
+function freeIn(view: View): (copy: VolumeCopy) => true | string {
+  const users = volumeUsers(view);
+  return (copy) => {
+    const [user] = users.get(copy.name) ?? users.get(volumeOf(copy)) ?? [];
+    if (user) return `the volume ${copy.name} is in use by service ${user.service.name}`;
+    return view.table("volume").get(volumeOf(copy))?.move ? `the volume ${copy.name} is moving` : true;
+  };
+}
+
+const volumeOf = ({ name }: VolumeCopy): string => parseCopyName(name)?.volume ?? name;

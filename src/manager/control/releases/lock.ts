@@ -1,0 +1,73 @@
+// Decides who gets the lock of a stack: no older run, no automatic run of a held stack, and one holder at a time.
+
+import { SwarmError } from "../../../base/index.js";
+import { type ReleaseOrigin, StackLock } from "../../../gen/skep/v1/releases.js";
+import { previewOf, type Transaction, type View } from "../../../store/index.js";
+import { deployerOf } from "../access/confinement/guard.js";
+import { lookAgainAtSites } from "../certificates/look-again.js";
+import { openPreview, type PreviewRequest } from "../previews/open.js";
+import { heldText } from "./hold.js";
+import { noteRefusal, noteRun, supersededText } from "./order.js";
+import { Stack } from "./stack.js";
+
+/** @limit Stacks: deploys and rollbacks at the same time */
+const locksMax = 1_000;
+
+export interface LockRequest {
+  readonly origin: ReleaseOrigin;
+  readonly isRemoval: boolean;
+  readonly preview?: PreviewRequest | undefined;
+}
+
+/** The request gets no lock, but its transaction stands. */
+export type Denial = { readonly skipped: string } | { readonly held: string };
+
+export function takeLock(
+  tx: Transaction,
+  id: string,
+  request: LockRequest,
+  token: string,
+  nowMs: number,
+): Denial | undefined {
+  const { origin, isRemoval, preview } = request;
+  const [present, isOnlyCovered] = [previewOf(tx, id), deployerOf(tx)?.manages(id) === false];
+  const run = { ...origin, isOfPreview: (preview ?? present) !== undefined || isOnlyCovered, isRemoval };
+  const skipped = supersededText(tx, id, run, nowMs);
+  if (skipped) return { skipped };
+  if (isRemoval && (present?.removal || isOnlyCovered)) {
+    noteRun(tx, id, run, nowMs);
+    return { skipped: present ? `the preview ${id} is being removed already` : `there is no preview ${id}` };
+  }
+  requireUnlocked(tx, id);
+  if (!isRemoval) openPreview(tx, id, preview, nowMs);
+  const stack = new Stack(tx, id);
+  const held = heldText(stack, origin, nowMs, isRemoval);
+  if (held) {
+    noteRefusal(tx, id);
+    return { held };
+  }
+  noteRun(tx, id, run, nowMs);
+  tx.put("stackLock", StackLock.fromPartial({ id, token, origin, since: tx.version, ...(isRemoval && { isRemoval }) }));
+  // A deploy that changes no service makes no other write.
+  for (const service of stack.services.values()) lookAgainAtSites(tx, service.id, nowMs);
+  return undefined;
+}
+
+export const heldError = (text: string) => new SwarmError("FailedPrecondition", text, { code: "stack-held" });
+
+/** The removal of a preview counts as a lock. A caller waits for it, unless the removal itself waits. */
+export function requireUnlocked(view: View, stack: string): void {
+  const [lock, removal] = [view.table("stackLock").get(stack), previewOf(view, stack)?.removal];
+  if (removal?.obstacle)
+    throw new SwarmError("FailedPrecondition", `the removal of the preview ${stack} still waits: ${removal.obstacle}`);
+  if (removal) throw new SwarmError("AlreadyExists", `the preview ${stack} is being removed`, { code: "stack-busy" });
+  if (lock === undefined && view.table("stackLock").size < locksMax) return;
+  const text = lock ? `stack ${stack} is locked for ${holderText(lock)}` : `${locksMax} deploys are under way`;
+  throw new SwarmError("AlreadyExists", text, { code: "stack-locked" });
+}
+
+/** `the deploy of 9f3c2ab by alice` */
+export function holderText({ origin, rollback, isRemoval }: StackLock): string {
+  const commit = origin?.commit && !rollback ? ` of ${origin.commit.slice(0, 7)}` : "";
+  return `the ${rollback ? "rollback" : isRemoval ? "removal" : "deploy"}${commit} by ${origin?.author}`;
+}

@@ -1,0 +1,22 @@
+// Tells lists and boards which stacks are held, and which are previews.
+
+import type { Preview } from "../../../gen/skep/v1/releases.js";
+import { existingStacks, previewOf, type View } from "../../../store/index.js";
+import { shownHoldOf } from "./hold.js";
+import { Stack } from "./stack.js";
+
+export function stackStateOf(view: View, name: string): { readonly preview?: Preview; readonly hold?: string } {
+  const preview = previewOf(view, name);
+  if (preview) return { preview };
+  const hold = view.table("stack").get(name) && shownHoldOf(new Stack(view, name));
+  return hold ? { hold: hold.reason } : {};
+}
+
+/** Only the stacks that have a state. Most rows may be those of removed stacks, which are not read. */
+export function stackStates(view: View) {
+  const existing = view.table("stack").size === 0 ? undefined : existingStacks(view);
+  return [...view.table("stack").all()].flatMap(({ id: name }) => {
+    const state = existing?.has(name) ? stackStateOf(view, name) : {};
+    return state.preview || state.hold ? { name, ...state } : [];
+  });
+}

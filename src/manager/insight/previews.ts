@@ -1,0 +1,36 @@
+// The problem of a preview that does not go away, and the problems that belong to previews.
+
+import { listSome, millis } from "../../base/index.js";
+import type { Problem } from "../../docker/index.js";
+import type { Cluster } from "../../gen/skep/v1/objects.js";
+import { stackOf } from "../../model/index.js";
+import { nameKey, previewOf, previewsIn, specOf, type View } from "../../store/index.js";
+import type { ProblemKinds } from "./problems/kind.js";
+
+export const previewKinds = {
+  "preview-not-removed": {
+    about: "A preview has ended, but a node is down, or others use a part of it.",
+    find(_, { view }) {
+      const stuck = previewsIn(view).flatMap(([name, { removal }]) => (removal?.obstacle ? { name, ...removal } : []));
+      if (stuck.length === 0) return undefined;
+      const [names, obstacles] = [stuck.map(({ name }) => name), new Set(stuck.map(({ obstacle }) => obstacle))];
+      return {
+        severity: "warning",
+        message: `The removal of ${listSome(names, 3)} waits: ${[...obstacles].slice(0, 3).join("; ")}. No deploy gets such a name meanwhile.`,
+        remedies: [
+          "bring a node that is down back, or run 'skep node rm NODE'",
+          "take the preview's objects out of other services",
+        ],
+        sinceMs: Math.min(...stuck.map(({ since }) => millis(since))),
+      };
+    },
+  },
+} satisfies ProblemKinds<Cluster>;
+
+export function isOfPreview(view: View, { Object: { Type, ID } }: Problem): boolean {
+  const volume = Type === "volume" ? view.table("volume").get(ID) : undefined;
+  const [service] = volume
+    ? view.table("service").by("name", nameKey(volume.service))
+    : [Type === "service" ? view.table("service").get(ID) : undefined];
+  return previewOf(view, service ? stackOf(specOf(view, service)) : volume?.stack) !== undefined;
+}

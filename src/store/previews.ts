@@ -1,0 +1,24 @@
+// Finds previews, and gives the patterns of a credential their meaning.
+
+import type { Preview } from "../gen/skep/v1/releases.js";
+import { isStackPattern, patternsFor } from "../model/index.js";
+import type { View } from "./view.js";
+
+export function previewOf(view: View, stack: string | undefined): Preview | undefined {
+  return stack === undefined ? undefined : view.table("stack").get(stack)?.preview;
+}
+
+export function previewsIn(view: View): readonly (readonly [stack: string, preview: Preview])[] {
+  return [...view.table("stack").all()].flatMap(({ id, preview }) => (preview ? [[id, preview] as const] : []));
+}
+
+/**
+ * Adds the present previews that the patterns cover. The patterns stay, because an empty list means all stacks. Never
+ * store the result: an ordinary stack may get such a name later.
+ */
+export function withPreviews<T extends { readonly stacks: readonly string[] }>(view: View, holder: T): T {
+  const { stacks } = holder;
+  if (!stacks.some(isStackPattern)) return holder;
+  const covered = previewsIn(view).flatMap(([name]) => (patternsFor(stacks, name).length > 0 ? name : []));
+  return { ...holder, stacks: [...new Set([...stacks, ...covered])] };
+}

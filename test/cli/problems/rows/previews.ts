@@ -1,0 +1,21 @@
+import { wallTime } from "../../../../src/base/index.js";
+import { Credential } from "../../../../src/gen/skep/v1/access.js";
+import { Release, StackRecord } from "../../../../src/gen/skep/v1/releases.js";
+import type { Rows } from "../rows.js";
+
+export const rows: Rows = {
+  "preview-not-removed": {
+    says: "The removal of shop-pr-1 waits: h2 does not answer.",
+    cause({ tx, nowMs }) {
+      const removal = { since: wallTime(nowMs), obstacle: "h2 does not answer" };
+      tx.put("stack", StackRecord.fromPartial({ id: "shop-pr-1", preview: { removal } }));
+    },
+  },
+  "credential-expiring": {
+    says: "The credential ci, which deploys shop, has expired.",
+    cause({ tx, nowMs }) {
+      tx.put("credential", Credential.fromPartial({ id: "c", name: "ci", expiresAt: wallTime(nowMs) }));
+      tx.put("release", Release.fromPartial({ id: "shop/1", stack: "shop", number: 1, origin: { author: "ci" } }));
+    },
+  },
+};
