@@ -11,7 +11,7 @@ const files = readdirSync(".github/workflows").map((name) => `.github/workflows/
 describe(...needs(["actionlint"], "actionlint"), () => {
   const lint = (input: string) => spawnSync(programPath("actionlint"), ["-"], { input, encoding: "utf8" });
 
-  test.each(files)("accepts %s, but not with a wrong key", (file) => {
+  test.each([...files, "examples/git/deploy.yml"])("accepts %s, but not with a wrong key", (file) => {
     const text = readFileSync(file, "utf8");
     expect(lint(text)).toMatchObject({ status: 0, stdout: "" });
     expect(lint(text.replace("runs-on", "run-on")).status).toBe(1);

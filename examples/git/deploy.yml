@@ -1,0 +1,73 @@
+# A push to main deploys, and each pull request gets a preview. docs/guides/git.md explains the setup.
+# Copy this file to .github/workflows, .forgejo/workflows or .gitea/workflows.
+# It has run under act with the events of Gitea, but on no runner of a real forge.
+name: Deploy
+on:
+  push:
+    branches: [main]
+  pull_request:
+    types: [opened, synchronize, reopened, closed]
+  # This button deploys without --auto, which ends a hold.
+  workflow_dispatch:
+permissions:
+  contents: read
+env:
+  STACK: shop
+  PREVIEW_DOMAIN: example.net
+jobs:
+  deploy:
+    # A fork gets no secrets, and so no preview.
+    if: github.event.pull_request.head.repo.full_name == github.repository || (github.event_name != 'pull_request' && github.ref == 'refs/heads/main')
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    environment:
+      name: ${{ github.event_name == 'pull_request' && 'preview' || 'production' }}
+      url: ${{ steps.preview.outputs.url }}
+    steps:
+      - name: Install Skep
+        env:
+          SKEP_URL: ${{ vars.SKEP_URL }}
+          SKEP_SHA256: ${{ vars.SKEP_SHA256 }}
+        run: |
+          cd "$RUNNER_TEMP"
+          curl --fail --silent --show-error --location --output skep.tgz "$SKEP_URL"
+          echo "$SKEP_SHA256  skep.tgz" | sha256sum --check
+          tar -xzf skep.tgz
+          echo "$PWD/package/bin" >> "$GITHUB_PATH"
+
+      - if: github.event.action != 'closed'
+        uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+
+      - name: Deploy
+        if: github.event_name != 'pull_request'
+        env:
+          SKEP_ACCESS: ${{ secrets.SKEP_ACCESS }}
+        run: |
+          flags=(--prune --rollback-on-failure)
+          if [ "$GITHUB_EVENT_NAME" = push ]; then
+            flags+=(--auto "$GITHUB_RUN_ID")
+            # A second build of the commit that runs would replace its tasks.
+            running=$(skep stack history --format '{{if .Current}}{{.Commit}}={{.Result}}{{end}}' "$STACK" 2>/dev/null | xargs || true)
+            if [ "$running" = "$(git rev-parse HEAD | cut -c 1-7)=converged" ]; then flags+=(--no-build); fi
+          fi
+          skep stack deploy "${flags[@]}" "$STACK"
+
+      - name: Deploy the preview
+        id: preview
+        if: github.event_name == 'pull_request' && github.event.action != 'closed'
+        env:
+          SKEP_ACCESS: ${{ secrets.SKEP_PREVIEW_ACCESS }}
+          PREVIEW_USERS: ${{ secrets.PREVIEW_USERS }}
+          PREVIEW: ${{ env.STACK }}-pr-${{ github.event.number }}
+        run: |
+          skep stack deploy --auto "$GITHUB_RUN_ID" --prune --expires 7d -c compose.yaml -c preview.yaml "$PREVIEW"
+          echo "url=https://$PREVIEW.$PREVIEW_DOMAIN" >> "$GITHUB_OUTPUT"
+
+      - name: Remove the preview
+        if: github.event_name == 'pull_request' && github.event.action == 'closed'
+        env:
+          SKEP_ACCESS: ${{ secrets.SKEP_PREVIEW_ACCESS }}
+          PREVIEW: ${{ env.STACK }}-pr-${{ github.event.number }}
+        run: skep stack rm --auto "$GITHUB_RUN_ID" "$PREVIEW"

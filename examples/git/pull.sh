@@ -1,0 +1,26 @@
+#!/bin/sh
+# Deploys each new commit of a branch once, for a swarm that no CI can reach. Run it from a timer:
+#
+#   pull.sh /srv/shop main shop
+#
+# The folder is a clone that nobody edits. Until the next commit, the script repeats the exit code of the last deploy.
+set -eu
+usage="usage: pull.sh FOLDER BRANCH STACK"
+folder=${1:?$usage} branch=${2:?$usage} stack=${3:?$usage}
+cd "$folder"
+state=$(git rev-parse --git-path "skep-$stack")
+exec 9>"$state.lock"
+flock --nonblock 9 || exit 0
+
+git fetch --quiet origin "$branch"
+commit=$(git rev-parse FETCH_HEAD)
+if [ -f "$state" ] && read -r tried code <"$state" && [ "$tried" = "$commit" ]; then
+  [ "$code" = 0 ] || echo "The deploy of $commit has failed. To try it again, remove $folder/$state." >&2
+  exit "$code"
+fi
+
+git checkout --quiet --detach "$commit"
+code=0
+skep stack deploy --auto "$(date +%s)" --prune --rollback-on-failure "$stack" 9>&- || code=$?
+echo "$commit $code" >"$state"
+exit "$code"
