@@ -13,6 +13,7 @@ import process from "node:process";
  *   benchmarks, `machine` for the emulated machine.
  */
 export const programs = {
+  act: { conda: "act=0.2", file: "act", only: "apps" },
   actionlint: { conda: "actionlint=1", file: "actionlint" },
   "ansible-playbook": { debian: "ansible" },
   bash: { debian: "bash" },
