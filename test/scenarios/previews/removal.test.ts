@@ -210,7 +210,8 @@ test(`after ${count} previews with passwords, the store has only the rows of pro
   await deployed("shop");
   await ok("stack rm shop");
   const rows = async () => {
-    await cluster.advance(5_000);
+    // Freed addresses rest for a while.
+    await cluster.advance(2 * minuteMs);
     const tables = tableNames.filter((table) => table !== "audit" && table !== "request");
     return tables.flatMap((table) => [...cluster.store.table(table).all()].map(({ id }) => `${table} ${id}`));
   };

@@ -86,7 +86,7 @@ export async function startSwarm(options: SimClusterOptions = { hosts: 1 }) {
     previewOf: (stack: string) => cluster.store.table("stack").get(stack)?.preview,
     problems: () => insight.problems(control(), control().view, {}, cluster.clock.now()).Problems,
     /** Moves the wall clocks of all machines. */
-    jump(ms: number): void {
+    jump: (ms: number): void => {
       for (const { clock } of cluster.hosts) clock.wallOffsetMs += ms;
     },
     gone: (stack: string, withinMs = 2 * minuteMs) =>

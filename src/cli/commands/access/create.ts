@@ -1,5 +1,5 @@
 // `skep access create`. The key is made here, and only its public half goes to the swarm.
-import { messageOf, parseDuration } from "../../../base/index.js";
+import { messageOf } from "../../../base/index.js";
 import type { CreatedCredential } from "../../../docker/index.js";
 import { grantKinds, rootGrants } from "../../../model/index.js";
 import { encodeAccessFile } from "../../access.js";

@@ -119,11 +119,11 @@ export class PreviewRemoval {
     const moving = [...store.table("volume").all()].find((row) => row.move && this.#isOwn(row.id, row.stack));
     if (moving) return [`the volume ${moving.id} is moving`];
     const nodes = [...store.table("node").all()].filter(({ id, status }) => {
-      const wasAlwaysDown =
+      const wasAlwaysAway =
         preview.unasked.includes(id) &&
-        status?.state === NodeState.DOWN &&
-        millis(status.since) < millis(preview.createdAt);
-      return !wasAlwaysDown && !this.#cleared.has(id);
+        status?.state !== NodeState.READY &&
+        millis(status?.since) < millis(preview.createdAt);
+      return !wasAlwaysAway && !this.#cleared.has(id);
     });
     const obstacles = await Promise.all(
       nodes.map(async (node) => {
