@@ -19,6 +19,7 @@ import {
   setUp,
 } from "../support/week/events.js";
 import { usePassword } from "../support/week/password.js";
+import { letPreviewExpire } from "../support/week/preview.js";
 import { Week, weekPrograms } from "../support/week/week.js";
 
 onRealHosts(...needs(weekPrograms, "a user's week"), () => {
@@ -39,5 +40,6 @@ onRealHosts(...needs(weekPrograms, "a user's week"), () => {
     await live(week, "a power cut of both hosts", () => rebootAll(week, "power cut"));
     await live(week, "the loss of the database's host", loseDatabaseHost);
     await usePassword(week);
+    await letPreviewExpire(week);
   });
 });
