@@ -2,6 +2,7 @@
 
 import { describe, expect, test, vi } from "vitest";
 import { SwarmError, sleep } from "../../../src/base/index.js";
+import { TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { type Restic, snapshotTime } from "../../../src/model/index.js";
 import { dataOf } from "../../../src/sim/cluster/data/data.js";
 import { contentOf } from "../../../src/sim/cluster/data/files.js";
@@ -87,6 +88,28 @@ describe("backup restore", () => {
       exit: 0,
       err: expect.stringMatching(/WARNING: the data is restored, but db does not run yet: .*the files are too old/),
     });
+  });
+
+  test("stops a task that is still starting without its data on another node", async () => {
+    const w = await start({ dataPolicy: "prefer", sim: "health=good@100s" }, { hasData: false });
+    await w.skep("service update -d --health-cmd true --health-start-period 10m db");
+    await w.cluster.advance(150_000);
+    expect((await w.skep("backup run data")).exit).toBe(0);
+    await w.lose(w.home);
+    const row = () => w.cluster.store.table("volume").get("data");
+    const starting = w.cluster.store.table("task").get(row()?.successor ?? "") ?? expect.unreachable();
+    expect(await w.skep("backup restore data", { stdin: "n\n" })).toMatchObject({ exit: 1 });
+    expect(row()).toMatchObject({ home: w.home.nodeId, successor: starting.id });
+
+    const { exit, err } = await w.skep("backup restore --yes data");
+    expect(exit, err).toBe(0);
+    const abandoned = [{ nodeId: w.home.nodeId }];
+    expect(row()).toMatchObject({ home: starting.nodeId, stale: [w.home.nodeId], abandoned, warning: undefined });
+    await w.cluster.advance(120_000);
+    const tasks = w.cluster.tasks("db").filter(({ nodeId }) => nodeId === starting.nodeId);
+    expect(tasks.filter(({ status }) => status?.state === TaskState.RUNNING)).toEqual([
+      expect.not.objectContaining({ id: starting.id }),
+    ]);
   });
 
   test("names a job that ran after the snapshot, and keeps its question out of STDOUT", async () => {

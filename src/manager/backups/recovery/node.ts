@@ -15,7 +15,7 @@ import {
 } from "../../../model/index.js";
 import { agentCan, type View } from "../../../store/index.js";
 import { type Group, moveGroupOf, nodeObstacle, rankedNodes } from "../../volumes/mover/index.js";
-import { overwriteHint } from "../../volumes/transfer/index.js";
+import { overwriteHint, successorOf } from "../../volumes/transfer/index.js";
 import { isDown, isEmpty } from "./loss.js";
 
 /** The most nodes whose reasons a refusal lists. */
@@ -30,7 +30,10 @@ export interface NodeQuery {
   readonly overwrites?: boolean | undefined;
 }
 
-/** The node that has the data, or has other data of the same tasks. Otherwise the node that a move would choose. */
+/**
+ * The node that has the data or other data of the same tasks, or where a task starts without the data. Otherwise the node
+ * that a move would choose.
+ */
 export function chooseNode(view: View, query: NodeQuery): Node {
   const group = groupOf(view, query.volume);
   const given = givenNode(view, group, query);
@@ -114,7 +117,9 @@ function groupOf(view: View, id: string): Group {
 function givenNode(view: View, { users }: Group, query: NodeQuery): Node | undefined {
   const tied = users.flatMap(({ slot, ids }) => (slot > 0 ? [...ids] : []));
   const [home] = [query.volume, ...tied].flatMap((id) => liveHome(view, view.table("volume").get(id)) ?? []);
-  if (home || view.table("volume").get(query.volume)) return home;
+  if (home) return home;
+  if (view.table("volume").get(query.volume))
+    return view.table("node").get(successorOf(view, query.volume)?.nodeId ?? "");
   const holders = holdersOf(query);
   if (holders.length < 2) return holders[0];
   const names = listSome(holders.map(nodeName).toSorted(), reasonsMax, holders.length);

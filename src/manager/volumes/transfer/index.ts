@@ -20,6 +20,6 @@ export { requireUnconverted } from "./folder-restore.js";
 export { TransferJobs } from "./jobs.js";
 export type { VolumeLocks } from "./locks.js";
 export type { Order, StepOrder } from "./orders.js";
-export { type RestoreOrder, type RestoreSource, requireReplaceable } from "./restore.js";
+export { type RestoreOrder, type RestoreSource, requireReplaceable, successorOf } from "./restore.js";
 export { overwriteHint } from "./restore-room.js";
 export { StagingSnapshot } from "./staging-snapshot.js";

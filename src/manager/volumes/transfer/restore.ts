@@ -2,7 +2,7 @@
 // A user whose disk cannot hold both may have the present files deleted first.
 
 import { isKind, type Log, SwarmError } from "../../../base/index.js";
-import { NodeState } from "../../../gen/skep/v1/objects.js";
+import { NodeState, type Task } from "../../../gen/skep/v1/objects.js";
 import { type TransferOrder, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.js";
 import { HomeCopyState, Volume } from "../../../gen/skep/v1/volume.js";
 import {
@@ -171,12 +171,23 @@ export class Restore {
     return { nodeId, order: { ...this.#common, keptFree }, requireIdMapping };
   }
 
-  #whileStopped(work: () => Promise<Restored>, { signal, progress }: ProgressReporter): Promise<Restored> {
-    const { store, moves } = this.#modules;
+  async #whileStopped(work: () => Promise<Restored>, { signal, progress }: ProgressReporter): Promise<Restored> {
+    const { store, writer, moves } = this.#modules;
+    if (successorOf(store, this.#order.volume)) await writer.update((tx) => this.#followSuccessor(tx));
     if (requireReplaceable(store, this.#order)?.home !== this.#order.nodeId) return work();
     // Clients show `stopping` as a short stop.
     progress(this.#order.beforeErase ? "preparing" : "stopping");
     return moves.quiesce(this.#order.volume, work, signal);
+  }
+
+  /**
+   * Makes the node the home now, if a task starts there without its data. Only tasks on a home can be stopped for a
+   * restore, and this task may need the data to finish its start.
+   */
+  #followSuccessor(tx: Transaction): void {
+    const row = requireReplaceable(tx, this.#order);
+    if (row === undefined || row.home === this.#order.nodeId || !successorOf(tx, row.id)) return;
+    tx.put("volume", { ...this.#withHome(tx, row), copy: undefined, successor: "" });
   }
 
   /** Installs the copy. Once the node has the order, a client that leaves changes nothing: the home must follow the data. */
@@ -201,12 +212,16 @@ export class Restore {
     const { volume: id, nodeId: home } = this.#order;
     const row = tx.table("volume").get(id) ?? Volume.fromPartial({ id });
     if (row.home !== home) requireReplaceable(tx, this.#order);
-    const stale = [...new Set([...row.stale, ...row.unasked, row.home])].filter((each) => each !== "" && each !== home);
-    const hostname = this.#modules.jobs.nameOf(home);
-    const abandoned = row.home === home ? row.abandoned : abandonedWith(row, tx.table("node").get(row.home));
     const copy = { state: HomeCopyState.PRESENT, mark: "" };
-    tx.put("volume", { ...row, ...verifiedFields, home, hostname, stale, abandoned, copy });
+    tx.put("volume", { ...this.#withHome(tx, row), ...verifiedFields, copy });
     raiseGeneration(tx, id, home, this.#order.source.snapshot);
+  }
+
+  #withHome(view: View, row: Volume): Volume {
+    const home = this.#order.nodeId;
+    const stale = [...new Set([...row.stale, ...row.unasked, row.home])].filter((each) => each !== "" && each !== home);
+    const abandoned = row.home === home ? row.abandoned : abandonedWith(row, view.table("node").get(row.home));
+    return { ...row, home, hostname: this.#modules.jobs.nameOf(home), stale, abandoned };
   }
 }
 
@@ -219,8 +234,8 @@ export function requireReplaceable(view: View, { volume, nodeId, isHomeOff }: Re
   if (row?.move) throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
   requireNoInnerWriter(view, volume, nodeId);
   // Under `prefer`, a task may be about to start on another copy. It would go on there, and the restore would be lost.
-  const successor = view.table("task").get(row?.successor ?? "");
-  if (successor && isOnNode(successor) && isWanted(successor) && successor.nodeId !== nodeId) {
+  const successor = successorOf(view, volume);
+  if (successor && successor.nodeId !== nodeId) {
     const text = `a task of volume ${volume} is starting on ${nodeNameById(view, successor.nodeId)}, which becomes its home`;
     throw new SwarmError("FailedPrecondition", `${text}: restore it there, or scale its service to 0 first`);
   }
@@ -236,6 +251,12 @@ export function requireReplaceable(view: View, { volume, nodeId, isHomeOff }: Re
   }
   const text = `volume ${volume} is on ${nodeNameById(view, home.id)}: restore it there, or move it first`;
   throw new SwarmError("FailedPrecondition", text);
+}
+
+/** The task that starts on another node than the home, and takes the home along once it runs. */
+export function successorOf(view: View, volume: string): Task | undefined {
+  const task = view.table("task").get(view.table("volume").get(volume)?.successor ?? "");
+  return task && isOnNode(task) && isWanted(task) ? task : undefined;
 }
 
 const verifiedFields = { isUnverified: false, unasked: [], warning: undefined, successor: "" } as const;
