@@ -85,6 +85,7 @@ onRealHosts(...needs([...storyPrograms, "htpasswd", "prometheus"], "Prometheus")
       ...prometheus,
       stack: "plain-metrics",
       hasUnnamedVolume: true,
+      warning: "mount it with :ro",
       prepare: (app) => app.project.add(plainProject),
       install: (app) => app.until("Prometheus is ready", () => app.request("/-/ready")),
       /** A writable folder cannot leave its node. */

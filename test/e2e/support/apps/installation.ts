@@ -18,6 +18,8 @@ export const domain = "app.example.com";
 export const password = "the-password-of-ann";
 const withinMs = 400_000;
 
+type Noise = Readonly<Record<"warnings" | "problems", readonly string[]>>;
+
 export class Installation {
   readonly hosts: Hosts;
   readonly stack: string;
@@ -26,7 +28,7 @@ export class Installation {
   /** The visitor's cookies, keys and clones. */
   readonly home: string;
   /** The warnings and problems of correct deploys. */
-  readonly noise: unknown[] = [];
+  readonly noise = new Set<string>();
   #checkouts = 0;
   /** Each command with its output. It outlasts the hosts. */
   readonly #transcript: string;
@@ -49,6 +51,8 @@ export class Installation {
     try {
       for (const { name, stopSignal } of images)
         if (stopSignal) await derive(hosts, name, name, { flags: [`--stop-signal=${stopSignal}`] });
+      // A node keeps a writable folder at the path of the first checkout.
+      for (const host of hosts.all) await host.exec(["mount", "-t", "tmpfs", "tmpfs", "/srv"]);
       const pebble = await Pebble.start(hosts);
       await pebble.point(domain, [hosts.host(1)]);
       await startSwarm(hosts);
@@ -101,13 +105,12 @@ export class Installation {
       result = await this.attempt();
       return result;
     };
-    await quietDeploy(problemsOn(this.manager), deploy).catch((error: { readonly actual?: unknown }) => {
-      if (result?.code !== 0) throw error;
-      this.noise.push(error.actual ?? error);
-      appendFileSync(this.#transcript, `Noise: ${JSON.stringify(this.noise.at(-1))}\n\n`);
+    await quietDeploy(problemsOn(this.manager), deploy).catch((error: { readonly actual?: Noise }) => {
+      if (result?.code !== 0 || error.actual === undefined) throw error;
+      for (const line of [...error.actual.warnings, ...error.actual.problems]) this.noise.add(line);
     });
     // The leader's warnings about a spec have no prefix.
-    if (result?.stderr) this.noise.push(result.stderr);
+    for (const line of result?.stderr.match(/^(?!Files ).+/gm) ?? []) this.noise.add(line);
   }
 
   /** `last`: arguments with spaces. */

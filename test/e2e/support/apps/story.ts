@@ -15,6 +15,8 @@ export interface Story {
   readonly services: readonly string[];
   /** Whether the file leaves the volume of the site's image without a name. */
   readonly hasUnnamedVolume?: boolean;
+  /** A part of the one warning that the file deserves. */
+  readonly warning?: string;
   /** Writes the project's folder. */
   prepare(app: Installation): Promise<void>;
   /** Does what a new user does after the first deploy, and logs in. */
@@ -130,8 +132,8 @@ export function tell(story: Story): void {
     await noProblem();
   });
 
-  test("no correct deploy has printed a warning, or listed a problem at any moment", () => {
-    expect(app.noise).toEqual([]);
+  test("no correct deploy has printed a needless warning, or listed a problem at any moment", () => {
+    expect([...app.noise]).toEqual(story.warning ? [expect.stringContaining(story.warning)] : []);
   });
 }
 
