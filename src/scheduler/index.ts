@@ -28,5 +28,5 @@ export { reserveOnNode } from "./decide/place.js";
 export * from "./dry-run.js";
 export { rejoinedNodes } from "./homes/rejoin.js";
 export type { DataWait } from "./homes/waits.js";
-export { folderWaitIn } from "./homes/waits.js";
+export { answerWaitIn } from "./homes/waits.js";
 export { Scheduler } from "./scheduler.js";

@@ -121,8 +121,13 @@ export function filledFolderText(path: string, holder: string): string {
   return `folder ${path} had content on ${holder}, and no suitable node has it`;
 }
 
-/** Only the scheduler has the nodes' answers about folders, so others read this wait from the task's reason. */
-export function folderWaitIn(reason: string): DataWait | undefined {
+/** Only the scheduler has the nodes' answers, so others read these waits from the task's reason. */
+export function answerWaitIn(reason: string): DataWait | undefined {
+  // The scheduler waits only some seconds for an answer.
+  const lookUp = /^waiting for its data \((?:.+ being asked for \w+ (.+)\)$|\w+ (.+) may be on a node that has not)/;
+  const [, asked, unanswered] = lookUp.exec(reason) ?? [];
+  const volume = asked ?? unanswered;
+  if (volume !== undefined) return { cause: "asking", volume, reason };
   const path = /^waiting for its data \(folder (.+) (had content on|is on a network file system)/.exec(reason)?.[1];
   return path === undefined ? undefined : { cause: "folder", volume: path, reason };
 }
