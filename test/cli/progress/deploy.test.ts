@@ -1,6 +1,7 @@
 // What a deploy prints, and which problems exist meanwhile. The files in recorded/ have whole outputs.
 
 import { describe, expect, test } from "vitest";
+import { trackerOf } from "../../../src/manager/insight/problems/tracker.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { type CommandOptions, commandLineOf } from "../support/cluster.js";
 import { problemsOf, withProblems } from "../support/problems.js";
@@ -126,6 +127,16 @@ test("a site is pending while its first task starts, and has failed when that ta
 
 describe("one cause makes one problem", () => {
   const policy = (keys: string) => `deploy: {update_config: {${keys}}}`;
+
+  test("an alert on failing tasks still fires for a paused update", async () => {
+    const { cluster, deploy } = await start();
+    await deploy(["web: {image: a, init: true}"]);
+    await deploy([`web: {image: a, ${crash}}`]);
+    const { control } = cluster.leading ?? expect.unreachable();
+    expect(trackerOf(control).kinds(cluster.clock.now())).toEqual(
+      expect.arrayContaining(["update-paused", "tasks-failing"]),
+    );
+  });
 
   test.each([
     ["a first release that crashes", undefined, crash, "tasks-failing"],

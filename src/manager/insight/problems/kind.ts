@@ -38,6 +38,8 @@ export interface Finding {
   readonly sinceMs?: number | undefined;
   /** Tells apart several problems of one kind and object. It is part of the id, so it has no figure that changes. */
   readonly key?: string;
+  /** The kind of a problem with the same cause, which is not listed. The metric still counts it, for alerts. */
+  readonly includes?: string;
 }
 
 /**

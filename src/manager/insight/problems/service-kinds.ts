@@ -191,7 +191,8 @@ export const serviceKinds = {
     },
   },
   "update-paused": {
-    about: "A failure has paused an update or a rollback. Its failing tasks are part of this problem.",
+    about:
+      "A failure has paused an update or a rollback. Its failing tasks are part of this problem, and the metric also counts them as `tasks-failing`.",
     find(facts, { view }) {
       const { name, updateStatus: update } = facts.service;
       if (update === undefined || !isPausedByFailure(facts)) return undefined;
@@ -201,6 +202,7 @@ export const serviceKinds = {
       return {
         severity: "failure",
         message: `The ${isRollback ? "rollback" : "update"} of ${name} is paused: ${update.message}.${cause}`,
+        ...(failure && { includes: "tasks-failing" }),
         remedies: [
           `'skep service update ${name}' with a correction`,
           ...(isRollback || !canRollBack(view, facts.service) ? [] : [`'skep service rollback ${name}'`]),

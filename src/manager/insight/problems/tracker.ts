@@ -79,9 +79,9 @@ class ProblemTracker {
     return current.plainList;
   }
 
-  /** The kind of each problem. */
+  /** The kind of each problem, and of those that it includes. */
   kinds(nowMs: number): readonly string[] {
-    return this.#current(nowMs).found.map(({ kind }) => kind);
+    return this.#current(nowMs).found.flatMap(({ kind, includes }) => (includes ? [kind, includes] : kind));
   }
 
   /** Notes the starts and ends. A small healthy swarm at rest costs nothing, because its readers scan by themselves. */
