@@ -4,6 +4,7 @@ import { type Grant, grantKinds, isGranted, rootGrants, validateGrants } from ".
 import { SeededRandom } from "../../../src/sim/random.js";
 
 const contained = [
+  "previews=20",
   "site=shop.example.com",
   "certificate=tls_wildcard",
   "bind=/srv/shop",
