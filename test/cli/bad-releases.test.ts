@@ -1,6 +1,6 @@
 // What a deploy of a bad release prints, when it ends, and what ends the backoff. The clusters run in memory.
 import { describe, expect, test } from "vitest";
-import { SimCluster } from "../../src/sim/cluster/index.js";
+import { SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
 import { commandLineOf } from "./support/cluster.js";
 
 /** A command line is split at spaces, so the script has tabs. */
@@ -9,8 +9,8 @@ const crashInFile = "command: [sh, -c, 'echo no-module; exit 3']";
 const create = "service create --no-resolve-image --name web";
 const minuteMs = 60_000;
 
-async function start() {
-  const cluster = await SimCluster.start({ hosts: 2 });
+async function start(options: SimClusterOptions = {}) {
+  const cluster = await SimCluster.start({ hosts: 2, ...options });
   const run = commandLineOf(cluster);
   const skep: (...args: Parameters<typeof run>) => Promise<Awaited<ReturnType<typeof run>> & { ms: number }> = async (
     ...args
@@ -226,7 +226,8 @@ describe("after an automatic rollback", () => {
   );
 
   test("a deploy of the earlier file ends the problem, and is no change of that service", async () => {
-    const { skep, deploy } = await start();
+    // A manager without a worker becomes a problem after a minute.
+    const { skep, deploy } = await start({ areManagersHosts: true });
     const web = (keys: string) => [
       `web: { image: a, deploy: { update_config: { failure_action: rollback } }, ${keys} }`,
     ];
