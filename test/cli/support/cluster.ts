@@ -8,6 +8,10 @@ import type { SimCluster } from "../../../src/sim/cluster/index.js";
 import { FakeNode } from "../../api/fixture.js";
 import type { Screen } from "./screen.js";
 import { answer, fakeWorld } from "./world.js";
+// A command imports these files. That must take little real time, because the virtual clock runs on.
+import "../../../src/cli/images/index.js";
+import "../../../src/cli/project-files/index.js";
+import "../../../src/cli/top/run.js";
 
 export interface CommandOptions {
   /** The names are relative to the working folder. */

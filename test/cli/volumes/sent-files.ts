@@ -11,9 +11,6 @@ import type { ManagerFiles } from "../../../src/manager/index.js";
 import { holdsOneFile, isWithin } from "../../../src/model/index.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
 import type { WorkerHost } from "../../../src/worker/index.js";
-// A deploy imports these files. That must take little real time, because the virtual clock runs on.
-import "../../../src/cli/images/index.js";
-import "../../../src/cli/project-files/index.js";
 
 const unused = () => {
   throw new Error("not in this test");
