@@ -84,6 +84,8 @@ export interface StackLockResponse {
   readonly Token?: string;
   /** Why the command has nothing to do. There is no lock then. */
   readonly Skipped?: string;
+  /** Why an automatic run must fail. There is no lock then, and the stack shows its hold from now on. */
+  readonly Held?: string;
   /** Repeats the request. A leader before 0.6 ignores that field. */
   readonly Auto?: number;
   /** The stack is a preview. */

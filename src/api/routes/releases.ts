@@ -86,10 +86,11 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
   const origin = decodeOrigin(body, userOf(request.caller));
   const isRemoval = body.flag("Removal");
   const asked = { origin, isRemoval, preview: isRemoval ? undefined : await previewRequest(call, body) };
-  const { token, skipped, needsRelease } = await control.releases.lock(request.id, nameOf(call), asked);
+  const { token, skipped, held, needsRelease } = await control.releases.lock(request.id, nameOf(call), asked);
   const answer: StackLockResponse = {
     ...(token && { Token: token }),
     ...(skipped && { Skipped: skipped }),
+    ...(held && { Held: held }),
     ...(origin.auto !== undefined && { Auto: origin.auto }),
     ...(previewOf(control.view, call.id) && { Preview: true }),
     ...(needsRelease && { NeedsRelease: true }),

@@ -52,8 +52,9 @@ export class StackLock {
     const request = () => context.client.post<StackLockResponse>(stackPath(stack, "lock"), { body });
     const answer = await whenUnlocked(stack, request, waitMs, context.world).catch((error: unknown) =>
       // @compat 0.4
-      hasCode(error, "unknown-route") ? undefined : Promise.reject(plainIfHeld(error)),
+      hasCode(error, "unknown-route") ? undefined : Promise.reject(error),
     );
+    if (answer?.Held) throw new CliError(answer.Held);
     if (answer?.Skipped) throw new Skipped(answer.Skipped);
     const lock = answer?.Token === undefined ? undefined : new StackLock(stack, answer, context);
     // @compat 0.5

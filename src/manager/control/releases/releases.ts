@@ -34,6 +34,8 @@ interface LockResult {
   readonly token?: string;
   /** Why the command has nothing to do. */
   readonly skipped?: string;
+  /** Why the command must fail. */
+  readonly held?: string;
   readonly needsRelease?: boolean;
 }
 
@@ -60,9 +62,7 @@ export class Releases {
     });
     if (!answer.startsWith("{"))
       return { token: answer, needsRelease: !isRemoval && needsRelease(new Stack(store, name), origin) };
-    const denial = JSON.parse(answer) as Denial;
-    if ("held" in denial) throw heldError(denial.held);
-    return denial;
+    return JSON.parse(answer) as Denial;
   }
 
   renew(stack: string, token: string): Promise<void> {
