@@ -9,7 +9,7 @@ import process from "node:process";
 const [mode, port, amount] = process.argv.slice(2).map((word, at) => (at === 0 ? word : Number(word)));
 const block = Buffer.alloc(256 * 1024, 1);
 
-if (mode === "serve") createServer({ allowHalfOpen: true, noDelay: true }, serve).listen(port);
+if (mode === "serve") createServer({ allowHalfOpen: true, noDelay: true }, (socket) => void serve(socket)).listen(port);
 else {
   const startMs = performance.now();
   const socket = connect({ host: "127.0.0.1", port, noDelay: true, allowHalfOpen: true });
