@@ -22,13 +22,21 @@ export function problemsOn({ daemon }: Host): ReadProblems {
 
 /**
  * Runs a deploy, and requires exit code 0, no warning, no hint and no new problem. A problem from before the deploy may
- * last until the deploy mends it.
+ * last until the deploy mends it. A caller that has earned a warning names it in `due`, and then it is required.
  */
-export async function quietDeploy<T extends Printed>(read: ReadProblems, deploy: () => Promise<T>): Promise<T> {
+export async function quietDeploy<T extends Printed>(
+  read: ReadProblems,
+  deploy: () => Promise<T>,
+  due: readonly string[] = [],
+): Promise<T> {
   const { value: result, problems } = await problemsDuring(read, deploy);
   const output = result.stdout + result.stderr;
   const warnings = output.match(/^(WARNING|Hint|Possible fix)\b.*/gm) ?? [];
-  expect({ code: result.code, warnings, problems }, output).toEqual({ code: 0, warnings: [], problems: [] });
+  expect({ code: result.code, warnings, problems }, output).toEqual({
+    code: 0,
+    warnings: due.map((text) => expect.stringContaining(text)),
+    problems: [],
+  });
   return result;
 }
 

@@ -45,11 +45,12 @@ async function deployGoodRelease(week: Week): Promise<void> {
   const deploy = () => week.deploy();
   const { code, stdout, stderr } = await (week.hasOldManager
     ? deploy()
-    : quietDeploy(() => week.listProblems(), deploy));
+    : quietDeploy(() => week.listProblems(), deploy, week.dueWarnings));
   expect(code, stdout + stderr).toBe(0);
   expect(stdout).toContain(`https://${site}`);
   week.release = week.migrations.length;
   week.problems = [];
+  week.dueWarnings = [];
   for (const { host } of week.hosts)
     expect(await week.outside.request(host, `https://${site}/release`)).toBe(String(week.release));
 }
@@ -78,6 +79,7 @@ export async function rebootDuringPausedUpdate(week: Week): Promise<void> {
   const { code, stdout, stderr } = await week.first.attempt("skep service update --args false shop_search");
   expect([code, stdout + stderr]).toEqual([1, expect.stringContaining("paused")]);
   week.problems = ["update-paused shop_search", ...week.problems];
+  week.dueWarnings = ["shop_search was changed by hand, and this deploy replaces that: command"];
   await rebootAll(week, "orderly");
 }
 

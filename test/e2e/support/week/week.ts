@@ -43,6 +43,8 @@ export class Week {
   readonly orders: number[] = [];
   /** The problems that Skep must list, each as its kind and its object's name. */
   problems: readonly string[] = [];
+  /** The warnings that the next good deploy must print. */
+  dueWarnings: readonly string[] = [];
   /** Whether the manager runs an earlier release, whose correct deploys may warn. */
   hasOldManager = false;
 
