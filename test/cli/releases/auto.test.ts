@@ -48,11 +48,11 @@ describe("the newest run wins", () => {
     expect(image("web")).toBe("c");
   });
 
-  test("a CI that counts anew fails after a day, until somebody deploys without --auto", async () => {
+  test("a CI that resets its numbers fails after a day, until somebody deploys without --auto", async () => {
     const { cluster, release, deploy, image } = await startShop(oneHost);
     await release(web("a"), "--auto=815");
     cluster.host("m1").clock.wallOffsetMs += dayMs;
-    expect(await deploy(web("b"), "--auto=1")).toMatchObject({ exit: 1, err: expect.stringContaining("counts anew") });
+    expect(await deploy(web("b"), "--auto=1")).toMatchObject({ exit: 1, err: expect.stringContaining("has reset") });
     await release(web("a"));
     await release(web("b"), "--auto=2");
     expect(image("web")).toBe("b");

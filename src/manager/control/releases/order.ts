@@ -16,7 +16,7 @@ interface Run extends Pick<ReleaseOrigin, "auto" | "commit"> {
 
 /**
  * Says why a run must do nothing. Undefined: it may go on.
- * @throws if the newer run is old, because the CI may count anew, and then no deploy would ever run
+ * @throws if the newer run is old, because the CI may have reset its numbers, and then no deploy would ever run
  */
 export function supersededText(view: View, stack: string, run: Run, nowMs: number): string | undefined {
   const number = run.auto;
@@ -30,7 +30,7 @@ export function supersededText(view: View, stack: string, run: Run, nowMs: numbe
   if (!existingStacks(view).has(stack)) return undefined;
   throw new SwarmError(
     "FailedPrecondition",
-    `${text}, and more than a day old. If the CI now counts anew, deploy once without --auto`,
+    `${text}, and more than a day old. If the CI has reset its numbers, deploy once without --auto`,
   );
 }
 
