@@ -43,12 +43,16 @@ async function archiveOf({ cluster, data }: World) {
   return data.archives.at(-1) ?? expect.unreachable();
 }
 
-/** Prunes the home while the service has no task. */
-async function pruneAtZero({ cluster, user, home }: World): Promise<void> {
+function pruneHome(cluster: SimCluster, home: World["home"]): Promise<void> {
   const model = new Model();
   model.set("db", toDesiredService(db));
+  return prune(cluster, home, model);
+}
+
+/** Prunes the home while the service has no task. */
+async function pruneAtZero({ cluster, user, home }: World): Promise<void> {
   await after(cluster, user.scale("db", 0));
-  await after(cluster, prune(cluster, home, model));
+  await after(cluster, pruneHome(cluster, home));
   await after(cluster, user.scale("db", 1));
 }
 
@@ -86,6 +90,19 @@ describe("no task starts on fewer writes than were confirmed", () => {
     const world = await start();
     await pruneAtZero(world);
     expect(world.cluster.running("db")).toEqual([]);
+  });
+
+  test.each([
+    ["starts empty after a removal through Skep", TaskState.RUNNING, removeThroughSkep],
+    ["is rejected after a prune", TaskState.REJECTED, pruneHome],
+  ])("a task that already has its node %s", async (_, state, remove) => {
+    const { cluster, user, home } = await start();
+    await after(cluster, user.scale("db", 0));
+    await cluster.do(user.scale("db", 1));
+    await cluster.eventually("db has a node", () => !!cluster.tasks("db")[0]?.nodeId);
+    const { id } = cluster.tasks("db")[0] ?? expect.unreachable();
+    await after(cluster, remove(cluster, home));
+    expect(cluster.store.table("task").get(id)?.status?.state).toBe(state);
   });
 
   test.each<[string, (world: World) => Promise<unknown>]>([

@@ -39,7 +39,8 @@ async function volumeFault(
   { engine, marks }: RequiredDataModules,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  if (marks === undefined) return undefined;
+  // A user may have removed the volume through Skep since the leader last asked.
+  if (marks === undefined || (mark !== "" && (await marks.isRemoved(mark)))) return undefined;
   const [volume] = await engine.describeVolumes(signal, name);
   if (volume === undefined) return gone;
   const found = mark === "" ? undefined : await marks.read(volume);
