@@ -73,7 +73,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     ...section("frontend sites", [
       ...bindLines(facts, facts.httpPort, ""),
       ...(hasTls
-        ? bindLines(facts, facts.httpsPort, " ssl crt-list certificates.list strict-sni alpn h2,http/1.1")
+        ? bindLines(facts, facts.httpsPort, ` ssl crt-list certificates.list strict-sni ${protocolsOf(facts)}`)
         : []),
       `maxconn ${facts.connectionsMax}`,
       "tcp-request connection expect-proxy layer4 if { src -f balancers.list }",
@@ -109,8 +109,8 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     [configFile]: config,
     // A certificate serves only the names that the leader gave it, whatever else it covers.
     "certificates.list": [
-      ...sites.flatMap(({ name, certificateId: id }) => (pemFiles.has(id) ? `${pemFiles.get(id)} ${name}` : [])),
-      ...waiting.map(({ name }) => `${placeholderFile} ${name}`),
+      ...sites.flatMap((site) => certificateLine(pemFiles.get(site.certificateId), site, facts)),
+      ...waiting.flatMap((site) => certificateLine(placeholderFile, site, facts)),
     ],
     "challenges.list": sites.flatMap(({ name, passesChallenges }) => (passesChallenges ? [] : name)),
     "sites.map": sites.map(({ name, certificateId: id }) => `${name} ${name},${pemFiles.get(id) ?? "none"}`),
@@ -132,6 +132,18 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     ...pems.map(({ pem }, at) => [`${at}.pem`, pem] as const),
     ...(waiting.length > 0 ? [[placeholderFile, facts.placeholder] as const] : []),
   ]);
+}
+
+/** A HAProxy that would hide a cut answer over HTTP/2 offers that protocol only to the sites that need it. */
+function protocolsOf(facts: ProxyFacts, routes: readonly ProxyRoute[] = []): string {
+  const showsCuts = facts.version >= 300 || needsFilters(facts);
+  return showsCuts || routes.some(({ isH2c }) => isH2c) ? "alpn h2,http/1.1" : "alpn http/1.1";
+}
+
+function certificateLine(file: string | undefined, { name, routes }: ProxySite, facts: ProxyFacts): readonly string[] {
+  if (file === undefined) return [];
+  const protocols = protocolsOf(facts, routes);
+  return [protocols === protocolsOf(facts) ? `${file} ${name}` : `${file} [${protocols}] ${name}`];
 }
 
 function awaitsCertificate({ certificateId, passesChallenges, routes, redirectTo }: ProxySite): boolean {

@@ -1,12 +1,17 @@
 // The real HAProxy lets an HTTP/2 client notice that a task has died amid an answer without a length.
 
 import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type OutgoingHttpHeaders } from "node:http2";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
+import { connect as connectTls } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { findProgram, programFolders } from "../../../../src/worker/sites/host/program.js";
 import { needs } from "../../../support/programs.js";
 import { route, site } from "../support.js";
-import { startProxy, startTask } from "./support.js";
+import { never, startProxy, startTask } from "./support.js";
 
 /** The task sends `/KIND/BYTES`. It ends an unsized answer only when the client has its headers. */
 async function start() {
@@ -51,4 +56,27 @@ describe(...needs(["haproxy", "openssl"], "an answer without a length"), () => {
       await expect.poll(pids, { timeout: 20_000 }).toHaveLength(1);
     },
   );
+
+  test("reaches no HTTP/2 client through a HAProxy 2.x without Lua, unless the site has an h2c route", async () => {
+    const { path } = await findProgram(programFolders(), never);
+    const folder = mkdtempSync(join(tmpdir(), "skep-haproxy-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const script = `#!/bin/sh\n[ "$1" = -vv ] && echo "HAProxy version 2.6.0 -LUA" || exec ${path} "$@"\n`;
+    writeFileSync(join(folder, "haproxy"), script, { mode: 0o755 });
+    const { serve, authority, httpsPort } = await startProxy({ programFolders: [folder] });
+    const [{ port }, withCertificate] = [await startTask(""), { certificateId: "a" }];
+    const sites = [
+      site("a.test", [route(port)], withCertificate),
+      site("rpc.test", [route(port, { isH2c: true })], withCertificate),
+    ];
+    await serve(sites, { certificates: [{ id: "a", pem: authority().bundle(["a.test", "rpc.test"]) }] });
+    const protocolOf = async (servername: string) => {
+      const options = { servername, ca: authority().root.certificate, ALPNProtocols: ["h2", "http/1.1"] };
+      const socket = connectTls(httpsPort, "127.0.0.1", options);
+      onTestFinished(() => void socket.destroy());
+      await once(socket, "secureConnect");
+      return socket.alpnProtocol;
+    };
+    expect([await protocolOf("a.test"), await protocolOf("rpc.test")]).toEqual(["http/1.1", "h2"]);
+  });
 });
