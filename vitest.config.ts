@@ -75,9 +75,8 @@ export default defineConfig({
     // Caches transformed files for the next project and the next run.
     experimental: { fsModuleCache: true, fsModuleCachePath: ".cache/vitest" },
     // `.ci/run` adds the reports up.
-    reporters: process.env["CI"]
-      ? ["default", ["json", { outputFile: `.cache/tests/${Date.now()}.json` }]]
-      : ["default"],
+    reporters: process.env["CI"] ? ["default", "json"] : ["default"],
+    outputFile: `.cache/tests/${Date.now()}.json`,
     globalSetup: ["test/support/notice.ts"],
     projects: [
       {
