@@ -88,6 +88,8 @@ onRealHosts(
     afterAll(() => hosts?.end());
 
     test("the guide's example prints what it shows, and another stack connects", async () => {
+      const { url, envFile } = await (await StorageServer.start(hosts)).startRest();
+      await database.type(`skep backup init ${url} --env-file ${envFile} --recovery-key-file recovery.key`);
       const mask = (line: string) => line.replace(/\bh\d\b/g, "NODE");
       for (const { command, shown } of exampleOf("postgres").steps) {
         const run = async () => ({ code: 0, stdout: await database.type(command), stderr: "" });
@@ -95,8 +97,6 @@ onRealHosts(
         expect(missingLines(shown, output, mask), output).toEqual([]);
       }
       await database.startWriters(blockOf("Connect", "yaml"));
-      const { url, envFile } = await (await StorageServer.start(hosts)).startRest();
-      await database.type(`skep backup init ${url} --env-file ${envFile} --recovery-key-file recovery.key`);
       expect((await database.type("skep backup run -q")).match(/^\S+(?=: saved)/gm)).toEqual([
         "postgres_pg-1",
         "@state",
