@@ -29,7 +29,7 @@ onRealHosts("a bad release", () => {
     const deploy = () =>
       skep(["stack", "deploy", "--resolve-image=never", "-c", "-", "shop"], `services: {app: ${app}}`);
     const first = await deploy();
-    expect(first.stderr).toMatch(/\| Error: Cannot find module '\.\/settings\.js'[^]*because tasks keep failing/);
+    expect(first.stderr).toMatch(/because tasks keep failing[^]*\| Error: Cannot find module '\.\/settings\.js'/);
     expect(first.stderr).toContain("Move them to deploy.labels");
     expect(first.code).toBe(1);
     writeFileSync(join(folder, "settings.js"), "");
