@@ -159,7 +159,7 @@ describe.skipIf(!hasRelease(fourthRelease))(...title, () => {
   });
 
   test.each(["home", "leader"] as const)("restic is killed on the %s, and the run is repeated", async (victim) => {
-    const { running, containerId, leader } = await runUntil(victim === "home" ? "uploading" : "copying");
+    const { running, containerId, leader } = await runUntil("copying");
     // The leader saves the state after the volume.
     const host = victim === "home" ? home : leader;
     const kills = (): number => leader.daemon.log(10_000).split("restic was killed").length;
