@@ -96,6 +96,13 @@ describe.each([[[22]], [[]]])("a task that is idle, with the open ports %j", (po
   });
 });
 
+test("a task with the right port on loopback is told to change its address, not its port", async () => {
+  const git = await upgrading(withData, idles);
+  git.host.sockets = { tcp: "   0: 0100007F:0BB8 00000000:0000 0A \n", udp: "" };
+  await git.reaches("ROLLBACK_STARTED", minute);
+  expect(git.message()).toMatch(/task git\.1 listens only on 127\.0\.0\.1:3000\/tcp: make it listen on 0\.0\.0\.0$/);
+});
+
 test("a task that waits for an answer of its database works, until the answer has come", async () => {
   const git = await upgrading(withData, idles);
   const connection = (times: string) =>

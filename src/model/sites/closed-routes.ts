@@ -22,6 +22,8 @@ const workingWaitMs = 300_000;
 /** @limit Sites: wait for a task without a node, while no other task serves the site */
 export const siteDownWaitMs = 15_000;
 
+type Sockets = Pick<ClosedPorts, "ports" | "listening">;
+
 export interface ClosedRouteWait {
   /** Counted from the task's start. */
   readonly waitMs: number;
@@ -77,6 +79,16 @@ export function tlsOnlyText(ports: readonly string[]): string {
   return `speaks only TLS on ${ports.join(", ")}: the proxy handles HTTPS, so give skep.http a port with plain HTTP`;
 }
 
-function isOnLoopback({ ports, listening }: ClosedPorts): boolean {
-  return listening.some((socket) => ports.some((port) => socket.endsWith(`:${port}`)));
+/** Says what is wrong with a program that has the right port on the wrong address. The text follows its name. */
+export function loopbackText(closed: Sockets): string | undefined {
+  const sockets = loopbackSocketsOf(closed);
+  return sockets.length > 0 ? `listens only on ${sockets.join(", ")}: make it listen on 0.0.0.0` : undefined;
+}
+
+function isOnLoopback(closed: Sockets): boolean {
+  return loopbackSocketsOf(closed).length > 0;
+}
+
+function loopbackSocketsOf({ ports, listening }: Sockets): readonly string[] {
+  return listening.filter((socket) => ports.some((port) => socket.endsWith(`:${port}`)));
 }

@@ -2,7 +2,7 @@
 
 import { groupBy, listSome } from "../../../base/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { isActive, stateOf } from "../../../model/index.js";
+import { isActive, loopbackText, stateOf } from "../../../model/index.js";
 import { taskSpecOf, type View } from "../../../store/index.js";
 import { bySlot, slotName } from "../names.js";
 
@@ -43,8 +43,8 @@ function closedPortsOf(task: Task | undefined) {
 }
 
 export function closedPortRemedy(ports: readonly string[], listening: readonly string[]): string {
-  const loopback = listening.filter((socket) => ports.some((port) => socket.endsWith(`:${port}`)));
-  if (loopback.length > 0) return `The program listens only on ${loopback.join(", ")}: make it listen on 0.0.0.0.`;
+  const loopback = loopbackText({ ports, listening });
+  if (loopback !== undefined) return `The program ${loopback}.`;
   if (listening.length > 0) return `The program listens on ${listening.join(", ")}: check the target port.`;
   return "The program listens on no port yet. If it starts slowly, give it a healthcheck.";
 }

@@ -14,6 +14,7 @@ import {
   isStartingWithData,
   isUnhealthy,
   isWanted,
+  loopbackText,
   replacingReason,
   rollsBackOnFailure,
   siteDownWaitMs,
@@ -111,6 +112,8 @@ function siteFaultText(context: ServiceContext, task: Task, seconds: number, rea
   const closed = task.status?.container?.closedPorts;
   if (closed === undefined) return `made no progress for ${seconds}s: ${reason}`;
   if (closed.isTlsOnly) return tlsOnlyText(closed.ports);
+  const loopback = loopbackText(closed);
+  if (loopback !== undefined) return loopback;
   const instead = closed.listening.length > 0 ? `, only on ${closed.listening.join(", ")}` : "";
   const idleSeconds = closedRouteWaitOf(task, context.spec, context.isDown())?.idleSeconds;
   const isMeasured = closed.idleSeconds !== undefined || closed.isStalled;
