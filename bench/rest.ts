@@ -36,8 +36,9 @@ if (flags.alone) rounds.push(...(await Promise.all(Array.from({ length: Number(f
 while (rounds.length < Number(flags.rounds)) rounds.push(await measureRound());
 const figures = (rounds[0] ?? []).map((figure, at) => {
   const all = rounds.map((round) => round[at] ?? figure).sort((a, b) => a.value - b.value);
+  const values = all.map(({ value }) => value);
   // The unit names the anonymous memory of the middle round.
-  return { ...(all[all.length >> 1] ?? figure), value: median(all.map(({ value }) => value)) };
+  return { ...(all[all.length >> 1] ?? figure), value: median(values), rounds: values };
 });
 console.log(align(figures.map(figureRow)));
 process.exitCode = figures.some(isMissed) ? 1 : 0;

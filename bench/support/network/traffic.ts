@@ -168,11 +168,11 @@ async function compare(
       for (const [name, path] of paths) values.get(name)?.push(await measure(path));
     }
     const of = (name: string): readonly number[] => values.get(name) ?? [];
-    for (const what of paths.keys()) figures.push({ what, value: median(of(what)), unit });
+    for (const what of paths.keys()) figures.push({ what, value: median(of(what)), rounds: of(what), unit });
     for (const [path, base, least] of ratios) {
       // A path is compared with the other path's value of the same turn.
-      const value = median(of(path).map((each, turn) => each / (of(base)[turn] ?? Number.NaN)));
-      figures.push({ what: `  ${path} / ${base}`, value, unit: "×", atLeast: least[at] });
+      const turns = of(path).map((each, turn) => each / (of(base)[turn] ?? Number.NaN));
+      figures.push({ what: `  ${path} / ${base}`, value: median(turns), rounds: turns, unit: "×", atLeast: least[at] });
     }
   }
   return figures;
