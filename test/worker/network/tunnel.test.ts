@@ -27,6 +27,7 @@ function node(number: number, host: string, facts: Partial<PeerFacts> | "old" = 
 }
 
 const [public1, public2] = [node(1, "203.0.113.1"), node(2, "203.0.113.2")];
+const down2 = { ...public2, state: EndpointState.LOST };
 const [cloud1, cloud2] = [1, 2].map((n) => node(n, `172.31.0.${n}`, { outsideAddrs: [`203.0.113.${n}`] })) as [
   object,
   object,
@@ -46,6 +47,7 @@ async function start(
     endpoint: "",
     received: 0,
     isHeardBeforeTurns: false,
+    reported: [] as readonly string[],
   };
   const call = async ({ command }: Batch): Promise<string> => {
     if (command[1] === "set" && world.isHeardBeforeTurns) world.received += 1;
@@ -61,7 +63,7 @@ async function start(
     log: silentLog,
     nodeId: "n1",
     changed: () => {},
-    readableChanged: () => {},
+    readableChanged: () => void (world.reported = paths.readable),
     networks: () => [rows],
     dataPathAddr: () => endpoints[0]?.host ?? "",
     publicKey: () => key(1),
@@ -94,6 +96,27 @@ describe("a pair on the internet", () => {
     expect([await after(3_000), paths.readable, paths.plan.tunnel?.sealed]).toEqual(["240.0.0.2", [], new Set()]);
     await after(75_000);
     expect(paths.plan.tunnel?.sealed).toEqual(new Set(["203.0.113.2"]));
+  });
+
+  test.each([0, 3_000, 7_000])("is reported readable as soon as its peer is back after %i ms", async (downMs) => {
+    const { world, put, after } = await start([public1, public2]);
+    await after(19_000);
+    put(down2);
+    await after(0);
+    await after(downMs);
+    expect(world.reported).toEqual([]);
+    put(public2);
+    await after(0);
+    await after(1);
+    expect(world.reported).toEqual(["203.0.113.2"]);
+  });
+
+  test("gives a peer that comes up its whole time for a handshake", async () => {
+    const { put, after } = await start([public1, down2]);
+    await after(29_000);
+    put(public2);
+    await after(0);
+    expect([await after(14_000), await after(5_000)]).toEqual(["240.0.0.2", "203.0.113.2"]);
   });
 
   test("that was encrypted stays so after a boot, without an answer and without the peer's key", async () => {

@@ -73,6 +73,7 @@ interface Watch {
   session: Session | undefined;
   /** The address with port from which the peer's latest packet came. */
   heard: string | undefined;
+  wasUp: boolean;
   /** Since when the peer is up, and this node's tunnel has it. */
   triedSinceMs: number;
   heardAtMs: number;
@@ -85,6 +86,8 @@ interface Decided {
   readonly peers: readonly (readonly [Peer, SavedPair])[];
   readonly plan: PathPlan;
   readonly udpPort: number;
+  /** Changes when a peer comes or goes, or its path becomes readable or ceases to be. */
+  readonly presence: string;
 }
 
 export class Paths {
@@ -94,7 +97,7 @@ export class Paths {
   #pairs: SavedPairs = {};
   /** This node's own row. It is kept while a large network is sent in parts. */
   #own: Peer | undefined;
-  #decided: Decided = { peers: [], plan: plainPaths, udpPort: defaultUdpPort };
+  #decided: Decided = { peers: [], plan: plainPaths, udpPort: defaultUdpPort, presence: "" };
   #isCurrent = false;
   #rowsVersion = "";
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
@@ -207,7 +210,8 @@ export class Paths {
       const [watch, session] = [this.#watches.get(key), sessions.get(key)];
       if (!watch) continue;
       isAltered ||= watch.session !== undefined && !session;
-      if (!isUp || !watch.session) watch.triedSinceMs = nowMs;
+      if (!isUp || !watch.wasUp || !watch.session) watch.triedSinceMs = nowMs;
+      watch.wasUp = isUp;
       if (!watch.session) watch.turnAtMs = nowMs + turnMs.first;
       if (session?.hasHandshake && session.receivedBytes !== watch.session?.receivedBytes) {
         watch.heard = session.endpoint;
@@ -276,8 +280,10 @@ export class Paths {
     if (own) this.#save(peers);
     const plan = own ? this.#planOf(own, peers, udpPort) : plainPaths;
     const isSame = isSamePlan(plan, this.#decided.plan);
-    this.#decided = { peers, udpPort, plan: isSame ? this.#decided.plan : plan };
-    if (!isSame) this.#wake.notify();
+    // What this node reports, and how often it looks, also depend on which peers are up.
+    const presence = peers.map(([peer, pair]) => `${peer.isUp} ${own && isReadable(pair, own, peer)}`).join();
+    if (!isSame || presence !== this.#decided.presence) this.#wake.notify();
+    this.#decided = { peers, udpPort, presence, plan: isSame ? this.#decided.plan : plan };
     return this.#decided;
   }
 
@@ -353,6 +359,7 @@ function newWatch(nowMs: number): Watch {
   return {
     session: undefined,
     heard: undefined,
+    wasUp: false,
     triedSinceMs: nowMs,
     heardAtMs: nowMs,
     turnAtMs: nowMs,
