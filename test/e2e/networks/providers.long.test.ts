@@ -224,7 +224,10 @@ onRealHosts("rented networks", () => {
         "h2 at 192.168.1.10:4789, plain",
         /h4 .*lost!/,
       ]);
-      expect(await untilProblems(world, ["nodes-behind-nat"])).toContain("h4 does not reach h2, h3");
+      // Each pair finds its loss by itself, so the problem may first name only one.
+      await within("the problem names both pairs", async () =>
+        expect(await untilProblems(world, ["nodes-behind-nat"])).toContain("h4 does not reach h2, h3"),
+      );
       await skep(h1, `service create -d --no-resolve-image --name free --network shop_default ${shopImage.name}`);
       expect(await page(h1, await taskOn(h1, "free"), "twin")).toBe("shop");
       await rebootEach([h1], { problems: ["nodes-behind-nat"] });
