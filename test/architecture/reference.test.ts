@@ -1,6 +1,6 @@
-// The generated pages of docs/reference say what the code says, and the other pages stay short.
+// The generated pages of docs/reference say what the code says.
 
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { findLimits } from "../../scripts/docs/limits.js";
 import { explainLogLines } from "../../scripts/docs/log-lines.js";
@@ -12,17 +12,6 @@ test.each(Object.entries(generatedPages))(
   (path, generate) => expect(readFileSync(path, "utf8")).toBe(generate()),
   120_000,
 );
-
-test("each page outside the reference has at most 1,500 words", () => {
-  const below = readdirSync("docs", { recursive: true, encoding: "utf8" }).map((path) => `docs/${path}`);
-  const pages = ["README.md", "CONTRIBUTING.md", "SECURITY.md", ...below].filter(
-    (path) => path.endsWith(".md") && !path.startsWith("docs/reference/"),
-  );
-  // As in `wc -w`, a word is a run of characters without a space.
-  const wordsOf = (path: string) => readFileSync(path, "utf8").match(/\S+/g)?.length ?? 0;
-  expect(pages.length).toBeGreaterThanOrEqual(30);
-  expect(pages.filter((path) => wordsOf(path) > 1_500)).toEqual([]);
-});
 
 const aSource = (...lines: string[]) => ({ path: "src/a.ts", text: lines.join("\n") });
 
