@@ -98,6 +98,7 @@ export { generatedName, validateName } from "./services/names.js";
 export * from "./services/notes.js";
 export * from "./services/policy.js";
 export * from "./services/pre-pulls.js";
+export * from "./services/pre-start.js";
 export * from "./services/pull-policy.js";
 export { type SpecHistory, specWarnings } from "./services/spec-warnings.js";
 export * from "./services/staging.js";

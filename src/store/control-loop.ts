@@ -4,6 +4,7 @@ import { type Clock, childController, type Log, type Metrics, SwarmError, sleep,
 import { UnknownOutcome } from "./log.js";
 import type { TableName } from "./schema.js";
 import type { Store, Writer } from "./store.js";
+import { impliedServiceChanges } from "./volumes/kept.js";
 import type { Reader, RowChange } from "./watch.js";
 
 /** How long a loop waits after a failed write before it reads all rows again. */
@@ -53,11 +54,13 @@ export async function runControlLoop(
   signal: AbortSignal,
 ): Promise<void> {
   const loopAbort = childController(signal);
-  const batches = store.watch({ tables: loop.tables }, loopAbort.signal);
+  // A service's resolved spec also depends on the rows of its retained volumes.
+  const tables = loop.tables.includes("service") ? [...loop.tables, "volume" as const] : loop.tables;
+  const batches = store.watch({ tables }, loopAbort.signal);
   const rebuild = new Rebuild(store, loop);
   try {
     await Promise.race([
-      followChanges(batches, loop, rebuild),
+      followChanges(store, batches, loop, rebuild),
       runWorker(clock, loop, rebuild, loopAbort.signal),
       rebuild.run(loopAbort.signal),
     ]);
@@ -104,10 +107,13 @@ class Rebuild {
   }
 }
 
-async function followChanges(batches: Reader, loop: ControlLoop, rebuild: Rebuild): Promise<void> {
+async function followChanges(store: Store, batches: Reader, loop: ControlLoop, rebuild: Rebuild): Promise<void> {
   for await (const batch of batches) {
     if (batch.resync) rebuild.request();
-    else loop.onChanges(batch.changes);
+    const changes = [...batch.changes, ...impliedServiceChanges(store, batch.changes)].filter(({ table }) =>
+      loop.tables.includes(table),
+    );
+    if (changes.length > 0) loop.onChanges(changes);
   }
 }
 

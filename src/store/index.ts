@@ -94,6 +94,7 @@ export {
   nestedVolumes,
   rowsWithAnonymousPaths,
 } from "./volumes/anonymous.js";
+export { borrowedMountsOf, ownerTaskOf } from "./volumes/borrowed.js";
 export {
   boundVolumesOf,
   type DataUser,

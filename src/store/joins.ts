@@ -22,7 +22,7 @@ import { withKeptVolumes } from "./volumes/kept.js";
 
 /** The current spec of a service, with the autoscaler's count and the kept volumes. */
 export function specOf(view: View, service: Service): ServiceSpec {
-  return withKeptVolumes(view, scaledSpecOf(view, service, revisionOf(view, service.id, service.revision).spec));
+  return scaledSpecOf(view, service, revisionOf(view, service.id, service.revision).spec);
 }
 
 /** Adds autoscaling. An older manager ignores the labels of autoscaling, so all managers do until it is upgraded. */
@@ -39,7 +39,7 @@ export function autoscaledReplicasAfterRollback(view: View, service: Service, ta
 
 /** The spec a task was made from; its annotations are the service's name and labels of that time. */
 export function taskSpecOf(view: View, task: Task): ServiceSpec {
-  return withKeptVolumes(view, revisionOf(view, task.serviceId, task.revision).spec);
+  return revisionOf(view, task.serviceId, task.revision).spec;
 }
 
 /**
@@ -99,11 +99,12 @@ function stoppingTaskInSlot(view: View, { id, serviceId, slot, nodeId }: Task): 
   return undefined;
 }
 
-/** One revision of a service. It exists while the service or a task points to it. */
+/** One revision of a service, with its retained volumes resolved. It exists while the service or a task points to it. */
 export function revisionOf(view: View, serviceId: string, number: number): Revision & { readonly spec: ServiceSpec } {
   const revision = view.table("revision").get(revisionId(serviceId, number));
   invariant(revision?.spec !== undefined, "a revision that is pointed to exists", { serviceId, number });
-  return revision as Revision & { readonly spec: ServiceSpec };
+  const spec = withKeptVolumes(view, revision.spec);
+  return spec === revision.spec ? (revision as Revision & { readonly spec: ServiceSpec }) : { ...revision, spec };
 }
 
 /** The name of a node, or its id if it was removed. */

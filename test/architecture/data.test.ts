@@ -1,4 +1,5 @@
 // Only `dataUsesOf` decides which mounts are data. A second definition would disagree with it sooner or later.
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { readSources, type SourceFile, sourceFile } from "./source.js";
 
@@ -41,4 +42,21 @@ test.each([
   ["cli/flags/mounts.ts", "Mounts.filter((each) => each.Type === 'bind' && !each.ReadOnly)"],
 ])("a second definition in %s is found", (path, text) => {
   expect(secondDefinitions([sourceFile(path, text)])).toEqual([path]);
+});
+
+/** A row of the `revision` table lacks the retained anonymous volumes, which `revisionOf` and `specOf` add. */
+function unresolvedReaders(sources: readonly { path: string; text: string }[]): readonly string[] {
+  const asksForData =
+    /\b(allMountsOf|dataUsesOf|(written|local|shared|dumpable)DataOf|singleWriter\w+|hasLocalMounts|volumesToMove|dataUserForSpec|oneOffSpec)\(/;
+  return sources
+    .filter(({ text }) => text.includes('table("revision")') && asksForData.test(text))
+    .map(({ path }) => path);
+}
+
+test("code that asks for a service's data never reads a stored revision directly", () => {
+  // The first looks only at bind mounts, and the second only at the ids of revisions.
+  const harmless = ["manager/control/volumes/mounted-folders.ts", "scheduler/cluster.ts"];
+  const planted = { path: "scheduler/other.ts", text: 'localDataOf(view.table("revision").get(id).spec, id, 1)' };
+  const texts = files.map(({ path }) => ({ path, text: readFileSync(`src/${path}`, "utf8") }));
+  expect(unresolvedReaders([...texts, planted]).toSorted()).toEqual([...harmless, planted.path]);
 });

@@ -23,6 +23,7 @@ import {
   type UpdateOptions,
   unnamedLosses,
   type View,
+  withKeptVolumes,
 } from "../../manager/control/index.js";
 import {
   acceptFindings,
@@ -122,9 +123,11 @@ function collectWarnings(
   ...more: readonly (string | undefined)[]
 ): readonly string[] | null {
   const hasHome = (id: string): boolean => !!view.table("volume").get(id)?.home;
-  const warnings = [attemptsWarning(spec), ...specWarnings(spec, { ...history, hasHome }), ...more].filter(
-    (warning) => warning !== undefined,
-  );
+  const warnings = [
+    attemptsWarning(spec),
+    ...specWarnings(withKeptVolumes(view, spec), { ...history, hasHome }),
+    ...more,
+  ].filter((warning) => warning !== undefined);
   return warnings.length === 0 ? null : [...new Set(warnings)];
 }
 

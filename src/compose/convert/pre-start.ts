@@ -1,7 +1,9 @@
 // `pre_start`: each step becomes a job of the stack, and the service depends on these jobs. So the service itself
 // changes only once, after the last step, and a deploy that fails or is interrupted leaves it as it was.
+
 import { definedFields } from "../../base/index.js";
 import { type ContainerSpec, type Labels, type ServiceSpec, stackImageLabel, stackLabel } from "../../docker/index.js";
+import { preStartOfLabel } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { scalarText } from "../tree.js";
 import type { Dependency } from "./dependencies.js";
@@ -59,16 +61,18 @@ function checkMounts(steps: Value, spec: ServiceSpec): void {
 }
 
 /** The spec of a step. The job gets no port, alias, healthcheck or label, so no client takes it for the service. */
-function jobSpec(Name: string, step: Value, { Labels, TaskTemplate }: ServiceSpec, scope: Scope): ServiceSpec {
+function jobSpec(Name: string, step: Value, service: ServiceSpec, scope: Scope): ServiceSpec {
+  const { Name: owner = "", Labels, TaskTemplate } = service;
   const perReplica = step.at("per_replica");
   if (perReplica.flag) perReplica.ignore("the step runs once for the whole service");
   const { Resources, Placement, Networks, LogDriver } = TaskTemplate;
   const own = { [stackLabel]: scope.name };
   const container = stepContainer(step, TaskTemplate.ContainerSpec ?? {}, own);
   const inherited = Object.entries(Labels ?? {}).filter(([name]) => mountLabels.includes(name));
+  const link = Name.replace(/-pre-start-\d+$/, "") === owner ? {} : { [preStartOfLabel]: owner };
   return {
     Name,
-    Labels: { ...Object.fromEntries(inherited), ...own, [stackImageLabel]: container.Image ?? "" },
+    Labels: { ...Object.fromEntries(inherited), ...own, ...link, [stackImageLabel]: container.Image ?? "" },
     TaskTemplate: {
       ForceUpdate: 0,
       ...definedFields({

@@ -18,6 +18,7 @@ import {
   siteClaimsOf,
   stableRevisionOf,
   stateOf,
+  withKeptMounts,
   withoutNote,
 } from "../../model/index.js";
 import {
@@ -126,7 +127,7 @@ function withStableRevision(tx: Transaction, service: Service, stable: number): 
   if (deepEqual(spec.mode, mode)) return { ...service, previousRevision: stable };
   const number = service.lastRevision + 1;
   const row = { id: revisionId(service.id, number), meta: undefined, serviceId: service.id, number };
-  tx.put("revision", { ...row, spec: { ...spec, mode }, author: tx.author });
+  tx.put("revision", { ...row, spec: withKeptMounts({ ...spec, mode }, []), author: tx.author });
   return { ...service, previousRevision: number, lastRevision: number };
 }
 

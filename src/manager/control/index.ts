@@ -30,6 +30,7 @@ export {
   scaledSpecOf,
   specOf,
   taskSpecOf,
+  withKeptVolumes,
   withPreviews,
 } from "../../store/index.js";
 export { Deployer } from "./access/confinement/deployer.js";

@@ -4,12 +4,12 @@ import type { TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.j
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../../gen/skep/v1/specs.js";
 import {
-  cleanPath,
+  allMountsOf,
+  isJob,
   isWanted,
   keepsUnnamed,
-  keptMountsOf,
   loginAuthFor,
-  mountAt,
+  overrideMounts,
   roleOf,
   routedPortsOf,
   shownSlot,
@@ -20,6 +20,7 @@ import {
   withTaggedImage,
 } from "../../model/index.js";
 import {
+  borrowedMountsOf,
   confinementOf,
   mayWrite,
   openPortsOf,
@@ -54,7 +55,8 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
   const mark = serviceConfinement(view, task.serviceId);
   const stacks = mark && withPreviews(view, mark).stacks;
   const isOfDeployer = stacks !== undefined;
-  const taskSpec = isOfDeployer ? withTaggedImage(withKept(spec)) : withKept(spec);
+  const resolved = withResolvedMounts(view, task, spec);
+  const taskSpec = isOfDeployer ? withTaggedImage(resolved) : resolved;
   const confinement = isOfDeployer ? confinementOf(view, task.serviceId, spec) : undefined;
   return {
     id: task.id,
@@ -95,12 +97,11 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
   };
 }
 
-/** For a node, the kept volumes are ordinary mounts. Each replaces a mount without a source at its path. */
-function withKept(spec: ServiceSpec): TaskSpec | undefined {
-  const [{ task }, kept] = [spec, keptMountsOf(spec)];
-  if (kept.length === 0 || task?.container === undefined) return task;
-  const own = task.container.mounts.filter(({ target }) => !mountAt(kept, cleanPath(target)));
-  return { ...task, container: { ...task.container, mounts: [...own, ...kept] } };
+/** To a node, retained volumes are ordinary mounts. */
+function withResolvedMounts(view: View, task: Task, spec: ServiceSpec): TaskSpec | undefined {
+  const mounts = overrideMounts(allMountsOf(spec), isJob(spec) ? borrowedMountsOf(view, task) : []);
+  if (spec.task?.container === undefined || mounts === spec.task.container.mounts) return spec.task;
+  return { ...spec.task, container: { ...spec.task.container, mounts } };
 }
 
 function mayPull(task: Task): boolean {

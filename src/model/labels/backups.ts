@@ -112,11 +112,13 @@ export const backupReplicas = defineLabel({
 
 export const backupLabels = [backupSchedule, backupKeep, backupReplicas, backupDump, backupDumpPath, backupLoad];
 
-/** The data that a dump without a path may stand for: the written volumes, or else the written folders. */
+/** The data that a dump without a path may stand for: the named volumes, else the bind mounts, else a single retained volume. */
 export function dumpableDataOf(spec: ServiceSpec, serviceId?: string, slot?: number): readonly DataUse[] {
   const written = writtenDataOf(withKeptMounts(spec, []), serviceId, slot);
   const volumes = written.filter(({ mount }) => mount.type === MountType.VOLUME);
-  return volumes.length > 0 ? volumes : written.filter(({ mount }) => !bringsSettings(mount.target));
+  const named = volumes.length > 0 ? volumes : written.filter(({ mount }) => !bringsSettings(mount.target));
+  const retained = writtenDataOf(spec, serviceId, slot).filter(({ mount }) => mount.type === MountType.VOLUME);
+  return named.length === 0 && retained.length === 1 ? retained : named;
 }
 
 /** The pattern, or the reason why the text is none. */

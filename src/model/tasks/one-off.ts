@@ -14,7 +14,8 @@ import {
 import { stackLabel } from "../access/confinement/stacks.js";
 import { dataLabel, keepsReplicasTogether } from "../volumes/data.js";
 import { withPlainSlashes } from "../volumes/folders.js";
-import { dataWriters, fixedSourceOf } from "../volumes/uses.js";
+import { asNamedMount } from "../volumes/unnamed.js";
+import { allMountsOf, dataWriters, fixedSourceOf } from "../volumes/uses.js";
 
 /** The message of a task whose container starts as soon as its client has attached. */
 export const awaitsClientMessage = "waiting for its client";
@@ -53,8 +54,8 @@ export function oneOffSpec(
   const constraints: readonly string[] = [...(placement?.constraints ?? []), ...(nodeId ? [`node.id==${nodeId}`] : [])];
   const withoutAliases: typeof networks = networks.map((each) => ({ ...each, aliases: [] }));
   const shares = command.sharesData || (dataWriters.of(spec) ?? "one") !== "one" || keepsReplicasTogether(spec);
-  const mounts: readonly Mount[] = container.mounts
-    .map((mount) => mountOfFirstSlot(spec, serviceId, mount))
+  const mounts: readonly Mount[] = allMountsOf(spec)
+    .map((mount) => mountOfFirstSlot(spec, serviceId, asNamedMount(mount)))
     .map((mount) => (!shares && busyData.has(withPlainSlashes(mount.source)) ? { ...mount, readOnly: true } : mount));
   return ServiceSpec.fromPartial({
     annotations: {

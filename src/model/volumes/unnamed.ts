@@ -30,6 +30,12 @@ export function keptMount(service: string, stack: string | undefined, path: stri
   return Mount.fromPartial({ type: MountType.VOLUME, source, target: path, volume: { labels } });
 }
 
+/** Drops the label of a retained volume, so that the node mounts `source` instead of deriving the name itself. */
+export function asNamedMount(mount: Mount, source = mount.source): Mount {
+  const { [keptPathLabel]: _, ...labels } = mount.volume?.labels ?? {};
+  return { ...mount, source, volume: mount.volume && { ...mount.volume, labels } };
+}
+
 export function isKeptMount({ volume }: Mount): boolean {
   return volume?.labels[keptPathLabel] !== undefined;
 }

@@ -3,6 +3,7 @@
 
 import { getOrInsert } from "../../base/index.js";
 import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { cleanPath } from "../access/task-socket.js";
 import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
 import { expandSource } from "../tasks/templates.js";
@@ -45,7 +46,10 @@ export function dataUsesOf(spec: ServiceSpec, serviceId = "SERVICE", slot = 1): 
     });
 }
 
-/** A symbol, so that the kept mounts reach no comparison, no answer and no disk. */
+/**
+ * A symbol key survives `{ ...spec }`, but comparisons and encoders skip it. So a first write neither replaces the task
+ * nor shows up in an API response, from where a client would send it back as a named volume.
+ */
 const kept = Symbol("kept mounts");
 
 /** The spec with the volumes that its service keeps at paths where it names none. */
@@ -59,10 +63,16 @@ export function keptMountsOf(spec: ServiceSpec & { readonly [kept]?: readonly Mo
 
 const none: readonly Mount[] = [];
 
-/** The spec's mounts, and its kept volumes. */
+/** The mounts that a task gets: those of the spec, with the retained volumes in place. */
 export function allMountsOf(spec: ServiceSpec): readonly Mount[] {
-  const own = spec.task?.container?.mounts ?? none;
-  return keptMountsOf(spec).length === 0 ? own : [...own, ...keptMountsOf(spec)];
+  return overrideMounts(spec.task?.container?.mounts ?? none, keptMountsOf(spec));
+}
+
+/** Adds mounts, each of which replaces any mount at its target. */
+export function overrideMounts(mounts: readonly Mount[], overrides: readonly Mount[]): readonly Mount[] {
+  if (overrides.length === 0) return mounts;
+  const targets = overrides.map(({ target }) => cleanPath(target));
+  return [...mounts.filter(({ target }) => !targets.includes(cleanPath(target))), ...overrides];
 }
 
 export const dataWriters = defineLabel({

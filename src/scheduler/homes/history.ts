@@ -2,8 +2,8 @@
 
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { createdAtMs, isOnNode, isWanted, keepsUnnamed, replacedIdOf, stateOf } from "../../model/index.js";
-import { slotKey, taskSpecOf, unnamedVolumesOf, type View } from "../../store/index.js";
+import { createdAtMs, isJob, isOnNode, isWanted, keepsUnnamed, replacedIdOf, stateOf } from "../../model/index.js";
+import { ownerTaskOf, slotKey, taskSpecOf, unnamedVolumesOf, type View } from "../../store/index.js";
 
 /**
  * The youngest other task of the slot that got a node. A task that its node rejected wrote nothing there. A task that
@@ -25,9 +25,11 @@ export function lastPlacedTask(
   return last;
 }
 
-/** Whether the slot's last task has a volume that it may still write. The next task then prefers that node. */
+/** Whether the task prefers the node of another task's anonymous volumes: its predecessor's, or for a job its service's. */
 export function mayFollowUnnamed(view: View, task: Task): boolean {
-  return keepsUnnamed(taskSpecOf(view, task)) && unnamedVolumesOf(lastPlacedTask(view, task)).length > 0;
+  const spec = taskSpecOf(view, task);
+  if (isJob(spec)) return ownerTaskOf(view, task.serviceId) !== undefined;
+  return keepsUnnamed(spec) && unnamedVolumesOf(lastPlacedTask(view, task)).length > 0;
 }
 
 /** The node of the row's successor, while that task may still start. */

@@ -30,6 +30,7 @@ import {
   isBoundToHome,
   mayWrite,
   nodeNameById,
+  ownerTaskOf,
   predecessorOf,
   taskSpecOf,
   type View,
@@ -424,7 +425,8 @@ class Decision {
     if (targetNodeOf(this.#context.task) !== undefined) return undefined;
     const { nodes, group, nowMs } = this.#context;
     const holders = [...this.inputs.findings.values()].filter(({ isShared }) => !isShared).map((each) => each.holders);
-    const lastId = this.#isRebalanced() ? undefined : this.#last?.nodeId;
+    const ownerTask = ownerTaskOf(this.#context.view, this.#user.serviceId);
+    const lastId = ownerTask?.nodeId ?? (this.#isRebalanced() ? undefined : this.#last?.nodeId);
     const last = lastId === undefined ? undefined : nodes.get(lastId);
     const penalties = nodes.failures.penalties(group.key, nowMs);
     if (last !== undefined && !penalties.has(last)) {

@@ -15,18 +15,19 @@ import {
   isPlainMount,
   isUnnamedAt,
   isWanted,
-  keepsUnnamed,
   keptMount,
   mountAt,
   optionalCopy,
+  preStartOwnerOf,
   stackOf,
   stateOf,
 } from "../../model/index.js";
 import type { Transaction } from "../draft.js";
 import { mayWrite } from "../format.js";
-import { nodeNameById, specOf } from "../joins.js";
+import { nodeNameById, specOf, taskSpecOf } from "../joins.js";
+import { nameKey } from "../schema.js";
 import type { View } from "../view.js";
-import { type KeptVolume, keptVolumesOf } from "./kept.js";
+import { type KeptVolume, keptVolumesOf, mayRetain, ownerNameOf } from "./kept.js";
 
 export function unnamedVolumesOf(task: Task | undefined): readonly UnnamedVolume[] {
   return task?.status?.container?.unnamed?.volumes ?? [];
@@ -39,9 +40,9 @@ export function startedTasksOf(view: View, serviceId: string): readonly Task[] {
 }
 
 /** The rows to write when a service gets this spec, or when `task` reports. */
-export function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): readonly Volume[] {
-  if (!mayWrite(view, "volume.keptAt") || !hasOneTask(spec)) return [];
-  const service = spec.annotations?.name ?? "";
+function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): readonly Volume[] {
+  if (!mayWrite(view, "volume.keptAt") || !mayRetain(view, spec)) return [];
+  const service = ownerNameOf(spec);
   const mounts = spec.task?.container?.mounts ?? [];
   const [rows, reported] = [keptVolumesOf(view, spec), unnamedVolumesOf(task)];
   const paths = new Set([...rows.map(({ keptAt }) => keptAt.path), ...reported.map(({ path }) => path)]);
@@ -63,7 +64,7 @@ export function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undef
       if (!task || !volume || row?.keptAt.isFromMount === isFromMount) return [];
       // A later image declares the path, and the node has mounted the volume of Skep's name. Another volume yields.
       if (row?.id === ownName) return [{ ...row, keptAt: { ...row.keptAt, isFromMount } }];
-      const isKept = volume.isWritten && !volume.hasImageFiles && keepsUnnamed(spec);
+      const isKept = volume.isWritten && !volume.hasImageFiles && stackOf(spec) !== undefined;
       const next = isKept ? keptBy(ownName, task.nodeId, volume.name === ownName ? [] : [volume.name]) : [];
       return row ? [{ ...row, keptAt: undefined }, ...next] : next;
     }
@@ -82,7 +83,44 @@ export function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undef
 /** The same for a change of the service. Of several tasks, none has the service's files. */
 export function rowsForChange(view: View, serviceId: string, spec: ServiceSpec): readonly Volume[] {
   const tasks = hasOneTask(spec) ? startedTasksOf(view, serviceId).filter(isWanted) : [];
-  return rowsForKeeping(view, spec, tasks.length === 1 ? tasks[0] : undefined);
+  const own = hasOneTask(spec) ? rowsForKeeping(view, spec, tasks.length === 1 ? tasks[0] : undefined) : [];
+  return [...own, ...rowsFromSteps(view, spec, own)];
+}
+
+/**
+ * Retains what a `pre_start` step wrote before its service had the volume, as in a first deploy. The next step or the
+ * service takes those files over. A VOLUME of another image is the step's own business.
+ */
+function rowsFromSteps(view: View, spec: ServiceSpec, planned: readonly Volume[]): readonly Volume[] {
+  if (stackOf(spec) === undefined || !mayRetain(view, spec)) return [];
+  const { image, mounts = [] } = spec.task?.container ?? {};
+  const taken = new Set([...keptVolumesOf(view, spec), ...planned].map(({ keptAt }) => keptAt?.path));
+  const rows: Volume[] = [];
+  for (const task of completedStepsOf(view, spec)) {
+    const hasSameImage = taskSpecOf(view, task).task?.container?.image === image;
+    for (const row of rowsForKeeping(view, spec, task)) {
+      const path = row.keptAt?.path;
+      if (path === undefined || taken.has(path) || !isUnnamedAt(mounts, path)) continue;
+      if (!hasSameImage && !mountAt(mounts, path)) continue;
+      taken.add(path);
+      rows.push(row);
+    }
+  }
+  return rows;
+}
+
+/** The steps that were deployed after the last change of their service, and have completed. */
+function completedStepsOf(view: View, spec: ServiceSpec): readonly Task[] {
+  const name = ownerNameOf(spec);
+  const [owner] = view.table("service").by("name", nameKey(name));
+  return [...view.table("service").all()].flatMap((job) => {
+    if (!job.jobStatus || job.specVersion <= (owner?.specVersion ?? 0) || job.name === spec.annotations?.name)
+      return [];
+    const step = specOf(view, job);
+    if (preStartOwnerOf(step) !== name || stackOf(step) !== stackOf(spec)) return [];
+    const tasks = [...view.table("task").by("service", job.id)];
+    return tasks.filter((task) => task.revision === job.revision && stateOf(task) === TaskState.COMPLETE);
+  });
 }
 
 /** Follows the new status of a task. */
@@ -91,7 +129,7 @@ export function recordUnnamedVolumes(tx: Transaction, task: Task, at: WallTime):
   if (service === undefined || unnamedVolumesOf(task).length === 0) return;
   for (const { name, left } of unnamedVolumesOf(task)) if (left) endTakeover(tx, task, name, left.names, at);
   const wanted = [...tx.table("task").by("service", service.id)].filter(isWanted);
-  if (wanted.some(({ slot }) => slot !== task.slot)) return;
+  if (!hasOneTask(specOf(tx, service)) || wanted.some(({ slot }) => slot !== task.slot)) return;
   const { nodeId } = (wanted.includes(task) ? task : wanted.find((each) => each.nodeId !== "")) ?? task;
   for (const row of rowsForKeeping(tx, specOf(tx, service), task))
     tx.put("volume", row.keptAt && row.home !== nodeId ? leftBehind(tx, row, nodeId, at) : row);

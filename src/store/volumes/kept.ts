@@ -1,39 +1,39 @@
-// Gives a service the volumes that it keeps without naming them. Their rows say where they belong, so that no deploy and
-// no rollback changes that. `specOf` adds them to the spec, and from there on they are data like any other.
+// Resolves a service's retained anonymous volumes into mounts. They are recorded in the `volume` table, not in a
+// revision, so they outlast deploys and rollbacks. Two things make them ordinary volumes to all other code: `revisionOf`
+// returns only resolved specs, and control loops are notified of a service whenever its retained volumes change.
 
-import { keptPathLabel } from "../../base/index.js";
-import { Mount, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
+import type { Mount, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { KeptAt, Volume } from "../../gen/skep/v1/volume.js";
 import {
+  asNamedMount,
   deepEqual,
   hasOneTask,
+  isPlainMount,
   isUnnamedAt,
   keptMount,
   keptMountsOf,
   mountAt,
+  preStartOwnerOf,
   stackOf,
   withKeptMounts,
 } from "../../model/index.js";
+import { nameKey, revisionId } from "../schema.js";
 import type { View } from "../view.js";
+import type { RowChange } from "../watch.js";
 
 export type KeptVolume = Volume & { readonly keptAt: KeptAt };
-
-export function keptVolumesOf(view: View, spec: ServiceSpec): readonly KeptVolume[] {
-  const rows = [...view.table("volume").by("keeper", spec.annotations?.name ?? "")];
-  return rows.filter((row): row is KeptVolume => row.keptAt?.stack === (stackOf(spec) ?? ""));
-}
 
 /** Callers cache by the spec's identity, so the result stays the same object until a volume changes. */
 const lastResults = new WeakMap<ServiceSpec, ServiceSpec>();
 
-/** `rows`: the service's kept volumes, if they are about to change. */
+/** Adds the retained volumes to a spec. Pass `rows` to resolve against rows that are not stored yet. */
 export function withKeptVolumes(view: View, spec: ServiceSpec, rows?: readonly KeptVolume[]): ServiceSpec {
   if (rows === undefined && view.table("volume").size === 0) return spec;
   const kept = rows ?? keptVolumesOf(view, spec);
   if (kept.length + keptMountsOf(spec).length === 0) return spec;
-  const own = spec.task?.container?.mounts ?? [];
-  const mounts = (hasOneTask(spec) ? kept : [])
-    .filter(({ keptAt }) => isUnnamedAt(own, keptAt.path) && (!keptAt.isFromMount || mountAt(own, keptAt.path)))
+  const mounts = (mayRetain(view, spec) ? kept : [])
+    .filter((row) => isMounted(view, row, spec))
     .map((row) => mountOf(row, spec))
     .sort((a, b) => (a.target < b.target ? -1 : 1));
   const last = lastResults.get(spec) ?? spec;
@@ -42,9 +42,61 @@ export function withKeptVolumes(view: View, spec: ServiceSpec, rows?: readonly K
   return result;
 }
 
-/** A volume that a user has named since stays an ordinary volume, also after a rollback. */
+export function keptVolumesOf(view: View, spec: ServiceSpec): readonly KeptVolume[] {
+  const rows = [...view.table("volume").by("keeper", ownerNameOf(spec))];
+  return rows.filter((row): row is KeptVolume => row.keptAt?.stack === (stackOf(spec) ?? ""));
+}
+
+/** Names the service whose retained volumes the spec mounts. A `pre_start` step shares those of its service. */
+export function ownerNameOf(spec: ServiceSpec): string {
+  return preStartOwnerOf(spec) ?? spec.annotations?.name ?? "";
+}
+
+/** Whether the spec is eligible for retained volumes. In a first deploy, a step runs before its service exists. */
+export function mayRetain(view: View, spec: ServiceSpec): boolean {
+  if (preStartOwnerOf(spec) === undefined) return hasOneTask(spec);
+  const owner = serviceOfStep(view, spec);
+  return owner === undefined || hasOneTask(owner.spec);
+}
+
+/** Finds the service that a `pre_start` step precedes. It must belong to the same stack. */
+export function serviceOfStep(view: View, step: ServiceSpec): { id: string; spec: ServiceSpec } | undefined {
+  const name = preStartOwnerOf(step);
+  const [service] = name === undefined ? [] : view.table("service").by("name", nameKey(name));
+  const spec = service && storedSpecOf(view, service);
+  return service && spec && stackOf(spec) === stackOf(step) ? { id: service.id, spec } : undefined;
+}
+
+/** Returns a change for each service whose resolved spec is affected, although its own row is unchanged. */
+export function impliedServiceChanges(view: View, changes: readonly RowChange[]): readonly RowChange[] {
+  const owners = new Set<string>();
+  for (const { table, row, previous } of changes) {
+    if (table !== "volume" || deepEqual(row?.keptAt, previous?.keptAt)) continue;
+    for (const each of [row, previous]) if (each?.keptAt) owners.add(each.keptAt.service);
+  }
+  if (owners.size === 0) return [];
+  return [...view.table("service").all()].flatMap((row): readonly RowChange[] => {
+    const spec = storedSpecOf(view, row);
+    return spec && owners.has(ownerNameOf(spec)) ? [{ table: "service", id: row.id, row, previous: row }] : [];
+  });
+}
+
+function storedSpecOf(view: View, { id, revision }: Service): ServiceSpec | undefined {
+  return view.table("revision").get(revisionId(id, revision))?.spec;
+}
+
+function isMounted(view: View, { id, keptAt }: KeptVolume, spec: ServiceSpec): boolean {
+  const own = spec.task?.container?.mounts ?? [];
+  const mount = mountAt(own, keptAt.path);
+  if (isUnnamedAt(own, keptAt.path)) return !keptAt.isFromMount || mount !== undefined;
+  // A deploy that names the volume moves the files after its steps have run, so a step still needs the old volume.
+  if (preStartOwnerOf(spec) === undefined || id !== keptMount(keptAt.service, stackOf(spec), keptAt.path).source)
+    return false;
+  return mount !== undefined && isPlainMount(mount) && !view.table("volume").get(mount.source);
+}
+
+/** A volume that a user has named since stays an ordinary volume, even after a rollback. */
 function mountOf({ id, keptAt }: KeptVolume, spec: ServiceSpec): Mount {
   const mount = keptMount(keptAt.service, stackOf(spec), keptAt.path);
-  const { [keptPathLabel]: _, ...labels } = mount.volume?.labels ?? {};
-  return id === mount.source ? mount : Mount.fromPartial({ ...mount, source: id, volume: { labels } });
+  return id === mount.source && keptAt.service === spec.annotations?.name ? mount : asNamedMount(mount, id);
 }

@@ -13,10 +13,15 @@ const images: Images = {
 export interface App {
   readonly name?: string;
   readonly image?: string;
-  readonly volumes?: readonly string[];
+  readonly volumes?: readonly (string | object)[];
   readonly replicas?: number;
   readonly order?: string;
   readonly labels?: readonly string[];
+  /** More keys of the service. */
+  readonly keys?: object;
+  /** More top-level volumes. */
+  readonly declared?: object;
+  readonly command?: string;
 }
 
 export async function startBlog(bugs?: PlantedBugs) {
@@ -28,6 +33,7 @@ export async function startBlog(bugs?: PlantedBugs) {
   return {
     cluster,
     skep,
+    containersOf: foldersAt.containersOf,
     /** Each deploy replaces the tasks. */
     deploy: ({
       name = "app",
@@ -36,11 +42,14 @@ export async function startBlog(bugs?: PlantedBugs) {
       replicas = 1,
       order = "stop-first",
       labels = [],
+      keys,
+      declared,
+      command = "deploy --prune",
     }: App = {}) => {
       const deploy = { replicas, labels, update_config: { order, monitor: "1s" } };
-      const service = { image, volumes, deploy, environment: [`DEPLOY=${++deploys}`] };
-      const text = JSON.stringify({ services: { [name]: service }, volumes: { site: {}, other: {} } });
-      return skep("stack deploy --prune --resolve-image=never -c blog.yaml blog", { "blog.yaml": text });
+      const service = { image, volumes, deploy, environment: [`DEPLOY=${++deploys}`], ...keys };
+      const text = JSON.stringify({ services: { [name]: service }, volumes: { site: {}, other: {}, ...declared } });
+      return skep(`stack ${command} --resolve-image=never -c blog.yaml blog`, { "blog.yaml": text });
     },
     /** Returns false if no task has a volume at the path. */
     write: async (file: string, { service = "blog_app", path = "/www", waitMs = 2_000 } = {}): Promise<boolean> => {

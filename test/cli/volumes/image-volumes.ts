@@ -1,6 +1,8 @@
 // Gives the hosts of a cluster in memory what a real engine has: images with VOLUME, anonymous volumes, and their files.
+
 import { getOrInsert, keptPathLabel, wallTime } from "../../../src/base/index.js";
 import type { AnonymousMounts, Engine, EngineMount } from "../../../src/engine/index.js";
+import { cleanPath, isWithin } from "../../../src/model/index.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
 
 /** The VOLUME paths of each image, with the files that it has there. */
@@ -22,7 +24,12 @@ export async function addImageVolumes(cluster: SimCluster, images: Images, bugs:
   const hosts = cluster.hosts.map((host) => addToHost(host, disks, images, bugs));
   await cluster.advance(5_000);
   /** The folder that each running container of the service has at this path. */
-  return (service: string, path: string): readonly Folder[] => hosts.flatMap((foldersAt) => foldersAt(service, path));
+  const foldersAt = (service: string, path: string): readonly Folder[] =>
+    hosts.flatMap((host) => host.foldersAt(service, path));
+  return Object.assign(foldersAt, {
+    /** The file systems of the service's containers, oldest first on each host. */
+    containersOf: (service: string, phase = "running") => hosts.flatMap((host) => host.containersOf(service, phase)),
+  });
 }
 
 function addToHost(
@@ -36,7 +43,11 @@ function addToHost(
   disks.add(folders);
   const anonymous = new Map<string, AnonymousMounts>();
   const folderOf = (name: string): Folder => getOrInsert(folders, name, () => new Map());
-  const folderAt = (path: string): Folder => folderOf(path.split("/").at(-2) ?? "");
+  const folderAt = (path: string): Folder => {
+    const [, volume = path, inner] = /([^/]+)\/_data(?:\/(.+))?$/.exec(path) ?? [];
+    return inner ? new Map([...folderOf(volume)].filter(([file]) => isWithin(file, inner))) : folderOf(volume);
+  };
+  const start = engine.start.bind(engine);
   const volumesOf = (image: string) => images[image.replace(/@.*/, "")] ?? {};
   const [create, inspect] = [engine.create.bind(engine), engine.inspect.bind(engine)];
   const [remove, removeVolume] = [engine.remove.bind(engine), engine.removeVolume.bind(engine)];
@@ -47,7 +58,7 @@ function addToHost(
     async create(name, config, signal) {
       const given = config.HostConfig.Mounts ?? [];
       const declared = Object.keys(volumesOf(config.Image)).filter(
-        (path) => !given.some(({ Target }) => Target === path),
+        (path) => !given.some(({ Target }) => cleanPath(Target) === path),
       );
       const asked = [...given, ...declared.map((Target): EngineMount => ({ Type: "volume", Target }))];
       const newName = (): string => `${++count}${host.name.slice(-1)}`.padEnd(64, "f");
@@ -57,19 +68,26 @@ function addToHost(
       const id = await create(name, { ...config, HostConfig: { ...config.HostConfig, Mounts } }, signal);
       const createdMs = engine.clock.now();
       const mounts = Mounts.flatMap((mount) => {
-        const { Type, Source = "", Target: path, VolumeOptions } = mount;
+        const { Type, Source = "", VolumeOptions } = mount;
+        const path = cleanPath(mount.Target);
         if (Type !== "volume") return [];
         if (folderOf(Source).size === 0 && !VolumeOptions?.["NoCopy"])
           for (const file of volumesOf(config.Image)[path] ?? [])
             folderOf(Source).set(file, bugs.imageFilesLookNew ? createdMs : 0);
         const isKept = Object.hasOwn(VolumeOptions?.["Labels"] ?? {}, keptPathLabel);
         const isDeclared = Object.hasOwn(volumesOf(config.Image), path);
-        return isKept || !asked.includes(mount)
+        return !mount.ReadOnly && (isKept || !asked.includes(mount))
           ? { name: Source, path, folder: `/${Source}/_data`, isNested: false, isKept, isDeclared }
           : [];
       });
       if (mounts.length > 0) anonymous.set(id, { mounts, createdMs, startedMs: createdMs });
       return id;
+    },
+    // With TOUCH=/path in its environment, a container writes that file when it starts.
+    async start(id, ...rest) {
+      await start(id, ...rest);
+      const { Env = [], HostConfig } = engine.containers.find((each) => each.id === id)?.config ?? {};
+      for (const line of Env) if (line.startsWith("TOUCH=")) fileSystemOf(HostConfig?.Mounts).write(line.slice(6));
     },
     async inspect(idOrName, signal) {
       const container = await inspect(idOrName, signal);
@@ -117,11 +135,40 @@ function addToHost(
   host.killDaemon();
   host.startDaemon();
 
-  return (service: string, path: string): readonly Folder[] =>
+  /** Resolves paths as the kernel does: the deepest mount wins. */
+  function fileSystemOf(given: readonly EngineMount[] = []) {
+    const mounts = given
+      .map((mount) => ({ ...mount, Target: cleanPath(mount.Target) }))
+      .sort((a, b) => b.Target.length - a.Target.length);
+    const mountOf = (path: string) => mounts.find(({ Target }) => isWithin(path, Target));
+    return {
+      files: () =>
+        mounts
+          .flatMap((mount) =>
+            [...folderOf(mount.Source ?? "").keys()]
+              .map((file) => `${mount.Target}/${file}`)
+              .filter((path) => mountOf(path) === mount),
+          )
+          .sort(),
+      /** Returns the volume that took the file, or undefined if the path is in no writable volume. */
+      write(path: string): string | undefined {
+        const mount = mountOf(path);
+        if (mount?.Type !== "volume" || mount.ReadOnly) return undefined;
+        folderOf(mount.Source ?? "").set(path.slice(mount.Target.length + 1), engine.clock.now());
+        return mount.Source;
+      },
+    };
+  }
+
+  const mountsOf = (service: string, kind: string) =>
     engine.containers
-      .filter(
-        ({ config, phase }) => phase.kind === "running" && config.Labels["com.docker.swarm.service.name"] === service,
-      )
-      .flatMap(({ config }) => config.HostConfig.Mounts?.find(({ Target }) => Target === path)?.Source ?? [])
-      .map(folderOf);
+      .filter(({ config, phase }) => phase.kind === kind && config.Labels["com.docker.swarm.service.name"] === service)
+      .map(({ config }) => config.HostConfig.Mounts);
+  return {
+    containersOf: (service: string, phase: string) => mountsOf(service, phase).map(fileSystemOf),
+    foldersAt: (service: string, path: string): readonly Folder[] =>
+      mountsOf(service, "running")
+        .flatMap((mounts) => mounts?.find(({ Target }) => Target === path)?.Source ?? [])
+        .map(folderOf),
+  };
 }

@@ -4,6 +4,8 @@ import { PayloadDelivery, TaskAssignment } from "../../../gen/skep/v1/dispatcher
 import { Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { LoadCommand } from "../../../gen/skep/v1/transfer.js";
 import {
+  allMountsOf,
+  asNamedMount,
   backupDumpPath,
   backupLoad,
   dumpableDataOf,
@@ -35,7 +37,7 @@ export function loaderOf(view: View, volume: string, taskAssignment: AssignmentO
   const own = taskAssignment(view, Task.fromPartial({ serviceId, revision, slot, desiredState: TaskState.RUNNING }));
   if (argv === undefined || path === undefined || own.spec?.container === undefined) return undefined;
   // The engine's own socket would give the container more rights than its task has.
-  const mounts = (spec.task?.container?.mounts ?? []).filter((mount) => !isDockerSocket(mount));
+  const mounts = allMountsOf(spec).flatMap((mount) => (isDockerSocket(mount) ? [] : asNamedMount(mount)));
   const container = { ...own.spec.container, mounts };
   const task = { ...own, spec: { ...own.spec, container } };
   const payloads = payloadUses(container).flatMap(({ kind, id }) => {

@@ -1,0 +1,53 @@
+// Lets a `pre_start` step or a `service run` reach the anonymous volumes of its service that no row describes yet: those
+// that are still empty, and those whose files will only move into a retained volume when the next task starts.
+
+import type { Task } from "../../gen/skep/v1/objects.js";
+import { Mount } from "../../gen/skep/v1/specs.js";
+import {
+  allMountsOf,
+  asNamedMount,
+  createdAtMs,
+  dataWriters,
+  isOnNode,
+  isUnnamedAt,
+  keepsUnnamed,
+  keptMount,
+  mountAt,
+  stackOf,
+} from "../../model/index.js";
+import { specOf, taskSpecOf } from "../joins.js";
+import type { View } from "../view.js";
+import { unnamedVolumesOf } from "./keeping.js";
+import { keptVolumesOf, ownerNameOf, serviceOfStep } from "./kept.js";
+
+/** Returns the mounts that override the job's own. They apply only on the node of the service's task. */
+export function borrowedMountsOf(view: View, task: Task): readonly Mount[] {
+  const ownerTask = ownerTaskOf(view, task.serviceId);
+  const service = view.table("service").get(ownerTask?.serviceId ?? "");
+  if (service === undefined || ownerTask?.nodeId !== task.nodeId) return [];
+  const spec = taskSpecOf(view, task);
+  const owner = specOf(view, service);
+  const mounts = allMountsOf(spec);
+  const isRunning = isOnNode(ownerTask);
+  const mayWrite = !spec.task?.isOneOff || dataWriters.of(spec) === "many" || !isRunning;
+  return unnamedVolumesOf(ownerTask).flatMap(({ path, name }) => {
+    const mount = mountAt(mounts, path);
+    const pending = keptVolumesOf(view, owner).find(({ keptAt }) => keptAt.from.includes(name));
+    if (pending) return isRunning && mount?.source === pending.id ? { ...mount, source: name } : [];
+    const empty = asNamedMount(keptMount(ownerNameOf(owner), stackOf(owner), path));
+    if (name !== empty.source || !mayWrite || !isUnnamedAt(mounts, path) || view.table("volume").get(name)) return [];
+    // Files copied from the job's image would count as the service's first write.
+    return Mount.fromPartial({ ...empty, volume: { ...empty.volume, noCopy: true } });
+  });
+}
+
+/** For a step or a run: the latest task of its service that has reported anonymous volumes. */
+export function ownerTaskOf(view: View, jobId: string): Task | undefined {
+  const job = view.table("service").get(jobId);
+  const ownerId = job && (job.oneOffOf || serviceOfStep(view, specOf(view, job))?.id);
+  const owner = view.table("service").get(ownerId ?? "");
+  if (owner === undefined || !keepsUnnamed(specOf(view, owner))) return undefined;
+  return [...view.table("task").by("service", owner.id)]
+    .filter((task) => unnamedVolumesOf(task).length > 0)
+    .sort((a, b) => Number(isOnNode(b)) - Number(isOnNode(a)) || createdAtMs(b) - createdAtMs(a))[0];
+}

@@ -1,0 +1,168 @@
+// A retained anonymous volume must behave like a named volume, so most tests here run once with each.
+import { text } from "node:stream/consumers";
+import { describe, expect, test } from "vitest";
+import { backupPlansOf } from "../../../src/store/index.js";
+import { transportOf } from "../support/cluster.js";
+import { type App, startBlog } from "./blog.js";
+
+const step = (file: string, more = {}) => ({ command: "sleep 1", environment: [`TOUCH=/www/${file}`], ...more });
+const withSteps = (...files: readonly string[]): App => ({ keys: { pre_start: files.map((file) => step(file)) } });
+
+async function start(base: App = {}) {
+  const blog = await startBlog();
+  const { cluster } = blog;
+  const succeeded = ({ exit, out }: { exit: number; out: string }): string => {
+    expect(exit, out).toBe(0);
+    return out;
+  };
+  const deploy = async (app: App = {}) => succeeded(await blog.deploy({ ...base, ...app }));
+  return {
+    ...blog,
+    deploy,
+    ok: async (line: string) => succeeded(await blog.skep(line)),
+    node: () => cluster.running("blog_app")[0]?.nodeId,
+    /** The first write comes after the last change of the service's row, so only the volume's row announces it. */
+    async deployAndWrite(app: App = {}) {
+      await deploy(app);
+      await cluster.advance(120_000);
+      await blog.write("upload");
+    },
+    /** Creates a `service run`, whose container then waits for its client. */
+    async run(options = {}) {
+      const request = {
+        method: "POST",
+        path: "/skep/v1/services/blog_app/run",
+        headers: { "Content-Type": "application/json" },
+        body: JSON.stringify({ Cmd: ["sh"], ...options }),
+      };
+      const response = await cluster.do(transportOf(cluster, false)({ kind: "unix", path: "" }, request));
+      const { ID, ReadOnly, message } = JSON.parse(await text(response.body));
+      await cluster.advance(3_000);
+      const [container] = blog.containersOf(cluster.store.table("service").get(ID)?.name ?? "", "created");
+      return { container, ReadOnly, message };
+    },
+  };
+}
+
+describe.each<[string, App]>([
+  ["a named volume", { volumes: ["site:/www"] }],
+  ["an image's VOLUME", {}],
+  ["a mount without a source", { image: "plain:1", volumes: ["/www"] }],
+])("%s", (_, base) => {
+  test("moves off a drained node, which can then be removed", async () => {
+    const { cluster, deployAndWrite, ok, node, seen } = await start(base);
+    await deployAndWrite();
+    const home = node();
+    await ok(`node update --availability drain ${home}`);
+    await cluster.advance(60_000);
+    expect([node() === home, seen()]).toEqual([false, ["upload"]]);
+    cluster.hosts.find(({ nodeId }) => nodeId === home)?.powerOff();
+    await cluster.advance(60_000);
+    await ok(`node rm ${home}`);
+  });
+
+  test("is read-only in a run beside the service, and writable at 0 replicas", async () => {
+    const { cluster, deployAndWrite, ok, run, seen } = await start(base);
+    await deployAndWrite();
+    const { container, ReadOnly } = await run();
+    expect([container?.files(), container?.write("/www/a"), ReadOnly]).toEqual([["/www/upload"], undefined, ["/www"]]);
+    expect((await run({ Cmd: [] })).message).toContain("second writer");
+    await ok("service scale blog_app=0");
+    (await run()).container?.write("/www/import");
+    await cluster.advance(60_000);
+    await ok("service scale blog_app=1");
+    expect(seen()).toEqual(["upload", "import"]);
+  });
+
+  test("takes its first write from a run that shares data", async () => {
+    const { deploy, run, seen } = await start(base);
+    await deploy();
+    (await run({ ShareData: true })).container?.write("/www/import");
+    expect(seen()).toEqual(["import"]);
+  });
+
+  test("is shared with a pre_start step, and still moves afterwards", async () => {
+    const { cluster, deployAndWrite, deploy, seen, containersOf, ok, node } = await start(base);
+    await deployAndWrite();
+    expect(await deploy(withSteps("schema"))).not.toContain("WARNING");
+    expect(containersOf("blog_app-pre-start-1", "exited")[0]?.files()).toContain("/www/upload");
+    const home = node();
+    await ok(`node update --availability drain ${home}`);
+    await cluster.advance(60_000);
+    expect([node() === home, seen()]).toEqual([false, ["upload", "schema"]]);
+    expect(await deploy()).not.toContain("WARNING");
+  });
+
+  test.each([[["schema"]], [["schema", "seed"]]])("gets %j from the steps of a first deploy", async (files) => {
+    const { deploy, seen } = await start(base);
+    await deploy(withSteps(...files));
+    expect(seen()).toEqual(files);
+  });
+
+  test("takes its first write from a new step of an unchanged service", async () => {
+    const { deploy, seen } = await start(base);
+    await deploy({ keys: { environment: [] } });
+    expect(await deploy({ keys: { environment: [], pre_start: [step("schema")] } })).toContain(
+      "blog_app is up to date",
+    );
+    expect(seen()).toEqual(["schema"]);
+  });
+
+  test("survives stop, start, scaling and a rebalance, and explain names it", async () => {
+    const { cluster, deployAndWrite, ok, seen } = await start(base);
+    await deployAndWrite();
+    for (const line of ["stack stop blog", "stack start blog", "service scale blog_app=3", "service scale blog_app=1"])
+      await ok(line);
+    await ok("service rebalance blog_app");
+    await cluster.advance(30_000);
+    expect(seen()).toEqual(["upload"]);
+    expect(await ok("service explain blog_app")).toMatch(/blog_site|blog_app\.www/);
+  });
+
+  test("is backed up with the service's dump command", async () => {
+    const { cluster, deployAndWrite } = await start(base);
+    await deployAndWrite({ labels: ["skep.backup.dump=pg_dumpall"] });
+    expect(backupPlansOf(cluster.store).filter(({ dump }) => dump)).toHaveLength(1);
+  });
+
+  test("overrides start-first with a warning, whose label allows the overlap", async () => {
+    const { deployAndWrite, deploy, ok, seen } = await start({ ...base, order: "start-first" });
+    await deployAndWrite();
+    const [, label = ""] = /stop-first.*(skep\.data\.writers=\w+)/.exec(await deploy()) ?? expect.unreachable();
+    expect(await deploy({ labels: [label] })).not.toContain("stop-first");
+    expect(await ok("service plan --force blog_app")).toContain("starting before the old task stops");
+    expect(seen()).toEqual(["upload"]);
+  });
+});
+
+test("a step sees the retained files in the deploy that names their volume", async () => {
+  const { deployAndWrite, deploy, seen } = await start();
+  await deployAndWrite();
+  await deploy({ volumes: ["site:/www"], ...withSteps("schema") });
+  expect(seen()).toEqual(["upload", "schema"]);
+});
+
+test("a step shares files that are still in the anonymous volume of a running task", async () => {
+  const { ok, write, deploy, seen } = await start();
+  await ok("service create --no-resolve-image --name blog_app blog:1");
+  await write("upload");
+  await ok("service update --label-add com.docker.stack.namespace=blog blog_app");
+  await deploy(withSteps("schema"));
+  expect(seen()).toEqual(["upload", "schema"]);
+});
+
+test("a step whose name was shortened finds its service", async () => {
+  const name = "a".repeat(55);
+  const { deploy, seen } = await start({ name });
+  await deploy(withSteps("schema"));
+  expect(seen(`blog_${name}`)).toEqual(["schema"]);
+});
+
+test.each<[string, App]>([
+  ["its own image's VOLUME", { image: "plain:1", keys: { pre_start: [step("cache", { image: "blog:2" })] } }],
+  ["the VOLUME of a service with two replicas", { replicas: 2, ...withSteps("cache") }],
+])("what a step writes to %s is not retained", async (_, app) => {
+  const { deploy, rows } = await start();
+  await deploy(app);
+  expect(rows()).toEqual([]);
+});
