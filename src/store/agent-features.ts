@@ -7,7 +7,7 @@ import { keepsUnhealthy, probeOf, sentFilesOf } from "../model/index.js";
 import { newestLevel, nodeLevel } from "./format.js";
 
 /** A release runs beside the two before it. It still opens the data of every level. */
-export const oldestRunningLevel = newestLevel - 2;
+export const oldestRunningLevel = newestLevel - 3;
 
 /** The refusal of a node that runs a release below `oldestRunningLevel`. */
 export const tooOldText = "the node runs Skep 0.3 or older, which cannot run beside 0.6: upgrade that node";

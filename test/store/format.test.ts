@@ -44,6 +44,7 @@ describe("every field in proto/ beyond format 1", () => {
     { paths: pathsIn("format-2-and-3.txt"), levels: [2, 3] },
     { paths: pathsIn("format-4.txt"), levels: [4] },
     { paths: pathsIn("format-5.txt"), levels: [5] },
+    { paths: pathsIn("format-6.txt"), levels: [6] },
   ];
   const levelsOf = (path: string) => released.find(({ paths }) => paths.has(path))?.levels ?? [newestLevel];
   const added = storedPaths().filter(({ path }) => !first.has(path));

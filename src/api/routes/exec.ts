@@ -49,8 +49,8 @@ function create(call: LeaderCall): ApiResponse {
 export function createExec(call: LeaderCall, command: ExecRequest["command"], claimedName?: string): ApiResponse {
   const { request, logFields } = requestFor(call, command, claimedName);
   const { id, taskId } = leaderPart(call, "execs").create(request);
-  // Any manager may get the stream. The socket of a task passes on only whole requests.
-  const CanStream = !hasOlderManagers(call.control.view) && call.request.caller.kind !== "task";
+  // Any manager may get the stream. The socket of a task passes on only whole requests. @compat 0.5
+  const CanStream = !hasOlderManagers(call.control.view, 6) && call.request.caller.kind !== "task";
   return { ...jsonText(JSON.stringify({ ID: id, TaskID: taskId, CanStream }), 201), logFields };
 }
 

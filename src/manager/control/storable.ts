@@ -13,8 +13,8 @@ import {
   type View,
 } from "../../store/index.js";
 
-export function hasOlderManagers({ cluster }: View): boolean {
-  return clusterLevel(cluster) < newestLevel;
+export function hasOlderManagers({ cluster }: View, level = newestLevel): boolean {
+  return clusterLevel(cluster) < level;
 }
 
 export function requireStorableSpec(view: View, asked: ServiceSpec): void {

@@ -325,7 +325,7 @@ test("a deploy names a node of 0.4 whose users reach a protected task, also if t
 });
 
 describe("beside a manager of 0.5", () => {
-  const older = { level: newestLevel - 1 };
+  const older = { level: 5 };
   const upgrade = async ({ cluster, host }: Awaited<ReturnType<typeof start>>) => {
     host.level = newestLevel;
     host.killDaemon();

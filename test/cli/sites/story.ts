@@ -26,7 +26,7 @@ export interface StoryOptions extends Pick<SimClusterOptions, "plant"> {
 
 /** Returns the lines of the story, and how often a protected address was tried. @throws when one was open */
 export async function tellStory({ seed, steps, upgradesAt, look, ...options }: StoryOptions) {
-  const level = upgradesAt === undefined ? {} : { level: newestLevel - 1 };
+  const level = upgradesAt === undefined ? {} : { level: 5 };
   const cluster = await SimCluster.start({ seed, managers: 3, hosts: 0, isSilent: true, ...level, ...options });
   const story = new Story(cluster, new SeededRandom(seed), upgradesAt !== undefined);
   for (let step = 0; step < steps; step++) {
