@@ -1,39 +1,43 @@
-// The /skep/v1 API as an OpenAPI document, and as a page that lists its routes.
+// The /skep/v1 API as an OpenAPI document.
 
 import { actions } from "../../src/api/route.js";
+import { type Example, readExamples } from "./api-examples.js";
+import { introduction, streamFormats } from "./api-page.js";
 import { bytesType, type Schema } from "./json-schema.js";
-import { code, compareText, page, table } from "./markdown.js";
-import { apiPrefix, type Operation, type Operations } from "./read-operations.js";
+import { compareText } from "./markdown.js";
+import { apiPrefix, type Operation, type Operations, routeKey } from "./read-operations.js";
 import { lowestRole } from "./routes.js";
-
-const introduction =
-  "Skep adds these routes to Docker's Engine API, on the same socket. `{id}` is the id or the name of an object. " +
-  'A failure has a status of 400 or more, and the body `{"message": "…"}`.';
 
 /** Every change at the leader reads this parameter. */
 const lock = {
   name: "lock",
   in: "query",
-  description: "The token of a stack's lock. The change is refused if the deploy has lost that lock.",
+  description: "The token of a stack's lock. The request is rejected if the deploy no longer holds that lock.",
   required: false,
   schema: { type: "string" },
 };
 
 export function openApiDocument({ operations, schemas }: Operations): string {
   const paths: Record<string, Record<string, object>> = {};
+  const examples = readExamples();
   for (const operation of operations) {
     const { method, path } = operation.route;
-    paths[path] = { ...paths[path], [method.toLowerCase()]: encodeOperation(operation) };
+    const example = examples.find(({ route }) => route === routeKey(operation.route));
+    paths[path] = { ...paths[path], [method.toLowerCase()]: encodeOperation(operation, example) };
   }
   const message: Schema = { type: "object", properties: { message: { type: "string" } }, required: ["message"] };
   const failure = {
     description: "The request failed.",
-    headers: { "Skep-Error": { description: "Names a failure that a client reacts to.", schema: { type: "string" } } },
+    headers: { "Skep-Error": { description: "A machine-readable error code.", schema: { type: "string" } } },
     content: contentOf(message),
   };
   const document = {
     openapi: "3.1.0",
-    info: { title: "Skep's API", version: "1", description: `${introduction} \`npm run docs\` writes this document.` },
+    info: {
+      title: "Skep's API",
+      version: "1",
+      description: [introduction, streamFormats, "`npm run docs` generates this document."].join("\n\n"),
+    },
     paths,
     components: {
       responses: { Failure: failure },
@@ -43,31 +47,19 @@ export function openApiDocument({ operations, schemas }: Operations): string {
   return `${JSON.stringify(document, undefined, 2)}\n`;
 }
 
-export function apiPage({ operations }: Operations): string {
-  const rows = operations.map(({ route, summary, query }) => [
-    code(`${route.method} ${route.path.slice(apiPrefix.length)}`),
-    summary,
-    Object.keys(query?.properties ?? {})
-      .map(code)
-      .join(", "),
-    lowestRole(route),
-  ]);
-  return page(
-    "The /skep/v1 API",
-    `${introduction} [openapi.json](openapi.json) has the schemas of all requests and answers.`,
-    `\`\`\`sh\ncurl --unix-socket /run/skep/skep.sock http://localhost${apiPrefix}/status\n\`\`\``,
-    table([`route below ${code(apiPrefix)}`, "purpose", "query", "lowest role"], rows),
-  );
-}
-
-function encodeOperation({ route, summary, query, headers, body, answer, lines, status }: Operation): object {
+function encodeOperation(
+  { route, summary, query, headers, body, answer, lines, status }: Operation,
+  example?: Example,
+): object {
   const id = { name: "id", in: "path", required: true, schema: { type: "string" } };
   const isChange = route.where === "leader" && actions[route.action] !== undefined;
-  const content = lines ? { "application/x-ndjson": { schema: lines } } : answer && contentOf(answer);
+  const content = lines
+    ? { "application/x-ndjson": { schema: lines } }
+    : answer && contentOf(answer, example?.response);
   return {
     operationId: operationId(route),
     summary,
-    description: `Needs the permission \`${route.permission}\`. The lowest role with it is \`${lowestRole(route)}\`.`,
+    description: `Requires the \`${route.permission}\` permission. The minimum role is \`${lowestRole(route)}\`.`,
     tags: [route.object],
     "x-permission": route.permission,
     parameters: [
@@ -76,7 +68,7 @@ function encodeOperation({ route, summary, query, headers, body, answer, lines, 
       ...(isChange && !query?.properties?.["lock"] ? [lock] : []),
       ...parameters("header", headers),
     ],
-    requestBody: body && { content: contentOf(body) },
+    requestBody: body && { content: contentOf(body, example?.body) },
     responses: {
       [status]: { description: lines ? "A stream with one JSON value on each line." : "Success.", content },
       default: { $ref: "#/components/responses/Failure" },
@@ -100,6 +92,6 @@ function parameters(place: "query" | "header", all: Schema | undefined): readonl
   }));
 }
 
-function contentOf(schema: Schema): object {
-  return schema.contentMediaType === bytesType ? { [bytesType]: {} } : { "application/json": { schema } };
+function contentOf(schema: Schema, example?: unknown): object {
+  return schema.contentMediaType === bytesType ? { [bytesType]: {} } : { "application/json": { schema, example } };
 }

@@ -8,16 +8,16 @@ import type * as api from "../../src/docker/index.js";
 import type * as migration from "../../src/migration/docker/index.js";
 import type { backupModes } from "../../src/model/index.js";
 
-/** Stands for a body that is no JSON. */
+/** Stands for a body that is not JSON. */
 type Bytes = Uint8Array;
 type Empty = Record<string, never>;
 
 interface Filtered {
-  /** A JSON object from the names of filters to lists of values, as in Docker's API. */
+  /** A JSON object that maps filter names to lists of values, as in Docker's API. */
   filters?: string;
 }
 interface DryRun {
-  /** Answers as usual, and changes nothing. */
+  /** Returns the usual response without changing anything. */
   dryRun?: boolean;
 }
 interface TerminalSize {
@@ -27,18 +27,18 @@ interface TerminalSize {
   w?: number;
 }
 interface AtOffset {
-  /** The bytes that were sent before. A repeated request adds nothing twice. */
+  /** The number of bytes already sent, which makes retries idempotent. */
   offset: number;
 }
 type SnapshotChoice = {
-  /** The start of a snapshot's id. */
+  /** A snapshot ID, or a prefix of one. */
   snapshot?: string;
-  /** The latest snapshot up to this time, in seconds since 1970. */
+  /** The latest snapshot up to this time, as a Unix timestamp. */
   at?: number;
 };
 type SnapshotRestore = SnapshotChoice &
   OnNode & {
-    /** The name of a new volume that gets the data instead. */
+    /** Restores into a new volume with this name instead. */
     as?: string;
   };
 interface OnNode {
@@ -58,38 +58,38 @@ interface ForStack {
   stack?: string;
 }
 interface OfBlob extends ForStack, AtOffset {
-  /** Of the unpacked bytes. */
+  /** The digest of the uncompressed content. */
   digest: string;
-  /** The unpacked bytes, if they are known. More are refused. */
+  /** The uncompressed size in bytes, if known. A larger upload is rejected. */
   size?: number;
 }
 type ConfirmedRestore = SnapshotRestore & {
-  /** Confirms that the host of a home that is down or removed is switched off. */
+  /** Confirms that the volume's home node, which is down or removed, is powered off. */
   homeIsOff?: boolean;
-  /** Deletes the present files before the download. */
+  /** Deletes the existing files before the download. */
   overwrite?: boolean;
-  /** Sets files under the volume's name aside. */
+  /** Sets aside any existing files under the volume's name. */
   replace?: boolean;
-  /** Refuses unless the nodes say that the data is lost. */
+  /** Fails unless the nodes confirm that the data is lost. */
   ifLost?: boolean;
-  /** `as` names an existing volume or folder, whose data is replaced. */
+  /** `as` names an existing volume or directory, whose data is replaced. */
   into?: boolean;
 };
 interface Early {
-  /** Waits for the bytes before the offset, which another request brings. */
+  /** Waits for a concurrent request to deliver the bytes before the offset. */
   early?: boolean;
 }
 type Input = { query: AtOffset & Early; body: Bytes; answer: { Offset: number } };
 type Rebalance = {
   body: {
-    /** Absent: all services. */
+    /** Defaults to all services. */
     Services?: string[];
   };
   answer: api.PlannedRebalance;
 };
 type Rotate = {
   query: DryRun & {
-    /** Services that the caller updates itself, joined by commas. */
+    /** Services that the caller updates itself, separated by commas. */
     except?: string;
   };
   body: {
@@ -101,36 +101,36 @@ type Rotate = {
 type Pruned = { answer: { VersionsDeleted: string[] } };
 
 export interface Operations {
-  /** Downloads the state of the swarm from this manager. */
+  /** Downloads a backup of the swarm's state from this manager. */
   "GET /backup": { headers: UnlockKey; answer: Bytes };
-  /** Makes a new swarm from a backup, and answers with the node's id. */
+  /** Creates a swarm from a state backup, and returns the node's ID. */
   "POST /restore": {
     query: { listenAddr?: string; advertiseAddr?: string; dataPathAddr?: string; drill?: boolean };
     headers: UnlockKey;
     body: Bytes;
     answer: string;
   };
-  /** Restores a swarm from the newest state in a backup target, on a node without a swarm. */
+  /** Restores a swarm from the latest state backup in a backup target. The node must not be in a swarm. */
   "POST /restore-from-target": {
     query: SnapshotChoice & { listenAddr?: string; advertiseAddr?: string; dataPathAddr?: string; drill?: boolean };
     headers: UnlockKey;
     body: { Target: string; Env?: Record<string, string>; RecoveryKey: string };
     answer: api.RestoredSwarm;
   };
-  /** Counts the nodes and managers, for `/info`. */
+  /** Returns the node and manager counts that `/info` reports. */
   "GET /cluster": { answer: Pick<api.SwarmInfo, "Nodes" | "Managers" | "Cluster"> };
   /** Shows the health of this node and of its swarm. */
   "GET /status": { answer: api.SystemStatus };
-  /** Lists what is wrong in the swarm. */
+  /** Lists the swarm's current problems, with suggested fixes. */
   "GET /problems": { query: api.ProblemFilter; answer: api.ProblemList };
-  /** Sends a sample to the webhook, and a request to the monitor. */
+  /** Sends a test alert to the webhook, and pings the external monitor. */
   "POST /notify/test": { answer: api.NotifyTest };
-  /** Streams the whole cluster in short rows, and then its changes. */
+  /** Streams a summary of every object in the cluster, followed by changes. The dashboards use it. */
   "GET /overview": { lines: api.OverviewLine };
-  /** Streams the audit trail, oldest first. A cursor ends each batch. */
+  /** Streams the audit trail, oldest record first. Each batch ends with a cursor. */
   "GET /audit": {
     query: Filtered & {
-      /** Seconds since 1970. */
+      /** A Unix timestamp. */
       since?: string;
       until?: string;
       /** Only the last records that match. */
@@ -141,16 +141,16 @@ export interface Operations {
     };
     lines: api.AuditLine;
   };
-  /** Lists the `skep.` labels that the leader knows. */
+  /** Lists the `skep.` labels that the leader supports. */
   "GET /labels": {
     answer: { Name: string; On: "service" | "container"; Values: string; Default: string; Help: string }[];
   };
 
-  /** Shows the caller's name and rights. */
+  /** Shows the caller's name and permissions. */
   "GET /access/whoami": { answer: api.Identity };
   /** Lists the credentials. */
   "GET /access": { answer: api.AccessCredential[] };
-  /** Signs a credential for the caller's public key. */
+  /** Issues a credential (a client certificate) for the given public key. */
   "POST /access/create": {
     body: Pick<api.AccessCredential, "Name" | "Role"> &
       Partial<Pick<api.AccessRights, "Stacks" | "Grants">> & {
@@ -169,9 +169,9 @@ export interface Operations {
   /** Revokes a credential. */
   "DELETE /access/{id}": { status: 204 };
 
-  /** Judges whether one service, the services of a stack or all services have converged. */
+  /** Reports whether one service, the services of a stack or all services have converged. */
   "GET /convergence": { query: { service?: string; stack?: string }; answer: api.Convergence[] };
-  /** Explains the state of a service. */
+  /** Explains the state of a service, including why tasks are pending or failing. */
   "GET /services/{id}/explain": {
     query: {
       /** Adds the last output of failed tasks, if the caller manages the service. */
@@ -179,12 +179,12 @@ export interface Operations {
     };
     answer: api.Explanation;
   };
-  /** Shows what a new or changed service would do. */
+  /** Shows what creating or updating a service would do, without applying it. */
   "POST /services/plan": {
     body: Omit<api.PlanRequest, "Spec" | "FinalSpec"> & { Spec?: api.ServiceSpec; FinalSpec?: api.ServiceSpec };
     answer: api.Plan;
   };
-  /** Shows what the removals and changes of several services would do together. */
+  /** Shows the combined effect of updating and removing several services, without applying it. */
   "POST /stacks/plan": {
     body: Omit<api.StackPlanRequest, "Services"> & {
       Services: (Omit<api.StackPlanService, "Spec" | "FinalSpec"> & {
@@ -194,26 +194,26 @@ export interface Operations {
     };
     answer: api.StackPlan;
   };
-  /** Lists the kept revisions of a service. */
+  /** Lists the retained revisions of a service. */
   "GET /services/{id}/history": { answer: api.ServiceHistory };
-  /** Returns a service to a revision. */
+  /** Rolls a service back to the given revision. */
   "POST /services/{id}/rollback": {
     query: {
       /** The number of the revision. */
       to: number;
-      /** The version that the caller saw. */
+      /** The version that the caller last read, to detect conflicting writes. */
       version?: number;
     };
     answer: { Warnings: readonly string[] | null };
   };
-  /** Lets the update of a service continue after its canaries. */
+  /** Promotes the canaries of a service, so that its update continues. */
   "POST /services/{id}/promote": { answer: Empty };
   /** Pauses the update of a service. */
   "POST /services/{id}/pause": { answer: Empty };
   /** Resumes the update of a service. */
   "POST /services/{id}/resume": { answer: Empty };
 
-  /** Prepares a command in a task. `id` is SERVICE or SERVICE.SLOT. */
+  /** Creates an exec instance in a task. `id` is SERVICE or SERVICE.SLOT. */
   "POST /services/{id}/exec": {
     query: TerminalSize & {
       /** A name for the log, which Skep does not verify. */
@@ -228,15 +228,15 @@ export interface Operations {
     };
     status: 201;
   };
-  /** Starts the command. The answer has Docker's 8-byte frames: 1 stdout, 2 stderr, 3 failure, 4 exit code. */
+  /** Starts the command. The response is an exec stream. */
   "POST /exec/{id}/start": { answer: Bytes };
-  /** Sends input to the command. */
+  /** Sends a chunk of the command's stdin. */
   "POST /exec/{id}/input": Input;
-  /** Sends the whole input as one body of any length, and ends the input after its last byte. */
+  /** Streams a request body of any length to the command's stdin, and then closes stdin. */
   "POST /exec/{id}/stream": { body: Bytes; status: 200 };
-  /** Ends the input of the command. */
+  /** Closes the command's stdin. */
   "POST /exec/{id}/close": { status: 200 };
-  /** Resizes the terminal of the command. */
+  /** Resizes the command's TTY. */
   "POST /exec/{id}/resize": { query: TerminalSize };
 
   /** Lists the routes of all sites. */
@@ -246,10 +246,10 @@ export interface Operations {
   "GET /jobs": { answer: api.ScheduledJob[] };
   /** Shows a scheduled job with its runs. */
   "GET /jobs/{id}": { answer: api.JobHistory };
-  /** Starts a run now. */
+  /** Runs a scheduled job now, and returns the number of the run. */
   "POST /jobs/{id}/run": {
     query: {
-      /** Stops a run that has not ended. */
+      /** Stops a run that is still in progress. */
       replace?: boolean;
     };
     answer: { Number: number };
@@ -259,90 +259,99 @@ export interface Operations {
   /** Resumes the schedule of a job. */
   "POST /jobs/{id}/resume": { answer: Empty };
 
-  /** Shows what a drain of the node would do. */
+  /** Shows what draining the node would do. */
   "GET /nodes/{id}/drain-plan": { answer: api.DrainPlan };
-  /** Shows what a change of the node would do. */
+  /** Shows what updating the node would do. */
   "POST /nodes/{id}/plan": { body: api.NodeSpec; answer: api.DrainPlan };
-  /** Lists the rebalances of services. */
+  /** Lists the rebalance status of services. */
   "GET /rebalance": { answer: api.RebalanceStatus[] };
-  /** Starts a rebalance, and answers with its plan. */
+  /** Starts a rebalance, and returns its plan. */
   "POST /rebalance": Rebalance;
   /** Shows which tasks a rebalance would move. */
   "POST /rebalance/plan": Rebalance;
 
-  /** Shows the newest usage of all tasks, or of those of a service or node. */
+  /** Shows the current resource usage of all tasks, or of the tasks of one service or node. */
   "GET /usage": { query: OnNode & { service?: string }; answer: api.Usage };
-  /** Shows the usage of a node in the last hour. */
+  /** Shows a node's resource usage over the last hour. */
   "GET /nodes/{id}/usage": { answer: api.UsageHistory };
-  /** Shows the usage of a service in the last hour. */
+  /** Shows a service's resource usage over the last hour. */
   "GET /services/{id}/usage": { answer: api.UsageHistory };
-  /** Shows the requests to the sites of a service in the last hour. */
+  /** Shows HTTP request statistics for a service's sites over the last hour. */
   "GET /services/{id}/requests": { answer: api.SiteHistory };
-  /** Shows the usage of a task in the last hour. */
+  /** Shows a task's resource usage over the last hour. */
   "GET /tasks/{id}/usage": { answer: api.UsageHistory };
 
   /** Lists the versions of a secret. */
   "GET /secrets/{id}/history": { answer: api.PayloadVersion[] };
-  /** Stores a new version of a secret, and updates its services. */
+  /** Stores a new version of a secret, and updates the services that use it. */
   "POST /secrets/{id}/rotate": Rotate;
-  /** Returns a secret to its previous version. */
+  /** Rolls a secret back to its previous version. */
   "POST /secrets/{id}/rollback": { answer: api.Rotation };
   /** Removes the old, unused versions of a secret. */
   "POST /secrets/{id}/prune": Pruned;
   /** Lists the versions of a config. */
   "GET /configs/{id}/history": { answer: api.PayloadVersion[] };
-  /** Stores a new version of a config, and updates its services. */
+  /** Stores a new version of a config, and updates the services that use it. */
   "POST /configs/{id}/rotate": Rotate;
-  /** Returns a config to its previous version. */
+  /** Rolls a config back to its previous version. */
   "POST /configs/{id}/rollback": { answer: api.Rotation };
   /** Removes the old, unused versions of a config. */
   "POST /configs/{id}/prune": Pruned;
 
-  /** Ends the wait after a failed order. `force` skips the check of the name, and `renew` replaces a valid certificate. */
+  /**
+   * Retries a failed certificate order now. `force` skips the preflight check of the domain name, and `renew` replaces
+   * a certificate that is still valid.
+   */
   "POST /sites/{id}/retry": { query: { force?: boolean; renew?: boolean }; answer: Empty };
-  /** Lists the last backups, and the data that no backup holds. */
+  /** Lists the latest backups, and the data that is not backed up. */
   "GET /backups": {
     query: {
-      /** Only these volumes, or `@state`, with commas between them. */
+      /** Only these volumes, or `@state`, separated by commas. */
       names?: string;
     };
     answer: api.BackupList;
   };
-  /** Tries a backup target, and stores it. The answer is a stream of JSON lines. A dry run only says how the target is used. */
+  /**
+   * Tests a backup target and saves it. The response is a stream of JSON lines. A dry run only reports how the target
+   * is being used.
+   */
   "POST /backups/init": { query: DryRun; body: api.BackupSetup; answer: api.BackupSetupLine };
-  /** Sets how the backups are verified. */
+  /** Configures backup verification. */
   "POST /backups/update": { body: api.BackupUpdate; status: 200 };
-  /** Forgets the backup target and its keys. */
+  /** Disables backups, and removes the target's settings and keys from the swarm. */
   "POST /backups/off": { status: 200 };
-  /** Requests backups. They run after the answer. */
+  /** Requests backups, which run asynchronously. */
   "POST /backups/run": { body: api.BackupRunRequest; answer: api.BackupRequests };
 
-  /** Lists the images that the managers store. */
+  /** Lists the images stored on the managers. */
   "GET /images": { query: Partial<ImageName>; answer: api.StoredImage[] };
-  /** Gives the digest and the platforms of a stored image, as Docker's `/distribution` does for a registry. */
+  /** Returns the digest and platforms of a stored image, as Docker's `/distribution` does for a registry. */
   "GET /images/distribution": { query: ImageName; answer: api.DistributionInspect };
-  /** Gives the platforms of the nodes that satisfy the constraints. Refuses a caller that cannot push. */
+  /** Returns the platforms of the nodes that satisfy the constraints. Fails if the caller may not push. */
   "POST /images/platforms": { query: ForStack; body: { Constraints?: string[] }; answer: { Platforms: string[] } };
-  /** Gives those configs and layers that the caller must upload, by the digests of their unpacked bytes. */
+  /** Returns the configs and layers that the caller must upload, identified by their uncompressed digests. */
   "POST /images/missing": { query: ForStack; body: { Digests: string[] }; answer: { Digests: string[] } };
-  /** Says whether the engine of a node has an image. `unknown`: a node could not tell, or may pull with the swarm's login. */
+  /**
+   * Reports whether any node's engine has an image. `unknown` means that a node could not tell, or may be able to pull
+   * it with the swarm's registry login.
+   */
   "POST /images/presence": {
     query: ForStack;
     body: { Image: string };
     answer: { Presence: "present" | "absent" | "unknown" };
   };
-  /** Sends the next bytes of a config or layer, in gzip. The caller chooses the id. */
+  /** Uploads the next chunk of a gzip-compressed config or layer. The caller chooses the upload ID. */
   "POST /uploads/{id}/input": { query: OfBlob & Early; body: Bytes; answer: { Offset: number } };
-  /** Ends an upload. Repeat the request until the answer is true. */
+  /** Completes an upload. Repeat the request until `Stored` is true. */
   "POST /uploads/{id}/close": { query: OfBlob; answer: { Stored: boolean } };
-  /** Makes an image of uploaded configs and layers. Services can use it once the list calls it ready. */
+  /** Creates an image from uploaded configs and layers. Services can use it once it is listed as ready. */
   "POST /images/create": { query: ForStack; body: api.ImageCreateRequest; status: 201; answer: { ID: string } };
-  /** Removes the stored images that no revision names. */
+  /** Removes the stored images that no service revision references. */
   "POST /images/prune": { query: ForStack; answer: { ImagesDeleted: string[] } };
 
-  /** Lists the logins to registries, without their credentials. */
+  /** Lists the registry logins, without their credentials. */
   "GET /registries": { answer: api.RegistryLogin[] };
-  /** Stores a login: a user with a password, or a credential helper. */
+  /** Stores a registry login: a username and password, or a credential helper. */
   "POST /registries/login": {
     body: Pick<api.RegistryLogin, "Registry"> &
       Partial<Pick<api.RegistryLogin, "Helper" | "Refresh">> & {
@@ -351,31 +360,31 @@ export interface Operations {
         NoVerify?: boolean;
       };
   };
-  /** Removes a login. */
+  /** Removes a registry login. */
   "POST /registries/logout": { body: Pick<api.RegistryLogin, "Registry"> };
 
-  /** Lists the networks of the swarm, without the local networks of a node. */
+  /** Lists the swarm-scoped networks. Node-local networks are omitted. */
   "GET /networks": { query: Filtered; answer: api.Network[] };
-  /** Shows a network of the swarm. */
+  /** Shows a swarm-scoped network. */
   "GET /networks/{id}": { query: OnNode & { verbose?: boolean; status?: boolean }; answer: api.Network };
-  /** Creates a network of the swarm. */
+  /** Creates a swarm-scoped network. */
   "POST /networks/create": { body: api.NetworkCreateRequest; answer: { Id: string; Warning: string }; status: 201 };
-  /** Removes a network of the swarm. */
+  /** Removes a swarm-scoped network. */
   "DELETE /networks/{id}": { status: 204 };
-  /** Removes the unused networks of the swarm. */
+  /** Removes unused swarm-scoped networks. */
   "POST /networks/prune": { query: Filtered; answer: { NetworksDeleted: string[] } };
 
   /** Lists the volumes of all nodes. */
   "GET /volumes": {
     query: Filtered & {
-      /** Measures each copy. */
+      /** Includes the size of each copy. */
       size?: boolean;
     };
     answer: api.SwarmVolumeList;
   };
-  /** Lists the homes of volumes, without asking any node. */
+  /** Lists each volume's home (the node that holds its data), without contacting any node. */
   "GET /volume-records": { answer: api.VolumeRecord[] };
-  /** Shows a volume with its copies. */
+  /** Shows a volume and its copies on all nodes. */
   "GET /volumes/{id}": { answer: api.SwarmVolume };
   /** Removes copies of a volume. */
   "DELETE /volumes/{id}": { query: OnNode & { force?: boolean }; answer: api.VolumeRemoval };
@@ -388,21 +397,21 @@ export interface Operations {
     };
     answer: api.VolumeRemoval;
   };
-  /** Lists the previews and the held stacks. */
+  /** Lists the previews, and the stacks whose automatic deploys are on hold. */
   "GET /stacks": { answer: api.NamedStackState[] };
-  /** Ends a preview, whose lock the caller has. The leader then removes it with its volumes. */
+  /** Asks the leader to delete a preview and its volumes. The caller must hold the stack's lock. */
   "POST /stacks/{id}/remove": { query: { lock: string } };
   /** Lists the releases of a stack, and the release that each service runs. */
   "GET /stacks/{id}/history": { answer: api.StackHistory };
-  /** Takes the lock of a stack for 30 s. While another deploy has it, the answer is 409. */
+  /** Acquires a stack's lock for 30 s. Returns 409 while another deploy holds it. */
   "POST /stacks/{id}/lock": { body: api.StackLockRequest; answer: api.StackLockResponse };
-  /** Keeps the lock for another 30 s. */
+  /** Renews the lock for another 30 s. */
   "POST /stacks/{id}/renew": { query: { lock: string } };
-  /** Announces the services of a deploy. Its changes of services with `?lock=` then make a release. */
+  /** Declares the services of a deploy. Later service changes that carry `?lock=` are recorded as one release. */
   "POST /stacks/{id}/deploy": { query: { lock: string }; body: api.DeployStartRequest };
-  /** Frees the lock, and stores the result of the release. */
+  /** Unlocks the stack, and records the result of the release. */
   "POST /stacks/{id}/unlock": { query: { lock: string }; body: api.DeployEndRequest };
-  /** Takes the lock away from a deploy or a rollback. */
+  /** Cancels a deploy or a rollback by revoking its lock. */
   "POST /stacks/{id}/cancel": { answer: { Cancelled: string } };
   /** Shows what a rollback would do. */
   "POST /stacks/{id}/rollback-plan": {
@@ -410,11 +419,14 @@ export interface Operations {
     body: api.StackRollbackRequest;
     answer: api.StackRollback;
   };
-  /** Starts a rollback, which the leader carries out. With the lock of a failed deploy, it leaves databases that have written. */
+  /**
+   * Starts a rollback, which the leader performs asynchronously. When called with the lock of a failed deploy, it skips
+   * databases that have already written data.
+   */
   "POST /stacks/{id}/rollback": { query: { lock?: string }; body: api.StackRollbackRequest; answer: api.StackRollback };
   /** Removes the volumes of a stack on all nodes. */
   "POST /stacks/{id}/volumes/prune": { answer: api.NodeVolumesReport[] };
-  /** Gives up the home of a volume, and answers with its record from before. */
+  /** Clears a volume's home, and returns the volume's previous record. */
   "POST /volumes/{id}/forget": {
     query: DryRun & {
       force?: boolean;
@@ -423,43 +435,52 @@ export interface Operations {
     };
     answer: api.VolumeRecord;
   };
-  /** Dismisses the warning of a volume. */
+  /** Dismisses the warning about a volume. */
   "POST /volumes/{id}/dismiss": { status: 200 };
-  /** Copies the bind folder with this path into a new volume for its services. The answer has the frames of a backup. */
+  /**
+   * Copies a bind-mounted directory into a new named volume for the services that mount it. `id` is the directory's
+   * path. The response is a progress stream.
+   */
   "POST /volumes/{id}/convert": { query: { name?: string }; answer: Bytes };
-  /** Lists what a deploy would do to data. `Folders` has the end of each path that is the same in every checkout. */
+  /**
+   * Shows how a deploy would affect persistent data. `Folders` maps each bind mount's path to the suffix that is the
+   * same in every checkout.
+   */
   "POST /stacks/{id}/data-plan": {
     body: { Services: api.ServiceSpec[]; Prune?: boolean; Folders?: Record<string, string> };
     answer: api.DataPlan;
   };
-  /** Asks the nodes whether bind folders or volumes hold files. */
+  /** Asks the nodes whether the given bind-mounted directories or volumes contain files. */
   "POST /folders/inspect": { body: { Names: string[] }; answer: api.FolderContent[] };
-  /** Starts to move a volume to a node. */
+  /** Starts moving a volume to another node. */
   "POST /volumes/{id}/move": { query: Required<OnNode>; answer: api.MoveStarted };
   /** Shows the progress of a volume's move. */
   "GET /volumes/{id}/move": { answer: api.MoveStatus };
   /** Cancels the move of a volume. */
   "POST /volumes/{id}/move/cancel": { answer: Empty };
-  /** Downloads a volume as tar. The answer has Docker's 8-byte frames: 1 bytes, 2 progress, 3 failure, 4 result. */
+  /** Downloads a volume as a tar archive. The response is a progress stream. */
   "POST /volumes/{id}/backup": { query: OnNode & { mode?: (typeof backupModes)[number] }; answer: Bytes };
-  /** Starts to restore a volume. The answer has the frames of a backup, and its progress names the restore's id. */
+  /**
+   * Starts restoring a volume from a tar archive. The response is a progress stream, which reports the ID to use with
+   * `/restores/{id}`.
+   */
   "POST /volumes/{id}/restore": {
     query: OnNode & {
-      /** Bytes of the archive. */
+      /** The size of the archive in bytes. */
       size?: number;
-      /** Confirms that the host of a home that is down or removed is switched off. */
+      /** Confirms that the volume's home node, which is down or removed, is powered off. */
       homeIsOff?: boolean;
     };
     answer: Bytes;
   };
-  /** Sends a part of the tar archive to a restore. */
+  /** Uploads a chunk of the tar archive for a volume restore. */
   "POST /restores/{id}/input": Input;
-  /** Ends the archive of a restore. */
+  /** Completes the upload of the archive. */
   "POST /restores/{id}/close": { query: AtOffset };
 
-  /** Lists the snapshots of a volume, or of `@state`. The answer has the frames of a backup. */
+  /** Lists the snapshots of a volume, or of the swarm's state (`@state`). The response is a progress stream. */
   "GET /backups/{id}/snapshots": { answer: Bytes };
-  /** Shows the snapshot and the node that a restore would take, in the frames of a backup. */
+  /** Shows which snapshot and node a restore would use. The response is a progress stream. */
   "POST /backups/{id}/plan": {
     query: ConfirmedRestore & {
       /** Plans the download of a dump, even if `skep.backup.load` could load it. */
@@ -467,30 +488,32 @@ export interface Operations {
     };
     answer: Bytes;
   };
-  /** Restores a volume from the backup target. The answer has the frames of a backup. */
+  /** Restores a volume from the backup target. The response is a progress stream. */
   "POST /backups/{id}/restore": {
     query: ConfirmedRestore;
     answer: Bytes;
   };
-  /** Downloads a volume's dump from the backup target, in the frames of a backup. */
+  /** Downloads a volume's database dump from the backup target. The response is a progress stream. */
   "POST /backups/{id}/dump": { query: SnapshotChoice; answer: Bytes };
-  /** Lists the generations of backups that never expire, in the frames of a backup. */
+  /** Lists the retained backup generations, which never expire. The response is a progress stream. */
   "GET /kept-backups": {
     query: {
-      /** Only this volume, which the swarm need not know. */
+      /** Only this volume, which need not exist in the swarm. */
       volume?: string;
     };
     answer: Bytes;
   };
-  /** Deletes kept generations of a volume's backups. The answer has the frames of a backup. */
+  /** Deletes retained generations of a volume's backups. The response is a progress stream. */
   "POST /backups/{id}/forget": {
     query: {
-      /** Their numbers, separated by commas. */
+      /** The generation numbers, separated by commas. */
       generations: string;
     };
     answer: Bytes;
   };
-  /** Lists the volumes whose data is lost, each with a plan or with steps, in the frames of a backup. */
+  /**
+   * Lists the volumes whose data is lost, each with a restore plan or manual steps. The response is a progress stream.
+   */
   "GET /lost-volumes": {
     query: {
       /** Waits for nodes that may have the data. */
@@ -499,27 +522,27 @@ export interface Operations {
     answer: Bytes;
   };
 
-  /** Shows the state of a move from Docker Swarm. */
+  /** Shows the status of a migration from Docker Swarm. */
   "GET /move": { answer: migration.MigrationStatus };
-  /** Begins a move from Docker Swarm. */
+  /** Starts a migration from Docker Swarm. */
   "POST /move/begin": { body: Pick<migration.MigrationStatus, "DockerClusterID">; answer: Empty };
-  /** Ends the move. */
+  /** Ends the migration. */
   "POST /move/end": { answer: Empty };
-  /** Imports a service of Docker's swarm, and holds its tasks. */
+  /** Imports a Docker Swarm service without starting its tasks. */
   "POST /move/services": { body: migration.ServiceImport; answer: { ID: string }; status: 201 };
-  /** Releases or holds imported services and their ports. */
+  /** Starts or holds imported services, and opens or closes their ports. */
   "POST /move/switch": { body: migration.MigrationSwitch; answer: Empty };
-  /** Lists the journal of the move, or one entry. */
+  /** Returns the migration journal, or one of its entries. */
   "GET /move/journal": { query: { key?: string }; answer: migration.JournalEntry[] };
-  /** Writes an entry of the journal. */
+  /** Writes a journal entry. */
   "POST /move/journal/{id}": {
     query: {
-      /** The version that the caller saw. */
+      /** The version that the caller last read, to detect conflicting writes. */
       version?: number;
     };
     body: unknown;
     answer: Pick<migration.JournalEntry, "Version">;
   };
-  /** Removes an entry of the journal. */
+  /** Removes a journal entry. */
   "DELETE /move/journal/{id}": { answer: Empty };
 }

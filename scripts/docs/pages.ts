@@ -1,6 +1,7 @@
 // The generated pages of docs/reference, each with the function that writes it.
 
-import { apiPage, openApiDocument } from "./api.js";
+import { openApiDocument } from "./api.js";
+import { apiPage } from "./api-page.js";
 import { commandsPage, daemonPage } from "./commands.js";
 import { composePage } from "./compose.js";
 import { labelsPage } from "./labels.js";

@@ -41,6 +41,11 @@ export function readOperations(): Operations {
   }
 }
 
+/** A route as operations.ts spells it: `GET /jobs/{id}`. */
+export function routeKey({ method, path }: Route): string {
+  return `${method} ${path.slice(apiPrefix.length)}`;
+}
+
 function moduleAt({ program, checker }: Project, path: string): Member {
   const file = program.getSourceFile(resolve(path));
   const module = file && checker.getSymbolAtLocation(file);
@@ -52,7 +57,7 @@ function join(checker: Checker, entries: readonly Member[], named: ReadonlyMap<n
   const requests = new SchemaWriter(checker, named, "request");
   const answers = new SchemaWriter(checker, named, "answer");
   const routes = sortedRoutes.filter(({ path }) => path.startsWith(apiPrefix));
-  const keys = routes.map(({ method, path }) => `${method} ${path.slice(apiPrefix.length)}`);
+  const keys = routes.map(routeKey);
   const missing = keys.filter((key) => !entries.some(({ name }) => name === key));
   if (missing.length > 0) throw new Error(`add to scripts/docs/operations.ts: ${missing.join(", ")}`);
   const operations = entries.map((entry): Operation => {

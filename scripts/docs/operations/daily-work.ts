@@ -14,13 +14,13 @@ interface StackSelection {
 
 declare module "../operations.js" {
   interface Operations {
-    /** Stops the tasks and schedules of a stack. The specs stay as they are. */
+    /** Stops the tasks and schedules of a stack, without changing its service specs. */
     "POST /stacks/{id}/stop": { body: StackSelection; status: 200 };
     /** Starts the stopped services of a stack. */
     "POST /stacks/{id}/start": { body: StackSelection; status: 200 };
-    /** Begins a rolling restart of the services of a stack. Jobs do not run again. */
+    /** Starts a rolling restart of a stack's services. Jobs are not rerun. */
     "POST /stacks/{id}/restart": { body: StackSelection; status: 200 };
-    /** Makes a job with the settings of the service. Its command starts when the caller has attached. */
+    /** Creates a one-off job with the service's settings. Its command starts once the caller attaches. */
     "POST /services/{id}/run": {
       body: {
         Cmd?: string[];
@@ -36,17 +36,23 @@ declare module "../operations.js" {
       answer: { ID: string; ReadOnly: string[] };
       status: 201;
     };
-    /** Shows the state of a run, and keeps the run for another 30 s. An attached caller need not ask. */
+    /** Returns the status of a one-off job, and keeps it alive for another 30 s. Not needed while attached. */
     "POST /runs/{id}/renew": { answer: RunStatus };
-    /** Makes an exec whose streams are those of the run's command. */
+    /** Creates an exec instance that is attached to a one-off job's command. */
     "POST /runs/{id}/attach": { query: { stdin?: boolean; h?: number; w?: number }; answer: CreatedExec; status: 201 };
-    /** Stops and removes a run. */
+    /** Stops and removes a one-off job. */
     "DELETE /runs/{id}": { status: 200 };
-    /** Allows the caller to connect to a TCP port of the tasks, for an hour or until the next election. */
+    /**
+     * Authorizes the caller to connect to a TCP port of the service's tasks, for an hour or until the next leader
+     * election.
+     */
     "POST /services/{id}/port-forward": { query: { port: number }; status: 200 };
-    /** Makes an exec whose streams are one connection. A frame on stderr ends the output, and exit code 1 is a reset. */
+    /**
+     * Creates an exec instance that carries one TCP connection. A stderr frame marks the end of the output, and exit
+     * code 1 means that the connection was reset.
+     */
     "POST /services/{id}/connect": { query: { port: number }; answer: CreatedExec; status: 201 };
-    /** Begins a rolling restart. */
+    /** Starts a rolling restart of a service. */
     "POST /services/{id}/restart": { status: 200 };
   }
 }

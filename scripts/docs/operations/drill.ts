@@ -2,9 +2,12 @@ import "../operations.js";
 
 declare module "../operations.js" {
   interface Operations {
-    /** Says whether this node manages a drill. A daemon without this route ignores the `drill` of a restore. */
+    /**
+     * Reports whether this node manages a disaster recovery drill. A daemon that lacks this route ignores the `drill`
+     * parameter of a restore.
+     */
     "GET /drill": { answer: { Active: boolean } };
-    /** Ends a drill. Schedules, webhooks and certificate orders become active. */
+    /** Ends a drill, which enables schedules, webhooks and certificate orders. */
     "DELETE /drill": { answer: Record<string, never> };
   }
 }

@@ -3,7 +3,7 @@ import "../operations.js";
 
 declare module "../operations.js" {
   interface Operations {
-    /** Asks a node for its paths to the other nodes of its overlay networks. */
+    /** Shows a node's network paths to its peers in overlay networks. */
     "GET /nodes/{id}/paths": { answer: { Paths: NodePath[] } };
   }
 }

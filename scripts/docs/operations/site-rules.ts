@@ -3,11 +3,14 @@ import "../operations.js";
 
 declare module "../operations.js" {
   interface Operations {
-    /** Gives all visitors of a site the maintenance page. */
+    /** Turns on maintenance mode: all clients of the site get the maintenance page. */
     "POST /sites/{id}/maintenance": { answer: { Name: string } };
-    /** Ends the maintenance of a site. */
+    /** Turns off maintenance mode. */
     "DELETE /sites/{id}/maintenance": { answer: { Name: string } };
-    /** Lists the newest requests of all nodes. `tail` is 100 by default, and `cursor` comes from an earlier answer. */
+    /**
+     * Returns the latest access log entries from all nodes. `tail` defaults to 100, and `cursor` continues from an
+     * earlier response.
+     */
     "GET /sites/logs": { query: { site?: string; tail?: number; cursor?: string }; answer: SiteLog };
   }
 }

@@ -1,0 +1,96 @@
+// The reference page of the /skep/v1 API: its routes grouped by resource, with examples.
+
+import { type Example, readExamples } from "./api-examples.js";
+import { code, page, table } from "./markdown.js";
+import { apiPrefix, type Operation, type Operations, routeKey } from "./read-operations.js";
+import { lowestRole } from "./routes.js";
+
+export const introduction =
+  "Skep extends the Docker Engine API with these routes, and serves both on the same socket. " +
+  '`{id}` is the ID or the name of an object. An error has a status of 400 or above and the body `{"message": "…"}`. ' +
+  "Some errors also have a machine-readable code in the `Skep-Error` header.";
+
+export const streamFormats = [
+  "Exec streams and progress streams are multiplexed like Docker's attach stream. Each frame has an 8-byte header: " +
+    "the frame type, three zero bytes, and the payload length as a big-endian 32-bit integer. " +
+    "An error that occurs after the response has started arrives as a frame, so status 200 alone does not mean success.",
+  table(
+    ["frame type", "exec stream", "progress stream"],
+    [
+      ["1", "stdout", "downloaded data"],
+      ["2", "stderr", "progress, as JSON"],
+      ["3", "error message", "error message"],
+      ["4", "exit code", "result, as JSON"],
+    ],
+  ),
+].join("\n\n");
+
+/** The sections of the page, each with the first path segments of its routes. */
+const resources: Readonly<Record<string, readonly string[]>> = {
+  "Cluster status": ["status", "cluster", "problems", "overview", "usage", "notify"],
+  "Services and tasks": ["services", "tasks", "convergence", "labels", "rebalance"],
+  "Stacks and releases": ["stacks"],
+  "Scheduled jobs": ["jobs"],
+  "Exec and one-off jobs": ["exec", "runs"],
+  Sites: ["sites"],
+  Nodes: ["nodes"],
+  Networks: ["networks"],
+  "Secrets and configs": ["secrets", "configs"],
+  "Volumes and bind mounts": ["volumes", "volume-records", "restores", "folders"],
+  Backups: ["backups", "kept-backups"],
+  "Disaster recovery": ["backup", "restore", "restore-from-target", "lost-volumes", "drill"],
+  "Images and registries": ["images", "uploads", "registries"],
+  "Access control": ["access", "audit"],
+  "Migration from Docker Swarm": ["move"],
+};
+
+export function apiPage({ operations }: Operations): string {
+  const examples = readExamples();
+  const titles = Object.keys(resources);
+  return page(
+    "The /skep/v1 API",
+    introduction,
+    `The paths in the tables are relative to ${code(apiPrefix)}. [openapi.json](openapi.json) has the schemas of all ` +
+      "requests and responses. [Access](../guides/access.md) explains the roles, and how to connect from another host.",
+    titles.map((title) => `- [${title}](#${title.toLowerCase().replaceAll(" ", "-")})`).join("\n"),
+    "## Streaming responses",
+    streamFormats,
+    ...titles.flatMap((title) => [
+      `## ${title}`,
+      routesTable(operations.filter(({ route }) => resourceOf(routeKey(route)) === title)),
+      ...examples.filter(({ route }) => resourceOf(route) === title).flatMap(exampleBlocks),
+    ]),
+  );
+}
+
+function resourceOf(route: string): string {
+  const [, segment = ""] = route.split("/");
+  const title = Object.keys(resources).find((each) => resources[each]?.includes(segment));
+  if (title === undefined) throw new Error(`add "${segment}" to a resource in scripts/docs/api-page.ts`);
+  return title;
+}
+
+function routesTable(operations: readonly Operation[]): string {
+  const rows = operations.map(({ route, summary, query }) => [
+    code(routeKey(route)),
+    summary.replace(/(exec|progress) stream/, "[$&](#streaming-responses)"),
+    Object.keys(query?.properties ?? {})
+      .map(code)
+      .join(", "),
+    lowestRole(route),
+  ]);
+  return table(["route", "description", "query parameters", "minimum role"], rows);
+}
+
+function exampleBlocks({ title, route, url, body, response }: Example): readonly string[] {
+  const [method] = route.split(" ");
+  const command = [
+    `curl --unix-socket /run/skep/skep.sock ${method === "GET" ? "" : `-X ${method} `}'http://localhost${apiPrefix}${url}'`,
+    ...(body ? ["-H 'Content-Type: application/json'", `-d '${JSON.stringify(body)}'`] : []),
+  ].join(" \\\n  ");
+  return [
+    `### Example: ${title}`,
+    `\`\`\`sh\n${command}\n\`\`\``,
+    `\`\`\`json\n${JSON.stringify(response, undefined, 2)}\n\`\`\``,
+  ];
+}
