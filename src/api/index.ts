@@ -1,18 +1,17 @@
 /**
- * Docker's HTTP API for a node of the swarm. Requests about the cluster are decoded, passed to control, and their
- * results encoded. All other requests go to the engine unchanged (router.ts decides which).
+ * The Docker Engine API of a swarm node. Cluster requests are decoded and passed to control, and their results are
+ * encoded. All other requests are proxied to the engine unchanged (router.ts decides).
  *
- * What must stay true:
- * A1  control gets only types of the model; Docker's field names are known only to the tables in docker/.
- * A2  every request gets an answer; a wrong body gets a 4xx that names the field.
- * A3  no secret is shown: registry credentials and CA keys never, join tokens only where a client asks for them.
- * A4  a row is encoded once; an answer of any length is made while it is sent.
- * A5  every route declares its action, its object and its permission. An unknown path of the cluster never reaches
- *     the engine.
- * A6  calls to the engine for an answer of the cluster have a bound: /info and /_ping answer without the engine, too.
- * A7  the node that gets a request checks the caller's rights, and the leader checks them again in its own store.
- * A8  a caller that does not manage an object reads it without values that may be secret (redact/). Only an admin's
- *     request passes to the engine as it is.
+ * Invariants:
+ * A1  Control receives only model types. Docker's field names appear only in the tables in docker/.
+ * A2  Every request gets a response. An invalid body gets a 4xx that names the field.
+ * A3  Registry credentials and CA keys are never returned, and join tokens only where a client requests them.
+ * A4  Each row is encoded once, and responses of any length are generated as they are sent.
+ * A5  Every route declares its action, object and permission. An unknown cluster path never reaches the engine.
+ * A6  Engine calls made for a cluster response have a timeout, so /info and /_ping work while the engine is down.
+ * A7  The receiving node authorizes a request, and the leader authorizes it again against its own store.
+ * A8  Potentially secret values are redacted for callers that do not manage the object (redact/). Only admin requests
+ *     are proxied to the engine unmodified.
  *
  * Start at api.ts; host/ connects it to sockets and to the engine.
  */

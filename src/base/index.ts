@@ -1,7 +1,8 @@
 /**
- * The basis of all areas, without any knowledge of Skep: the injected world (clock, random, disk, log, metrics), typed
- * errors, and a few small tools. Must stay true: nothing here imports another area, and only `host/` uses the real
- * machine. Start at clock.ts.
+ * Foundations shared by all areas, with no knowledge of Skep: the injected runtime (clock, randomness, disk, logging,
+ * metrics), typed errors and small utilities.
+ *
+ * Invariants: nothing here imports another area, and only `host/` accesses the real machine. Start at clock.ts.
  */
 
 export { Ages, sortableMs } from "./ages.js";

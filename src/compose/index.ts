@@ -1,14 +1,14 @@
 /**
- * Compose files: reads and merges them as the Compose specification says, and turns them into the objects of a swarm.
- * Files and variables come in as arguments. The CLI loads this area only for `skep stack`.
+ * Parses and merges Compose files according to the Compose specification, and converts them to swarm objects. Files and
+ * variables are passed in as arguments. The CLI loads this area only for `skep stack`.
  *
- * What must stay true:
- * Y1  each error and warning about a file names the file, the line and the key.
- * Y2  each key reaches a request, or a warning says what happens instead, unless the user loses nothing.
- * Y3  the work for a stack has a bound, whatever its files contain.
- * Y4  the printed form of a file gives the same stack as the file.
+ * Invariants:
+ * Y1  Every error and warning about a file gives the file, line and key.
+ * Y2  Every key is either applied or gets a warning that says what happens instead, unless ignoring it is harmless.
+ * Y3  The work per stack is bounded, whatever its files contain.
+ * Y4  Printing a file and loading the output yields the same stack.
  *
- * Start at load.ts. schema/ lists the keys with their short forms and merge rules, and convert/ makes the requests.
+ * Start at load.ts. schema/ defines the keys, their short syntax and merge rules; convert/ builds the API requests.
  */
 export { checkRoutes, checkStack } from "./check.js";
 export type { BuildSecret, StackBuild } from "./convert/build.js";

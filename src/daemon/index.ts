@@ -1,16 +1,14 @@
 /**
- * One node as a process. The daemon opens disks, sockets and clocks, and passes them to the other areas.
+ * The node process. The daemon opens the real disks, sockets and clocks, and injects them into the other areas.
  *
- * What must stay true:
- * D1  one daemon per data folder; a second one says who uses it and changes nothing.
- * D2  all state of a node is in its data folder. The remains of an unfinished init, join or leave are removed at the
- *     next start.
- * D3  containers outlive the daemon, however it ends.
+ * Invariants:
+ * D1  Only one daemon uses a data directory. A second one reports the current owner and changes nothing.
+ * D2  All node state is in the data directory. An interrupted init, join or leave is cleaned up at the next start.
+ * D3  Containers keep running however the daemon exits.
  *
- * Start at run.ts (the lifecycle of the process) and node.ts (the node's relation to a swarm). Then come member.ts (the
- * parts that run in a swarm) and managing/ (the further parts of a manager). The other folders are api/ (sockets
- * and status), connection/ (reaching a manager), identity/, keys/, process/ (systemd and health) and storage/ (the data
- * folder).
+ * Start at run.ts (process lifecycle) and node.ts (swarm membership), then member.ts (components of every swarm node)
+ * and managing/ (manager-only components). The other directories are api/ (sockets and status), connection/ (reaching a
+ * manager), identity/, keys/, process/ (systemd and health) and storage/ (the data directory).
  */
 export { daemonFlags } from "./flags.js";
 export { runDaemon } from "./run.js";

@@ -1,13 +1,13 @@
 /**
- * Docker's JSON: one table per object, with each field's name, type, API version, and place in the model.
+ * Docker's JSON formats: one table per object, giving each field's name, type, API version and location in the model.
  *
- * What must stay true:
- * DJ1 only this area connects the fields of Docker's objects with their places in the model.
- * DJ2 a field is in one table; decoder, encoder, order of keys, types and template fields all follow from that table.
- * DJ3 a table that leaves out a field of the model does not compile.
- * DJ4 a client can send back an object as it was shown, without changing anything.
+ * Invariants:
+ * DJ1 Only this area maps the fields of Docker's objects to the model.
+ * DJ2 Each field is declared in one table, from which its decoder, encoder, key order, type and template field derive.
+ * DJ3 A table that omits a model field does not compile.
+ * DJ4 Objects round-trip: sending one back exactly as it was received changes nothing.
  *
- * Start at service-spec.ts; table.ts and fields.ts provide the parts of tables.
+ * Start at service-spec.ts; table.ts and fields.ts provide the building blocks.
  */
 
 export { skepLabels } from "../model/index.js";

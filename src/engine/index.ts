@@ -1,7 +1,8 @@
 /**
- * The engine that runs containers, behind one interface. It is either Docker's, over its socket (`docker/`), or a
- * simulated one in memory (`embedded/`). Must stay true: code outside this folder does not know which one it uses, and
- * both pass the same acceptance suite. Start at engine.ts.
+ * The container engine interface, with two implementations: a client for the Docker Engine socket (`docker/`) and an
+ * in-memory simulation (`embedded/`).
+ *
+ * Invariants: callers do not know which one they use, and both pass the same acceptance suite. Start at engine.ts.
  */
 export { type EngineAddress, parseEngineAddress, type SocketAddress } from "./address.js";
 export * from "./attached.js";

@@ -1,7 +1,9 @@
 /**
- * Go's text/template, as far as Docker's users need it: `--format` of the CLI, and templates in service specs. Must
- * stay true: parsing and executing are pure (no clock, no I/O); error texts are Go's, because Docker prints them. Not
- * supported: nested definitions (`define`, `block`, `template`) and complex numbers. Start at template.ts.
+ * The subset of Go's text/template that Docker users need for `--format` and for templates in service specs. Nested
+ * definitions (`define`, `block`, `template`) and complex numbers are not supported.
+ *
+ * Invariants: parsing and execution are pure (no clock, no I/O), and error messages match Go's because Docker prints
+ * them. Start at template.ts.
  */
 export { TemplateError } from "./ast.js";
 export { Budget } from "./budget.js";

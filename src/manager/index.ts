@@ -1,10 +1,11 @@
 /**
- * A manager: the store with Raft behind it, and the loops that run while it leads. These loops keep the running tasks
- * equal to what users asked for.
+ * A manager: the Raft-backed store, and the control loops that run while it is the leader. The loops reconcile the
+ * running tasks with the desired state.
  *
- * What must stay true: the parts never import one another; they meet in the store. Whatever runs only while leading
- * writes through the handle of its term, so nothing from an old term is ever written. Start at manager.ts (runs
- * always), then leader-runtime.ts (runs while leading).
+ * Invariants: the components never import one another, and communicate through the store. Leader-only code writes
+ * through a handle bound to its term, so a write from an earlier term is never applied.
+ *
+ * Start at manager.ts (always running), then leader-runtime.ts (leader only).
  */
 
 export type { NewSwarm } from "./bootstrap.js";

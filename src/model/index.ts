@@ -1,7 +1,8 @@
 /**
- * Functions over the generated types, which are the model: the states of a task, the meaning of a policy, whether a
- * node fits, names. Must stay true: all functions are pure, and each rule of the swarm is in one place here. Start at
- * tasks/task.ts.
+ * The domain model: pure functions over the generated types, covering task states, policies, node eligibility and
+ * names.
+ *
+ * Invariants: every function is pure, and each swarm rule is defined here exactly once. Start at tasks/task.ts.
  */
 
 export { ipv4Text, isAddress, parseIpv4 } from "../base/index.js";

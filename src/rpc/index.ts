@@ -1,26 +1,24 @@
 /**
- * The connections between nodes, over mutual TLS on one port: the server, the clients, and the swarm's services on
- * both. Most services use gRPC. The consensus, requests to the leader and most bulk data use framed connections
- * (docs/internals/decisions.md). What the messages mean is decided in other areas.
+ * Node-to-node communication over mutual TLS on one port: the server, the clients, and both ends of each service. Most
+ * services use gRPC. Raft, requests forwarded to the leader and most bulk data use framed connections
+ * (docs/internals/decisions.md). Other areas interpret the messages.
  *
- * What must stay true:
- * R1  every call and every framed connection is authorized before anything of it is read. Each method names the roles
- *     that may call it, and a method without such an entry is not served.
- * R2  the caller is known by the verified certificate of the connection, never by a message.
- * R3  a removed node is refused at its next call or message, whatever its certificate says.
- * R4  a peer without a valid certificate of this swarm is unauthenticated. Another gRPC server with far smaller bounds
- *     serves it, so that it cannot use up what members need.
- * R5  every wait has a bound: handshakes, unauthenticated connections, unary calls, the opening of a session, the
- *     shutdown.
- * R6  Raft gets only messages that come from the named member, are meant for this one, and are possible in Raft
+ * Invariants:
+ * R1  Every call and framed connection is authorized before any of it is read. Each method lists the roles that may
+ *     call it, and a method without such a list is not served.
+ * R2  The caller is identified by the connection's verified certificate, never by a message.
+ * R3  A removed node is rejected at its next call or message, regardless of its certificate.
+ * R4  A peer without a valid certificate of this swarm is unauthenticated. A separate gRPC server with much lower
+ *     limits handles it, so that it cannot exhaust the resources that members need.
+ * R5  Handshakes, unauthenticated connections, unary calls, session setup and shutdown all have timeouts.
+ * R6  Raft receives only valid messages that come from the stated sender and are addressed to this member
  *     (raft/messages.ts).
- * R7  while a peer is slow, only a bounded amount is kept for it. Links drop messages and report the loss. Snapshots
- *     wait for the other side.
- * R8  a client of the API is verified by another authority than a node, and no connection is served as both.
+ * R7  Buffering for a slow peer is bounded. Links drop messages and report the loss; snapshots apply backpressure.
+ * R8  API clients and nodes are verified against different CAs, and no connection is treated as both.
  *
  * Start at server/server.ts. `server/` accepts connections and authorizes calls; `connection/` dials and carries bytes.
- * The other folders hold both ends of a service. `services/` serves agents, the certificate authority, logs and new
- * managers. `forward/` carries requests to the leader, and `raft/` carries the consensus.
+ * The other directories each contain both ends of a service: `services/` for agents, the CA, logs and joining managers,
+ * `forward/` for requests to the leader, and `raft/` for Raft.
  */
 
 export { remoteAddress } from "./connection/address.js";

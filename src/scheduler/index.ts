@@ -1,19 +1,18 @@
 /**
- * The scheduler: it gives each PENDING task a node, or says why no node takes the task.
+ * The scheduler assigns each PENDING task to a node, or records why the task is unschedulable.
  *
- * What must stay true:
- * SC1 a placement is written only if the task still waits and its node still takes tasks (write.ts).
- * SC2 a task holds its node's resources from the decision on, until its observed state has passed RUNNING or its row is
- *     gone.
- * SC3 nothing is written about a waiting task while its reason stays the same.
- * SC4 an event leads to a new try only for the groups it can help.
- * SC5 a task is placed away from the home of its data only under `prefer`, and the same transaction records that.
- * SC6 a placement is written only if the required affinity rules hold in its transaction (affinity/recheck.ts).
+ * Invariants:
+ * SC1 A placement is written only if the task is still pending and the node still accepts tasks (write.ts).
+ * SC2 A task reserves its node's resources from the decision until its observed state is past RUNNING or it is deleted.
+ * SC3 A pending task is not rewritten while its reason for waiting is unchanged.
+ * SC4 An event triggers a retry only for the task groups that it could unblock.
+ * SC5 A task is placed away from its data's home only under `prefer`, and the same transaction records that.
+ * SC6 A placement is written only if the required affinity rules hold in its transaction (affinity/recheck.ts).
  *
- * decide/ is pure and synchronous: needs.ts (the needs of a revision), filters.ts, scorers.ts and place.ts. Start at
- * place.ts. scheduler.ts is the loop, cluster.ts its view of the cluster. dry-run.ts tells other areas why a task waits
- * and where it would go; it writes nothing. homes/ keeps tasks with their data; start at placement.ts.
- * affinity/ has the rules about other services; start at affinity.ts.
+ * decide/ is pure and synchronous: needs.ts (a revision's requirements), filters.ts, scorers.ts and place.ts. Start at
+ * place.ts. scheduler.ts is the loop, and cluster.ts its view of the cluster. dry-run.ts tells other areas why a task
+ * is pending and where it would run, without writing. homes/ keeps tasks with their data (start at placement.ts), and
+ * affinity/ implements affinity between services (start at affinity.ts).
  */
 
 export { ruleName } from "./affinity/affinity.js";

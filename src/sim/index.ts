@@ -1,7 +1,9 @@
 /**
- * The simulated world: virtual time and repeatable randomness, on which tests and the cluster simulation run the real
- * code. Must stay true: the same seed gives the same run, so nothing here reads the machine's clock, randomness or
- * files. Start at time.ts. Whole swarms have their own index, cluster/index.ts: most tests need only a clock.
+ * Deterministic simulation: the virtual time and seeded randomness on which tests and simulators run the real code.
+ *
+ * Invariant: the same seed produces the same run, so nothing here reads the machine's clock, randomness or files.
+ *
+ * Start at time.ts. The cluster simulator has its own entry point, cluster/index.ts, as most tests need only a clock.
  */
 export { type DiskOperation, SimDisk, type SimDiskOptions, type Survival } from "./disk.js";
 export * from "./random.js";

@@ -1,15 +1,15 @@
 /**
- * The cluster's state: tables in memory that only replicated entries change. The loops of a manager meet here and
- * nowhere else.
+ * The cluster state: in-memory tables that change only through replicated log entries. A manager's control loops
+ * communicate exclusively through it.
  *
- * What must stay true:
- * S1  `view` sees exactly the applied state; `update` decides on exactly that state plus its own writes.
- * S2  every entry continues the version it was made on, so every member holds the same rows with the same versions.
- * S3  a row is never changed, only replaced; a row that somebody read stays as it was.
- * S4  a repeated API write gets the answer of the first one.
- * S5  a rejected write says what happened: NotLeader (nothing) or UnknownOutcome (it may yet be committed).
+ * Invariants:
+ * S1  `view` sees exactly the applied state; `update` sees that state plus its own writes.
+ * S2  Every entry applies to the version it was built on, so all members hold the same rows at the same versions.
+ * S3  Rows are immutable: a write replaces the row, and never affects one that has already been read.
+ * S4  A retried API write returns the original response.
+ * S5  A failed write reports its outcome: NotLeader (not applied) or UnknownOutcome (it may still be committed).
  *
- * Start at store.ts; draft.ts holds transactions, watch.ts tells loops what was committed, schema.ts lists the tables.
+ * Start at store.ts; draft.ts implements transactions, watch.ts notifies loops of commits, schema.ts lists the tables.
  */
 
 export { confinementOf, serviceConfinement } from "./access.js";

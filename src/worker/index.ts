@@ -1,21 +1,21 @@
 /**
- * The worker runs a host's tasks. An agent holds a session with the leader. Each task is driven through the engine one
- * step at a time, and its status is stored here before a leader hears of it.
+ * The worker runs a node's tasks. Its agent holds a session with the leader. Each task is driven through the engine one
+ * step at a time, and its status is persisted locally before it is reported.
  *
- * What must stay true:
- * W1  no task ever has two containers: the container has the task's name, and an existing one is taken over.
- * W2  a status is stored here before it is reported, unless the disk is unusable. A reported status never goes back.
- * W3  without a leader nothing is removed and no new task is started; running tasks continue. A container that ends is
- *     started again by its restart policy, but never after its end was reported.
- * W4  after a leader's first whole set, containers of tasks that are not in it are stopped and removed. So are those
- *     of a node that was removed from the swarm. Nothing else on the engine is touched.
- * W5  a stop never waits for a start, and a heartbeat waits for neither.
- * W6  secrets and configs never reach the disk, and they leave the node when their task ends.
- * W7  a task does not start while a container that it succeeds can write its data, unless its order is start-first.
+ * Invariants:
+ * W1  A task never has two containers: the container is named after the task, and an existing one is adopted.
+ * W2  A status is persisted before it is reported, unless the disk is unusable. Reported statuses never move backwards.
+ * W3  Without a leader, running tasks continue, nothing is removed and no new task starts. A container that exits is
+ *     restarted according to its restart policy, but never after its exit has been reported.
+ * W4  After a leader's first complete assignment set, containers of tasks outside that set are stopped and removed, as
+ *     are those of a node that was removed from the swarm. Nothing else on the engine is touched.
+ * W5  A stop never waits for a start, and a heartbeat waits for neither.
+ * W6  Secrets and configs are never written to disk, and are removed from the node when their task ends.
+ * W7  A task does not start while its predecessor's container can write to its data, unless its order is start-first.
  *
- * Start at tasks/step.ts (the next step of a task, pure) and container/config.ts (a task's container, pure). tasks/run.ts
- * drives one task, and features join it in task-steps/. tasks/tasks.ts has all tasks, agent/agent.ts talks to the leader, and
- * worker.ts puts everything together.
+ * Start at tasks/step.ts (a task's next step, pure) and container/config.ts (its container config, pure). tasks/run.ts
+ * drives one task, and features hook into it from task-steps/. tasks/tasks.ts manages all tasks, agent/agent.ts talks
+ * to the leader, and worker.ts wires everything together.
  */
 
 export { type Connection, SessionRefused } from "./agent/session.js";

@@ -1,9 +1,9 @@
 /**
- * The API on real sockets, with Node's HTTP server and the engine. Start at server.ts; pass.ts and upgrade.ts pass
- * requests on.
+ * Serves the API on real sockets, using Node's HTTP server. Start at server.ts; pass.ts and upgrade.ts proxy requests
+ * to the engine.
  *
- * Must stay true: every request is either answered by `Api`, or goes to the engine byte for byte. Its size does not
- * matter, and there is back-pressure in both directions. Nothing here knows what a request means.
+ * Invariants: every request is either handled by `Api` or proxied to the engine byte for byte, at any size and with
+ * backpressure in both directions. Nothing here interprets a request.
  */
 export { type EngineAddress } from "./engine.js";
 export { systemInterfaces } from "./interfaces.js";

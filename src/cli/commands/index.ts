@@ -1,4 +1,4 @@
-// All nouns, and the verbs without a noun.
+// All command groups (nouns) and top-level commands (verbs).
 
 import { migration } from "../../migration/cli/index.js";
 import type { Noun, Verb } from "../command.js";

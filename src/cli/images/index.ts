@@ -1,4 +1,4 @@
-// Building and pushing. The commands load this folder with `import()`, because most deploys need none of it.
+// Builds and pushes images. Loaded on demand with `import()`, because most deploys do not need it.
 
 export { buildImages } from "./build.js";
 export { DockerCli } from "./docker-cli.js";

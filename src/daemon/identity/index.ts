@@ -1,13 +1,13 @@
 /**
- * The identity of this node: its key, its certificate and the root it trusts, both on disk and in use.
+ * This node's identity: its private key, its certificate and its trusted root CA, both on disk and in memory.
  *
- * What must stay true:
- * ID1 the key never leaves the node; a renewal makes a new one.
- * ID2 key and certificate on disk belong together after any crash.
- * ID3 a certificate is used only if the trusted root issued it, for this key, this node and this swarm.
- * ID4 a node that joins trusts only the root that its token was made for.
+ * Invariants:
+ * ID1 The key never leaves the node, and each renewal generates a new one.
+ * ID2 The key and the certificate on disk match after any crash.
+ * ID3 A certificate is used only if the trusted root issued it for this key, this node and this swarm.
+ * ID4 A joining node trusts only the root that its join token pins.
  *
- * Start at identity.ts; join.ts gets a node's first certificate, files.ts stores it.
+ * Start at identity.ts; join.ts obtains a node's first certificate, and files.ts stores it.
  */
 export type { IdentityModules } from "./credentials.js";
 export type { KeyAtRest } from "./files.js";

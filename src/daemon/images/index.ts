@@ -1,4 +1,4 @@
-// Lets this node read the images that the managers store: its engine pulls them, and its worker fetches sent files.
+// Gives this node access to the images stored on the managers, for engine pulls and for downloading project files.
 
 import type { Clock } from "../../base/index.js";
 import { askForImage } from "../../rpc/index.js";

@@ -1,16 +1,16 @@
 /**
- * A manager's keys on disk: the data key that encrypts its log and snapshots, and its TLS key. While managers are
- * locked, the swarm's unlock key (`SWMKEY-1-…`) is needed to read them.
+ * A manager's keys at rest: the data key that encrypts its Raft log and snapshots, and its TLS key. With autolock
+ * enabled, reading them requires the swarm's unlock key (`SWMKEY-1-…`).
  *
- * What must stay true:
- * K1  after a crash at any point one file decides. It can be read without a key, with the old unlock key or with the
- *     new one, and then everything else can be read, too.
- * K2  a file never goes back to an older unlock key, because it stores the version that it follows.
- * K3  while managers are locked, new data is encrypted with a data key that was never on disk unencrypted.
- * K4  no key is ever in a log line or an error.
+ * Invariants:
+ * K1  After a crash at any point, a single file is authoritative. It opens with no key, the old unlock key or the new
+ *     one, and gives access to everything else.
+ * K2  The file never reverts to an older unlock key, because it records the version that it reflects.
+ * K3  With autolock enabled, new data is encrypted with a data key that has never been on disk unencrypted.
+ * K4  Keys never appear in logs or errors.
  *
- * Start at key-ring.ts (whether a node has keys), then node-keys.ts. autolock.ts follows the cluster row, file.ts is
- * the format on disk.
+ * Start at key-ring.ts (whether a node has keys), then node-keys.ts. autolock.ts watches the cluster row, and file.ts
+ * defines the on-disk format.
  */
 export { AutolockReconciler } from "./autolock.js";
 export { KeyRing, NodeLockedError } from "./key-ring.js";

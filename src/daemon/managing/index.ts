@@ -1,14 +1,12 @@
 /**
- * The parts that a node has only while it is a manager: the consensus, the links to other managers, the port.
+ * The components that run only while a node is a manager: Raft, the connections to other managers, and the listener.
  *
- * What must stay true:
- * M1  they begin and end without any effect on the worker: a change of the role touches no container.
- * M2  a raft id belongs to one log. A node takes a new one when it becomes a manager again, or when its log was given
- *     up.
- * M3  work that a crash cut short is continued. So the record of the membership is on disk before anything that depends
- *     on it happens.
+ * Invariants:
+ * M1  They start and stop independently of the worker, so a role change affects no container.
+ * M2  A Raft ID belongs to one log. A node gets a new ID when it is promoted again or its log has been discarded.
+ * M3  Work interrupted by a crash is resumed, so the membership record is persisted before anything that depends on it.
  *
- * Start at supervisor.ts (when it runs), then runtime.ts (what runs) and announce.ts (how the others learn of it).
+ * Start at supervisor.ts (when they run), then runtime.ts (what runs) and announce.ts (how other managers find out).
  */
 export type { Bootstrap, ManagerRuntime } from "./runtime.js";
 export { ManagerSupervisor, newRaftId } from "./supervisor.js";

@@ -1,7 +1,8 @@
 /**
- * The embedded engine: its containers exist only in memory and on an injected clock. Must stay true: it passes the same
- * acceptance suite as the client of the real engine. Start at engine.ts; program.ts and label.ts say what a command or
- * a label does.
+ * The embedded engine, which simulates containers in memory on an injected clock. It must pass the same acceptance
+ * suite as the Docker Engine client.
+ *
+ * Start at engine.ts; program.ts and label.ts define how commands and labels behave.
  */
 export { EmbeddedEngine } from "./engine.js";
 export { type EmbeddedRequest, type EmbeddedResponse, handleEmbedded } from "./http.js";

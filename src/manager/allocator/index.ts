@@ -1,19 +1,18 @@
 /**
- * The allocator: it gives a new task its address in each overlay network, before a node is chosen. It also gives
- * networks their subnets, services their virtual addresses, and each node an address in the networks of its tasks.
+ * The allocator assigns a new task an address in each of its overlay networks, before the task is scheduled. It also
+ * assigns subnets to networks, virtual IPs to services, and an address to each node in the networks of its tasks.
  *
- * What must stay true:
- * AL1 a task leaves NEW only through the allocator, with everything it needs or with nothing; `task.wait` says why it
- *     waits.
- * AL2 an address is a row of its own, so it is given once; no other row names its owner.
- * AL3 an address ends when its owner has ended as the owner's node sees it, so a partition gives it to nobody else.
- *     Then it is quarantined for 30 s.
- * AL4 the last addresses of a network are kept for the nodes that get its tasks.
- * AL5 an ingress port belongs to one service. Nodes take part in the ingress network only while such a port exists.
- * AL6 in a full network a replacement gets the address of its slot. A task that finds no node gives its addresses to
- *     owners that can use them, and is NEW again.
+ * Invariants:
+ * AL1 Only the allocator moves a task out of NEW, and allocation is all or nothing. `task.wait` says why a task waits.
+ * AL2 Each address has its own row, so it cannot be allocated twice. No other row records its owner.
+ * AL3 An address is released only once the owner's node has seen the owner terminate, so a partition cannot cause a
+ *     duplicate. It is then quarantined for 30 s.
+ * AL4 A network's last free addresses are reserved for the nodes that will run its tasks.
+ * AL5 An ingress port belongs to one service. Nodes are attached to the ingress network only while such a port exists.
+ * AL6 In an exhausted network, a replacement reuses its slot's address. An unschedulable task yields its addresses to
+ *     owners that can use them, and returns to NEW.
  *
- * Start at allocator.ts. reconcile.ts says what each row needs, subnets.ts, ports.ts and grant.ts decide (pure), pool.ts
- * finds free addresses. slot-addresses.ts and unplaced.ts share out the addresses of a full network.
+ * Start at allocator.ts. reconcile.ts determines what each row needs; subnets.ts, ports.ts and grant.ts decide (pure);
+ * pool.ts finds free addresses. slot-addresses.ts and unplaced.ts handle exhausted networks.
  */
 export { Allocator } from "./allocator.js";

@@ -1,18 +1,18 @@
 /**
- * Saves the state and the volumes to the backup target, on a schedule and on request. Requests and outcomes are in the
- * table `backup`, so a new leader repeats what its predecessor left open.
+ * Backs up the cluster state and volumes to the backup target, on a schedule and on demand. Requests and results are
+ * stored in the `backup` table, so a new leader retries unfinished work.
  *
- * What must stay true:
- * B1  data that does not continue a volume's backups gets a generation of its own, and is not the latest backup until a
- *     user confirms it.
- * B2  snapshots are forgotten only after a successful run, and only in that run's generation. A user may forget other
- *     generations, but not the latest backup of a volume in the swarm.
- * B3  the swarm writes to a target only while the target's newest claim is its own.
- * B4  a run never stops a task, and a copy gives its room back before a task lacks it.
- * B5  the recovery key reaches no node, no log and no answer.
+ * Invariants:
+ * B1  Data that is not a continuation of a volume's earlier backups starts a new generation, which does not count as
+ *     the latest backup until a user confirms it.
+ * B2  Snapshots expire only after a successful run, and only within that run's generation. A user can delete other
+ *     generations, but not the latest backup of a volume that is still in the swarm.
+ * B3  The swarm writes to a target only while it holds the target's most recent claim.
+ * B4  A run never stops a task, and a scratch copy frees its disk space before a task runs out.
+ * B5  The recovery key is never sent to a node, logged or returned in a response.
  *
- * Start at loop.ts. due.ts, generation.ts and retention.ts decide, and volume-run.ts gives the nodes their steps.
- * check.ts proves the backups.
+ * Start at loop.ts. due.ts, generation.ts and retention.ts decide, volume-run.ts sends the steps to the nodes, and
+ * check.ts verifies the backups.
  */
 
 export { ImageRestorer } from "./images.js";

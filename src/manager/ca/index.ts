@@ -1,20 +1,20 @@
 /**
- * The certificate authority of the swarm: its root, the two join tokens, and a certificate for every node.
+ * The swarm's certificate authority: the root CA, the two join tokens, and the node certificates.
  *
- * What must stay true:
- * CA1 the CA signs only for callers who have shown a token or a valid certificate of this swarm. The key of the node's
- *     last certificate counts, too.
- * CA2 the transaction that records a certificate checks again whether it is allowed. Signing takes time, and meanwhile
- *     a token may have been rotated or a node removed.
- * CA3 a certificate is sent only after the node row that records it is committed.
- * CA4 no token, key or request is ever in a log line or an error.
- * CA5 without a leader a manager signs only for itself, and only when its certificate is not valid. It signs only as
- *     the manager that its own log says it is.
- * CA6 a root signs only after every node trusts it, and stays trusted while a node has a certificate from it.
- * CA7 a user's root or external CA is stored only after TLS has accepted a certificate that it signed.
+ * Invariants:
+ * CA1 The CA signs only for callers that present a join token, a valid certificate of this swarm, or the key of the
+ *     node's latest certificate.
+ * CA2 The transaction that records a certificate repeats the authorization, because a token may have been rotated or
+ *     the node removed during signing.
+ * CA3 A certificate is returned only after the node row that records it has been committed.
+ * CA4 Tokens, keys and signing requests never appear in logs or errors.
+ * CA5 Without a leader, a manager signs only for itself, only when its certificate is invalid, and only with the
+ *     identity recorded in its own log.
+ * CA6 A root signs only once every node trusts it, and stays trusted while any node has a certificate that it issued.
+ * CA7 A user-supplied root or external CA is stored only after a certificate that it signed has passed TLS validation.
  *
- * Start at ca.ts. grant.ts decides who gets a certificate, profile.ts decides its contents, pki.ts is the interface of
- * the cryptography (`host/` has the real one). rotation.ts has the steps to a new root.
+ * Start at ca.ts. grant.ts decides who gets a certificate, and profile.ts what it contains. pki.ts is the cryptography
+ * interface, which `host/` implements. rotation.ts has the steps of a root rotation.
  */
 
 export { Ca, type Caller } from "./ca.js";

@@ -1,14 +1,14 @@
 /**
- * Orders and renews the certificates of sites through ACME, on the leader. Nodes answer the challenges by a fixed rule.
+ * Orders and renews site certificates through ACME, on the leader. Nodes respond to challenges statelessly.
  *
- * What must stay true:
- * CE1 an order and its key are stored before the authority validates or signs, so a new leader continues the order.
- * CE2 no order is spent before the nodes serve the name, or on a name that the leader sees failing.
- * CE3 the authority's clock decides when a certificate is due, and the monotonic clock ends each wait.
- * CE4 a failure never removes a certificate, and a name that waits holds nothing that another name needs.
- * CE5 a leader accepts a challenge once, after the nodes have begun to answer it.
+ * Invariants:
+ * CE1 An order and its key are stored before the CA validates or signs, so a new leader can resume the order.
+ * CE2 No order is placed before the nodes serve the name, or for a name that fails the leader's preflight check.
+ * CE3 The CA's clock determines when a certificate is due. Waits use the monotonic clock.
+ * CE4 A failure never removes a certificate, and a name that is waiting never blocks another name.
+ * CE5 A leader accepts a challenge once, after the nodes have started responding to it.
  *
- * Start at decide.ts; issuer.ts is the loop, steps.ts talks to the authority, and host/ is the real world.
+ * Start at decide.ts; issuer.ts is the loop, steps.ts talks to the CA, and host/ performs the I/O.
  */
 export {
   type Acme,

@@ -1,19 +1,18 @@
 /**
- * Control carries out what users ask of the swarm, in one file per noun. It checks the request, fills in defaults, and
- * writes in one transaction of the store.
+ * Control executes user requests, with one file per object type. It validates a request, applies defaults, and writes
+ * the result in a single store transaction.
  *
- * What must stay true:
- * C1  a request is checked inside the transaction that carries it out, against the rows at that moment.
- * C2  a write with a version older than the last change of the spec is refused, so nobody overwrites a change they did
- *     not see. Skep's own writes to the row (endpoint, update status, node status) do not count as a change.
- * C3  a repeated request (same request id) gets the first answer and changes nothing.
- * C4  a refused request changes nothing at all; the text is Docker's where Docker has one.
- * C5  a different spec becomes a new revision. A stored revision never changes, so tasks keep the spec they were made
- *     from.
- * C6  a deployer writes only rows of its stacks, and no spec that reaches a host without a grant. confinement/ checks
- *     each row inside the transaction.
+ * Invariants:
+ * C1  A request is validated against the current rows, inside the transaction that executes it.
+ * C2  A write whose version predates the last spec change is rejected, which prevents lost updates. Skep's own writes
+ *     to the row (endpoint, update status, node status) do not count as changes.
+ * C3  A retried request (same request ID) returns the original response and changes nothing.
+ * C4  A rejected request changes nothing. The error uses Docker's message where there is one.
+ * C5  A changed spec becomes a new revision. Revisions are immutable, so tasks keep the spec they were created from.
+ * C6  A deployer writes only rows of its own stacks, and needs a grant for any spec with host access. confinement/
+ *     checks each row inside the transaction.
  *
- * Start at control.ts; services.ts and update.ts hold most of the rules.
+ * Start at control.ts; services.ts and update.ts contain most of the rules.
  */
 export type { RowChange, Transaction, View } from "../../store/index.js";
 export {

@@ -1,14 +1,14 @@
 /**
- * Commands in the containers of tasks (`service exec`). The leader passes bytes between the client and the task's node.
- * The streams of `service run` and the connections of `service port-forward` take the same way.
+ * Runs commands in task containers (`service exec`). The leader relays bytes between the client and the task's node.
+ * `service run` streams and `service port-forward` connections use the same path.
  *
- * What must stay true:
- * X1  a command runs at most once, however often its requests are repeated. Each byte of input arrives at most once.
- * X2  the leader logs who asked before the command starts. Arguments, environment, input and output reach no log.
- * X3  only the task's node gets the command.
- * X4  a side that does not read stops the other side. The leader holds at most a window of bytes.
+ * Invariants:
+ * X1  A command runs at most once, and each input byte is delivered at most once, however often requests are retried.
+ * X2  The leader logs the caller before the command starts. Arguments, environment, input and output are never logged.
+ * X3  Only the task's node receives the command.
+ * X4  Backpressure is end to end. The leader buffers at most one flow-control window.
  *
- * Start at broker.ts. target.ts chooses the task, and relay.ts carries one command.
+ * Start at broker.ts. target.ts chooses the task, and relay.ts relays one command.
  */
 export { ExecBroker } from "./broker.js";
 export { OneOffReaper } from "./one-off-reaper.js";

@@ -1,15 +1,15 @@
 /**
- * The images that the managers store. A row in the store describes an image. Its blobs, which are its configs and
- * layers, are files on each manager. Clients upload blobs to the leader, managers fetch them from each other, and nodes
- * read them from any manager.
+ * The managers' image store. A row describes each image, and its blobs (configs and layers) are files on every manager.
+ * Clients upload blobs to the leader, managers replicate them from each other, and nodes download them from any
+ * manager.
  *
- * What must stay true:
- * IM1 a blob's file has its name only when it is complete, flushed, and has the hash of that name.
- * IM2 no service starts to use an image before a majority of the managers has had all of its blobs.
- * IM3 a row stays while a revision names it, and a blob stays while a row names it.
- * IM4 a known hash unlocks nothing. A deployer can use a blob only if its stacks have it, or have uploaded it. A node
- *     reads only the images of its tasks, and the sent files with which it may have to load a dump.
- * IM5 blobs never take the last free space of the disk that Raft writes to.
+ * Invariants:
+ * IM1 A blob file gets its final name only once it is complete, flushed and verified against its digest.
+ * IM2 No service starts using an image before all of its blobs have reached a majority of the managers.
+ * IM3 A row is retained while a revision references it, and a blob while a row references it.
+ * IM4 Knowing a digest grants no access. A deployer can use only blobs that its stacks have or have uploaded. A node
+ *     can read only its tasks' images, and the project files that it may need to load a dump.
+ * IM5 Blobs never use up the free space on Raft's disk.
  *
  * Start at intake.ts for uploads, replica.ts for each manager's files, and keeper.ts for the leader's loop.
  */

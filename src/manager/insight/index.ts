@@ -1,13 +1,13 @@
 /**
- * Answers to users' questions about services: whether one has converged, why one is not as they asked (`skep service explain`) and what a change
- * would do (`skep service plan`). `skep system status` gets its count of all tasks here, and the boards get their
- * overview. problems/ keeps the one list of problems that all views show.
+ * Read-only analysis of the cluster: whether a service has converged, why it is not in its desired state (`skep service
+ * explain`), and what a change would do (`skep service plan`). It also provides the task counts of `skep system status`
+ * and the dashboards' overview. problems/ maintains the problem list that all views share.
  *
- * What must stay true:
- * I1  nothing is written: explanations read a view; plans write to a draft that is thrown away.
- * I2  no rule is written twice. The scheduler says whether a node takes a task, and the model which tasks are replaced.
- *     The orchestrator says which tasks come and go, and control what is refused.
- * I3  every list has a bound, and says how much it left out.
+ * Invariants:
+ * I1  Nothing is committed: explanations read a view, and plans write to a draft that is discarded.
+ * I2  No logic is duplicated. The scheduler decides whether a task fits a node, the model which tasks are replaced, the
+ *     orchestrator which are created and removed, and control what is rejected.
+ * I3  Every list is bounded, and reports how many entries it omits.
  *
  * Start at explain/explain.ts and plan/plan.ts.
  */

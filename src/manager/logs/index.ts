@@ -1,17 +1,16 @@
 /**
- * The log broker: a request for the logs of a service or task gets the lines of every node that has some. Lines are in
- * the order of time as far as possible, and the client learns which are missing.
+ * The log broker collects the logs of a service or task from every node that has any. It merges the lines by timestamp
+ * as far as possible, and tells the client which logs are missing.
  *
- * What must stay true:
- * L1  a node can publish lines of its own tasks only, which its certificate proves; everything else is refused.
- *     The kept lines of a deleted task cannot be checked, but they always bear the name of the node that sent them.
- * L2  a request that does not follow ends. A node that is down, does not answer or falls silent is given up, and named.
- * L3  the lines buffered here are bounded per subscription. A slow client slows down the nodes for its own request only.
- * L4  a subscription ends with its client, and with this manager's leadership. Its last line says which.
- * L5  the order of time follows the nodes' clocks. A line waits for its order only a short time, and a late one goes
- *     out late.
+ * Invariants:
+ * L1  A node, identified by its certificate, can publish lines only for its own tasks. Retained lines of a deleted task
+ *     cannot be verified, but are always attributed to the node that sent them.
+ * L2  A request without `follow` terminates. A node that is down or stops responding is skipped and reported.
+ * L3  Buffering is bounded per subscription. A slow client applies backpressure to its own request only.
+ * L4  A subscription ends when its client disconnects or this manager loses leadership. Its last line says which.
+ * L5  Ordering uses the nodes' clocks. Lines are held only briefly for sorting, so a late one is sent out of order.
  *
- * Start at broker.ts. subscription.ts is one request, targets.ts says which nodes it asks (pure), and
- * base/time-merge.ts puts the lines in order (pure).
+ * Start at broker.ts. subscription.ts handles one request, targets.ts selects its nodes (pure), and base/time-merge.ts
+ * sorts the lines (pure).
  */
 export { LogBroker } from "./broker.js";

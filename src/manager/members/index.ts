@@ -1,10 +1,9 @@
 /**
- * The Raft members: which managers are members, whether they are reachable, and the loop that reconciles their desired
- * roles.
+ * Raft membership: which managers are members, whether they are reachable, and the loop that reconciles desired roles.
  *
- * Must stay true: members of the consensus change one at a time, and only here. The raft id of a former member is never
- * used again. Start at role-manager.ts (the loop), then role-step.ts (its decisions). members.ts answers managers that
- * join and leave.
+ * Invariants: membership changes one member at a time, and only here. A former member's Raft ID is never reused.
+ *
+ * Start at role-manager.ts (the loop), then role-step.ts (its decisions). members.ts handles join and leave requests.
  */
 export { asStoreError, type Consensus } from "./consensus.js";
 export { Directory, type KnownManager } from "./directory.js";

@@ -1,9 +1,10 @@
 /**
- * Tells a webhook when a problem has lasted and when it has ended, and tells an outside monitor that the swarm lives.
+ * Calls a webhook when a problem persists and when it is resolved, and sends heartbeats to an external monitor.
  *
- * What must stay true:
- * N1  an alert is stored before it is sent, and marked afterwards. So an election loses none, and repeats one message at most.
- * N2  a message has only what a viewer may read. No URL reaches a log, an error or the store's outbox.
+ * Invariants:
+ * N1  An alert is stored before delivery and marked as sent afterwards, so an election loses none and duplicates at
+ *     most one message.
+ * N2  A message contains only what a viewer may read. URLs never appear in logs, errors or the store's outbox.
  *
  * Start at alerts.ts.
  */

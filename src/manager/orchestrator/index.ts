@@ -1,21 +1,20 @@
 /**
- * The orchestrator: it makes the tasks that services ask for, and replaces those that ended or lost their host. It also
- * carries out updates and deletes old tasks.
+ * The orchestrator creates the tasks that services require, and replaces those that exit or lose their node. It also
+ * performs rolling updates and deletes old tasks.
  *
- * What must stay true:
- * O1  a slot has two wanted tasks only until the new task runs: under start-first, or while the old task's node is DOWN.
- *     Under stop-first it has two only until the new task has its addresses. A canary comes on top.
- * O2  a stop-first task starts only when no other task of its slot still runs on a host that can be reached. After a
- *     long enough wait, it starts all the same.
- * O3  all facts for a decision are in the rows, so a new leader continues where the old one stopped. Only the wait for
- *     a task to stop begins again, because no wall clock is reliable enough for it.
- * O4  after an event the orchestrator reads only the slots it concerns, unless the service itself changed.
- * O5  only the orchestrator starts and stops replacements. Other loops ask for one in a row of their own.
+ * Invariants:
+ * O1  Under start-first, or while the old task's node is DOWN, a slot has two wanted tasks only until the new one is
+ *     running. Under stop-first it has two only until the new one has its addresses. A canary is additional.
+ * O2  A stop-first task starts only when no other task of its slot is running on a reachable node, or after a timeout.
+ * O3  Decisions depend only on stored rows, so a new leader resumes where the old one stopped. Only the timeout for a
+ *     stopping task restarts, because wall clocks are not reliable enough for it.
+ * O4  After an event, the orchestrator reads only the affected slots, unless the service itself changed.
+ * O5  Only the orchestrator starts and stops replacements. Other loops request them through their own rows.
  *
- * Start at orchestrator.ts (the loop), change-filter.ts (what a change concerns), reconcile.ts (one transaction) and
- * slot-cache.ts (slots of large services). Then come the pure parts: restart/supervise.ts, replacement/rules.ts,
- * replicated/scale.ts, global/nodes.ts, jobs/replicated.ts and update/update.ts.
- * The numbered rules stand beside their tests in test/parity.
+ * Start at orchestrator.ts (the loop), change-filter.ts (what a change affects), reconcile.ts (one transaction) and
+ * slot-cache.ts (slots of large services). The pure parts are restart/supervise.ts, replacement/rules.ts,
+ * replicated/scale.ts, global/nodes.ts, jobs/replicated.ts and update/update.ts. The numbered rules are stated next to
+ * their tests in test/parity.
  */
 
 export { dryRun, updateSkips } from "./dry-run.js";

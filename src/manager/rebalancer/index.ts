@@ -1,17 +1,17 @@
 /**
- * The rebalancer: it spreads running tasks again, on a request or under `skep.rebalance=auto`. Each step asks the
- * orchestrator to replace one task on another node. orchestrator/replacement/rebalance.ts upholds RB2.
+ * The rebalancer redistributes running tasks, on demand or under `skep.rebalance=auto`. Each step asks the orchestrator
+ * to replace one task with a task on another node. orchestrator/replacement/rebalance.ts upholds RB2.
  *
- * What must stay true:
- * RB1 a step begins only while each replica of its service runs, and no update is under way.
- * RB2 the old task stops only when the new task is on its target and has run for the update's monitor time. Under
- *     stop-first, it stops when the new task's container is created. A step that fails earlier removes only the new task.
- * RB3 a service has one step at a time, and the swarm has at most `stepsMax`.
- * RB4 a task with a home, or with a local volume or folder that it writes, is never rebalanced.
- * RB5 `service.rebalance` has the request and the step, so a new leader continues them. Only the waits begin again.
+ * Invariants:
+ * RB1 A step starts only while all replicas of its service are running and no update is in progress.
+ * RB2 The old task stops only after the new task has run on the target node for the update's monitor period or, under
+ *     stop-first, once its container is created. A step that fails before that removes only the new task.
+ * RB3 At most one step is in progress per service, and `stepsMax` per swarm.
+ * RB4 A task that has a home, or writes to a local volume or bind mount, is never rebalanced.
+ * RB5 `service.rebalance` stores the request and the step, so a new leader resumes them. Only the timers restart.
  *
- * Start at rebalancer.ts (the loop). The decisions are pure: subjects.ts (which tasks may be replaced),
- * survey.ts (which task is next, with scheduler/decide/balance.ts) and step.ts (how one step ends).
+ * Start at rebalancer.ts (the loop). The decisions are pure: subjects.ts (which tasks are eligible), survey.ts (which
+ * is next, with scheduler/decide/balance.ts) and step.ts (how a step ends).
  */
 
 export { planRebalance, type RebalancePlan } from "./plan.js";

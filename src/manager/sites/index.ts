@@ -1,4 +1,4 @@
-// Offers the state and the requests of the sites to Prometheus. Only the leader has them.
+// Exports the state and request counts of sites as Prometheus metrics, on the leader only.
 
 import { onAbort } from "../../base/index.js";
 import type { ProxyFacts, RequestCount } from "../../model/index.js";

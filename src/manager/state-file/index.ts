@@ -1,8 +1,9 @@
 /**
- * Backups: the whole store as one file, made while the swarm runs, and restored into a swarm with one manager.
+ * State backups: the entire store in one file, taken while the swarm is running and restored as a single-manager swarm.
  *
- * Must stay true: every byte of a file is verified before any of it is used; the backup of a locked swarm is sealed.
- * Start at make.ts and restore.ts; file.ts is the format.
+ * Invariants: the whole file is verified before any of it is used, and the backup of an autolocked swarm is encrypted.
+ *
+ * Start at make.ts and restore.ts; file.ts defines the format.
  */
 export type { Digest, NewDigest } from "./file.js";
 export { type BackupModules, type BackupOptions, makeBackup } from "./make.js";

@@ -1,10 +1,10 @@
 /**
- * The leader keeps the usage that workers report: the newest samples, and the last hour.
+ * Resource usage that workers report to the leader: the latest samples, and one hour of history.
  *
- * What must stay true:
- * U1  usage is never written to the store. A new leader starts with an empty history.
- * U2  a sample counts only while it is recent, and while its task runs on the node that reported it.
- * U3  the memory of the history is bounded, and no timer runs while the history is empty.
+ * Invariants:
+ * U1  Usage is never written to the store. A new leader starts with an empty history.
+ * U2  A sample counts only while it is recent and its task is running on the node that reported it.
+ * U3  The history uses bounded memory, and no timer runs while it is empty.
  *
  * Start at collector.ts.
  */

@@ -1,7 +1,7 @@
-// The JSON of /skep/v1/move, and the form in which a migrated service waits in Docker's swarm. Docker has no such calls.
+// The JSON of /skep/v1/move, which is specific to Skep, and the spec of a migrated service that is parked in Docker.
 //
-// A parked service has no replicas, no stack label and a constraint that no node meets. So `stack deploy` fails on its
-// name, and `scale` and `rollback` start nothing.
+// A parked service has no replicas, no stack label and an unsatisfiable constraint. As a result, `stack deploy` fails
+// with a name conflict, and `scale` and `rollback` start nothing.
 
 import { type PortConfig, type ServiceSpec, stackLabel } from "../../docker/index.js";
 

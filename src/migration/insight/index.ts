@@ -1,4 +1,4 @@
-// Says what a migration from Docker's swarm mode means for a service, and for the swarm.
+// Explains how a migration from Docker Swarm affects a service and the swarm.
 
 import { listSome } from "../../base/index.js";
 import type { Explanation } from "../../docker/index.js";

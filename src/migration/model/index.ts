@@ -1,4 +1,4 @@
-// Services that come from Docker's swarm mode, while both swarms share their engines.
+// Services that are being migrated from Docker Swarm, while both swarms share the same engines.
 
 import type { MigrationState } from "../../gen/skep/v1/dispatcher.js";
 import type { DockerConflict, Node, Service } from "../../gen/skep/v1/objects.js";

@@ -1,3 +1,3 @@
-/** The parts of the machine that a Raft member needs besides its disk: a cipher, and the turns of the event loop. */
+/** What a Raft member needs from the host besides a disk: a cipher, and event loop scheduling. */
 export { type AesSealer, aesSealer } from "./aes-sealer.js";
 export { atOnce, nextTurn } from "./turn.js";

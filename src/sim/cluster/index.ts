@@ -1,10 +1,11 @@
 /**
- * Whole swarms in memory, on virtual time: real managers on simulated disks, the real worker on embedded engines, and
- * virtual lines between them. Must stay true: the same seed gives the same run, and no check uses the code that it
- * checks.
+ * Simulates whole swarms in memory on virtual time: real managers on simulated disks, real workers on embedded engines,
+ * and a virtual network between them.
+ *
+ * Invariants: the same seed produces the same run, and no check uses the code that it verifies.
  *
  * Start at cluster.ts. host.ts and manager.ts are the machines, link.ts and raft-lines.ts the network. plan.ts and
- * run.ts turn a seed into a run, and checks/ has the rules that must always hold.
+ * run.ts turn a seed into a run, and checks/ contains the invariant checkers.
  */
 export { SimCluster, type SimClusterOptions } from "./cluster.js";
 export { drawDataPlan, drawPlan, drawPolicyPlan, type Plan } from "./plan.js";

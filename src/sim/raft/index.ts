@@ -1,7 +1,8 @@
 /**
- * The simulator of the Raft library: one to seven real members on virtual time, disks and networks, with faults drawn
- * from the seed. Must stay true: the same seed gives the same run, and every check has been seen to fail on a bug
- * planted for it (test/sim/raft). Start at run.ts.
+ * The Raft simulator: one to seven real members on virtual time, disks and networks, with seeded fault injection.
+ *
+ * Invariants: the same seed produces the same run, and every check is shown to catch a deliberately injected bug
+ * (test/sim/raft). Start at run.ts.
  */
 export { CheckFailed, Checks, type CoreView } from "./checks.js";
 export { drawPlan, type Fault, type FaultKind, type Plan } from "./plan.js";

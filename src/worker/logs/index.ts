@@ -1,13 +1,13 @@
 /**
  * Reads the logs of this node's containers and sends them to the leader.
  *
- * What must stay true:
- * - only containers with this node's and this cluster's labels are read;
- * - the engine is read only as fast as the leader takes the lines, so a slow client costs no memory here;
- * - without a session nothing is read, and each new session says again which logs are wanted.
+ * Invariants:
+ * - Only containers labelled with this node and this cluster are read.
+ * - Logs are read only as fast as the leader consumes them, so a slow client uses no memory here.
+ * - Nothing is read without a session, and each new session resends its subscriptions.
  *
- * Start at readers.ts (which subscriptions to read). reader.ts reads one subscription, batches.ts packs its lines.
- * failed-logs.ts keeps the last lines of failed tasks, within the bounds of retention.ts.
+ * Start at readers.ts (which subscriptions to read). reader.ts reads one subscription, and batches.ts batches its
+ * lines. failed-logs.ts retains the last lines of failed tasks, within the limits in retention.ts.
  */
 export { FailedLogs } from "./failed-logs.js";
 export { LogReaders } from "./readers.js";

@@ -5,34 +5,34 @@
  *   rows (network-set.ts) → wanted tables (tables.ts) → changes (difference.ts) → commands (commands.ts) → host/
  *                           the kernel's tables (listings.ts) ↗
  *
- * What must stay true:
+ * Invariants:
  * - Traffic needs neither a leader nor the daemon. The rows are saved, and a daemon that stops removes nothing.
- * - Names need no daemon either. Their server is a process of its own (names.ts, dns/, host/name-server/).
+ * - DNS does not need the daemon either. It is served by a separate process (names.ts, dns/, host/name-server/).
  * - Unknown bridges and entries stay until a leader has sent all networks.
  * - Devices, rules and entries of other programs are never changed.
- * - A published port takes no clients from a program that listens there (port-listeners.ts).
+ * - A published port never takes traffic from a program that listens on it (port-listeners.ts).
  * - A round can stop at any command. The next round reads the kernel and applies the rest.
- * - A sweep repairs everything that another program changed. So all that is written must also be read back.
- * - The leader gets its answer to a change only after the kernel has that change.
- * - The firewall rules exist before a VXLAN port takes frames, and a balancer has its rules before it joins a bridge.
+ * - A sweep repairs everything that another program changed. Everything that is written must therefore be read back.
+ * - A change is acknowledged to the leader only after it has been applied to the kernel.
+ * - The firewall rules exist before a VXLAN port accepts frames, and a balancer has its rules before it joins a bridge.
  * - The host has no address, route or mark for an overlay network, except on a legacy bridge.
- * - A fault that lasts becomes a warning of the node (warnings.ts), and the warning ends with the fault.
- * - Frames of an encrypted network never leave in plain text. Nor do those of a pair that has been encrypted (tunnel/).
- * - Names in the kernel outlive a release. A new release recognises or removes the objects of earlier releases.
+ * - A persistent failure raises a node warning (warnings.ts), which clears on recovery.
+ * - Frames of an encrypted network are never sent unencrypted, nor are those of a once-encrypted pair (tunnel/).
+ * - Kernel objects survive an upgrade. A new version adopts or removes the objects of earlier versions.
  *
  * Terms:
- *   balancer           the network namespace that spreads connections over tasks (balancer/)
+ *   balancer           the network namespace that load-balances connections across tasks (balancer/)
  *   interface          the balancer's veth pair into one network
  *   uplink             the balancer's veth pair to the host (uplink.ts)
  *   gateway            a network's default route and name server, an address of the balancer (gateway/)
- *   legacy bridge      a bridge of an earlier release, with the gateway on the host (legacy/)
- *   frontend           a virtual address or published port, which leads to backends
+ *   legacy bridge      a bridge of an earlier version, with the gateway on the host (legacy/)
+ *   frontend           a virtual IP or published port, which routes to backends
  *   proxy address      a task's address that the balancer answers for, because no container has it
  *   firewall rules     Skep's rules on the host, for VXLAN and published ports (firewall.ts)
- *   ingress isolation  the rule that keeps the tasks of the ingress network apart
- *   fast path          nft chains that forward frames past a bridge; no traffic depends on them (fast-path/)
+ *   ingress isolation  the rule that isolates tasks on the ingress network from each other
+ *   fast path          nft chains that let frames bypass a bridge; no traffic depends on them (fast-path/)
  *   peer               another host with endpoints in a network of this node
- *   inner address      a node's address in the tunnel; the rows name an aliased node by it
+ *   inner address      a node's address in the tunnel; the rows identify an aliased node by it
  *   remote endpoint    an address on a peer
  *
  * Start at reconciler.ts (the steps of a round) and kernel.ts (the tables and their changes). To add a kernel object,

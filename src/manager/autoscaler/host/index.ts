@@ -1,4 +1,4 @@
-// Sends a GET request from this host. It follows no redirect.
+// Sends a GET request from this host, without following redirects.
 
 import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getTls } from "node:https";

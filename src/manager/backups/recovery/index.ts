@@ -1,11 +1,12 @@
 /**
- * Brings volumes back from the backup target. It chooses the snapshot and the node, and manager/volumes/transfer does the rest.
+ * Restores volumes from the backup target. It chooses the snapshot and the node; manager/volumes/transfer does the
+ * rest.
  *
- * What must stay true:
- * RV1 the target says which snapshots exist, because a restored state may be older than they are.
- * RV2 data counts as lost only by the answers of the nodes, which are asked again before the copy gets its name.
- * RV3 nothing here writes to the target.
+ * Invariants:
+ * RV1 The target is the source of truth for snapshots, because a restored cluster state may predate them.
+ * RV2 Data counts as lost only on the nodes' evidence. They are asked again before the copy takes the volume's name.
+ * RV3 Nothing here writes to the target.
  *
- * Start at recovery.ts. loss.ts says whether data is lost, and node.ts where it goes; both are pure.
+ * Start at recovery.ts. loss.ts decides whether data is lost, and node.ts where to restore it; both are pure.
  */
 export { Recovery } from "./recovery.js";

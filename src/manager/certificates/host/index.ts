@@ -1,4 +1,4 @@
-// The real world of certificates: keys, DNS, port 80, and the authority.
+// The I/O behind site certificates: key generation, DNS lookups, port 80 checks and the ACME client.
 
 import { createHash, generateKeyPairSync } from "node:crypto";
 import { systemClock } from "../../../base/host/index.js";

@@ -1,4 +1,4 @@
-// Calls a webhook from this host. It follows no redirect, and hangs up after the head of the answer.
+// Calls a webhook from this host. It does not follow redirects, and disconnects after the response headers.
 
 import { request as plainRequest } from "node:http";
 import { request as tlsRequest } from "node:https";

@@ -1,16 +1,18 @@
 /**
- * The mover: it carries volumes to another node, when a user asks for it or when their tasks must leave their home.
+ * The mover transfers volumes to another node, on request or when their tasks must leave their home.
  *
- * What must stay true:
- * MV1 a home changes only after the last pass was verified and flushed, and no task of the volume ran since it began.
- * MV2 volumes that tasks use together change their home in one transaction.
- * MV3 a move never changes the source. After a failure the home is the same, and the tasks run there.
- * MV4 a move's phase is in the rows, so a new leader repeats the step at which the old leader stopped.
- * MV5 no task stops before the target has its image and folders. A task that cannot start there takes the data back.
+ * Invariants:
+ * MV1 A home changes only after the final pass is verified and flushed, and only if no task used the volume since that
+ *     pass began.
+ * MV2 Volumes that tasks use together change their home in one transaction.
+ * MV3 A move never modifies the source. After a failure the home is unchanged, and the tasks run there.
+ * MV4 A move's phase is stored, so a new leader retries the interrupted step.
+ * MV5 No task stops before the target has its image and bind mount sources. If the task cannot start there, the data is
+ *     moved back.
  *
- * Start at move.ts (the steps of one move). mover.ts is the loop that begins moves. group.ts finds the volumes that
- * move together and target.ts chooses their node; both are pure. The orchestrator stops the tasks, and the scheduler
- * delays their replacements, by the rules in store/volumes/moves.ts.
+ * Start at move.ts (the steps of one move). mover.ts is the loop that starts moves. group.ts finds the volumes that
+ * move together and target.ts chooses their node; both are pure. The orchestrator stops the tasks and the scheduler
+ * delays their replacements, according to store/volumes/moves.ts.
  */
 export { askForMoves, type MoveFacts, noFacts } from "./facts.js";
 export { type Group, isLive, moveGroupOf } from "./group.js";

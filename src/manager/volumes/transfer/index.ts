@@ -1,16 +1,16 @@
 /**
- * Moves the bytes of volumes: from node to node, into an archive, and back. The leader gives the nodes one step after
- * the other, and passes their bytes on. Only a restore writes the store: it sets the home.
+ * Transfers volume data between nodes, and to and from archives. The leader sends the nodes one step at a time and
+ * relays their data. Only a restore writes to the store, to set the home.
  *
- * What must stay true:
- * T1  no step changes the source, and no step deletes a copy other than a staging copy.
- * T2  a staging copy gets the volume's name only after it was verified and flushed, and only from a confirmed leader.
- * T3  a node gets only the bytes of the job that the leader gave it.
- * T4  the leader reads from one side only as fast as the other side takes the bytes.
- * T5  every step ends: a silent node, a pipe without bytes and a step without an end each have a bound.
+ * Invariants:
+ * T1  No step modifies the source, or deletes anything but a staging copy.
+ * T2  A staging copy takes the volume's name only once verified and flushed, and only at a confirmed leader's request.
+ * T3  A node receives data only for the job that the leader assigned to it.
+ * T4  The leader reads from the sender only as fast as the receiver consumes the data.
+ * T5  Every step terminates: an unresponsive node, a stalled pipe and the step as a whole each have a timeout.
  *
- * Start at copier.ts. orders.ts lists the steps, jobs.ts runs one step on one node, and pipes.ts connects the bytes.
- * archives.ts begins backups and restores.
+ * Start at copier.ts. orders.ts lists the steps, jobs.ts runs one step on one node, and pipes.ts connects the streams.
+ * archives.ts starts backups and restores.
  */
 
 export { Archives } from "./archives.js";

@@ -1,4 +1,4 @@
-// The rules of sites, in the order in which a request meets them. Sticky sessions and compression belong to a backend.
+// Site rules, in the order in which they apply to a request. Sticky sessions and compression are backend settings.
 
 import { addressPart } from "./addresses.js";
 import { headerPart } from "./headers.js";

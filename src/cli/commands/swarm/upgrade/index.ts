@@ -1,4 +1,4 @@
-// `skep swarm upgrade`. Its code loads only when it runs: survey.ts looks at all hosts, order.ts decides, and run.ts acts.
+// `skep swarm upgrade`, loaded on demand. survey.ts inspects the hosts, order.ts plans, and run.ts executes the plan.
 import { noArguments, verb } from "../../../command.js";
 import { upgradeFlags } from "./flags.js";
 
