@@ -17,9 +17,9 @@ export function composePage(): string {
   const rowsOf = (chosen: readonly Key[]) => chosen.map(({ path, values }) => [code(path.replace(prefix, "")), values]);
   return page(
     "Compose keys",
-    "`skep stack deploy` knows these keys, and keys of your own that start with `x-`. Any other key is an error. " +
+    "`skep stack deploy` accepts these keys, and extension keys that start with `x-`. Any other key is an error. " +
       "`NAME` stands for a name that you choose, and `[]` for the items of a list. " +
-      "A warning names each value that a swarm cannot apply. [Stacks](../guides/stacks.md) has the differences from Docker Compose.",
+      "Values that a swarm cannot apply produce a warning. [Stacks](../guides/stacks.md) describes the differences from Docker Compose.",
     "## Keys of a service",
     table(["key", "values"], rowsOf(applied.filter(({ path }) => path.startsWith(prefix)))),
     "## Other keys",
@@ -28,7 +28,7 @@ export function composePage(): string {
     table(
       ["key", "what happens instead"],
       keys.flatMap(({ path, ignored }) =>
-        ignored === undefined ? [] : [[code(path), ignored || "a swarm does not need it, so it gets no warning"]],
+        ignored === undefined ? [] : [[code(path), ignored || "not needed in a swarm, and ignored without a warning"]],
       ),
     ),
   );

@@ -10,8 +10,8 @@ export function labelsPage(): string {
   return page(
     "Labels",
     "A label that starts with `skep.` turns on a feature that Docker Swarm lacks. Set it with `--label`, under " +
-      "`deploy.labels` in a stack file, or with its flag of `skep service create` and `skep service update`. " +
-      "A label of the container takes `--container-label`, or `labels` in a stack file.",
+      "`deploy.labels` in a stack file, or with the corresponding flag of `skep service create` and `skep service update`. " +
+      "For a container label, use `--container-label`, or `labels` in a stack file.",
     table(["label", "flag", "meaning", "values", "default", "applies to"], rows),
   );
 }
@@ -20,7 +20,7 @@ function scope({ on, modes, needs }: (typeof skepLabels)[number]): string {
   const names = modes?.map((mode) => code(mode.replace("Job", "-job")));
   return [
     on === "container" ? "the container" : "the service",
-    ...(names ? [`in the mode ${names.join(" or ")}`] : []),
+    ...(names ? [`in mode ${names.join(" or ")}`] : []),
     ...(needs ? [`with ${code(needs.name)}`] : []),
   ].join(", ");
 }

@@ -14,7 +14,7 @@ export function limitsPage(sources: readonly Source[]): string {
   const sections = [...new Set(limits.map(({ section }) => section))].sort();
   return page(
     "Limits",
-    "These are the bounds that you can run into. A time is the longest wait, unless the row says otherwise.",
+    "These are Skep's built-in limits, timeouts and intervals. Each value is a maximum, unless its row says otherwise.",
     ...sections.flatMap((title) => [
       `## ${title}`,
       table(

@@ -12,8 +12,8 @@ export function logLinesPage(sources: readonly Source[]): string {
     .map(([line, meaning]) => [code(line), withLinks(meaning)]);
   return page(
     "Log lines",
-    "The table lists all warnings and errors of the daemon. The fields of a line name the node, task or address, and " +
-      "`error` or `reason` gives the cause. A lasting problem is logged when it starts, and at level `info` when it ends.",
+    "These are all the warnings and errors that the daemon logs. A line's fields identify the node, task or address, and " +
+      "`error` or `reason` gives the cause. A persistent problem is logged when it starts, and at level `info` when it is resolved.",
     'Please report each line marked "Bug", with the lines before it. [Routes](routes.md) lists the lines that record ' +
       "changes by users.",
     table(["line", "meaning and action"], rows),

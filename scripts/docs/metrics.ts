@@ -24,7 +24,7 @@ export function metricsPage(sources: readonly Source[]): string {
     .map(({ name, type, labels, meaning }) => [code(name), type, labels.join(", "), withLinks(meaning)]);
   return page(
     "Metrics",
-    "A daemon with `--metrics-addr` serves these at `/metrics`, in the Prometheus format. " +
+    "A daemon started with `--metrics-addr` exposes these metrics at `/metrics`, in the Prometheus format. " +
       "See [Monitoring](../guides/monitoring.md).",
     table(["metric", "type", "labels", "meaning"], rows),
   );

@@ -9,10 +9,10 @@ export function problemsPage(): string {
   );
   return page(
     "Problems",
-    "The leader keeps one list of problems. `skep system status`, `top`, `ui`, `doctor` and `service explain` show it. " +
-      "`GET /skep/v1/problems` gives each problem with its id, object, start, message and remedies. " +
+    "The leader maintains a single list of current problems. `skep system status`, `top`, `ui`, `doctor` and `service explain` show it. " +
+      "`GET /skep/v1/problems` returns each problem with its ID, object, start time, message and suggested fixes. " +
       "The metric `skep_problems` counts them by kind. " +
-      "`skep doctor` exits with 1 only for a failure of a node.",
+      "`skep doctor` exits with 1 only for failures that concern a node.",
     table(["kind", "object", "meaning"], rows),
   );
 }

@@ -11,8 +11,8 @@ export function releasesPage(): string {
   ]);
   return page(
     "Releases",
-    "These releases can share a swarm during an [upgrade](../guides/upgrading.md). " +
-      "The table says what a node of each release can do. The [changelog](../../CHANGELOG.md) describes the features.",
+    "These versions of Skep can run in the same swarm during an [upgrade](../guides/upgrading.md). " +
+      "The table shows the features that each version supports. The [changelog](../../CHANGELOG.md) describes the features.",
     table(["feature", ...levels.map((level) => `0.${level}`)], rows),
   );
 }

@@ -5,7 +5,7 @@ import { routes } from "../../src/api/routes/index.js";
 import { lowestRoleWith, roleName } from "../../src/model/index.js";
 import { code, compareText, page, table } from "./markdown.js";
 
-const answerers = { here: "the asked node", leader: "the leader", engine: "the node's engine" };
+const handlers = { here: "the receiving node", leader: "the leader", engine: "the node's engine" };
 
 export const sortedRoutes = routes.toSorted((a, b) => compareText(a.path, b.path) || compareText(a.method, b.method));
 
@@ -13,13 +13,13 @@ export function routesPage(): string {
   const rows = sortedRoutes.map((route) => {
     const { method, path, where, action, object, permission } = route;
     const line = route.forAdmins ? `for an admin: ${logTextOf(route.forAdmins)}` : logTextOf(route);
-    return [code(`${method} ${path}`), answerers[where], action, object, permission, lowestRole(route), line];
+    return [code(`${method} ${path}`), handlers[where], action, object, permission, lowestRole(route), line];
   });
   return page(
     "Routes",
-    "Skep serves Docker's Engine API and [its own API](api.md). The engine answers every other path, for " +
-      "administrators. A successful request leaves the log line of its row. [Access](../guides/access.md) explains the roles.",
-    table(["route", "answered by", "action", "object", "permission", "lowest role", "log line"], rows),
+    "Skep serves the Docker Engine API and [its own API](api.md). All other paths are proxied to the engine, for " +
+      "admins only. A successful request is logged with the message in the last column. [Access](../guides/access.md) explains the roles.",
+    table(["route", "handled by", "action", "object", "permission", "minimum role", "log line"], rows),
   );
 }
 

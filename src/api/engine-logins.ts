@@ -8,7 +8,7 @@ import { fetchText } from "./collect.js";
 import type { ApiModules, SwarmNode } from "./modules.js";
 import { unescape } from "./router.js";
 
-/** @limit Images: verifying a login */
+/** @limit Images: timeout for verifying a registry login */
 const verifyMs = 10_000;
 
 /** Rejects unless the registry accepts the login. A wrong login would break the pulls of all its services. */

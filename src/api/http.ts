@@ -26,7 +26,7 @@ export interface ApiResponse extends ForwardAnswer {
 
 export type ApiBody = ForwardBody;
 
-/** @limit Requests: cluster request; engine requests are unlimited */
+/** @limit Requests: size of a cluster request; engine requests are unlimited */
 export const requestBytesMax = 4 * 1024 * 1024;
 
 /** Exactly this value: with any other, the Docker CLI does not read the error's message. */

@@ -25,7 +25,7 @@ import { lockedText, managerStarting, notInSwarm, unavailable, workerOnly } from
 
 /**
  * A call without a leader waits this long for one: elections take less.
- * @limit Requests: waiting for a leader
+ * @limit Requests: time that a request waits for a leader
  */
 const leaderWaitMs = 3_000;
 /** The longest time for a call. It covers the longest write (Docker's 20 s) and one search for a leader. */

@@ -42,7 +42,7 @@ export class Scope {
 
   #onComponentExit(name: string, error: Error): void {
     if (this.signal.aborted) return;
-    // @log A part of the daemon failed. The part starts again, or the daemon ends.
+    // @log A daemon component failed. Either the component restarts or the daemon exits.
     this.#log.error("component failed", { component: name, error: messageOf(error) });
     this.#abort.abort(new Error(`component ${name} failed`, { cause: error }));
     this.#onFailure(name, error);

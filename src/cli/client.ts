@@ -37,7 +37,7 @@ export interface CallOptions {
 
 /**
  * The client gives up on a daemon that sends and reads nothing for this long. Leaving a swarm can take 75 s.
- * @limit Requests: any other command without an answer
+ * @limit Requests: response timeout of all other commands
  */
 export const idleTimeoutMs = 2 * 60_000;
 

@@ -5,7 +5,7 @@ import type { World } from "./world.js";
 
 /**
  * More than any environment, certificate or configuration needs. It also stops at a device that never ends.
- * @limit Requests: text file named by a flag
+ * @limit Requests: size of a text file passed to a flag
  */
 export const textFileBytesMax = 16 * 1024 * 1024;
 

@@ -248,7 +248,7 @@ export class Member {
     }
     await this.#sendShutdownNotice("leaving");
     await this.#worker.removeAll(AbortSignal.timeout(removeTimeoutMs)).catch((error: unknown) => {
-      // @log The node left the cluster too fast, or its engine is slow. Find the containers with `docker ps --filter
+      // @log The node left the cluster too quickly, or its engine is slow. Find the containers with `docker ps --filter
       // label=skep.cluster.id`.
       this.#modules.log.warn("some containers could not be removed", { error: messageOf(error) });
     });

@@ -25,7 +25,7 @@ import type { State, SwarmMembership } from "./storage/state.js";
 
 /**
  * How long a request to join waits, as in Docker. After that the node continues in the background.
- * @limit Requests: waiting for `swarm join`, which then continues in the background
+ * @limit Requests: timeout for `swarm join`, which then continues in the background
  */
 const joinWaitMs = 20_000;
 /** The first wait between two tries to start the node as a member. */
@@ -400,7 +400,7 @@ export class LocalNode implements SwarmNode {
   /** pending → locked: the node waits for its key. Its containers keep running. */
   #becomeLocked(nodeAddr: string): void {
     this.#setPhase({ kind: "locked", nodeAddr });
-    // @log Run `skep swarm unlock`. Until then only the containers continue.
+    // @log Run `skep swarm unlock`. Until then the node is inactive, but its containers keep running.
     this.#modules.log.warn("swarm is locked: waiting for 'docker swarm unlock'");
   }
 

@@ -277,7 +277,7 @@ export class MemberStarter {
         record
           .change((membership) => ({ ...membership, managers }))
           .catch((error: unknown) => {
-            // @log The daemon cannot write to the data folder. Free some space.
+            // @log The daemon cannot write to the data directory. Free some space.
             log.warn("saving the list of managers to disk failed", { error: messageOf(error) });
           });
       },

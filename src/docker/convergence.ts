@@ -10,12 +10,12 @@ import type { TaskState } from "./task.js";
 
 /**
  * A service is stalled after this long without progress, plus the delays of its own updates.
- * @limit Stacks: service or deploy without progress, plus its own delays
+ * @limit Stacks: timeout for a service or deploy that makes no progress, plus its configured delays
  */
 export const stallLimitMs = 5 * 60_000;
 /**
  * A task that keeps failing gets the tries that fit into this time. Then a command stops waiting for it.
- * @limit Stacks: tries of a failing task that a deploy waits for
+ * @limit Stacks: time that a deploy waits for a crash-looping task
  */
 const crashLoopMs = 50_000;
 /** Tasks must run this long before their service has converged. It is also Docker's default monitor time. */

@@ -10,19 +10,19 @@ export const bounds = {
   livenessPeriodMs: 5_000,
   /**
    * Create, start, kill and remove. A busy host needs seconds; a hanging storage driver never ends.
-   * @limit Images: creating, starting or removing a container
+   * @limit Images: timeout for creating, starting or removing a container
    */
   workMs: 120_000,
   /** Time for a stop besides its grace period: the kill, the unmounts, the network. */
   stopMarginMs: 30_000,
   /**
    * A pull that is still loading may go without progress for this long.
-   * @limit Images: pull without progress
+   * @limit Images: timeout for a pull that makes no progress
    */
   pullStallMs: 120_000,
   /**
    * The same for a pull that has loaded everything: engines unpack a layer without any message.
-   * @limit Images: unpacking an image
+   * @limit Images: timeout for unpacking an image
    */
   pullUnpackMs: 3_600_000,
   /** If somebody else is removing a container already, it is checked this often. */
@@ -42,6 +42,6 @@ export const answerBytesMax = 64 * 1024 * 1024;
 export const streamValueBytesMax = 1024 * 1024;
 /**
  * A longer log line is split. A longer frame means that the stream is broken.
- * @limit Logs and boards: log line; longer lines are split
+ * @limit Logs and dashboards: size of a log line; longer lines are split
  */
 export const logLineBytesMax = 1024 * 1024;

@@ -40,7 +40,7 @@ export class ServiceMetrics {
           values(service).map(([value, more]) => ({ labels: { ...labelsOf(view, service), ...more }, value })),
         );
     const metrics = this.#metrics;
-    // @metric {service, mode} Only the leader has the metrics of services.
+    // @metric {service, mode} Only the leader exports service metrics.
     metrics.collected(
       "skep_service_tasks_desired",
       "Tasks that a service should run.",

@@ -3,7 +3,7 @@
 import type { UploadPiece } from "../base/index.js";
 import type { Image } from "../gen/skep/v1/images.js";
 
-/** @limit Images: unpacked size of a stored layer */
+/** @limit Images: uncompressed size of a stored layer */
 export const layerBytesMax = 32 * 1024 ** 3;
 /** @limit Images: platforms of a stored image */
 export const imagePlatformsMax = 8;

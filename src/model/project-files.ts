@@ -7,7 +7,7 @@ import { type Mount, MountType, type Platform } from "../gen/skep/v1/specs.js";
 
 /** @limit Stacks: size of the files that a deploy sends for one mount */
 export const sentBytesMax = 100 * 1024 * 1024;
-/** @limit Stacks: files, folders and links that a deploy sends for one mount */
+/** @limit Stacks: files, directories and links that a deploy sends for one mount */
 export const sentEntriesMax = 10_000;
 
 /** The archive's first entry, which is the mounted folder or file. */

@@ -6,10 +6,10 @@
  */
 export type ReleaseResult = "deploying" | "converged" | "failed" | "rolled back" | "interrupted" | "superseded";
 
-/** @limit Stacks: time that a silent deploy keeps the lock of its stack */
+/** @limit Stacks: time before an unresponsive deploy loses its stack lock */
 export const lockLeaseMs = 30_000;
 
-/** @limit Stacks: characters of the message or the commit's subject of a release */
+/** @limit Stacks: characters in a release's message or commit subject */
 export const releaseTextMax = 200;
 
 /** @limit Stacks: services of a stack that has releases */

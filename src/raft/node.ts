@@ -363,8 +363,7 @@ export class RaftMember implements RaftNode {
     // A single voter continues.
     if (core.isAlone) return;
     ticker.resetDelay();
-    // @log This manager stalled for `ms`. It asks the other managers whether it still leads. Requests wait for the
-    // answer.
+    // @log This manager stalled for `ms`. Requests wait while it confirms that it is still the leader.
     this.#modules.log.warn("raft leader stalled", { ms: Math.round(lateMs) });
     this.#confirmLeadership();
   }

@@ -10,20 +10,20 @@ export interface Patience {
   readonly idleMs: number;
 }
 
-/** @limit Backups: a target that limits the requests, or drops out during the work */
+/** @limit Backups: time spent retrying a target that rate-limits requests or becomes unavailable */
 const retryMsMax = 10 * 60_000;
 /**
  * Some servers answer in this way when they are full.
- * @limit Backups: a request that the target keeps failing for another reason
+ * @limit Backups: time spent retrying a request that the target fails for any other reason
  */
 const errorMsMax = 90_000;
 /** Before the repository is open, no work is lost, and a user may be waiting with a wrong address. */
 const openMsMax = 8_000;
-/** @limit Backups: a target that does not answer */
+/** @limit Backups: timeout for an unresponsive target */
 const idleMsMax = 90_000;
-/** @limit Backups: a dump that prints nothing, or whose reader takes nothing */
+/** @limit Backups: timeout for a dump that produces no output, or whose output is not being read */
 const peerMsMax = 30 * 60_000;
-/** @limit Backups: one call of restic */
+/** @limit Backups: timeout for one restic invocation */
 const callMsMax = 24 * 60 * 60_000;
 /** An idle restic still prints its progress and uses a little time. */
 const workMin: Work = { bytes: 256 * 1024, processorMs: 1_000 };

@@ -221,7 +221,7 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
 
   #warn({ volume, message }: DataWarning): void {
     this.#dataWarnings.add();
-    // @log A task left its home under `prefer`, or a node that may have a copy did not answer. `reason` says which.
+    // @log A task left its home under `prefer`, or a node that may have a copy did not respond. `reason` says which.
     // Compare the copies with `skep volume inspect`.
     this.modules.log.warn("a task may lack its data", { volume, reason: message });
   }

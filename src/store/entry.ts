@@ -7,7 +7,7 @@ import { checkFormat } from "./format.js";
 
 /** An entry holds at most this many changes and bytes; a transaction never spans entries. */
 export const entryChangesMax = 2_000;
-/** @limit Services: one stored change, such as a service spec */
+/** @limit Services: size of one stored change, such as a service spec */
 export const entryBytesMax = 1 << 20;
 
 /** A transaction that is too large for any entry. Trying again does not help. */

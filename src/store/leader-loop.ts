@@ -7,7 +7,7 @@ import type { RowChange } from "./watch.js";
 
 /**
  * A job that hangs must not keep this manager from leading again, or from stopping.
- * @limit Nodes: waiting for cancelled backups, orders and moves when a leadership ends
+ * @limit Nodes: time for backups, certificate orders and moves to stop when the leader steps down
  */
 const jobsEndMs = 5_000;
 

@@ -89,7 +89,8 @@ export class EngineWatch {
   #markUnresponsive(sinceMs: number, error: string): void {
     if (this.#outage) return;
     this.#outage = { sinceMs, error };
-    // @log The node gets no new tasks and is Down after 15 s, or later with a longer heartbeat. Containers continue. Start the engine.
+    // @log The node gets no new tasks and is marked Down after 15 s, or later with a longer heartbeat. Containers keep
+    // running. Start the engine.
     this.#modules.log.warn("engine does not answer", { error });
     this.#modules.onChange(this);
   }

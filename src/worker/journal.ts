@@ -8,7 +8,7 @@ import type { LocalChange, LocalState } from "./state.js";
 const retryMs = 1_000;
 /**
  * A write that takes longer counts as failed until it ends.
- * @limit Nodes: wait for a disk before it counts as unusable
+ * @limit Nodes: time that a disk can stall before it counts as unusable
  */
 const stallMs = 20_000;
 
@@ -45,7 +45,7 @@ export class Journal {
     this.#modules = modules;
     const texts = {
       level: "error",
-      // @log The disk is full. Containers continue, and the node still reports them. It gets no new tasks.
+      // @log The disk is full. Containers keep running, and the node still reports them. It gets no new tasks.
       failureMessage: "writing task state to disk failed",
       recoveryMessage: "writing task state to disk recovered",
     } as const;

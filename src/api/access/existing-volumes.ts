@@ -24,7 +24,7 @@ export interface MountingSpecs {
 
 /**
  * It includes the time in which nodes connect to a new leader.
- * @limit Access: waiting for the nodes to describe the volumes of a deployer's service
+ * @limit Access: timeout for nodes to inspect the volumes of a deployer's service
  */
 const askMs = 5_000;
 const retryMs = 250;

@@ -8,7 +8,7 @@ import { invalid } from "../texts.js";
 
 /**
  * The maximum number of characters of all aliases in one network.
- * @limit Networks: characters in a plain container's aliases in one network, joined by commas
+ * @limit Networks: characters in a standalone container's aliases in one network, joined by commas
  */
 const aliasesLengthMax = 1_000;
 /** Modes that name no network of a user. */

@@ -4,9 +4,9 @@ import type { Clock, Timer } from "../../base/index.js";
 import type { AuditRecord } from "../../gen/skep/v1/audit.js";
 
 // Beyond these limits a record loses its details, but is still counted.
-/** @limit Access: different refusals of one client that a manager lists in a minute */
+/** @limit Access: distinct denied requests that a manager records per client per minute */
 const perClientMax = 20;
-/** @limit Access: different refusals that a manager lists in a minute */
+/** @limit Access: distinct denied requests that a manager records per minute */
 const perWindowMax = 100;
 
 const withoutRequest = { action: "", object: "", objectId: "", name: "", changes: [], reason: "too many to list" };

@@ -11,7 +11,7 @@ import type { ApiModules, NotLeading, SwarmNode } from "../modules.js";
 
 /**
  * Refusals and failures may fill only half.
- * @limit Access: audit records that a manager holds while it reaches no leader
+ * @limit Access: audit records that a manager buffers while it cannot reach a leader
  */
 const auditWaitingMax = 1_000;
 const batchRecordsMax = 100;

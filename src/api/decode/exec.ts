@@ -8,7 +8,7 @@ import { invalid } from "../texts.js";
 import { readBody } from "./body.js";
 import type { Query } from "./query.js";
 
-/** @limit Requests: a command of `service exec` with its environment */
+/** @limit Requests: size of a `service exec` command, including its environment */
 const commandBytesMax = 512 * 1024;
 const userLengthMax = 256;
 /** The kernel stores a terminal's size in 16 bits. */

@@ -5,9 +5,9 @@ import type { LogFilter, LogReadOptions } from "../../gen/skep/v1/logs.js";
 import { invalid } from "../texts.js";
 import type { Query } from "./query.js";
 
-/** @limit Logs and boards: texts of `--grep` */
+/** @limit Logs and dashboards: `--grep` search strings */
 const textsMax = 10;
-/** @limit Logs and boards: characters of each text of `--grep` */
+/** @limit Logs and dashboards: characters in each `--grep` search string */
 const textLengthMax = 200;
 
 export interface LogQuery {

@@ -7,7 +7,7 @@ import { releaseTextMax, risks } from "../../model/index.js";
 import { invalid } from "../texts.js";
 import { printable } from "./body.js";
 
-/** @limit Stacks: dependencies that order a rollback */
+/** @limit Stacks: dependencies used to order a rollback */
 const dependenciesMax = 2_000;
 
 export function decodeName(field: string, name: string): string {

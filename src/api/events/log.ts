@@ -8,7 +8,7 @@ import { type SwarmEvent, toSwarmEvent } from "./swarm.js";
 
 /**
  * The number of events kept, as in Docker.
- * @limit Logs and boards: past events for `docker events --since`
+ * @limit Logs and dashboards: past events for `docker events --since`
  */
 const historyMax = 256;
 /** The maximum number of events that wait for a slow reader; then it loses the oldest. */
@@ -26,7 +26,7 @@ export class SwarmEvents {
     this.#clock = clock;
     this.signal = control.signal;
     this.#follow(control).catch((error: unknown) => {
-      // @log Bug: `docker events` shows no events of the cluster until the daemon restarts.
+      // @log Bug: `docker events` shows no cluster events until the daemon restarts.
       if (!control.signal.aborted) log.error("swarm events stopped", { error: messageOf(error) });
     });
   }

@@ -7,10 +7,10 @@ import { acceptedClients, bodyBytes, onClosed } from "./request.js";
 
 /**
  * Clients wait for each answer before they send the next request. One more request ends the connection.
- * @limit Access: open requests on one connection with a credential
+ * @limit Access: in-flight requests on one connection with a credential
  */
 const pipelinedMax = 4;
-/** @limit Access: bytes in the open requests of one credential at one manager */
+/** @limit Access: bytes in the in-flight requests of one credential at one manager */
 const credentialBytesMax = 64 * 1024 * 1024;
 /** A body that is read as a stream waits in its socket. */
 const streamedBytes = 128 * 1024;

@@ -48,7 +48,7 @@ const headerBytesMax = 1 << 20;
 const connectionsMax = 10_000;
 /**
  * Clients keep connections open for their next call. A request's head must also come within this time.
- * @limit Requests: idle API connection
+ * @limit Requests: idle timeout of an API connection
  */
 const idleMs = 10 * 60_000;
 /** Time between two checks for connections that have timed out. */
@@ -212,7 +212,7 @@ class RequestDispatcher {
       // A client that left is not an error. Nor is a leader that went away during a long answer.
       if (response.destroyed) this.#log.debug("client disconnected before the response ended", fields);
       else if (error instanceof SwarmError) this.#log.info("response interrupted", fields);
-      // @log Bug: an answer broke off.
+      // @log Bug: a response was truncated.
       else this.#log.error("writing a response failed", fields);
       response.destroy();
     });

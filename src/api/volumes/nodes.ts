@@ -11,10 +11,10 @@ import { buildSurvey } from "./survey.js";
 
 /**
  * A call may list first and then measure or remove, and must end within 25 s.
- * @limit Volumes: a node's time to list its volumes
+ * @limit Volumes: timeout for a node to list its volumes
  */
 const listTimeoutMs = 8_000;
-/** @limit Volumes: a node's time to list its volumes with sizes */
+/** @limit Volumes: timeout for a node to list its volumes with sizes */
 const measureTimeoutMs = 14_000;
 
 export function requireNodeVolumes({ shared }: LeaderCall): NodeVolumes {

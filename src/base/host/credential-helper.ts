@@ -6,7 +6,7 @@ import { parseGoFields } from "../json.js";
 import type { AskCredentialHelper, RegistryCredentials } from "../registry-credentials.js";
 import { runProgram } from "./run-program.js";
 
-/** @limit Images: running a credential helper */
+/** @limit Images: timeout for a credential helper */
 const helperTimeoutMs = 10_000;
 const answerBytesMax = 64 * 1024;
 /** It has no slash, so only programs in PATH can run. */

@@ -43,7 +43,7 @@ export interface BoardUpdate extends Partial<Omit<Board, keyof Tables>> {
   readonly changes?: readonly OverviewChange[];
 }
 
-/** @limit Logs and boards: events that a board keeps */
+/** @limit Logs and dashboards: events that a dashboard keeps */
 const eventsMax = 500;
 const tableNames = ["nodes", "services", "tasks", "networks", "volumes", "problems"] as const;
 

@@ -11,7 +11,7 @@ import { splitLines } from "./lines.js";
 
 /**
  * The leader sends a batch every second. After this silence the board is stale, and the feed connects again.
- * @limit Logs and boards: silence of the leader until a board is stale
+ * @limit Logs and dashboards: time without updates from the leader before a dashboard is marked stale
  */
 const staleAfterMs = 3_000;
 /** The longest wait for an answer. A manager may first wait some seconds for a leader. */

@@ -15,7 +15,7 @@ export const expiresFlag = validity(
   "Make a preview, which goes with its volumes this long after its last deploy, such as 7d",
 );
 
-/** @limit Stacks: memory of a preview's task, unless its file sets a limit */
+/** @limit Stacks: default memory limit of a preview's task */
 const memoryBytes = 1024 * 1024 * 1024;
 const oomScore = 500;
 

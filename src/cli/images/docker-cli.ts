@@ -16,7 +16,7 @@ import { SourceLost } from "./source.js";
 type Env = Readonly<Record<string, string | undefined>>;
 
 const outputBytesMax = 16 * 1024 * 1024;
-/** @limit Images: wait for an answer of the engine that builds, except during a build or an export */
+/** @limit Images: response timeout of the build engine, except during a build or an export */
 const answerMs = 120_000;
 
 export interface LocalImage {

@@ -11,9 +11,9 @@ import { isTemporary, retryDuringOutage } from "../progress/wait.js";
 import { Uploader } from "../upload.js";
 import type { ImageSource, OpenImage, SourceBlob } from "./source.js";
 
-/** @limit Images: tries of a push, which begins again after a change of the leader */
+/** @limit Images: attempts per push; a push restarts after a leader change */
 const triesMax = 5;
-/** @limit Images: wait of a push until a majority of the managers has the image */
+/** @limit Images: timeout for a pushed image to reach a majority of the managers */
 const copyWaitMs = 30 * 60_000;
 /** A manager's failure may be that of a moment. */
 const faultWaitMs = 10_000;

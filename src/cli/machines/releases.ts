@@ -23,7 +23,7 @@ interface Offer {
 
 /**
  * A release has about 40 MB.
- * @limit Requests: a release that is sent to a host
+ * @limit Requests: size of a Skep package sent to a host
  */
 const packageBytesMax = 256 * 1024 * 1024;
 
@@ -85,7 +85,7 @@ function copyOf(machine: Machine, folder: string, arch: string): Offer {
 
 /**
  * Enough for a release at 200 kbit/s.
- * @limit Requests: sending a release to a host and installing it
+ * @limit Requests: timeout for uploading and installing Skep on a host
  */
 export const transferMs = 30 * 60_000;
 

@@ -25,7 +25,7 @@ if [ "$2" = tarball ]; then cat skep/release.json; else dpkg-deb -x skep.deb . &
 
 /**
  * A new host often installs its updates, and holds the locks of apt meanwhile.
- * @limit Requests: waiting for the package manager of a host
+ * @limit Requests: timeout for the package manager of a host
  */
 const lockWaitMs = 10 * 60_000;
 

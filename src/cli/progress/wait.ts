@@ -27,7 +27,7 @@ const backgroundNotice = "Operation continuing in background.";
 export const pollMs = 200;
 /**
  * While managers elect a leader, no poll succeeds. After this time the wait has failed.
- * @limit Requests: waiting for a service without a manager
+ * @limit Requests: time that a command keeps waiting for a service while no manager is reachable
  */
 const outageMaxMs = 30_000;
 

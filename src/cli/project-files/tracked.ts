@@ -11,7 +11,7 @@ export interface Tracked {
   readonly untracked: readonly string[];
 }
 
-/** @limit Stacks: waiting for git to list the files of one mount */
+/** @limit Stacks: timeout for git to list the files of one mount */
 const gitMaxMs = 30_000;
 
 /** Undefined: Git is missing, or the path lies in no checkout that it accepts. */

@@ -16,10 +16,10 @@ const historyEveryMs = 5_000;
 const logRetryMs = 2_000;
 /**
  * The newest lines of a log that are kept, and the characters of each.
- * @limit Logs and boards: log lines that `skep top` keeps
+ * @limit Logs and dashboards: log lines that `skep top` keeps
  */
 const logLinesMax = 2_000;
-/** @limit Logs and boards: characters of each log line in `skep top` */
+/** @limit Logs and dashboards: characters of each log line in `skep top` */
 const logLineLengthMax = 16_384;
 
 /** Gives each newer state of the data. */

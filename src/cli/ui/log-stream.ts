@@ -11,7 +11,7 @@ const batchEveryMs = 200;
 const lineLengthMax = 16_384;
 /**
  * Each stream holds one of the client's eight connections to the daemon.
- * @limit Logs and boards: open logs in `skep ui`
+ * @limit Logs and dashboards: open logs in `skep ui`
  */
 const streamsMax = 4;
 // oxlint-disable-next-line no-control-regex

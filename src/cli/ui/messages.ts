@@ -21,7 +21,7 @@ export interface BoardMessage {
 
 /**
  * The log page keeps this many lines.
- * @limit Logs and boards: lines of each log in `skep ui`
+ * @limit Logs and dashboards: lines of each log in `skep ui`
  */
 export const logLinesMax = 1_000;
 
@@ -61,5 +61,5 @@ export interface PayloadDetails {
   readonly note?: string;
 }
 
-/** @limit Logs and boards: records of the audit trail in `skep ui` */
+/** @limit Logs and dashboards: records of the audit trail in `skep ui` */
 export const auditRecordsMax = 500;

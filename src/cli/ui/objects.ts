@@ -16,7 +16,7 @@ import { splitLines } from "../board/lines.js";
 import { type Client, segment } from "../client.js";
 import { auditRecordsMax, type PayloadDetails, type PayloadRow } from "./messages.js";
 
-/** @limit Logs and boards: content of a config that `skep ui` shows */
+/** @limit Logs and dashboards: content of a config that `skep ui` shows */
 const contentBytesMax = 64 * 1024;
 
 export async function payloadRows(client: Client, kind: PayloadKind): Promise<readonly PayloadRow[]> {

@@ -6,7 +6,7 @@ import type { Lookup } from "./interpolate.js";
 
 /**
  * A file counts again for each other folder or set of variables.
- * @limit Stacks: included files, counted again for other variables or folders
+ * @limit Stacks: included files, counted again for other variables or directories
  */
 export const includesMax = 2_000;
 

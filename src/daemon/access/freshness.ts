@@ -4,10 +4,10 @@ import { type Clock, type Deferred, deferred, SwarmError } from "../../base/inde
 
 /**
  * A request waits if the last confirmation is older.
- * @limit Access: time until a revocation holds at every manager
+ * @limit Access: time until a revocation takes effect on every manager
  */
 const confirmedForMs = 1_000;
-/** @limit Access: time without a leader after which a manager refuses credentials and ends their connections */
+/** @limit Access: time without a leader before a manager rejects credentials and closes their connections */
 const cutOffMs = 5_000;
 
 export const cutOffText = "this manager cannot check credentials, because it reaches no leader: try another manager";

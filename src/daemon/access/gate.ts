@@ -168,7 +168,8 @@ export class AccessGate implements ApiClients {
     this.#refusalCount.add(1, { reason });
     const name = "name" in caller ? caller.name : undefined;
     this.#modules.api.refused(address, words, name);
-    // @log A client came without a valid credential, or this manager could not serve it. If `address` is unknown to you, close the port to it.
+    // @log A client connected without a valid credential, or this manager could not serve it. If you do not recognize
+    // `address`, block it in your firewall.
     this.#refusalLog.warn("API client refused", { address, name, reason: words });
     if (this.#refused.size >= refusedMax) return void socket.destroy();
     keepWhileOpen(this.#refused, socket);

@@ -170,7 +170,7 @@ export class NodeIdentity implements CredentialSource {
     const { log } = this.#modules;
     try {
       await this.#installRenewed(await selfIssueCredentials(this.#credentials, store, this.#modules));
-      // @log The cluster was off until its certificates expired. No action is needed.
+      // @log The certificates expired while the cluster was shut down. No action is needed.
       log.warn("no leader: this manager renewed its own certificate");
       return true;
     } catch (error) {

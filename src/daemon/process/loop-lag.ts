@@ -14,7 +14,7 @@ export interface LoopLag {
 
 /** Measures until stopped. */
 export function watchLoopLag(clock: Clock, metrics: Metrics): LoopLag {
-  // @metric From 5 s the daemon is not healthy.
+  // @metric At 5 s or more, the daemon is unhealthy.
   const gauge = metrics.gauge("skep_loop_lag_seconds", "Most recent delay of the event loop.");
   let dueAt = clock.monotonic() + periodMs;
   let lastMs = 0;

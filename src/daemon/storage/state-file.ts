@@ -39,7 +39,7 @@ export async function createBackup(options: BackupOptions, modules: BackupModule
     (error: unknown) => log.debug("no leader for a backup", { reason: messageOf(error) }),
   );
   await settledWithin(clock, readMs, read);
-  // @log The backup holds only the changes that this manager knows.
+  // @log The backup contains only the changes that had been replicated to this manager.
   if (!isCurrent) log.warn("backup made without a leader: it may lack the latest writes");
   const { store } = manager;
   const ownersKey = options.key === undefined ? unlockKeyOf(store.cluster) : parseUnlockKey(options.key);

@@ -27,7 +27,7 @@ export async function checkRepository(id: string, occasion: CheckOccasion, conte
   const isRemoved = isKind(error, "NotFound") && id !== stateId && store.table("volume").get(id) === undefined;
   if (isRemoved && !(await errorOf(context, () => target.requireClaim(signal))))
     return writer.update((tx) => tx.delete("backup", id));
-  // @log The repository is damaged, or the target failed.
+  // @log The repository is corrupt, or the backup target failed.
   if (error) log.warn("backup check failed", { name: id, reason: error.message });
   const mayPrune = error === undefined && (occasion === "weekly" || !!before?.pruneFailure);
   const pruneFailure = mayPrune

@@ -4,11 +4,11 @@ import { groupBy, millis } from "../../base/index.js";
 import { hasOpenRequest, isCheckDue, nextRunMs, stateId } from "../../model/index.js";
 import type { BackupPlan } from "../../store/index.js";
 
-/** @limit Backups: runs of volumes at once */
+/** @limit Backups: concurrent volume backups */
 const runsMax = 4;
-/** @limit Backups: runs at once on one node */
+/** @limit Backups: concurrent backups per node */
 const runsPerNodeMax = 2;
-/** @limit Backups: wait of the state for the volumes' runs */
+/** @limit Backups: time that the state backup waits for the volume backups */
 const stateWaitMsMax = 15 * 60_000;
 
 /** One run, or one check. The plans of a run share a pause. */

@@ -70,7 +70,7 @@ export class ImageRestorer extends LeaderLoop<BackupModules> {
       const { backups } = store.cluster ?? {};
       const errors = backups ? await restoreAll(new Target(backups, this.modules), this.modules, signal) : [];
       signal.throwIfAborted();
-      // @log The leader tries again. A deploy from the sources also brings an image back.
+      // @log The leader retries. Deploying from source also rebuilds an image.
       for (const error of errors) log.warn("restoring images from the backup failed", { reason: messageOf(error) });
       failures = errors.length === 0 ? 0 : failures + 1;
       // The rows need a moment to show the new holder.

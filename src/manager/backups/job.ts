@@ -100,7 +100,7 @@ async function fail(
   await writer.update((tx) => recordFailure(tx, record, reason, clock.now()));
   pacing.ended(id);
   runs.add(1, { result: "failed" });
-  // @log Earlier backups are unharmed, and the run is repeated. `reason` names the cause.
+  // @log Earlier backups are intact, and Skep retries. `reason` gives the cause.
   log.warn("backup failed", { name: id, reason });
 }
 

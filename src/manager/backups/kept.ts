@@ -15,7 +15,7 @@ import type { Archives } from "../volumes/transfer/index.js";
 import type { BackupModules } from "./modules.js";
 import { Target } from "./target.js";
 
-/** @limit Backups: wait of `backup forget` for a run or a check */
+/** @limit Backups: time that `backup forget` waits for a running backup or check */
 const busyMs = 60_000;
 const pollMs = 250;
 

@@ -12,7 +12,7 @@ export function exposeBackups({ store, metrics }: LoopModules, signal: AbortSign
       (signal.aborted || !store.cluster?.backups ? [] : [...store.table("backup").all()]).flatMap((record) =>
         record.last ? { labels: { name: record.id }, value: figureOf(record.last, record) } : [],
       );
-  // @metric {name} On the leader. The name is a volume's, or `@state`.
+  // @metric {name} On the leader. `name` is a volume name or `@state`.
   metrics.collected(
     "skep_backup_last_success_timestamp_seconds",
     "When the last backup was taken.",

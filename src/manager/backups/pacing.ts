@@ -2,7 +2,7 @@
 
 import type { Clock } from "../../base/index.js";
 
-/** @limit Backups: repetitions of a disturbed run until it fails */
+/** @limit Backups: retries of an interrupted backup before it fails */
 const repeatsMax = 3;
 const repeatAfterMs = 5_000;
 const forgetEveryMs = 30 * 60_000;

@@ -32,7 +32,7 @@ export async function testRestore(
     log.info("restore test skipped", { name: id, reason });
     return { passedAt, failure: before?.failure ?? "", obstacle: reason };
   }
-  // @log The latest backup may not come back. No backup of that name expires until a test passes.
+  // @log The latest backup may not be restorable. No backup of that name expires until a test passes.
   log.warn("restore test failed", { name: id, reason });
   return { passedAt, failure: reason, obstacle: "" };
 }

@@ -91,7 +91,7 @@ export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context
     }
   });
   const forgetFailure = textOf(error);
-  // @log The new backup is saved. The target may refuse deletions.
+  // @log The new backup was saved, but expired ones were not deleted. The target may not allow deletions.
   if (error) log.warn("old backups were not forgotten", { name: id, reason: forgetFailure });
   if (forgetFailure !== before) await writer.update((tx) => change(tx, id, () => ({ forgetFailure })));
 }

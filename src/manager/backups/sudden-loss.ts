@@ -14,7 +14,7 @@ import type {
 import type { FileAges } from "../../gen/skep/v1/transfer.js";
 import { manyFiles } from "../../model/index.js";
 
-/** @limit Backups: time in which an accepted loss may recur without an alarm */
+/** @limit Backups: period in which an accepted data loss can recur without an alert */
 const cleanupMs = 35 * 86_400_000;
 /** Smaller data halves by chance. */
 const bytesMin = { files: 64 * 1024, dump: 512 };

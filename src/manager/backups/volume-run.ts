@@ -32,7 +32,7 @@ import type { FoundData } from "./generation.js";
 import { beginSnapshot, prepareRepository, type RunContext } from "./run.js";
 import { contentsOf, isUsuallyEmptied, leastBytes, suddenLoss } from "./sudden-loss.js";
 
-/** @limit Backups: wait of a dump for a running task */
+/** @limit Backups: time that a dump waits for a running task */
 const taskWaitMs = 120_000;
 const pollMs = 500;
 

@@ -6,7 +6,7 @@ const backdateMinMs = 3_600_000;
 /**
  * A certificate is valid from before it was made. So a node with a wrong clock still connects, and the leader can name
  * it. Nodes renew after half of the whole validity, so only a small share of that may lie in the past.
- * @limit Nodes: a node's clock may be behind by, at most a tenth of `--cert-expiry` but at least 1 h
+ * @limit Nodes: how far a node's clock may lag; capped at a tenth of `--cert-expiry`, but at least 1 h
  */
 const backdateMaxMs = 7 * 24 * 3_600_000;
 /** What nobody can renew is valid since the year 2000, because the clock may be ahead when it is made. */

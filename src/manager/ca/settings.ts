@@ -13,7 +13,7 @@ import { type VerifyModules, verifyAuthority } from "./verify-authority.js";
 
 /**
  * Each rotation that starts before the last rotation has ended adds a root.
- * @limit Nodes: roots in overlapping rotations
+ * @limit Nodes: root CAs in overlapping rotations
  */
 const trustedRootsMax = 5;
 

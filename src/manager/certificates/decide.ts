@@ -44,7 +44,7 @@ export function nextStep(facts: NameFacts): Step {
 
 /**
  * A certificate with less time than this counts as a failure. It would be due again at once.
- * @limit Sites: shortest life of an ordered certificate
+ * @limit Sites: minimum lifetime of an ordered certificate
  */
 export const certificateLifeMinMs = 30_000;
 

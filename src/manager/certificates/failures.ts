@@ -17,13 +17,13 @@ export interface Fault {
   readonly retryAfterMs?: number | undefined;
 }
 
-/** @limit Sites: first wait after a failed order */
+/** @limit Sites: initial backoff after a failed certificate order */
 const orderRetryFirstMs = 5 * 60_000;
-/** @limit Sites: longest wait after a failed order */
+/** @limit Sites: maximum backoff after a failed certificate order */
 const orderRetryMaxMs = 6 * 3_600_000;
-/** @limit Sites: longest wait that an authority can ask for */
+/** @limit Sites: longest retry delay that a CA can request */
 const retryAfterMaxMs = 7 * 24 * 3_600_000;
-/** @limit Sites: longest wait between two checks of a name that does not reach the swarm */
+/** @limit Sites: interval between checks of a domain name that does not reach the swarm */
 const checkRetryMaxMs = 5 * 60_000;
 const checkRetryFirstMs = 5_000;
 /** Let's Encrypt sends a long link to a user whose orders it has paused. */

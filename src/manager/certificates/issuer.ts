@@ -22,7 +22,7 @@ export interface IssuerModules extends LoopModules {
   readonly confirmations: (name: string) => Confirmations;
 }
 
-/** @limit Sites: names that the leader checks or orders at once */
+/** @limit Sites: concurrent domain name checks and certificate orders */
 const concurrentStepsMax = 16;
 /** The loop looks at least this often, because the wall clock may jump. */
 const lookEveryMs = 60_000;
@@ -188,7 +188,7 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
 
   #logFailure({ id, failure }: SiteCertificate, { message, isCheck }: Fault): void {
     if (isCheck && failure?.message === message) return;
-    // @log `skep system status` names the remedy. A certificate that the site has stays in use.
+    // @log `skep system status` suggests a fix. The site keeps using its current certificate, if it has one.
     this.modules.log.warn("no new certificate", { site: id, reason: message });
   }
 }

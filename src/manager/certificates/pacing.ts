@@ -12,11 +12,11 @@ export interface Confirmations {
   readonly waiting: number;
 }
 
-/** @limit Sites: wait of a first order for the last nodes to serve its name */
+/** @limit Sites: time that a first certificate order waits for all nodes to serve the name */
 const firstConfirmationWaitMs = 2 * 60_000;
 /** A renewal waits less, because a silent node still serves the name. */
 const renewalConfirmationWaitMs = 20_000;
-/** @limit Sites: time for an authority to finish an order */
+/** @limit Sites: timeout for the CA to complete an order */
 const orderTimeoutMs = 10 * 60_000;
 const confirmationPollMs = 250;
 const orderPoll = { firstMs: 250, maxMs: 10_000 };

@@ -27,7 +27,7 @@ import type { PartModules } from "./write.js";
 
 /** @limit Images: images that the managers store */
 const imagesMax = 10_000;
-/** @limit Images: tags of a stored image; the oldest tag goes first */
+/** @limit Images: tags per stored image; the oldest is removed first */
 const tagsMax = 20;
 
 export class Images {

@@ -22,7 +22,7 @@ import {
 } from "../../model/index.js";
 import { agentCan, requireWritable, revisionOf, specOf, taskSpecOf, type View } from "../../store/index.js";
 
-/** @limit Requests: parallel `service run` commands */
+/** @limit Requests: concurrent `service run` commands */
 const oneOffsMax = 50;
 
 /** The spec of the job. */

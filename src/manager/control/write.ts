@@ -13,7 +13,7 @@ import type { RequestHooks } from "./hooks.js";
 
 /**
  * Docker's swarmRequestTimeout.
- * @limit Requests: waiting for a write, which may still happen later
+ * @limit Requests: timeout for a write, which may still be applied later
  */
 const requestTimeoutMs = 20_000;
 

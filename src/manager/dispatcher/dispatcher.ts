@@ -313,7 +313,7 @@ export class Dispatcher {
     const { writer, clock, log } = this.#modules;
     const count = await writer.update((tx) => orphanBatch(tx, nodeId, wallTime(clock.now()), this.#downAges));
     if (count === 0) this.#nodesToOrphan.delete(nodeId);
-    // @log The node was Down for a day. Its replaced tasks are now ORPHANED.
+    // @log The node has been Down for a day. Its replaced tasks are now ORPHANED.
     else log.warn("tasks marked as orphaned", { node: nodeId, count, reason: "its node is down for 24 h" });
   }
 
@@ -337,7 +337,7 @@ export class Dispatcher {
   /** After a stall of this process, messages of the nodes are still unread. So the stall does not count as silence. */
   #compensateStall(nowMs: number, passedMs: number, waitMs: number): void {
     if (passedMs - waitMs < stallMs) return;
-    // @log This manager stalled for `stallMs`. No node is marked Down for this. Check swap, disk and processor.
+    // @log This manager stalled for `stallMs`. No node is marked Down because of it. Check swap, disk and CPU load.
     this.#modules.log.warn("dispatcher stalled", { stallMs: Math.round(passedMs - waitMs) });
     this.#liveness.shift(passedMs);
     this.#liveness.awaitReconnects(nowMs, passedMs, heartbeatPeriodMs(this.#modules.store));

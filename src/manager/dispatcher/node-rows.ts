@@ -85,11 +85,11 @@ export class NodeRows {
   #logTransition(nodeId: string, before: NodeStatus | undefined, { state, message, suspended }: NodeStatus): void {
     if (before?.state === state && before.message === message && before.suspended === suspended) return;
     const reason = message === "" ? {} : { reason: message };
-    // @log The node missed 3 heartbeats, or its engine did not answer for 15 s. Skep starts replacements, and stops
+    // @log The node missed 3 heartbeats, or its engine did not respond for 15 s. Skep starts replacements, and stops
     // each old task once its replacement runs.
     if (state === NodeState.DOWN) this.#modules.log.warn("node down", { node: nodeId, ...reason });
-    // @log The daemon restarts or is too old, its engine does not answer, or a disk is unusable. The node keeps its
-    // tasks and gets no new tasks.
+    // @log The daemon is restarting or too old, its engine is not responding, or a disk is unusable. The node keeps its
+    // tasks but gets no new ones.
     else if (suspended) this.#modules.log.warn("node suspended", { node: nodeId, ...reason });
     else this.#modules.log.info("node ready", { node: nodeId, ...reason });
   }

@@ -8,7 +8,7 @@ import { specOf, successorToPullFor, taskSpecOf, type View } from "../../store/i
 
 /**
  * The most images that a node is asked for at a time. Tasks pull the others themselves.
- * @limit Images: images that a node pulls ahead for updates
+ * @limit Images: images that a node pre-pulls for updates
  */
 const prePullsMax = 50;
 

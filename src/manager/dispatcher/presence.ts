@@ -8,12 +8,12 @@ import { tooOldText } from "../../store/index.js";
 
 /**
  * A daemon that announced a restart may be away for this long.
- * @limit Nodes: daemon restart without losing tasks
+ * @limit Nodes: time that a daemon restart can take without losing tasks
  */
 export const restartGraceMs = 30_000;
 /**
  * An engine may be silent for this long before its node is DOWN.
- * @limit Nodes: engine outage without losing tasks
+ * @limit Nodes: time that an engine can be down without losing tasks
  */
 export const engineGraceMs = 15_000;
 

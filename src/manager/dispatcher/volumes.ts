@@ -9,7 +9,7 @@ import type { NodeCalls } from "./node-calls.js";
 
 /**
  * Shorter than the time for a forwarded call.
- * @limit Volumes: a node's time to remove volumes; repeat the command for a very large volume
+ * @limit Volumes: timeout for a node to remove volumes; repeat the command for a very large volume
  */
 const volumesTimeoutMs = 20_000;
 

@@ -16,13 +16,13 @@ import type { View } from "../../store/index.js";
 import { describeImage, parseConfig } from "./manifests.js";
 import type { ImageReplica } from "./replica.js";
 
-/** @limit Images: uploads of layers at a time, for each stack */
+/** @limit Images: concurrent layer uploads per stack */
 const uploadsMax = 8;
-/** @limit Images: silence of a client until its upload is dropped */
+/** @limit Images: idle timeout of an upload */
 const idleMs = 120_000;
 /** Shorter than the time in which a forwarded request must be answered. */
 const answerMs = 10_000;
-/** @limit Images: config of a stored image */
+/** @limit Images: size of a stored image's config */
 const configBytesMax = 4 * 1024 * 1024;
 /** The number of uploaded blobs whose stack the leader remembers. */
 const proofsMax = 50_000;

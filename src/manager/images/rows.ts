@@ -3,7 +3,7 @@
 import { millis, wallTime } from "../../base/index.js";
 import type { Image, ImageHoldings } from "../../gen/skep/v1/images.js";
 
-/** @limit Images: time that the managers keep an image that no revision names */
+/** @limit Images: retention of an image that no revision references */
 const unusedMs = 24 * 3_600_000;
 
 export interface Managers {

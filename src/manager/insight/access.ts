@@ -70,7 +70,7 @@ function remedyFor(spec: ServiceSpec): string {
   return `An update has not replaced these tasks yet. See why: skep service explain ${spec.annotations?.name}`;
 }
 
-/** @limit Access: warning before the end of a credential that deploys, but at most half of its validity */
+/** @limit Access: advance warning before a deploying credential expires, capped at half of its validity */
 const expiryWarningMs = 14 * 24 * 3_600_000;
 
 export const credentialKinds = {

@@ -11,7 +11,7 @@ import type { ProblemKinds } from "./problems/kind.js";
 const namedMax = 5;
 /**
  * By then the largest service has all its replacements. The nodes that are still down keep their own problems.
- * @limit Logs and boards: time for which the silence of most nodes is a problem of the swarm
+ * @limit Logs and dashboards: time for which a mass node failure is reported as a swarm problem
  */
 const lastsMs = 3_600_000;
 

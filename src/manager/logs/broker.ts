@@ -14,7 +14,7 @@ import { texts } from "./texts.js";
 
 /**
  * The maximum number of requests for logs at a time.
- * @limit Logs and boards: parallel `service logs` requests
+ * @limit Logs and dashboards: concurrent `service logs` requests
  */
 export const subscriptionsMax = 100;
 /** A node that opens a stream must name its subscription within this time. */
@@ -97,7 +97,7 @@ export class LogBroker {
       await subscription?.publish(nodeId, startingWith(first.value, iterator), signal);
     } catch (error) {
       const isForbidden = error instanceof SwarmError && error.kind === "PermissionDenied";
-      // @log A node sent log lines of another node's tasks. The node is broken, or somebody stole its key.
+      // @log A node sent logs for another node's tasks. The node is faulty, or its key is compromised.
       if (isForbidden) log.warn("published logs refused", { node: nodeId, reason: messageOf(error) });
       throw error;
     } finally {

@@ -79,7 +79,7 @@ function registerMetrics(metrics: Metrics, read: () => { readonly leads: boolean
   metrics.collected("skep_manager_leads", "1 while this manager leads the swarm.", () => [
     { labels: {}, value: Number(read().leads) },
   ]);
-  // @metric {state} They are `reachable` or `unreachable`. Alert when only just over half are reachable.
+  // @metric {state} The state is `reachable` or `unreachable`. Alert when one more failure would lose the quorum.
   metrics.collected("skep_managers", "Managers as seen by this manager.", () => {
     const { managers } = read();
     const reachable = managers.filter((manager) => manager.reachable).length;

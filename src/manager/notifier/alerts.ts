@@ -3,20 +3,20 @@
 import { millis } from "../../base/index.js";
 import type { Alert } from "../../gen/skep/v1/notifications.js";
 
-/** @limit Notifications: time that a problem lasts before its message */
+/** @limit Notifications: time that a problem must persist before its alert is sent */
 const lastingMs = 60_000;
 /**
  * A problem that returns sooner has not ended. Each return after an all-clear doubles the time.
- * @limit Notifications: time without a problem before its all-clear
+ * @limit Notifications: time that a problem must be absent before it is reported as resolved
  */
 const clearMs = 30_000;
-/** @limit Notifications: longest time before the all-clear of a problem that keeps returning */
+/** @limit Notifications: longest delay before a flapping problem is reported as resolved */
 const clearMaxMs = 3_600_000;
-/** @limit Notifications: wait of a message for further problems of the same burst */
+/** @limit Notifications: delay for grouping a burst of problems into one notification */
 const gatherMs = 20_000;
 /** A new leader counts this much of a problem's age. Its first view may be wrong, so it watches for the rest. */
 const inheritedMaxMs = 40_000;
-/** @limit Notifications: problems that are followed one by one */
+/** @limit Notifications: problems that are tracked individually */
 const alertsMax = 200;
 const overflowId = "more-problems";
 

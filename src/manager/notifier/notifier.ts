@@ -9,13 +9,13 @@ import type { Webhooks } from "../control/index.js";
 import { AlertTimer, afterDelivery, unsent } from "./alerts.js";
 
 const lookEveryMs = 5_000;
-/** @limit Notifications: shortest time between two messages */
+/** @limit Notifications: minimum interval between notifications */
 const messageGapMs = 30_000;
-/** @limit Notifications: first wait after a failed message; it doubles with each failure */
+/** @limit Notifications: initial backoff after a failed notification; it doubles with each failure */
 const retryMs = 10_000;
-/** @limit Notifications: longest wait after a failed message */
+/** @limit Notifications: maximum backoff after a failed notification */
 const retryMaxMs = 600_000;
-/** @limit Notifications: time between two requests to the monitor */
+/** @limit Notifications: interval between heartbeats to the external monitor */
 const monitorEveryMs = 60_000;
 const messageMax = 400;
 
@@ -84,7 +84,7 @@ export class Notifier extends LeaderLoop<NotifierModules> {
     try {
       return this.modules.problems().flatMap((problem) => (problem.Kind === "notify-failing" ? [] : alertOf(problem)));
     } catch (error) {
-      // @log This is a bug. The webhook hears of no new problem until a scan succeeds.
+      // @log Bug. No new alerts are sent to the webhook until a scan succeeds.
       this.modules.log.error("the scan for notifications failed", { error });
       return undefined;
     }
@@ -110,7 +110,7 @@ export class Notifier extends LeaderLoop<NotifierModules> {
     this.#paces.set(kind, { url, failures, nextMs });
     this.#requests.add(1, { webhook: kind, result: reason === undefined ? "ok" : "failed" });
     if (reason === undefined) return undefined;
-    // @log The leader tries again. Check the URL with `skep notify test`.
+    // @log The leader retries. Check the URL with `skep notify test`.
     if (failures === 1) log.warn("webhook failed", { webhook: kind, error: reason });
     return { reason, since: this.#outbox[`${kind}Failure`]?.since ?? wallTime(clock.now()) };
   }

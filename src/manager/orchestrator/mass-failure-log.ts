@@ -19,8 +19,8 @@ export class MassFailureLog {
       table === "node" && isInMassFailure(row) && !previous?.status?.isMassFailure;
     if (!changes.some(hasBegun) || this.#clock.monotonic() - this.#loggedAtMs < deferralMs) return;
     this.#loggedAtMs = this.#clock.monotonic();
-    // @log Check the network and the load of the managers. Skep replaces the tasks of these nodes slowly, because they
-    // probably still run.
+    // @log Check the network and the load on the managers. Skep replaces the tasks of these nodes gradually, because
+    // they are probably still running.
     this.#log.warn("most nodes fell silent together");
   }
 }

@@ -13,7 +13,7 @@ import { advance, begin, endRequest, failedNodesOf, withoutFailures, withWait } 
 
 /**
  * The most steps under way in the swarm.
- * @limit Services: steps of a rebalance under way in the swarm
+ * @limit Services: concurrent rebalance steps in the swarm
  */
 const stepsMax = 4;
 /** Steps begin at least this far apart, and the steps under way are checked this often. */

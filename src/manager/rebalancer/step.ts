@@ -28,7 +28,7 @@ import { rolloutObstacle, wantedTasks } from "./subjects.js";
 
 /**
  * A new task has this long to run.
- * @limit Services: new task of a rebalance that does not run
+ * @limit Services: timeout for a rebalanced task to start
  */
 export const stepDeadlineMs = 10 * 60_000;
 

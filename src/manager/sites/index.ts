@@ -27,7 +27,7 @@ export async function offerSiteMetrics(modules: SiteMetricsModules, signal: Abor
       .flatMap((service) => judge.routesOf(service))
       .map(({ URL, ServiceName, State }) => ({ labels: { url: URL, service: ServiceName, state: State }, value: 1 }));
   });
-  // @metric {service, side} Since this manager leads, so use `rate`. The side is `stable` or `canary`.
+  // @metric {service, side} Resets on a leader change, so use `rate`. The side is `stable` or `canary`.
   metrics.collected("skep_site_requests", "Requests that all proxies sent to a service.", counted("requests"));
   // @metric {service, side} As `skep_site_requests`.
   metrics.collected("skep_site_errors", "Requests to a service that got a 5xx or no answer.", counted("errors"));

@@ -20,12 +20,12 @@ import { Totals } from "./totals.js";
 const periodsValid = 3;
 /**
  * The maximum number of nodes with a history. The same limit applies to services. Each history takes 6 kB.
- * @limit Logs and boards: nodes, or services, with a usage history
+ * @limit Logs and dashboards: nodes, or services, with a usage history
  */
 const sumHistoriesMax = 1_000;
 /**
  * The maximum number of tasks with a history. Each history has one point a minute, and takes 1.2 kB.
- * @limit Logs and boards: tasks with a usage history
+ * @limit Logs and dashboards: tasks with a usage history
  */
 const taskHistoriesMax = 10_000;
 

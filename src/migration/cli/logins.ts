@@ -38,7 +38,7 @@ interface Repository {
 
 type Access = "granted" | "denied" | "missing" | "silent";
 
-/** @limit Migration: a registry's answer in `move check` */
+/** @limit Migration: timeout for a registry request in `move check` */
 const answerMaxMs = 20_000;
 const triesMax = 3;
 

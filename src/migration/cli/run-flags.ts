@@ -7,7 +7,7 @@ import { hostFlags } from "./connect.js";
 
 /** @limit Migration: groups that migrate at once, by default */
 export const groupsAtOnce = 32;
-/** @limit Migration: a step of a group, by default; start period or stop grace period come on top */
+/** @limit Migration: default timeout for each step of a group, plus the start period or stop grace period */
 export const stepTimeoutMs = 120_000;
 
 export const runFlags = {

@@ -3,9 +3,9 @@
 import { SwarmError } from "../../base/index.js";
 import type { Transaction } from "../../store/index.js";
 
-/** @limit Migration: an entry in the journal of a migration from Docker Swarm */
+/** @limit Migration: size of an entry in the migration journal */
 const entryBytesMax = 512 * 1024;
-/** @limit Migration: entries in the journal of a migration from Docker Swarm */
+/** @limit Migration: entries in the migration journal */
 const entriesMax = 20_000;
 /** The length of all values together, in characters. */
 const totalLengthMax = 64 * 1024 * 1024;

@@ -193,8 +193,8 @@ export class DockerSwarmGuard implements OutsideWriters {
       const [oldest = ""] = this.#removals.keys();
       if (this.#removals.size > removedMax) this.#removals.delete(oldest);
       this.#removedCounter?.add();
-      // @log Somebody revived a migrated service in the old swarm. `skep move start` parks it again. Remove a service that
-      // was newly created there.
+      // @log A migrated service was restarted in the Docker swarm. `skep move start` parks it again. If the service was
+      // newly created there, remove it.
       log.warn("removing a container of Docker's swarm", { container: found.name, service: found.service });
     }
     this.#removedAtMs.set(found.service, clock.monotonic());
@@ -207,7 +207,7 @@ export class DockerSwarmGuard implements OutsideWriters {
     removal.hasRun = true;
     const { name, service, data } = removal;
     this.#overlapCounter?.add();
-    // @log Somebody revived a migrated service in the old swarm, and its container had started. Check the service's data.
+    // @log A migrated service was restarted in the Docker swarm, and its container ran. Check the service's data.
     this.#modules.log.error("a container of Docker's swarm ran beside Skep's service", { container: name, service });
     const written = data === undefined ? "the service's data" : dataName(data);
     const text = `Docker's container ${name} ran beside ${service} until Skep killed it. Both may have written to ${written}: check it. ${remedy}`;

@@ -5,13 +5,13 @@ interface Load {
   bytes: number;
 }
 
-/** @limit Access: open requests on the socket of one task, streams included */
+/** @limit Access: in-flight requests on the socket of one task, streams included */
 export const taskRequestsMax = 64;
-/** @limit Access: open requests on the sockets of one node's tasks */
+/** @limit Access: in-flight requests on the sockets of one node's tasks */
 const nodeRequestsMax = 256;
-/** @limit Access: bytes in the open requests on the socket of one task */
+/** @limit Access: bytes in the in-flight requests on the socket of one task */
 const taskBytesMax = 8 * 1024 * 1024;
-/** @limit Access: bytes in the open requests on the sockets of one node's tasks */
+/** @limit Access: bytes in the in-flight requests on the sockets of one node's tasks */
 const nodeBytesMax = 32 * 1024 * 1024;
 
 export class SocketLoad {

@@ -9,18 +9,18 @@ import type { CronPattern } from "../jobs/schedule/pattern.js";
 const hourMs = 3_600_000;
 /** The clocks of two leaders may differ by this much without a spare run. */
 const skewMs = 5 * 60_000;
-/** @limit Backups: wait after a first failure, which grows fourfold with each further failure */
+/** @limit Backups: initial backoff after a failure; it quadruples with each further failure */
 const retryFirstMs = 30_000;
-/** @limit Backups: longest wait after a failure */
+/** @limit Backups: maximum backoff after a failure */
 const retryMaxMs = 6 * hourMs;
-/** @limit Backups: time from a due time until the backup is late */
+/** @limit Backups: time past its schedule before a backup is reported as late */
 const lateMs = 2 * hourMs;
-/** @limit Backups: time between two checks */
+/** @limit Backups: interval between checks */
 const checkEveryMs = 7 * 24 * hourMs;
 /** @limit Backups: time from a failed check to the next check */
 const recheckMs = 24 * hourMs;
 
-/** @limit Backups: time between two restore tests */
+/** @limit Backups: interval between restore tests */
 const restoreTestEveryMs = 4 * checkEveryMs;
 
 export function hasOpenRequest({ requested, answered }: BackupRecord): boolean {

@@ -4,7 +4,7 @@ import { SwarmError } from "../../base/index.js";
 
 /**
  * The maximum number of attachments of one node. A bridge of the kernel has 1,023 ports.
- * @limit Networks: addresses of plain containers per node
+ * @limit Networks: addresses of standalone containers per node
  */
 export const attachmentsMax = 1_000;
 /**

@@ -4,7 +4,7 @@ import { engineNameOf, familiarImage, parseImage, rpcError, truncate } from "../
 import type { DiskSpace } from "../../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 
-/** @limit Nodes: percent of a disk above which old images are removed, unless `--disk-limit` is set */
+/** @limit Nodes: default disk usage, in percent, above which old images are removed (`--disk-limit`) */
 const defaultPercent = 80;
 /** @limit Nodes: lowest `--disk-limit`, in percent */
 const percentMin = 20;
@@ -12,7 +12,7 @@ const percentMin = 20;
 const percentMax = 95;
 /** @limit Nodes: disks in the report of a node: Skep's, the engine's, and the fullest others with data */
 export const reportedDisksMax = 10;
-/** @limit Images: names of images in one question of a node to the leader */
+/** @limit Images: image names per request from a node to the leader */
 export const askedImageKeysMax = 500;
 
 /** Percent of a disk's space, or of its inodes. */

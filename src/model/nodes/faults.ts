@@ -4,7 +4,7 @@ import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 
 /**
  * A smaller difference is no fault. A skewed clock counts as right again below half of this.
- * @limit Nodes: difference between two clocks that counts as a problem
+ * @limit Nodes: clock skew that is reported as a problem
  */
 export const clockSkewMinMs = 30_000;
 

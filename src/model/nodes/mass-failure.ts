@@ -7,12 +7,12 @@ import { roleOf } from "../replacement.js";
 
 /**
  * For this long, only a service without any other task gets a replacement.
- * @limit Nodes: wait of replacements after most nodes fell silent
+ * @limit Nodes: delay before tasks are replaced after a mass node failure
  */
 export const deferralMs = 2 * 60_000;
 /**
  * After the first wait, the tasks of a service at most double in this time.
- * @limit Nodes: time in which a service's tasks double after most nodes fell silent
+ * @limit Nodes: interval at which a service's tasks double after a mass node failure
  */
 export const doublingMs = 60_000;
 

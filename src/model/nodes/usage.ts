@@ -4,6 +4,6 @@
 export const usagePeriodMs = 10_000;
 /**
  * The maximum number of tasks in one report. Further tasks of the node are not sampled.
- * @limit Logs and boards: sampled tasks per node
+ * @limit Logs and dashboards: sampled tasks per node
  */
 export const usageTasksMax = 1_000;

@@ -10,16 +10,16 @@ import { writtenDataOf } from "../volumes/uses.js";
 
 /** @limit Sites: seconds that a request waits for a task to accept it */
 export const holdSeconds = 90;
-/** @limit Sites: seconds without work after which a task fails whose routed port is closed */
+/** @limit Sites: seconds before an idle task fails if its routed port is closed */
 export const idleSecondsMax = 90;
 /**
  * The proxy holds requests while a site is down, and the old release must be back before they time out.
  * @limit Sites: the same while no other task serves the site, or if the port is open only on loopback or for TLS
  */
 const shortIdleSeconds = 20;
-/** @limit Sites: wait for a task that works while its routed port is closed, plus its healthcheck's start period */
+/** @limit Sites: timeout for a busy task to open its routed port, plus its health check's start period */
 const workingWaitMs = 300_000;
-/** @limit Sites: wait for a task without a node, while no other task serves the site */
+/** @limit Sites: timeout for an unscheduled task while no other task serves the site */
 export const siteDownWaitMs = 15_000;
 
 type Sockets = Pick<ClosedPorts, "ports" | "listening">;

@@ -3,7 +3,7 @@
 
 import { portMax, truncate } from "../../base/index.js";
 
-/** @limit Sites: routes of a service, and its names that redirect */
+/** @limit Sites: routes, and redirecting domain names, per service */
 const listMax = 100;
 /** @limit Sites: characters in the path of a route */
 const pathLengthMax = 200;

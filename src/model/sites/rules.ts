@@ -15,7 +15,7 @@ const usersMax = 100;
 const costMax = 12;
 /**
  * HAProxy computes each hash when it starts, so costly users slow every change of the sites.
- * @limit Sites: users with the bcrypt cost 10 in one secret; each step of the cost halves it
+ * @limit Sites: users per secret at bcrypt cost 10; each increment of the cost halves it
  */
 const costlyUsersMax = 16;
 /** @limit Sites: headers in `skep.http.headers` */

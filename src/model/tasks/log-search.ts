@@ -4,7 +4,7 @@
 import { type Clock, getOrInsert } from "../../base/index.js";
 import type { LogBatch, LogLine, LogReadOptions } from "../../gen/skep/v1/logs.js";
 
-/** @limit Logs and boards: lines that a node holds for `--tail` with a filter */
+/** @limit Logs and dashboards: lines that a node holds for `--tail` with a filter */
 const heldBytesMax = 8 * 1024 * 1024;
 const batchBytes = 32 * 1024;
 /** A search that finds nothing still shows this often that it is alive. */

@@ -6,7 +6,7 @@ import { cleanPath } from "../access/task-socket.js";
 import { parseCopyName } from "./copies.js";
 import { isUnnamedAt, mountAt, nameFromPath } from "./unnamed.js";
 
-/** @limit Volumes: days that the set-aside copy of an anonymous volume stays */
+/** @limit Volumes: days that the set-aside copy of an anonymous volume is retained */
 export const anonymousKeptDays = 7;
 
 /** An anonymous volume below a named mount. */

@@ -3,7 +3,7 @@
 import { SwarmError, type UploadPiece } from "../../base/index.js";
 import type { CopyProgress } from "./copier.js";
 
-/** @limit Volumes: the pause of a volume's writers for a backup; a longer copy stops them instead */
+/** @limit Volumes: time that a backup pauses a volume's writers; a longer copy stops them instead */
 export const pauseMsMax = 10_000;
 
 /** `start`: such as `the copy needs`. */

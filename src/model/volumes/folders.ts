@@ -3,7 +3,7 @@
 import { type VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { networkRowHash } from "../networks/rows.js";
 
-/** @limit Volumes: characters in the path of a folder that Skep backs up, restores or converts */
+/** @limit Volumes: characters in the path of a directory that Skep backs up, restores or converts */
 const pathLengthMax = 1_024;
 const readablePartMax = 80;
 

@@ -59,7 +59,7 @@ export class RaftLog {
   async open(snapshot: Position): Promise<LoadedLog> {
     const { disk, sealer, log } = this.#modules;
     const opened = await openSegments(disk, this.#options.folder, sealer, snapshot);
-    // @log The host failed during a write. No confirmed change is lost.
+    // @log The host crashed during a write. No acknowledged change is lost.
     if (opened.cut) log.warn("incomplete record truncated from the raft log", opened.cut);
     this.#segments.push(...opened.segments);
     this.#current = opened.current;

@@ -49,7 +49,7 @@ export class SnapshotExchange {
       log.info("raft snapshot sent", { to: message.to, index: opened.meta.position?.index });
       return true;
     } catch (error) {
-      // @log A manager is far behind and did not get the state. Skep retries when the manager answers.
+      // @log A lagging manager did not receive the state. Skep retries when the manager responds.
       if (!signal.aborted) log.warn("sending a raft snapshot failed", { to: message.to, error: messageOf(error) });
       return false;
     }

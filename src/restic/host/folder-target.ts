@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { runProgram } from "../../base/host/index.js";
 import { SwarmError } from "../../base/index.js";
 
-/** @limit Backups: a target's folder that does not answer */
+/** @limit Backups: timeout for an unresponsive target directory */
 const lookMsMax = 30_000;
 
 /** `repository` must be in the folder. That tells the shared folder from another disk at the same path. */

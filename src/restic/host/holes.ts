@@ -8,7 +8,7 @@ import { countOf, fieldOf } from "../tags.js";
 
 /**
  * Each costs a call of restic.
- * @limit Backups: files of one restore that keep their short holes too
+ * @limit Backups: sparse files per restore whose small holes are also preserved
  */
 const filesMax = 1_000;
 /** A shorter file is not worth a call. */

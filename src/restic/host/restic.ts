@@ -33,10 +33,10 @@ import { type Invocation, runRestic, sourceCommand } from "./process.js";
 import { findRestic, requireSsh, usualFolders } from "./program.js";
 import { Scratch, type ScratchPlace } from "./scratch.js";
 
-/** @limit Backups: the wait for a repository that another restic has locked */
+/** @limit Backups: timeout for a repository that another restic process has locked */
 const lockMsMax = 60_000;
 const lockRetryMs = 5_000;
-/** @limit Backups: restic's list of one repository's snapshots */
+/** @limit Backups: size of one repository's snapshot list */
 const outputBytesMax = 64 * 1024 * 1024;
 const idsPerCall = 1_000;
 /** The name of a stream's file in its snapshot. */

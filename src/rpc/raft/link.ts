@@ -212,7 +212,7 @@ export class RaftLink {
   #onConnectionLost(addr: string, reason: string): void {
     const { broken } = this.#modules;
     this.#scheduleRedial();
-    // @log Skep reconnects at once. If the manager was the leader and has stopped, another manager leads.
+    // @log Skep reconnects immediately. If that manager was the leader and has stopped, another one takes over.
     this.#warnOnce("connection to a manager lost", addr, reason);
     broken();
   }
@@ -220,8 +220,8 @@ export class RaftLink {
   #onDialFailed(addr: string, reason: string): void {
     const { broken } = this.#modules;
     this.#scheduleRedial();
-    // @log Check that the manager runs, that port 2377/tcp is open, and that its certificate is valid. Skep retries
-    // within half a second.
+    // @log Check that the manager is running, that port 2377/tcp is open, and that its certificate is valid. Skep
+    // retries within half a second.
     this.#warnOnce("manager unreachable", addr, reason);
     // Reports a break once more, because a dying process may still have accepted the probe's connection.
     if (this.#shouldReportBreak) broken();

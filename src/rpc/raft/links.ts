@@ -56,7 +56,7 @@ export class RaftLinks {
     const { metrics, clock } = modules;
     this.#messages = metrics.counter("skep_raft_link_messages_total", "Raft messages sent.", ["peer"]);
     this.#bytes = metrics.counter("skep_raft_link_bytes_total", "Bytes of Raft messages sent.", ["peer"]);
-    // @metric Raft repeats the necessary ones. `peer` is a manager's Raft id.
+    // @metric Raft resends them as needed. `peer` is a manager's Raft ID.
     this.#dropped = metrics.counter("skep_raft_link_dropped_total", "Raft messages that could not be sent.", ["peer"]);
     this.#timer = clock.after(0, () => this.#reconcile());
   }

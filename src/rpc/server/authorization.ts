@@ -91,7 +91,7 @@ function checkCall(
   const access = modules.accessTo(path);
   if (access === undefined) return { code: status.UNIMPLEMENTED, details: `unknown method ${path}` };
   if (peer.node === undefined && !limit.take(peer.address, nowMs)) {
-    // @log A client without a certificate sends too many requests from `address`.
+    // @log An unauthenticated client at `address` is sending too many requests.
     rateLimitLog.warn("call refused: rate limit exceeded", { address: peer.address, method: path });
     return { code: status.RESOURCE_EXHAUSTED, details: `too many calls from ${peer.address}: try again in a second` };
   }

@@ -152,7 +152,7 @@ export class RpcServer {
 
   #startMetrics(): void {
     const { clock, metrics } = this.#modules;
-    // @metric The kind is `member`, `handshake` (also waiting for it) or `stranger` (no certificate yet).
+    // @metric The kind is `member`, `handshake` (including queued ones) or `stranger` (no certificate yet).
     const gauge = metrics.gauge("skep_rpc_connections", "Connections from other nodes to this manager.", ["kind"]);
     const update = (): void => {
       const { all, handshakes, unauthenticated } = this.#listener.counts;

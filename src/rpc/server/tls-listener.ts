@@ -141,8 +141,8 @@ export class TlsListener {
           // @log All nodes connected at once, and this manager is slow. The nodes try again until all are connected.
           if (why === "late") this.#overloadLog.warn("connection refused: TLS handshake queue timed out", { address });
           if (why === "crowded")
-            // @log 4,000 connections wait, or 2,000 from `address`. All nodes connected at once, or a client opens
-            // connections without using them.
+            // @log 4,000 connections are pending, or 2,000 from `address`. Either all nodes connected at once, or a
+            // client is opening connections without using them.
             this.#overloadLog.warn("connection refused: too many pending TLS handshakes", { address });
           socket.destroy();
         },

@@ -221,7 +221,7 @@ export class Locator {
 }
 
 const reasonAfterMs = 900;
-/** @limit Volumes: a task waiting for the nodes to look at its bind folders */
+/** @limit Volumes: time that a task waits for the nodes to inspect its bind mounts */
 const folderWaitMs = 3_000;
 const sharedFinding: Finding = { isShared: true, holders: [], silent: [], isFinal: true };
 

@@ -29,12 +29,12 @@ import { homeName } from "./waits.js";
 
 /**
  * The first task of a volume waits this long for nodes that may have a copy. A node measures for up to 10 s.
- * @limit Volumes: a volume without a home waiting for nodes that may have a copy
+ * @limit Volumes: timeout for locating existing copies of a volume that has no home
  */
 const firstLookupTimeoutMs = 15_000;
 /**
  * After a restore the nodes must find the manager first.
- * @limit Volumes: a volume without a home waiting for nodes after the restore of a swarm
+ * @limit Volumes: timeout for locating a volume that has no home, after a swarm restore
  */
 const restoreLookupTimeoutMs = 60_000;
 /**

@@ -42,7 +42,7 @@ const retryMs = 1_000;
 const freshMs = 2_000;
 /**
  * The node checks again before it starts the task.
- * @limit Volumes: a task waiting for its home to confirm the data
+ * @limit Volumes: time that a task waits for its home node to confirm the data
  */
 const answerMs = 5_000;
 /** Without an answer by this time, the waiting tasks are decided again, so that they say why they wait. */
@@ -293,7 +293,8 @@ export class Verifier {
     if (!confirmation.isAnswered && this.#used.has(row.id)) this.#askAgainSoon(row.id);
     if (!isCopyLost(row) || isCopyLost(before)) return;
     this.#due.add(row.id);
-    // @log Its tasks wait. `skep service explain` names the ways out.
+    // @log The volume's data is missing on its home node, so its tasks are pending. `skep service explain` lists the
+    // options.
     log.warn("a home lacks its data", { volume: row.id, reason: lossText(row, nodeNameById(store, row.home)) });
   }
 

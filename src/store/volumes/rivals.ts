@@ -24,7 +24,7 @@ import {
 import { specOf } from "../joins.js";
 import type { View } from "../view.js";
 
-/** @limit Volumes: folders of other stacks that a node compares with those of a task */
+/** @limit Volumes: directories of other stacks that a node compares with those of a task */
 const rivalFoldersMax = 200;
 
 export interface Rival {

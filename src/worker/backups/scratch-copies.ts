@@ -10,7 +10,7 @@ export const scratchLabels = { "skep.staging.scratch": "true" } as const;
 
 const pollMs = 50;
 const idlePollMs = 5_000;
-/** @limit Backups: life of an unused scratch copy after its node has lost the leader */
+/** @limit Backups: retention of an unused scratch copy after its node loses the leader */
 const orphanMsMax = 30_000;
 /** Longer than the leader waits for a slow target between two steps. */
 const idleMsMax = 30 * 60_000;
@@ -51,7 +51,7 @@ export class ScratchCopies {
     this.#watch(copy, watch, copy.kept ?? (free && roomForTasks(free))).catch((error: unknown) => {
       if (this.#life.signal.aborted) return;
       this.forget(copy.name);
-      // @log The engine did not answer, or refused. Skep retries within two hours.
+      // @log The engine did not respond, or returned an error. Skep retries within two hours.
       log.warn("removing a scratch copy failed", { name: copy.name, error: messageOf(error) });
     });
   }
@@ -117,7 +117,7 @@ export class ScratchCopies {
       const free = watch.lost.signal.aborted ? undefined : await copy.room();
       if (free && kept && (free.bytes < kept.bytes || free.files < kept.files)) {
         const left = free.bytes < kept.bytes ? megabytes(free.bytes) : `${free.files} inodes`;
-        // @log The disk is filling up. A scheduled backup goes on without a copy.
+        // @log The disk is filling up, so the scratch copy is deleted. A scheduled backup continues without it.
         log.warn("a scratch copy gives its room to the tasks", { name: copy.name, left });
         await remove(
           new SwarmError("ResourceExhausted", `the copy gave its room to the tasks: only ${left} were left`),

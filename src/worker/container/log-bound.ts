@@ -2,9 +2,9 @@
 
 import type { CreateContainer, LogConfig } from "../../engine/index.js";
 
-/** @limit Logs and boards: megabytes in one log file of a task, by default */
+/** @limit Logs and dashboards: megabytes in one log file of a task, by default */
 const logFileMegabytes = 20;
-/** @limit Logs and boards: log files of a task, by default */
+/** @limit Logs and dashboards: log files of a task, by default */
 const logFiles = 3;
 
 /** Whether the result of `withLogBound` depends on the engine's defaults. */

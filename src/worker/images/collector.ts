@@ -8,7 +8,7 @@ import { askedImageKeysMax, type DiskBounds, diskBounds, imageKey, imageMatcher 
 import { ImageLedger, type LedgerFiles } from "./ledger.js";
 
 const checkEveryMs = 2_000;
-/** @limit Images: wait after a removal of old images that left the disk above its limit, unless a pull follows */
+/** @limit Images: backoff after an image cleanup that left the disk above its limit, unless a pull follows */
 const restMs = 30_000;
 const answerMs = 10_000;
 /** An older answer of the leader does not count. */
@@ -84,7 +84,7 @@ export class ImageCollector {
         this.#restUntilMs = clock.monotonic() + restMs;
         await this.#collect(signal).catch((error: unknown) => {
           signal.throwIfAborted();
-          // @log The node tries again in 30 s.
+          // @log The node retries in 30 s.
           log.warn("removing old images failed", { error });
         });
       }
@@ -153,7 +153,7 @@ export class ImageCollector {
       if (signal.aborted || isKind(error, "Unavailable")) throw error;
       // A container or an image that a user built still needs it.
       if (isKind(error, "FailedPrecondition")) return;
-      // @log The engine failed. The node goes on with the next image.
+      // @log The engine returned an error. The node continues with the next image.
       log.warn("old image not removed", { image: image.names[0] ?? image.id, error });
       return;
     }

@@ -25,7 +25,7 @@ const finishedPullsMax = 1_000;
 const idlePullMs = 10_000;
 /**
  * The maximum number of images pulled at once: more would only share the same network link and disk.
- * @limit Images: parallel pulls per node
+ * @limit Images: concurrent pulls per node
  */
 export const pullsMax = 3;
 
@@ -270,7 +270,7 @@ export class Images {
         () => settle(undefined),
         (error: unknown) => {
           if (pull.stop.signal.aborted) this.#modules.log.info("pull aborted", { image, why: messageOf(error) });
-          // @log `error` has the answer of the registry. Tasks still start if the node has the image.
+          // @log `error` has the registry's response. Tasks still start if the node has the image.
           else this.#modules.log.warn("pull failed", { image, error: messageOf(error) });
           // No task reuses this pull, because a silent engine may not have asked the registry.
           if (isKind(error, "Unavailable")) pull.stop.abort(error);

@@ -9,10 +9,10 @@ import { type ClientConnection, OpenRequests } from "./requests.js";
 const windowMs = 10_000;
 /**
  * A program that only waits, retries or answers checks stays below both amounts.
- * @limit Sites: processor time in 10 s from which a starting task counts as working
+ * @limit Sites: CPU time per 10 s at which a starting task counts as busy
  */
 const workCpuMs = 100;
-/** @limit Sites: the same for what it reads and writes on disks and networks */
+/** @limit Sites: disk and network I/O per 10 s at which a starting task counts as busy */
 const workBytes = 64 * 1024;
 const sampleEveryMs = 2_000;
 

@@ -8,7 +8,7 @@ import type { LogBatch, LogFailure, LogLine } from "../../gen/skep/v1/logs.js";
 const batchBytesMax = 32 * 1024;
 /**
  * The speed at which an agent reads for one subscription. It is Docker's own bound.
- * @limit Logs and boards: logs per second, node and request
+ * @limit Logs and dashboards: logs per second, node and request
  */
 const bytesPerSecondMax = 10 * 1024 * 1024;
 /** Waits that are shorter than this are added up before the reader pauses. */

@@ -19,7 +19,7 @@ const bufferedBytesMax = 1024 * 1024;
 /**
  * The maximum number of containers read at once, for all subscriptions. Other work needs connections to the engine,
  * too.
- * @limit Logs and boards: containers whose logs a node reads at once
+ * @limit Logs and dashboards: containers whose logs a node reads at once
  */
 const containersMax = 256;
 

@@ -2,11 +2,11 @@
 
 import { groupBy } from "../../base/index.js";
 
-/** @limit Logs and boards: age of the kept lines of a failed task */
+/** @limit Logs and dashboards: retention of a failed task's logs */
 const keptMs = 7 * 24 * 3_600_000;
-/** @limit Logs and boards: failed tasks whose lines a node keeps */
+/** @limit Logs and dashboards: failed tasks whose logs a node retains */
 const tasksMax = 1_000;
-/** @limit Logs and boards: failed tasks of one service whose lines a node keeps */
+/** @limit Logs and dashboards: failed tasks per service whose logs a node retains */
 const serviceTasksMax = 100;
 
 export interface FailedTask {

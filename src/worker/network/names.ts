@@ -110,15 +110,15 @@ export class Names {
     this.#modules = modules;
     this.#shadowing = new Shadowing(modules);
     const texts = {
-      // @log The name server has ended, hangs, or cannot open port 5300. Connections by address work. Skep retries
-      // within 10 s.
+      // @log The DNS server has exited, is hung, or cannot bind port 5300. Connections by IP address still work. Skep
+      // retries within 10 s.
       failureMessage: "names of overlay networks are not served",
       recoveryMessage: "names of overlay networks are served again",
     };
     this.#trouble = new ProblemLog(texts, modules.log);
     const help = "DNS queries of containers, by what became of them.";
-    // @metric The result is `answered`, `foreign` (a name outside their networks), `refused` (the sender is not a task
-    // of this node), `malformed` or `failed` (no server of the host answered, or too many queries wait).
+    // @metric The result is `answered`, `foreign` (a name outside the client's networks), `refused` (the client is not
+    // a task on this node), `malformed` or `failed` (no upstream server responded, or too many queries are pending).
     this.#queries = modules.metrics.counter("skep_worker_dns_queries_total", help, ["result"]);
   }
 

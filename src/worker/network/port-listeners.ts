@@ -14,7 +14,7 @@ import type { Warnings } from "./warnings.js";
 const retryMs = 2_000;
 /**
  * A port that another program has used must be free for this long. So that program can restart.
- * @limit Networks: wait for a published port that became free
+ * @limit Networks: delay before Skep binds a published port that has become free
  */
 const freeMs = 5_000;
 /**
@@ -22,7 +22,7 @@ const freeMs = 5_000;
  * @limit Networks: ports published over IPv6
  */
 const portsMax = 2_000;
-/** @limit Networks: addresses that serve a port beside another program */
+/** @limit Networks: addresses on which a port is served alongside another program */
 const addressesMax = 32;
 
 export interface ListenAt {

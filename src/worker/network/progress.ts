@@ -4,7 +4,7 @@ import { type Clock, SwarmError } from "../../base/index.js";
 
 /**
  * A task whose network is not ready after this time is rejected.
- * @limit Networks: task waiting for its networks
+ * @limit Networks: timeout for a task's networks to become ready
  */
 const readyMs = 30_000;
 

@@ -77,7 +77,7 @@ export class Reconciler {
     this.progress = new Progress(modules.clock);
     this.#tables = new KernelTables({ ...modules, faultChanged: () => this.#warn() });
     const texts = {
-      // @log The engine does not answer, or the kernel refuses a command. Skep retries within 10 s.
+      // @log The engine is not responding, or the kernel rejected a command. Skep retries within 10 s.
       failureMessage: "cannot update overlay networks",
       recoveryMessage: "overlay networks are up to date again",
     };

@@ -56,7 +56,7 @@ export class Warnings {
     const [before, after] = [this.#shown[kind], [...texts].sort().slice(0, shownMax)];
     this.#count.set(texts.length, { kind });
     if (deepEqual(before, after)) return;
-    // @log See docs/guides/networks.md#node-warnings. The line `network warning cleared` follows the repair.
+    // @log See docs/guides/networks.md#node-warnings. `network warning cleared` is logged once it is resolved.
     for (const warning of after) if (!before.includes(warning)) log.warn("network warning", { warning });
     for (const warning of before) if (!texts.includes(warning)) log.info("network warning cleared", { warning });
     this.#shown[kind] = after;

@@ -4,7 +4,7 @@
 import { getOrInsert } from "../../base/index.js";
 import type { AccessLogAnswer, AccessLogRequest } from "../../gen/skep/v1/sites.js";
 
-/** @limit Sites: access log of one service on one node; at the limit, its older half goes */
+/** @limit Sites: access log size per service per node; at the limit, the older half is discarded */
 const serviceBytesMax = 2 * 1024 * 1024;
 /** @limit Sites: access logs of all services on one node */
 const allBytesMax = 16 * 1024 * 1024;

@@ -3,26 +3,26 @@
 import { addedHeaderBytesMax } from "../../model/index.js";
 /**
  * A Kerberos ticket or a set of OIDC cookies can have tens of kilobytes.
- * @limit Sites: the URL and the headers of a request together, or the headers of an answer
+ * @limit Sites: size of a request's URL and headers together, or of a response's headers
  */
 export const headBytesMax = 64 * 1024;
-/** @limit Sites: headers of a request or an answer, where HTTP/2 counts each cookie */
+/** @limit Sites: headers of a request or a response, where HTTP/2 counts each cookie */
 export const headersMax = 1_000;
-/** @limit Sites: open requests on one HTTP/2 connection */
+/** @limit Sites: in-flight requests on one HTTP/2 connection */
 const streamsMax = 250;
 /** @limit Sites: time for a client to send the headers of a request */
 const headMs = 60_000;
-/** @limit Sites: silence of a task or a client during a request, whose size and total time have no limit */
+/** @limit Sites: inactivity timeout during a request; its size and total duration are unlimited */
 const silenceMs = 3_600_000;
-/** @limit Sites: silence on a websocket */
+/** @limit Sites: idle timeout of a WebSocket */
 const tunnelSilenceMs = 24 * 3_600_000;
 /**
  * A load balancer or a CDN in front must close first, or its next request may meet a closed connection. Cloudflare
  * keeps a connection for 15 minutes.
- * @limit Sites: time for which a connection stays open between two requests, in a swarm with `--trusted-proxy`
+ * @limit Sites: keep-alive timeout in a swarm with `--trusted-proxy`
  */
 const idleBehindProxyMs = 16 * 60_000;
-/** @limit Sites: time for which a connection stays open between two requests */
+/** @limit Sites: keep-alive timeout */
 const idleMs = 75_000;
 
 /** Lines of the section `global`. HAProxy needs room for its index of the headers, and for the headers that it adds. */

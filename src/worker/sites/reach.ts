@@ -9,12 +9,12 @@ import type { Warnings } from "../network/warnings.js";
 import type { ConnectOutcome, SiteSet } from "./proxy.js";
 
 const tickMs = 250;
-/** @limit Sites: time between two connections with which a node checks a route, at up to 100 routes */
+/** @limit Sites: interval between a node's connectivity checks of a route, for up to 100 routes */
 const recheckMs = 20_000;
 /** With more ports, the checks keep this distance on average. */
 const gapMs = 200;
 const retryMs = 500;
-/** @limit Sites: time without a connection to a route's tasks, after which a node reports a fault */
+/** @limit Sites: time that a route's tasks can be unreachable before a node reports an error */
 const faultMs = 10_000;
 /** After a failure, a check opens this many connections. So one bad task among good ones is no fault. */
 const retryConnections = 3;

@@ -59,7 +59,7 @@ export class Sites {
   constructor(modules: SitesModules) {
     this.#modules = modules;
     const texts = {
-      // @log `fault` names the cause and its remedy. Skep retries within 5 s.
+      // @log `fault` gives the cause and a suggested fix. Skep retries within 5 s.
       failureMessage: "cannot serve sites",
       recoveryMessage: "sites are served again",
     };

@@ -8,11 +8,11 @@ import { logTimestamp, slotDetail } from "../../model/index.js";
 import type { LocalTask } from "../tasks/local-task.js";
 import type { MakeTaskStep } from "./task-step.js";
 
-/** @limit Logs and boards: kept lines of a failed task */
+/** @limit Logs and dashboards: retained log lines of a failed task */
 const linesMax = 200;
-/** @limit Logs and boards: size of the kept lines of a failed task */
+/** @limit Logs and dashboards: size of the retained log of a failed task */
 const keptBytesMax = 64 * 1024;
-/** @limit Logs and boards: kept line of a failed task; a longer line is cut */
+/** @limit Logs and dashboards: size of one retained log line; longer lines are truncated */
 const lineBytesMax = 16 * 1024;
 /** What a stored line takes besides its text, at most. */
 const overheadBytes = 100;

@@ -7,7 +7,7 @@ import type { MakeTaskStep } from "./task-step.js";
 
 /**
  * After this time the task fails, so that another node can run it. Without a leader no other node would.
- * @limit Networks: a task's wait for the address of its host, while a manager answers
+ * @limit Networks: time that a task waits for its host's address, while a manager is reachable
  */
 const waitMaxMs = 30_000;
 const pollMs = 1_000;

@@ -17,7 +17,8 @@ export const localRestartStep: MakeTaskStep = (task, { contact, log }) => {
       } finally {
         isDue = false;
       }
-      // @log A container ended, and this node restarts it, because it reaches no leader. `end` has the exit code.
+      // @log A container exited, and this node is restarting it locally because it cannot reach a leader. `end` has the
+      // exit code.
       log.warn("restarting task without a manager", { task: task.name, end: end.err || end.message });
       task.countRestart(restart.record);
       return true;

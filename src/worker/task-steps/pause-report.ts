@@ -6,7 +6,7 @@ import { TaskState } from "../../gen/skep/v1/objects.js";
 import { pausedError, probeOf } from "../../model/index.js";
 import type { MakeTaskStep } from "./task-step.js";
 
-/** @limit Services: pause of a container until its task is unhealthy, from when its node sees the pause */
+/** @limit Services: time from detecting a paused container until its task is marked unhealthy */
 const pauseGraceMs = 15_000;
 
 export const pauseReportStep: MakeTaskStep = (task, { clock, quiesced, log }) => {
@@ -34,7 +34,7 @@ export const pauseReportStep: MakeTaskStep = (task, { clock, quiesced, log }) =>
     const container = status.container && { ...status.container, health };
     const { state, message } = status;
     task.report({ state, message }, { ...status, err: health ? pausedError : "", container });
-    // @log Somebody has paused the container on the engine. The task gets no traffic until `docker unpause`.
+    // @log Someone has paused the container on the engine. The task gets no traffic until `docker unpause`.
     if (health) log.warn("container of a task is paused", { task: task.name });
   };
 

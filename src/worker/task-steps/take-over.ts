@@ -11,7 +11,7 @@ import type { MakeTaskStep } from "./task-step.js";
 
 /**
  * By then the leader knows whether the silent node has lost the predecessor too, or is down.
- * @limit Networks: a new task's wait for the nodes that reach the task that it replaces
+ * @limit Networks: timeout for a new task to become reachable from the nodes that reach the task it replaces
  */
 const waitMaxMs = 60_000;
 const retryMs = 1_000;

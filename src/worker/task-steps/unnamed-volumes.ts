@@ -26,7 +26,7 @@ import type { MakeTaskStep, TaskStep } from "./task-step.js";
 
 /**
  * The pause is also 100 times as long as the last search took, so a large volume costs little.
- * @limit Volumes: the shortest time between two searches for a task's first write to a volume without a name
+ * @limit Volumes: minimum interval between scans for a task's first write to an anonymous volume
  */
 const pauseMinMs = 1_000;
 /** The report of a task's end waits this long for the search in one volume. */

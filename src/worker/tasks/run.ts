@@ -189,7 +189,7 @@ export class TaskRun {
       return true;
     }
     if (isUnresponsive) this.#modules.onEngineUnresponsive();
-    // @log The engine answered with a temporary error. Skep retries.
+    // @log The engine returned a transient error. Skep retries.
     else this.#modules.log.warn("engine request failed", { task: task.name, step: kind, error: messageOf(error) });
     task.container.invalidate();
     return false;

@@ -33,7 +33,7 @@ import { summarizeTasks, type TaskSummary } from "./summary.js";
  * The fewest creates and starts at once; otherwise there are as many as the engine has processors. The engine does the
  * work of a start, so more at a time only make each one slower. Measured with five engines on two cores: 10 tasks take
  * 1.17 s with two, and 1.30 s with four.
- * @limit Images: parallel starts per node, or one per processor if that is more
+ * @limit Images: concurrent container starts per node, or one per CPU if that is more
  */
 const startsMin = 2;
 /** The maximum number of stops at once. They mostly wait for a grace period to pass. */

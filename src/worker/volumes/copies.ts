@@ -17,12 +17,12 @@ import { stagingTreePath, type VolumeFiles } from "./transfer/files.js";
 
 /**
  * For all copies of one request together.
- * @limit Volumes: measuring the volumes of one node; a larger volume shows a lower bound
+ * @limit Volumes: timeout for measuring one node's volumes; a larger volume shows a lower bound
  */
 const measureMs = 10_000;
 /**
  * About 5,000 volumes. A larger answer would delay the session's heartbeats.
- * @limit Volumes: one node's list of volumes, about 5,000 volumes
+ * @limit Volumes: size of one node's volume list, about 5,000 volumes
  */
 const copiesAnswerBytesMax = 1024 * 1024;
 /** The engine's name for an anonymous volume. */

@@ -30,11 +30,11 @@ import { leaderPart } from "../../to-leader.js";
 import { withNodeFacts } from "../../volumes/judge.js";
 import { requireNodeVolumes } from "../../volumes/nodes.js";
 
-/** @limit Volumes: folders that one deploy compares with their earlier paths */
+/** @limit Volumes: directories that one deploy compares with their earlier paths */
 const namesMax = 1_000;
-/** @limit Volumes: mounts of a stack whose data a deploy judges */
+/** @limit Volumes: mounts per stack that a deploy checks for data changes */
 const mountsMax = 2_000;
-/** @limit Volumes: a node's time to look at the folder of a conversion */
+/** @limit Volumes: timeout for a node to inspect a directory for `volume convert` */
 const lookTimeoutMs = 8_000;
 
 /** A deployer learns only about the folders that it may mount. */

@@ -7,7 +7,7 @@ import { fileErrorText, fileFailure, readText, readTextFile } from "../../text-f
 import type { World } from "../../world.js";
 import { parseEnvFile } from "./env-file.js";
 
-/** @limit Backups: characters in the file of `--env-file` */
+/** @limit Backups: characters in the `--env-file` file */
 const envFileLengthMax = 256 * 1024;
 
 export interface TargetEnv {

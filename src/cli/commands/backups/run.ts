@@ -10,7 +10,7 @@ import { humanSize } from "../volumes/words.js";
 import { pauseText, skippedTestText, unconfirmedText } from "./words.js";
 
 const pollMs = 200;
-/** @limit Backups: `backup run` without an answer of a leader */
+/** @limit Backups: time that `backup run` waits for an unresponsive leader */
 const silenceMaxMs = 60_000;
 /** More names would make the address too long. */
 const namesMax = 20;

@@ -26,7 +26,7 @@ interface Candidate {
 
 /**
  * A new manager first gets a copy of the whole store.
- * @limit Requests: waiting for an added node
+ * @limit Requests: timeout for an added node to become ready
  */
 const readyMs = 120_000;
 

@@ -14,7 +14,7 @@ import { serviceText, siteLines } from "./state.js";
 
 const pollMs = 500;
 const interruptedCode = 130;
-/** @limit Stacks: waiting for a rollback, without --timeout */
+/** @limit Stacks: default timeout for a rollback */
 const rollbackWaitMaxMs = 60 * 60_000;
 
 export interface FollowOptions {

@@ -18,11 +18,11 @@ import type { StackChanges } from "../stack/changes.js";
 import { Skipped } from "./auto.js";
 import { stackPath } from "./path.js";
 
-/** @limit Stacks: waiting for another deploy, without --timeout */
+/** @limit Stacks: default timeout when waiting for another deploy */
 const lockWaitMaxMs = 30 * 60_000;
 const daemonPrefix = "Error response from daemon: ";
 const retryMs = 1_000;
-/** @limit Stacks: wait of an interrupted command for the release of its lock */
+/** @limit Stacks: timeout for an interrupted command to release its lock */
 const unlockWaitMs = 2_000;
 const renewEveryMs = lockLeaseMs / 6;
 

@@ -6,7 +6,7 @@ import { releaseTextMax } from "../../../model/index.js";
 import { flag } from "../../flags/flag.js";
 import type { World } from "../../world.js";
 
-/** @limit Stacks: waiting for git to name the commit of a release */
+/** @limit Stacks: timeout for git to identify a release's commit */
 const gitMaxMs = 5_000;
 const commitVariables = [
   "GITHUB_SHA",

@@ -10,7 +10,7 @@ import { readStackHistory } from "./path.js";
 
 type Verdicts = ReadonlyMap<string, Convergence>;
 
-/** @limit Stacks: lines about services in the state after a failed deploy */
+/** @limit Stacks: service status lines printed after a failed deploy */
 const serviceLinesMax = 3;
 const siteLinesMax = 2;
 

@@ -10,7 +10,7 @@ import { untilInterrupted } from "../../interrupt.js";
 import { execPath, frameKinds, type NewExec, sendInput } from "./exec-streams.js";
 import { rawFrames } from "./log-frames.js";
 
-/** @limit Requests: parallel connections to one port of a `service port-forward` */
+/** @limit Requests: concurrent connections to one port of a `service port-forward` */
 const connectionsMax = 100;
 /** A socket reads up to 64 KiB beyond this mark. So all that it has gathered fits into one request. */
 const highWaterMark = execPieceBytesMax - 64 * 1024 + 1;

@@ -7,11 +7,11 @@ import { CliError, ignoreCliError } from "../../errors.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { connectionLostCode, ExecInterrupted, type NewExec, runExec } from "./exec-streams.js";
 
-/** @limit Requests: wait of a `service run` for its container, including the pull */
+/** @limit Requests: timeout for a `service run` container to start, including the pull */
 const startWaitMaxMs = 30 * 60_000;
-/** @limit Requests: wait of a `service run` that no node can take */
+/** @limit Requests: timeout for an unschedulable `service run` */
 const blockedMaxMs = 10_000;
-/** @limit Requests: time in which a `service run` tries to reach its node again */
+/** @limit Requests: timeout for `service run` to reconnect to its node */
 const reattachMaxMs = 2 * 60_000;
 const noticeEveryMs = 5_000;
 const retryMs = 1_000;

@@ -5,7 +5,7 @@ import { type CommandContext, verb } from "../../command.js";
 import { CliError, forEach, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 
-/** @limit Sites: wait of `skep site maintenance` for all nodes */
+/** @limit Sites: timeout for all nodes to confirm `skep site maintenance` */
 const confirmMs = 20_000;
 const pollMs = 200;
 

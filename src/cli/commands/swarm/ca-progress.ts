@@ -8,7 +8,7 @@ import { untilInterrupted } from "../../interrupt.js";
 import { isTemporary } from "../../progress/wait.js";
 
 const pollMs = 500;
-/** @limit Requests: waiting for `swarm ca --rotate` */
+/** @limit Requests: timeout for `swarm ca --rotate` */
 export const rotationMaxMs = 10 * 60_000;
 const namedNodesMax = 5;
 

@@ -28,7 +28,7 @@ export const status = verb({
   },
 });
 
-/** @limit Logs and boards: problems in the text of `system status` */
+/** @limit Logs and dashboards: problems in the text of `system status` */
 const problemsShown = 20;
 
 export function statusText(status: SystemStatus, nowMs: number): string {

@@ -10,9 +10,9 @@ import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { fetchVolumeRecords } from "../node/plan.js";
 import { warn } from "./words.js";
 
-/** @limit Backups: a restore's wait for a service that starts */
+/** @limit Backups: timeout for a service to start after a restore */
 const startMaxMs = 5 * 60_000;
-/** @limit Backups: a restore's wait for a service without progress */
+/** @limit Backups: timeout for a service that makes no progress after a restore */
 const idleMaxMs = 20_000;
 
 /** Warns of each service that does not run. It never fails, because a script must not repeat a restore that is done. */

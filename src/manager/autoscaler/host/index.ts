@@ -5,9 +5,9 @@ import { get as getTls } from "node:https";
 import { childController, readAll } from "../../../base/index.js";
 import type { HttpGet } from "../prometheus.js";
 
-/** @limit Services: waiting for the answer to an autoscaling query */
+/** @limit Services: timeout for an autoscaling query */
 const queryTimeoutMs = 5_000;
-/** @limit Services: Prometheus' answer to an autoscaling query */
+/** @limit Services: size of the response to an autoscaling query */
 const queryAnswerBytesMax = 256 * 1024;
 
 export const httpGet: HttpGet = async (url, parent) => {

@@ -53,7 +53,7 @@ import { dumpedVolume, replicatedVolume, undecidedVolume, unsavedVolume } from "
 
 /**
  * After the restore of a swarm, the leader waits a minute for the old nodes.
- * @limit Backups: `restore --all` waiting for nodes that may have the data
+ * @limit Backups: time that `restore --all` waits for nodes that may have the data
  */
 const settleMs = 90_000;
 const askAgainMs = 2_000;

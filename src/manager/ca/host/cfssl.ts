@@ -12,7 +12,7 @@ import { requestedKey } from "./x509.js";
 
 /**
  * Both bounds are Docker's.
- * @limit Nodes: waiting for an external CA
+ * @limit Nodes: timeout for an external CA
  */
 const requestTimeoutMs = 5_000;
 const responseBytesMax = 256 * 1024;

@@ -5,9 +5,9 @@ import axios from "axios";
 import { childController } from "../../../base/index.js";
 import { type Answer, answerOf } from "../answers.js";
 
-/** @limit Sites: waiting for an answer of the authority */
+/** @limit Sites: timeout for a request to the CA */
 const authorityTimeoutMs = 30_000;
-/** @limit Sites: an answer of the authority */
+/** @limit Sites: size of a response from the CA */
 const authorityAnswerBytesMax = 256 * 1024;
 /** Requests share connections, which then close by themselves. */
 const idleMs = 4_000;

@@ -8,7 +8,7 @@ import type { Transaction, View } from "../../../store/index.js";
 
 /** @limit Access: audit records of changes, execs, backups and reads of the unlock key */
 const changesMax = 10_000;
-/** @limit Access: audit records of changes beyond a deployer's daily share */
+/** @limit Access: audit records of changes that exceed a deployer's daily quota */
 const excessMax = 2_000;
 /** @limit Access: audit records of requests to the engines of managers */
 const engineRequestsMax = 1_000;
@@ -16,7 +16,7 @@ const engineRequestsMax = 1_000;
 const tokenReadsMax = 500;
 /** @limit Access: audit records of failed changes */
 const failuresMax = 1_000;
-/** @limit Access: audit records of refusals */
+/** @limit Access: audit records of denied requests */
 const refusalsMax = 2_000;
 
 /** Each ring keeps at least this many records, and less than one page more. */

@@ -7,7 +7,7 @@ import { appendRecord, isRing, type Ring } from "./rings.js";
 
 /**
  * Further records go to the ring `excess`, so a deployer cannot flush the trail. A new leader starts a new day.
- * @limit Access: audit records of one deployer a day that are kept with the other changes
+ * @limit Access: daily quota of audit records per deployer that are kept with the other changes
  */
 const auditQuotaPerDay = 1_000;
 const dayMs = 24 * 3_600_000;

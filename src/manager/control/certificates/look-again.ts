@@ -7,10 +7,10 @@ import { claimsOfRevision, type Transaction } from "../../../store/index.js";
 
 /**
  * Let's Encrypt allows five failed validations of a name in an hour.
- * @limit Sites: failed orders in a row after which a deploy no longer orders at once
+ * @limit Sites: consecutive failed certificate orders before deploys stop triggering an immediate retry
  */
 const quickOrdersMax = 3;
-/** @limit Sites: time between later orders that deploys cause */
+/** @limit Sites: minimum interval between further certificate orders that deploys trigger */
 const slowOrderGapMs = 20 * 60_000;
 
 export function lookAgainAtSites(tx: Transaction, serviceId: string, nowMs: number): void {

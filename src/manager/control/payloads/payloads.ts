@@ -23,7 +23,7 @@ import { findPayload, versionsOf } from "./versions.js";
 
 /**
  * The data of all secrets and configs together. Every manager holds it in memory.
- * @limit Secrets: all secrets and configs
+ * @limit Secrets: total size of all secrets and configs
  */
 const payloadsBytesMax = 256 * 1024 * 1024;
 

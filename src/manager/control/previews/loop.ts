@@ -8,15 +8,15 @@ import { appendRecord } from "../audit/rings.js";
 import { endPreview } from "./open.js";
 import { PreviewRemoval, type RemovalModules, type Wait } from "./removal.js";
 
-/** @limit Stacks: time after an election or a jump of the clock in which no preview expires, unless its own time is shorter */
+/** @limit Stacks: grace period for previews after an election or a clock jump, unless their lifetime is shorter */
 const settleMs = 10 * 60_000;
 const jumpMinMs = 60_000;
 const checkEveryMs = 10_000;
 /** @limit Stacks: previews that are removed at the same time */
 const removalsMax = 8;
-/** @limit Stacks: wait for a node or an object until `preview-not-removed` */
+/** @limit Stacks: time that a node or an object can block removal before `preview-not-removed` */
 const obstacleWaitMs = 30_000;
-/** @limit Stacks: wait for the tasks of a preview until `preview-not-removed` */
+/** @limit Stacks: time for a preview's tasks to stop before `preview-not-removed` */
 const tasksWaitMs = 5 * 60_000;
 const obstacleLengthMax = 300;
 

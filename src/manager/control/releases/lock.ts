@@ -10,7 +10,7 @@ import { heldText } from "./hold.js";
 import { noteRefusal, noteRun, supersededText } from "./order.js";
 import { Stack } from "./stack.js";
 
-/** @limit Stacks: deploys and rollbacks at the same time */
+/** @limit Stacks: concurrent deploys and rollbacks */
 const locksMax = 1_000;
 
 export interface LockRequest {

@@ -4,9 +4,9 @@ import { millis, SwarmError, wallTime } from "../../../base/index.js";
 import { type AutoRun, type ReleaseOrigin, StackRecord } from "../../../gen/skep/v1/releases.js";
 import { existingStacks, type Transaction, type View } from "../../../store/index.js";
 
-/** @limit Stacks: time in which the number of `--auto` makes older runs skip, also after a removal */
+/** @limit Stacks: time for which an `--auto` run number causes older runs to be skipped, even after a removal */
 const runKeptMs = 24 * 3_600_000;
-/** @limit Stacks: removed stacks whose last run is remembered; the oldest goes first */
+/** @limit Stacks: removed stacks whose last run is remembered; the oldest is evicted first */
 const removedMax = 1_000;
 
 interface Run extends Pick<ReleaseOrigin, "auto" | "commit"> {

@@ -42,7 +42,7 @@ import {
   type SpecChange,
 } from "./protection-by-labels.js";
 
-/** @limit Sites: routes with a password, an address list, an exemption from them, or the maintenance page */
+/** @limit Sites: routes with a password, an IP allowlist, an exemption from those, or maintenance mode */
 const rowsMax = 10_000;
 
 /**

@@ -19,9 +19,9 @@ import type { RealPathOf, View } from "../../../store/index.js";
 import { mountedSinceMs, servicesWriting } from "./mounted-folders.js";
 import { formerFolderOf } from "./mounts.js";
 
-/** @limit Volumes: a node's time to look at the folders and volumes of a change */
+/** @limit Volumes: timeout for a node to inspect the directories and volumes of a change */
 const lookTimeoutMs = 8_000;
-/** @limit Volumes: a node's time to search them for changed files; a larger folder counts as written */
+/** @limit Volumes: timeout for a node to scan for changed files; a larger directory is assumed to be modified */
 const searchTimeoutMs = 14_000;
 
 export class NodeFacts implements DataFacts {

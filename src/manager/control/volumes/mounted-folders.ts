@@ -16,11 +16,11 @@ import {
 import { mayWrite, specOf, type Transaction, type View, writtenBy } from "../../../store/index.js";
 import { makeRoom } from "../make-room.js";
 
-/** @limit Volumes: removed services whose folders Skep remembers */
+/** @limit Volumes: removed services whose directories Skep remembers */
 const servicesMax = 1_000;
-/** @limit Volumes: folders that Skep remembers of a removed service */
+/** @limit Volumes: directories that Skep remembers of a removed service */
 const foldersMax = 20;
-/** @limit Volumes: folders of which Skep remembers since when they are mounted */
+/** @limit Volumes: directories whose first mount time Skep remembers */
 const mountedMax = 5_000;
 
 /** The time from which a changed file may be a task's. Undefined: no service is known to have had the folder. */

@@ -13,7 +13,9 @@ import { LeaderLoop, type LoopModules, mayWrite, rivalsOf, specOf } from "../../
 import { NodeFacts } from "./facts.js";
 import { recordFolders, recordLastChange } from "./mounted-folders.js";
 
-/** @limit Volumes: time between two searches of a folder that two stacks share, or of settings that no backup holds */
+/**
+ * @limit Volumes: interval between scans of a directory that two stacks share, or of settings that are not backed up
+ */
 const periodMs = 60_000;
 
 export class SharedFolderWatcher extends LeaderLoop<LoopModules & { readonly volumes: NodeVolumes }> {

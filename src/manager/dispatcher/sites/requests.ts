@@ -13,7 +13,7 @@ import {
 import type { View } from "../../../store/index.js";
 import { RequestHistory } from "./history.js";
 
-/** @limit Sites: time over which the rates of requests and of errors are measured */
+/** @limit Sites: window over which request and error rates are measured */
 const windowMs = 20_000;
 /** A node reports every 2 s. */
 const reportsMax = 30;

@@ -19,10 +19,10 @@ import {
 } from "../../../base/index.js";
 import type { Blobs, Bytes, StoredBlob } from "../blobs.js";
 
-/** @limit Images: free space that uploads and copies of images leave on a manager's disk */
+/** @limit Images: free space that image uploads and replication leave on a manager's disk */
 const freeBytesMin = 2 * 1024 ** 3;
 const spaceCheckBytes = 8 * 1024 ** 2;
-/** @limit Images: time between two checks of a stored layer */
+/** @limit Images: interval between checks of a stored layer */
 const verifiedMs = 24 * 3_600_000;
 const chunkBytes = 256 * 1024;
 const fileName = /^([0-9a-f]{64})\.(\d{1,15})\.([0-9a-f]{64})$/;

@@ -17,21 +17,21 @@ import {
 import { taskSpecOf, type View } from "../../../store/index.js";
 import { bySlot, hostname, slotName } from "../names.js";
 
-/** @limit Logs and boards: tasks whose output `service explain` shows */
+/** @limit Logs and dashboards: tasks whose output `service explain` shows */
 export const outputTasksMax = 3;
-/** @limit Logs and boards: lines of each log and healthcheck in `service explain` */
+/** @limit Logs and dashboards: lines of each log and health check in `service explain` */
 export const outputLinesMax = 40;
-/** @limit Logs and boards: log lines that `service explain` reads, before it shortens stack traces */
+/** @limit Logs and dashboards: log lines that `service explain` reads, before it shortens stack traces */
 const readLinesMax = 400;
 /** The frames of a stack trace that stay. A long trace would push its error out of the last lines. */
 const framesMax = 3;
-/** @limit Logs and boards: characters in each line of output in `service explain` */
+/** @limit Logs and dashboards: characters in each line of output in `service explain` */
 export const outputLineMax = 300;
 /** A shorter line of a secret would match ordinary words. */
 const maskedLengthMin = 4;
 /**
  * The most lines of one secret that are masked.
- * @limit Logs and boards: lines of each secret that `service explain` masks
+ * @limit Logs and dashboards: lines of each secret that `service explain` masks
  */
 export const maskedLinesMax = 200;
 

@@ -19,7 +19,7 @@ import type { View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
 
-/** @limit Networks: a node's time to list its paths */
+/** @limit Networks: timeout for a node to list its paths */
 const withinMs = 3_000;
 const namesMax = 5;
 const guide = "docs/guides/providers.md";

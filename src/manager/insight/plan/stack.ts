@@ -19,7 +19,7 @@ import { draftChange, inTurns, type PlanInputs, planChange, type Turn } from "./
 
 /**
  * After this many trials, the remaining services are placed in their order.
- * @limit Requests: times that the plan of a stack tries whether a service fits
+ * @limit Requests: scheduling dry runs per stack plan
  */
 const trialsMax = 5_000;
 

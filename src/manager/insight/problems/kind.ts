@@ -44,6 +44,6 @@ export interface Finding {
 
 /**
  * A node may take this long to join, and a task may wait for its node, before that is a problem.
- * @limit Logs and boards: wait of a joining node or a waiting task until it is a problem
+ * @limit Logs and dashboards: time before a joining node or a pending task is reported as a problem
  */
 export const startGraceMs = 60_000;

@@ -9,7 +9,7 @@ import { timeText } from "../names.js";
 import { publishedPortsOf } from "../networks/warnings.js";
 import { kindNames } from "./scan.js";
 
-/** @limit Logs and boards: problems in one answer */
+/** @limit Logs and dashboards: problems in one response */
 const listedMax = 200;
 
 export function selectProblems(view: View, all: readonly Problem[], filter: ProblemFilter, nowMs: number): ProblemList {

@@ -15,16 +15,16 @@ import { type Found, problemKinds, scan, scanService, scanSteps } from "./scan.j
 const rescanMs = 1_000;
 /**
  * A large swarm reuses its last scan, so that readers cannot keep the leader busy.
- * @limit Logs and boards: age of the list of problems, for each 1,000 tasks and services
+ * @limit Logs and dashboards: cache lifetime of the problem list, per 1,000 tasks and services
  */
 const reuseMs = 200;
-/** @limit Logs and boards: tasks and services above which problems are found only in the background */
+/** @limit Logs and dashboards: tasks and services above which problems are found only in the background */
 const backgroundRowsMin = 10_000;
 /** An object of a scan counts as this many steps of a turn, so that the turn reads the clock after each. */
 const stepsPerObject = 16;
-/** @limit Logs and boards: problems that get remedies from a trial placement */
+/** @limit Logs and dashboards: problems whose suggested fixes use a scheduling dry run */
 const hintedMax = 20;
-/** @limit Logs and boards: characters in the message of a problem */
+/** @limit Logs and dashboards: characters in the message of a problem */
 const messageMax = 1_000;
 const remediesMax = 8;
 

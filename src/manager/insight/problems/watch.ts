@@ -5,7 +5,7 @@ import type { Turns } from "../../../store/index.js";
 import { kindNames } from "./scan.js";
 import { type ProblemSource, trackerOf } from "./tracker.js";
 
-/** @limit Logs and boards: time between two scans for problems, while nobody reads the list */
+/** @limit Logs and dashboards: interval between scans for problems, while nobody reads the list */
 const observeEveryMs = 15_000;
 
 export interface ProblemWatchModules extends ProblemSource {
@@ -33,7 +33,7 @@ export async function watchProblems(modules: ProblemWatchModules, signal: AbortS
       await tracker.observe(clock, turns, signal);
     } catch (error) {
       if (signal.aborted) return;
-      // @log This is a bug. The manager keeps working, and the views say that the problems are unknown.
+      // @log Bug. The manager keeps working, but reports the problems as unknown.
       log.error("the scan for problems failed", { error });
     }
   }

@@ -38,7 +38,7 @@ import { timeText } from "../names.js";
 import { closedRouteOf } from "./notes.js";
 import { ProtectionJudge } from "./protection.js";
 
-/** @limit Sites: failed requests in a row after which a site has failed */
+/** @limit Sites: consecutive failed requests before a site is marked as failed */
 const failedInARowMax = 3;
 /** @limit Sites: failed requests in 20 s after which a site is degraded, if they are at least half of all */
 const recentErrorsMax = 10;

@@ -21,7 +21,7 @@ import { volumesListedMax } from "./data.js";
 
 /**
  * Each trial of a move reads every service. The volumes of further slots count as waiting.
- * @limit Volumes: moves that one plan tries; further volumes appear as waiting
+ * @limit Volumes: moves that one plan simulates; further volumes appear as waiting
  */
 const movesTriedMax = 100;
 const worstFirst: readonly DataStep["Effect"][] = [

@@ -12,12 +12,12 @@ import { beginDeferred } from "./rules.js";
 
 /**
  * Nodes return one after the other. So replacements pause for this long after each return.
- * @limit Nodes: pause of deferred replacements after a node's return
+ * @limit Nodes: time that deferred replacements pause after a node recovers
  */
 const returnPauseMs = 30_000;
 /**
  * The pauses end at this age of the outage. Otherwise a node that often fails and returns would stop all replacements.
- * @limit Nodes: age of an outage until which a node's return pauses deferred replacements
+ * @limit Nodes: time into an outage during which a recovering node pauses deferred replacements
  */
 const pausedMaxMs = 10 * 60_000;
 

@@ -29,12 +29,12 @@ import { isCreatedByUpdate, isRollingBack, isUpdating, type ServiceContext } fro
 /**
  * After this long without progress a task of an update has failed. A slot without a running task stops delaying the
  * update, too.
- * @limit Services: updated task without progress
+ * @limit Services: timeout for an updated task that makes no progress
  */
 export const progressDeadlineMs = 10 * 60_000;
 /**
  * Only the end of such a pull has a time. The node gives up by itself if the pull makes no progress.
- * @limit Services: pull for a task that needs the room of the task that it replaces
+ * @limit Services: pull timeout for a task that needs the resources of the task it replaces
  */
 const pullDeadlineMs = 2 * 60 * 60_000;
 /** The end of the site's last other task sends this slot no event, but shortens its wait. */

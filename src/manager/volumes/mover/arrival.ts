@@ -15,7 +15,7 @@ import {
 import { nodeNameById, slotKey, specOf, type View } from "../../../store/index.js";
 import type { Group } from "./group.js";
 
-/** @limit Volumes: a task's time to start on its new home, before the data returns */
+/** @limit Volumes: timeout for a task to start on its new home, before the data is moved back */
 const startMaxMs = 10 * 60_000;
 
 export type ArrivalVerdict = { readonly kind: "wait" | "over" } | { readonly kind: "return"; readonly reason: string };

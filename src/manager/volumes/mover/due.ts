@@ -10,13 +10,13 @@ import { isLive } from "./group.js";
 
 /** The wait after a failed move doubles from the first time to the last, because a move can restart its tasks. */
 const retryFirstMs = 30_000;
-/** @limit Volumes: the wait before a drain repeats a failed move */
+/** @limit Volumes: backoff before a drain retries a failed move */
 const retryMaxMs = 60 * 60_000;
 /** How long the next member of a service waits for the previous member to run again. */
 const startWaitMs = 2 * 60_000;
 /**
  * More copies would only share the same disk and link.
- * @limit Volumes: moves that a drain sends from one node at a time
+ * @limit Volumes: concurrent moves from a draining node
  */
 const movesPerNodeMax = 2;
 

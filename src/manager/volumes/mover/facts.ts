@@ -15,7 +15,7 @@ import {
 import { nodeNameById, type View } from "../../../store/index.js";
 import type { Group } from "./group.js";
 
-/** @limit Volumes: a node's time to say whether it can take part in a move */
+/** @limit Volumes: timeout for a node to report whether it can take part in a move */
 const answerMs = 5_000;
 /** A node measures for up to 10 s. */
 const measureMs = 12_000;

@@ -20,19 +20,19 @@ import { needingRoom, obstacleTo, pathObstacle } from "./target.js";
 
 /**
  * How long a node may be away before the move fails. It covers an election, and the restart of a daemon.
- * @limit Volumes: a node that does not answer during a move
+ * @limit Volumes: timeout for an unresponsive node during a move
  */
 const unavailableMaxMs = 10_000;
-/** @limit Volumes: a node that is down during a move, while the tasks still run */
+/** @limit Volumes: time that a node can be down during a move, while the tasks are still running */
 const downMaxMs = 2 * 60_000;
-/** @limit Volumes: a node that is down during the last pass of a move */
+/** @limit Volumes: time that a node can be down during the final pass of a move */
 const switchDownMaxMs = 15_000;
-/** @limit Volumes: times that the nodes of one move may be down */
+/** @limit Volumes: node outages that one move tolerates */
 const outagesMax = 20;
 const retryMs = 500;
 /** A pass that took longer is repeated before the tasks stop, because they wrote much meanwhile. */
 const shortPassMs = 5_000;
-/** @limit Volumes: passes of a move before its tasks stop */
+/** @limit Volumes: copy passes before a move stops the tasks */
 const passesMax = 4;
 
 export interface MoveModules extends Omit<LoopModules, "metrics"> {

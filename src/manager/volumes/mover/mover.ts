@@ -189,7 +189,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
       this.#noTargetAtMs.set(volume.id, clock.monotonic());
       if (volume.failure?.message === obstacle && !isBeforeUpdate(volume, service)) continue;
       failMove(tx, group.volumes, { move, message: obstacle, at: now });
-      // @log A drain or a constraint calls for a move, and no node can take the volume. `reason` says why.
+      // @log A drain or a constraint requires a move, but no node can take the volume. `reason` says why.
       log.warn("volume cannot move", { volume: volume.id, reason: obstacle });
     }
   }

@@ -27,7 +27,7 @@ import { VolumeLocks } from "./locks.js";
 import { Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
 import { requireHarmlessRestore, requireWholeBackup } from "./whole-volume.js";
 
-/** @limit Volumes: backups and restores of volumes at once */
+/** @limit Volumes: concurrent volume backups and restores */
 const archivesMax = 32;
 
 export interface ArchivesModules extends RestoreModules {

@@ -25,12 +25,12 @@ import type { Bytes, PipeEnd } from "./pipes.js";
 const resendMs = 1_000;
 /**
  * A node that answers no order for this long has failed the step.
- * @limit Volumes: a node that answers no order of a move, backup or restore
+ * @limit Volumes: timeout for a node to respond during a move, backup or restore
  */
 const responseTimeoutMs = 20_000;
 /**
  * The longest step without a pipe, such as the listing or the flush of a volume.
- * @limit Volumes: listing, verifying or flushing a volume
+ * @limit Volumes: timeout for listing, verifying or flushing a volume
  */
 const stepTimeoutMs = 60 * 60_000;
 

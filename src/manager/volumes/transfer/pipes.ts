@@ -9,7 +9,7 @@ export type Bytes = AsyncIterable<Uint8Array>;
 
 /**
  * Pipes that carry no byte for this long have stalled.
- * @limit Volumes: a transfer in which no byte moves
+ * @limit Volumes: timeout for a stalled transfer
  */
 const stallMs = 5 * 60_000;
 const stallCheckMs = 10_000;

@@ -57,7 +57,7 @@ export interface Wait {
 export const stableMs = 5000;
 /**
  * Overlapping services may need their database to become healthy. The migration waits only this long for them.
- * @limit Migration: the wait for overlapping services, before the exclusive services stop
+ * @limit Migration: time to wait for overlapping services before the exclusive services are stopped
  */
 export const headStartMs = 15_000;
 /** All nodes apply a change of ports within this time. Docker waits as long for its own load balancers. */

@@ -49,7 +49,7 @@ export function handledUntil(job: ScheduledJob, { settings, nowMs }: RunInputs, 
 
 /**
  * A due time that has had its run gets no second run, unless the clock was set back to more than this before it.
- * @limit Services: step back of the clock that repeats no scheduled run
+ * @limit Services: backward clock jump that does not repeat a scheduled run
  */
 const earlyMinMs = 3 * 3_600_000;
 

@@ -26,7 +26,7 @@ import { specsOf } from "./report.js";
 
 /**
  * The longest wait for an address, as in Docker.
- * @limit Networks: plain container waiting for its address
+ * @limit Networks: timeout for a standalone container to get its address
  */
 const addressMs = 20_000;
 /** The longest wait until the leader knows a new container. Its names then come later. */
@@ -100,8 +100,8 @@ export class Attachments implements NetworkAttacher {
       const id = attachmentId(this.#nodeId, key);
       const reason = refusals[id]?.message;
       if (!running || reason === undefined || reason === this.#refusals[id]?.message) continue;
-      // @log The network of a plain container is gone, or another container has its address. Disconnect it and connect
-      // it again.
+      // @log The network of a standalone container is gone, or another container has its address. Disconnect it and
+      // connect it again.
       this.#modules.log.warn("a container lost its overlay address", { container: names[0] ?? "", reason });
     }
     this.#refusals = refusals;

@@ -64,8 +64,8 @@ export class AttachedContainers {
     for (const container of ours) {
       await Promise.all([adapt(container), reconnect(container, signal)]).catch((error: unknown) => {
         const fields = { container: container.name, error: messageOf(error) };
-        // @log A plain container lacks its name server, its MAC address or a new bridge. Skep retries within 30 s. A
-        // missing search domain comes with the next start.
+        // @log A standalone container is missing its DNS server, its MAC address or a new bridge. Skep retries within
+        // 30 s. A missing search domain is added at the next start.
         this.#warnings.warn("a container cannot be set up for its overlay networks", fields);
       });
     }

@@ -21,7 +21,7 @@ const taskSeconds = 1;
 const steadySeconds = 600;
 /**
  * The maximum number of queries that wait for the host's servers: of one container, and of all containers.
- * @limit Networks: outside names that one container waits for
+ * @limit Networks: pending external DNS queries per container
  */
 const clientForwardsMax = 1_024;
 const forwardsMax = 4_096;

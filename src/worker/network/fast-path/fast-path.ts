@@ -42,13 +42,13 @@ export class FastPath {
   constructor(modules: FastPathModules) {
     this.#modules = modules;
     const texts = {
-      // @log The kernel or nft lacks `fwd`, the drop-in of `nftables.service` cannot be written, or a command failed. All
-      // traffic still flows, with more processor time. Skep retries within 20 s.
+      // @log The kernel or nft lacks `fwd`, the drop-in of `nftables.service` cannot be written, or a command failed.
+      // All traffic still flows, with more CPU time. Skep retries within 20 s.
       failureMessage: "the fast path of overlay networks is not available",
       recoveryMessage: "the fast path of overlay networks is available again",
     };
     this.#trouble = new ProblemLog(texts, modules.log);
-    // @metric Each network has two devices, and one for each container. With 0, all frames pass the bridges.
+    // @metric Each network has two devices, plus one per container. At 0, all frames go through the bridges.
     this.#ports = modules.metrics.gauge("skep_worker_fast_path_devices", "Network devices that use the fast path.");
   }
 

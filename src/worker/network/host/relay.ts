@@ -15,7 +15,7 @@ import { hasSctpServer } from "../sctp.js";
 const flowsMax = 4_096;
 /**
  * A UDP client without traffic is forgotten after this time, as in the kernel.
- * @limit Networks: idle UDP client over IPv6
+ * @limit Networks: idle timeout of a UDP client over IPv6
  */
 const udpIdleMs = 120_000;
 /** Finds clients that vanished, without ending idle connections. */

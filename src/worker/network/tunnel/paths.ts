@@ -14,7 +14,7 @@ import { candidatesOf, hostOfEndpoint, type Peer, peersOf } from "./peers.js";
 import type { TunnelPeer } from "./tables.js";
 import { type PathPlan, plainPaths } from "./wanted.js";
 
-/** @limit Networks: wait of two new nodes for the tunnel, before they send plain frames */
+/** @limit Networks: WireGuard handshake timeout before two new nodes fall back to unencrypted traffic */
 const handshakeMs = 15_000;
 /** WireGuard repeats a handshake after 5 s. So the first address gets one try, and each later address at least one. */
 const turnMs = { first: 4_000, later: 6_000 };
@@ -26,11 +26,11 @@ const sealMs = 60_000;
 const pollMs = { eager: 500, busy: 2_000, idle: 10_000 };
 /** A tunnel that cannot be set up, and that no frame needs yet, is tried again after this time. */
 const pauseMs = 300_000;
-/** @limit Networks: addresses of one peer that have worked, which a node remembers */
+/** @limit Networks: known-good addresses that a node remembers per peer */
 const workedMax = 4;
-/** @limit Networks: absent peers of which a node remembers that their path was encrypted */
+/** @limit Networks: absent peers that a node remembers as having had an encrypted path */
 const absentMax = 1_000;
-/** @limit Networks: readable paths that one node reports */
+/** @limit Networks: unencrypted paths that one node reports */
 const readableMax = 32;
 
 export interface SavedPair extends Pair {

@@ -21,7 +21,7 @@ export const setnsNumbers: Readonly<Record<string, number>> = {
 };
 /**
  * Only seconds in which the daemon runs are counted.
- * @limit Services: seconds of silence after which a node replaces the helper for its probes
+ * @limit Services: seconds before a node restarts an unresponsive probe helper
  */
 const patienceSeconds = 10;
 const restartMs = 1_000;

@@ -5,9 +5,9 @@
 // `ID WORD [DETAIL]`. An empty line is answered with an empty line. The argument is the number of the system call
 // setns.
 
-/** @limit Services: bytes of an answer in which a probe looks for the HTTP status */
+/** @limit Services: bytes of a response in which a probe looks for the HTTP status */
 const headBytesMax = 8_192;
-/** @limit Services: bytes of an answer that a probe reads before it closes the connection */
+/** @limit Services: bytes of a response that a probe reads before it closes the connection */
 const answerBytesMax = 65_536;
 /** The shortest ClientHello of TLS 1.2, in hex. A server that dislikes it answers with an alert, which is TLS too. */
 const tlsGreeting = `160301002f0100002b0303${"00".repeat(32)}000004c02bc02f0100`;

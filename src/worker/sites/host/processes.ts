@@ -219,7 +219,8 @@ export class Processes {
     for (const [at, old] of this.#old.toReversed().entries()) {
       bytes += await memoryOf(old.pid);
       if (at === 0 || (at < oldProcessesMax && bytes <= totalmem() * oldMemoryShare)) continue;
-      // @log Each change of the sites leaves a process until its websockets end. Too many were left, so the oldest ended.
+      // @log After each site change, the old proxy process runs until its WebSockets close. Too many had accumulated,
+      // so the oldest was stopped.
       this.#log.warn("closed the connections of an earlier proxy configuration", { pid: old.pid });
       await this.#kill(old);
     }

@@ -3,7 +3,7 @@
 import { rangeLines, refuse } from "../syntax.js";
 import { isService, type RuledSites, type RulePart } from "./part.js";
 
-/** @limit Sites: trusted proxies in a row behind which the client is found */
+/** @limit Sites: length of a chain of trusted proxies in front of a client */
 const chainMax = 4;
 
 /** Sets `txn.client` to the last address that is no trusted proxy. A text that is no address gives `-`, which no list has. */

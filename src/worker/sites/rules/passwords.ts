@@ -10,7 +10,7 @@ import { isServiceIn, type RuledSites, type RulePart } from "./part.js";
 
 /** @limit Sites: different wrong passwords that one address may try in a minute, for one service on one node */
 const guessesMax = 10;
-/** @limit Sites: the same for all addresses together, at the bcrypt cost 10; each step of the cost halves it */
+/** @limit Sites: the same for all addresses together, at bcrypt cost 10; each increment of the cost halves it */
 const allGuessesMax = 200;
 
 export const checker = "checker";

@@ -33,7 +33,7 @@ import { type AnonymousCopy, surplusCopies } from "./surplus.js";
 const keptMs = anonymousKeptDays * 24 * 3_600_000;
 /** The first sweep also waits this long, so that a host that has just started can set its clock. */
 const sweepMs = 10 * 60_000;
-/** @limit Volumes: measuring an anonymous volume before its removal; a larger volume counts as written */
+/** @limit Volumes: timeout for measuring an anonymous volume before removal; a larger one is assumed to be modified */
 const measureMs = 20_000;
 /** Enough to find a first file. */
 const glanceMs = 500;
@@ -191,7 +191,7 @@ export class AnonymousKeeper {
         }
       }
     } catch (error) {
-      // @log The engine did not answer, or refused. Skep retries in 10 minutes.
+      // @log The engine did not respond, or returned an error. Skep retries in 10 minutes.
       if (!signal.aborted) log.warn("removing old copies of anonymous volumes failed", { error: messageOf(error) });
     }
   }

@@ -77,7 +77,7 @@ export class TransferJobs {
         await sleep(clock, sweepMs, signal);
         await this.#steps
           ?.sweep((moveId) => this.#recent.has(moveId) || this.#isBusy(moveId), signal)
-          // @log The engine did not answer, or refused. Skep retries in an hour.
+          // @log The engine did not respond, or returned an error. Skep retries in an hour.
           .catch((error: unknown) => log.warn("removing old staging copies failed", { error: messageOf(error) }));
         this.#recent.clear();
       }

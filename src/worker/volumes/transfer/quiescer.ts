@@ -29,16 +29,16 @@ const freezeTriesMax = 5;
 const guardMarginMs = 500;
 /**
  * The engine ends the start period of a container that it pauses, so a backup waits for the first healthy check.
- * @limit Volumes: a backup's wait for a starting container, or for the end of a healthcheck, before the pause
+ * @limit Volumes: time that a backup waits for a starting container or a running health check before pausing it
  */
 const startingMsMax = 60_000;
 /** The time that a pause may need to begin. */
 const checkMarginMs = 2_000;
-/** @limit Volumes: a backup's wait for a stopped task to be running and healthy again */
+/** @limit Volumes: timeout for a task that a backup stopped to be running and healthy again */
 const comebackMsMax = 4 * 60_000;
 /** With less free space, the engine may be unable to start a container again. So a backup pauses it instead. */
 const startBytesMin = 4 * 1024 * 1024;
-/** @limit Volumes: the pause that takes the place of a backup's stop on a full disk */
+/** @limit Volumes: time that a backup pauses a task instead of stopping it when the disk is full */
 const fullDiskPauseMsMax = 60 * 60_000;
 
 export interface QuiescerModules extends EngineModules {

@@ -343,7 +343,7 @@ export class TransferSteps {
         if (aside) await files.setAside(old, aside);
         isAside = true;
         await engine.removeVolume(name, signal);
-        // @log The data arrived. The engine cannot change the labels of the target's volume.
+        // @log The data was transferred, but the engine cannot change the labels of the target volume.
       } else log.warn("volume keeps its old labels: a stopped container still uses it", { name });
     }
     const target = await this.#create(name, labels, signal);

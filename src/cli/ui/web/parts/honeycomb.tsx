@@ -18,7 +18,7 @@ const healthLabels: Readonly<Record<Health, string>> = {
 
 /**
  * The most cells shown. Above this number, running tasks are left out first.
- * @limit Logs and boards: tasks that `skep ui` draws for a node
+ * @limit Logs and dashboards: tasks that `skep ui` draws for a node
  */
 const cellsMax = 600;
 const [cellWidth, rowHeight] = [24, 21];

@@ -6,7 +6,7 @@ import { previewsIn } from "../../../../store/index.js";
 import { objectOfStack } from "../../previews/open.js";
 import type { Reach } from "./reach.js";
 
-/** @limit Access: previews of one pattern, without the grant `previews` */
+/** @limit Access: previews per stack pattern, without the `previews` grant */
 const previewsDefault = 10;
 
 /** For the request that makes a preview, and for the removal of a preview that does not exist. */

@@ -13,7 +13,7 @@ export function exposeSchedules({ store, metrics }: LoopModules, signal: AbortSi
         const time = schedule && timeOf(schedule);
         return time === undefined ? [] : { labels: { service: name }, value: millis(time) / 1000 };
       });
-  // @metric {service} It is absent during a pause.
+  // @metric {service} Absent while the schedule is paused.
   metrics.collected(
     "skep_job_next_run_timestamp_seconds",
     "When the next run of a scheduled job is due.",
