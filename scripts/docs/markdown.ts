@@ -15,7 +15,7 @@ export function code(text: string): string {
   return text === "" ? "" : `\`${text}\``;
 }
 
-/** Turns `docs/guides/data.md` in a comment into a link from a page of the reference. */
+/** Turns `docs/guides/storage.md` in a comment into a link from a page of the reference. */
 export function withLinks(text: string): string {
   return text.replace(/\bdocs\/((?:\w+\/)?([\w-]+)\.md(?:#[\w-]+)?)/g, "[$2](../$1)");
 }

@@ -4,11 +4,12 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
+import { anchorOf } from "../support/manual.js";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const besideTests = ["test/api/garbage/garbage.md", "test/raft/raft-bugs.md", "test/scenarios/service-create.md"];
 const manual = ["docs", "examples"].flatMap(below).filter((path) => path.endsWith(".md"));
-const pages = ["README.md", "CONTRIBUTING.md", ...besideTests, ...manual];
+const pages = ["README.md", "CONTRIBUTING.md", "SECURITY.md", ...besideTests, ...manual];
 
 test("each rule that code or docs cite is stated once, in a comment beside a test", () => {
   const code = [...below("src"), ...below("test")].filter((path) => path.endsWith(".ts")).map(read);
@@ -78,13 +79,6 @@ function mentionsIn(text: string): readonly Mention[] {
 
 function isFound({ page, heading }: Mention): boolean {
   return existsSync(join(root, page)) && (heading === undefined || anchorsOf(page).includes(anchorOf(heading)));
-}
-
-function anchorOf(heading: string): string {
-  return heading
-    .toLowerCase()
-    .replace(/[^\w -]/g, "")
-    .replaceAll(" ", "-");
 }
 
 function isFile(path: string): boolean {

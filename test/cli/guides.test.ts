@@ -1,4 +1,4 @@
-// Types the first example of each guide into a cluster in memory, and finds the output that the guide shows.
+// Types the numbered examples of the guides into a cluster in memory, and finds the output that they show.
 
 import { expect, test } from "vitest";
 import { SimCluster } from "../../src/sim/cluster/index.js";
@@ -11,8 +11,6 @@ const guides = [
   "alerts",
   "autoscaling",
   "canaries",
-  "data",
-  "folders",
   "from-compose",
   "git",
   "jobs",
@@ -26,10 +24,12 @@ const guides = [
   "services",
   "stacks",
   "staging",
+  "storage",
+  "storage#bind-mounts",
+  "storage#move-a-volume",
   "swarm-keys",
   "troubleshooting",
   "updates",
-  "volumes",
 ];
 
 /** The time that a reader takes to type the next command. */

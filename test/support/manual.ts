@@ -11,9 +11,24 @@ export interface Step {
   readonly shown: readonly string[];
 }
 
-/** Returns the example that stands before the first section of a guide. */
-export function exampleOf(guide: string): { readonly text: string; readonly steps: readonly Step[] } {
-  const [text = ""] = readFileSync(`docs/guides/${guide}.md`, "utf8").split("\n## ");
+/** Splits a guide at every heading. The introduction is named `storage`, and a section `storage#bind-mounts`. */
+export function sectionsOf(guide: string): ReadonlyMap<string, string> {
+  const [introduction = "", ...sections] = readFileSync(`docs/guides/${guide}.md`, "utf8").split(/^##+ /m);
+  const nameOf = (section: string) => `${guide}#${anchorOf(section.slice(0, section.indexOf("\n")))}`;
+  return new Map([[guide, introduction], ...sections.map((section) => [nameOf(section), section] as const)]);
+}
+
+export function anchorOf(heading: string): string {
+  return heading
+    .toLowerCase()
+    .replace(/[^\w -]/g, "")
+    .replaceAll(" ", "-");
+}
+
+/** Returns the example in the introduction or a section of a guide, which is named as in `sectionsOf`. */
+export function exampleOf(name: string): { readonly text: string; readonly steps: readonly Step[] } {
+  const text = sectionsOf(name.replace(/#.*/, "")).get(name);
+  if (text === undefined) throw new Error(`the guides have no section ${name}`);
   return { text, steps: stepsOf(text) };
 }
 
