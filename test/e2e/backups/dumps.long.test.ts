@@ -4,13 +4,15 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parse } from "yaml";
+import { blocksOf, exampleOf } from "../../support/manual.js";
 import { needs } from "../../support/programs.js";
 import { BackupSwarm } from "../support/backup-swarm.js";
 import { mariadb, postgresWithClients } from "../support/dump-images.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
-const guide = readFileSync("docs/guides/database-dumps.md", "utf8");
-const [postgresStack, mariadbStack] = [...guide.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = ""]) => parse(text));
+const stackOf = (section: string) => parse(blocksOf(exampleOf(section).text, "yaml")[0] ?? "");
+const postgresStack = stackOf("backups#postgresql");
+const mariadbStack = stackOf("backups#mariadb");
 const timeout = 900_000;
 let swarm: BackupSwarm;
 

@@ -1,8 +1,9 @@
-// Types the first example of each guide to backups, and finds its output.
+// Types the numbered examples of the backup and recovery guides, and finds their output.
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { blocksOf, exampleOf } from "../../support/manual.js";
 import { needs } from "../../support/programs.js";
 import { BackupSwarm } from "../support/backup-swarm.js";
 import type { Target } from "../support/bucket.js";
@@ -11,10 +12,9 @@ import { postgresWithClients } from "../support/dump-images.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
 const timeout = 600_000;
-const dumps = "docs/guides/database-dumps.md";
-const pages = ["docs/guides/backups.md", "docs/guides/recovery.md", dumps, "docs/guides/backup-targets.md"];
-const read = (page: string): string => readFileSync(page, "utf8");
-const stack = /```yaml\n(.*?)```/s.exec(read(dumps))?.[1] ?? "";
+const dumps = "backups#database-dumps";
+const pages = ["backups", "recovery", dumps, "backups#backup-targets"];
+const [stack = ""] = blocksOf(exampleOf("backups#postgresql").text, "yaml");
 
 /** Returns the lines without their ids, sizes and times. */
 function shapesOf(text: string): string[] {
@@ -25,7 +25,7 @@ function shapesOf(text: string): string[] {
     .map((line) => line.trim().replace(/ +/g, " "));
 }
 
-onRealHosts(...needs(["restic", "weed", "postgres", "rsync"], "the first example", { timeout }), () => {
+onRealHosts(...needs(["restic", "weed", "postgres", "rsync"], "the example", { timeout }), () => {
   let swarm: BackupSwarm;
   let s3: Target;
   let project: Checkout;
@@ -53,7 +53,7 @@ onRealHosts(...needs(["restic", "weed", "postgres", "rsync"], "the first example
 
   test.each(pages)("of %s prints what it shows", async (page) => {
     if (page === dumps) await deploy(stack);
-    const [example = ""] = read(page).replaceAll("s3:https://s3.example.com/acme", s3.url).split("\n## ");
+    const example = exampleOf(page).text.replaceAll("s3:https://s3.example.com/acme", s3.url);
     const steps = [...example.matchAll(/\$ (.*)\n([^`]+)```/g)];
     expect(steps).toHaveLength(2);
     for (const [, command = "", shown = ""] of steps) {

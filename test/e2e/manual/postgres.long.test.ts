@@ -207,7 +207,7 @@ onRealHosts(
     test("the guide's steps move a database in", async () => {
       await database.type(`skep service exec postgres_pg cluster admin -c 'create role clerk' -c 'create database shop' \\
       -c '\\c shop' -c 'create table moved as select 7' -c 'alter table moved owner to clerk'`);
-      await database.type(blockOf("Move").replace("shop_db", "postgres_pg"));
+      await database.type(blockOf("Import").replace("shop_db", "postgres_pg"));
       expect(await database.sql("table moved")).toBe("7");
     });
 
