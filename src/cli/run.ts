@@ -20,7 +20,7 @@ import { cliVersion } from "./version.js";
 import type { World } from "./world.js";
 
 const program = "skep";
-const about = "A swarm-mode cluster orchestrator for plain Docker Engines";
+const about = "A Docker Swarm-compatible orchestrator that runs Compose files on one host or many";
 
 export const globalFlags = {
   context: text("Name of the Docker context to use (overrides SKEP_HOST, DOCKER_HOST and DOCKER_CONTEXT)", {

@@ -113,30 +113,30 @@ const linesOf = (flags: FlagTable): string[] =>
 
 /** Lines of the help for features that `skep` has and docker lacks. */
 const ours: Readonly<Record<string, readonly string[]>> = {
-  swarm: ["upgrade Install a release of Skep on all nodes, one at a time"],
+  swarm: ["upgrade Upgrade Skep on all nodes, one at a time"],
   node: [
     "add Check hosts, install Skep on them and join them to the swarm",
-    "stats Show the resource usage of all nodes, or of the named nodes' tasks",
+    "stats Show resource usage per node, or per task on the given nodes",
   ],
   "node update": [
-    "--allow list Allow tasks these kinds of host access (privileged, devices, gpus, security-opt, pid, ipc, all)",
-    "--disallow list Withdraw kinds of host access, and stop the tasks that use them",
+    "--allow list Allow tasks on the node to use these kinds of host access (privileged, devices, gpus, security-opt, pid, ipc, all)",
+    "--disallow list Revoke these kinds of host access, and stop the tasks that use them",
     "--plan Show what would happen to tasks and data, without doing it",
-    "--drain-timeout duration Time a drain waits for replacements of start-first tasks to run (ns|us|ms|s|m|h) (default 10m)",
+    "--drain-timeout duration Maximum time that a drain keeps start-first tasks running while their replacements start (ns|us|ms|s|m|h) (default 10m)",
   ],
   service: [
     "exec Execute a command in a running task of a service",
-    "explain Explain why a service has not converged, and suggest fixes",
+    "explain Explain why a service's tasks are pending or failing, and suggest fixes",
     "history Show the stored revisions of a service's configuration",
     "pause Pause the update or rollback of a service",
-    "promote Accept the canaries of a service, and continue its update",
-    "restart Replace the tasks of a service, at the pace of its updates",
-    "run Run a command in a new task of a service, and remove the task",
-    "port-forward Forward TCP ports of this machine's loopback to a task",
+    "promote Approve the canary tasks of a service and roll out the update to the rest",
+    "restart Perform a rolling restart of a service, using its update settings",
+    "run Run a one-off command in a temporary task of a service",
+    "port-forward Forward local TCP ports to a task of a service",
     "resume Continue a paused update or rollback",
     "plan Show what 'service update' with the same flags would do, without doing it",
-    "rebalance Move the fewest tasks that spread services evenly again",
-    "stats Show the resource usage of all services, or of the named services' tasks",
+    "rebalance Spread tasks evenly across nodes, moving as few as possible",
+    "stats Show resource usage per service, or per task of the given services",
   ],
   "service create": [
     "--plan Show what would happen, without doing it",
@@ -159,11 +159,11 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   }),
   "service update": linesOf({ ...skepFlags, ...swapFlags, ...labelFlags, ...accessUpdateFlags, ...rollbackFlags }),
   "service logs": [
-    "-i, --ignore-case Ignore the case of letters in --grep",
+    "-i, --ignore-case Make --grep case-insensitive",
     ...linesOf({ failed: logFlags.failed, grep: logFlags.grep, until: logFlags.until }),
   ],
   "service rollback": [
-    "--to uint Revision to roll back to, see 'skep service history' (default the last earlier revision that worked)",
+    "--to uint Revision to roll back to, see 'skep service history' (default the previous successful revision)",
   ],
 };
 

@@ -22,14 +22,14 @@ const alignedRowsMax = 100;
 export const audit = verb({
   name: "audit",
   use: "[OPTIONS]",
-  about: "Show who changed the swarm, and who was refused",
+  about: "Show the audit log of changes to the swarm and denied requests",
   args: noArguments,
   flags: {
     filter: filter("Filter records by user, object, action, result, name or node", {}),
     follow: toggle("Follow new records", { short: "f" }),
     format: listFormat,
     since: text('Show records since a timestamp (e.g. "2026-01-02T13:23:37Z") or relative (e.g. "42m")'),
-    tail: text("Number of records to show from the end of the trail", { short: "n", shown: '"all"' }),
+    tail: text("Number of records to show from the end of the audit log", { short: "n", shown: '"all"' }),
     until: text('Show records until a timestamp (e.g. "2026-01-02T13:23:37Z") or relative (e.g. "42m")'),
   },
   async run({ flags, client, world }) {

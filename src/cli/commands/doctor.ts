@@ -15,8 +15,8 @@ import { requireSkep } from "../skep-only.js";
 import { compareNatural } from "../words.js";
 
 const flags = {
-  all: toggle("Also log in to all other nodes of the swarm with ssh, and check them", { short: "a" }),
-  "data-dir": text('Data folder of the daemons (default "/var/lib/skep")'),
+  all: toggle("Also check all other nodes of the swarm over SSH", { short: "a" }),
+  "data-dir": text('Data directory of the Skep daemon (default "/var/lib/skep")'),
   "udp-port": uint("UDP port to check (default the swarm's, or 4789)"),
   "addr-pool": flag(listOf("list", subnet), "Address pool to check (default the swarm's, or 10.0.0.0/8)"),
   format: listFormat,
@@ -28,7 +28,7 @@ const flags = {
 export const doctor = verb({
   name: "doctor",
   use: "[OPTIONS] [ssh://[USER@]HOST...]",
-  about: "Check hosts and their swarm, and name a remedy for each fault",
+  about: "Check hosts and the swarm for problems, and suggest fixes",
   args: anyArguments,
   anyEngine: true,
   flags,

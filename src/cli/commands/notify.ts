@@ -9,7 +9,7 @@ const results = { notify: "The webhook took a sample message.", monitor: "The mo
 const test = verb({
   name: "test",
   use: "",
-  about: "Send a sample message to the swarm's webhook",
+  about: "Send a test notification to the configured webhook",
   args: noArguments,
   flags: {},
   async run({ client, world }) {
@@ -19,4 +19,4 @@ const test = verb({
   },
 });
 
-export const notify: Noun = { name: "notify", about: "Manage notifications about problems", verbs: [test] };
+export const notify: Noun = { name: "notify", about: "Manage alert notifications", verbs: [test] };

@@ -12,7 +12,8 @@ import { readStackHistory, stackPath } from "./releases/path.js";
 import { withContainer, withTemplate } from "./stack/specs.js";
 
 export const expiresFlag = validity(
-  "Make a preview, which goes with its volumes this long after its last deploy, such as 7d",
+  "Deploy as a preview: a temporary stack that is deleted, with its volumes, " +
+    "this long after its last deploy (e.g. 7d)",
 );
 
 /** @limit Stacks: default memory limit of a preview's task */

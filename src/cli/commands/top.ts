@@ -4,7 +4,7 @@ import { noArguments, verb } from "../command.js";
 export const top = verb({
   name: "top",
   use: "",
-  about: "Show a live board of the swarm in the terminal",
+  about: "Show a live dashboard of the swarm in the terminal",
   args: noArguments,
   flags: {},
   async run({ client, world }) {

@@ -6,11 +6,15 @@ import { flag } from "../flags/flag.js";
 export const ui = verb({
   name: "ui",
   use: "[OPTIONS]",
-  about: "Show the live board of the swarm in a browser",
+  about: "Open a live dashboard of the swarm in a browser",
   args: noArguments,
   flags: {
-    "allow-changes": toggle("Offer to scale, update, roll back and drain, each after its plan"),
-    port: flag({ label: "port", parse: parsePort }, "Port on 127.0.0.1 (default a free port)", { short: "p" }),
+    "allow-changes": toggle(
+      "Allow scaling, updates, rollbacks and drains from the dashboard (each shows a plan first)",
+    ),
+    port: flag({ label: "port", parse: parsePort }, "Port to listen on at 127.0.0.1 (default a free port)", {
+      short: "p",
+    }),
   },
   async run({ flags, client, world }) {
     const { runUi } = await import("../ui/run.js");

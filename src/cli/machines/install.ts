@@ -10,8 +10,10 @@ import { installPackage } from "./send-package.js";
 import { waitUntilClear } from "./wait.js";
 
 export const installFlags = {
-  "no-install": toggle("Do not install Skep on hosts that lack it"),
-  release: text("File or folder of the release to install, with its SHA256SUMS", { offers: "files" }),
+  "no-install": toggle("Do not install Skep on hosts where it is missing"),
+  release: text("Skep package to install, or a directory of packages (SHA256SUMS must be in the same directory)", {
+    offers: "files",
+  }),
 };
 
 export type InstallFlags = FlagValues<typeof installFlags>;

@@ -8,7 +8,7 @@ import type { World } from "../world.js";
 import { type Machine, machineAt, machineBeside } from "./machine.js";
 
 export const sshFlags = {
-  ssh: flag(listOf("list", parseLogin), 'How to log in to a node (format: "NODE=ssh://[USER@]HOST[:PORT]")'),
+  ssh: flag(listOf("list", parseLogin), 'SSH address of a node (format: "NODE=ssh://[USER@]HOST[:PORT]")'),
 };
 
 export type SshFlags = FlagValues<typeof sshFlags>;

@@ -6,7 +6,7 @@ import { checkRunFlags, runFlags } from "./run-flags.js";
 export const back = verb({
   name: "back",
   use: "[OPTIONS] [ssh://MANAGER] [GROUP...]",
-  about: "Return moved services to Docker's swarm",
+  about: "Roll migrated services back to Docker Swarm",
   args: anyArguments,
   anyEngine: true,
   flags: runFlags,

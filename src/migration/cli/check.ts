@@ -7,7 +7,7 @@ import { choiceFlags } from "./survey/choices.js";
 export const check = verb({
   name: "check",
   use: "[OPTIONS] [ssh://MANAGER]",
-  about: "List what blocks a move, what will differ and what will restart",
+  about: "Check a Docker swarm before migrating: list blockers, differences and expected restarts",
   args: { min: 0, max: 1 },
   anyEngine: true,
   flags: { ...hostFlags, ...choiceFlags, ...installFlags },

@@ -10,13 +10,13 @@ import { choiceFlags } from "./survey/choices.js";
 export const copy = verb({
   name: "copy",
   use: "[OPTIONS] ssh://OLD [ssh://NEW]",
-  about: "Copy a Docker swarm to a Skep swarm on other hosts, with its services held",
+  about: "Copy a Docker swarm to a Skep swarm on other hosts, without starting its services",
   args: { min: 1, max: 2 },
   anyEngine: true,
   flags: {
     ...hostFlags,
     "no-login": choiceFlags["no-login"],
-    node: flag(listOf("list", parsePair), 'The new node that replaces an old node (format: "OLD=NEW")'),
+    node: flag(listOf("list", parsePair), 'Map an old node to the new node that replaces it (format: "OLD=NEW")'),
   },
   async run({ flags, args: [from, to], ...context }) {
     const skep = to === undefined ? context.client : machineAt(to, context.world).skep();

@@ -10,6 +10,6 @@ import { status } from "./status.js";
 
 export const migration: Noun = {
   name: "move",
-  about: "Move in from a Docker swarm",
+  about: "Migrate from Docker Swarm to Skep",
   verbs: [back, check, copy, finish, reopen, start, status],
 };

@@ -13,11 +13,14 @@ export const stepTimeoutMs = 120_000;
 export const runFlags = {
   ...hostFlags,
   "keep-active": toggle(
-    "Let Docker start tasks for the groups that stay, at the risk of a second writer on moved data",
+    "Do not pause the Docker Swarm nodes: unmigrated services can still start tasks, " +
+      "but both swarms could write to a migrated volume",
   ),
-  parallelism: uint("Maximum number of groups that move at the same time", { shown: `${groupsAtOnce}` }),
-  timeout: positiveDuration("Time that a group gets for each step, such as becoming healthy", { shown: "2m0s" }),
-  yes: toggle("Do not ask for confirmation", { short: "y" }),
+  parallelism: uint("Maximum number of service groups to migrate at the same time", { shown: `${groupsAtOnce}` }),
+  timeout: positiveDuration("Timeout for each step of a service group's migration, such as becoming healthy", {
+    shown: "2m0s",
+  }),
+  yes: toggle("Do not prompt for confirmation", { short: "y" }),
 };
 
 export type RunFlags = FlagValues<typeof runFlags>;

@@ -10,7 +10,7 @@ const flags = { ...runFlags, ...choiceFlags, ...installFlags };
 export const start = verb({
   name: "start",
   use: "[OPTIONS] [ssh://MANAGER] [GROUP...]",
-  about: "Move the services of a Docker swarm into Skep",
+  about: "Migrate the services of a Docker swarm to Skep on the same hosts",
   args: anyArguments,
   anyEngine: true,
   flags,

@@ -12,16 +12,20 @@ import { fileErrorText } from "../../text-file.js";
 export const create = verb({
   name: "create",
   use: "[OPTIONS] NAME",
-  about: "Create a credential for a person or a program",
+  about: "Create a credential that gives a user or CI job role-based access to the swarm",
   args: oneArgument,
   flags: {
-    address: list("Address at which the client reaches a manager, as HOST[:PORT] (default: the managers' own)"),
-    env: toggle("Print the value for SKEP_ACCESS instead of writing a file"),
-    expires: validity("Time until it expires, such as 12h or 30d (default 90d)"),
-    grant: list(`Give a deployer a further right: ${[...grantKinds.values()].map(({ usage }) => usage).join(", ")}`),
+    address: list("Manager address that the client connects to, as HOST[:PORT] (default: the managers' own addresses)"),
+    env: toggle("Print the credential as a value for the SKEP_ACCESS environment variable instead of writing a file"),
+    expires: validity("Lifetime of the credential, such as 12h or 30d (default 90d)"),
+    grant: list(
+      `Grant a deployer an additional permission: ${[...grantKinds.values()].map(({ usage }) => usage).join(", ")}`,
+    ),
     output: text("File to write (default NAME.dockercontext)", { short: "o", offers: "files" }),
     role: oneOf(["viewer", "deployer", "admin"], 'Role of the credential ("viewer", "deployer", "admin")'),
-    stack: list('Limit a deployer to this stack, or to previews such as "shop-pr-*"', { offers: { names: ["stack"] } }),
+    stack: list('Restrict a deployer to this stack, or to preview stacks that match a pattern such as "shop-pr-*"', {
+      offers: { names: ["stack"] },
+    }),
   },
   async run({ flags, args: [name = ""], client, world }) {
     if (flags.role === undefined) throw new CliError("--role is required: viewer, deployer or admin");

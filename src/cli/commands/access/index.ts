@@ -8,6 +8,6 @@ import { whoami } from "./whoami.js";
 
 export const access: Noun = {
   name: "access",
-  about: "Manage credentials and their roles",
+  about: "Manage credentials and role-based access control (RBAC)",
   verbs: [create, ls, revoke, update, whoami],
 };

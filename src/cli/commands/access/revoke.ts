@@ -7,7 +7,7 @@ export const revoke = verb({
   name: "revoke",
   aliases: ["rm"],
   use: "NAME [NAME...]",
-  about: "Revoke one or more credentials, and end their connections",
+  about: "Revoke one or more credentials, and close their connections",
   args: someArguments,
   offers: { names: ["credential"] },
   flags: {},

@@ -9,14 +9,16 @@ import { list } from "../../flags/basic.js";
 export const update = verb({
   name: "update",
   use: "[OPTIONS] NAME",
-  about: "Change the grants and stacks of a deployer",
+  about: "Change the permissions and allowed stacks of a deployer credential",
   args: oneArgument,
   offers: { names: ["credential"] },
   flags: {
-    "grant-add": list("Add a grant; 'skep access create --help' lists them"),
-    "grant-rm": list("Remove a grant"),
-    "stack-add": list("Add a stack, or limit a deployer of all stacks to it", { offers: { names: ["stack"] } }),
-    "stack-rm": list("Remove a stack", { offers: { names: ["stack"] } }),
+    "grant-add": list("Grant a permission (see 'skep access create --help' for the list)"),
+    "grant-rm": list("Revoke a permission"),
+    "stack-add": list("Allow access to a stack (a deployer with access to all stacks becomes restricted to it)", {
+      offers: { names: ["stack"] },
+    }),
+    "stack-rm": list("Revoke access to a stack", { offers: { names: ["stack"] } }),
   },
   async run({ flags, args: [name = ""], client, world }) {
     const body: CredentialUpdate = {

@@ -9,7 +9,7 @@ import { stacksText } from "./ls.js";
 export const whoami = verb({
   name: "whoami",
   use: "[OPTIONS]",
-  about: "Show your name and rights in the swarm",
+  about: "Show your identity, role and permissions in the swarm",
   args: noArguments,
   flags: { format: listFormat },
   async run({ flags: { format }, client, world }) {

@@ -10,6 +10,6 @@ import { update } from "./update.js";
 
 export const backup: Noun = {
   name: "backup",
-  about: "Manage the scheduled backups of volumes and of the swarm's state",
+  about: "Manage scheduled backups of volumes and the swarm state",
   verbs: [forget, init, kept, ls, off, restore, run, snapshots, update],
 };

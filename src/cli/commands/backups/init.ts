@@ -32,11 +32,14 @@ const stepTexts: Readonly<Record<SetupStep, string>> = {
 export const init = verb({
   name: "init",
   use: "[OPTIONS] TARGET",
-  about: "Back up the swarm's state and its volumes to a target, every night",
+  about: "Set up nightly backups of volumes and the swarm state to a target, such as an S3 bucket",
   args: oneArgument,
   flags: {
-    "env-file": text("File with the keys of the target", { offers: "files" }),
-    "recovery-key-file": text("File with the recovery key; a missing file gets a new key", { offers: "files" }),
+    "env-file": text("File of environment variables with the credentials for the target", { offers: "files" }),
+    "recovery-key-file": text(
+      "File with the recovery key that decrypts the backups (generated if the file does not exist)",
+      { offers: "files" },
+    ),
     yes,
   },
   async run({ flags, args: [address = ""], client, world }) {
@@ -77,7 +80,7 @@ export const init = verb({
 export const off = verb({
   name: "off",
   use: "[OPTIONS]",
-  about: "Make no more backups, and forget the target and its keys",
+  about: "Disable backups and remove the target's credentials and the recovery key from the swarm",
   args: noArguments,
   flags: { yes },
   async run({ flags, client, world }) {

@@ -14,7 +14,7 @@ import { askTarget, backupPath } from "./target-request.js";
 export const kept = verb({
   name: "kept",
   use: "[OPTIONS] [VOLUME]",
-  about: "List the backups that never expire: those of removed, replaced and restored volumes",
+  about: "List backups that never expire because their volume was removed, replaced or restored",
   args: { min: 0, max: 1 },
   offers: { names: ["volume"] },
   flags: { format: listFormat },
@@ -27,10 +27,13 @@ export const kept = verb({
 export const forget = verb({
   name: "forget",
   use: "[OPTIONS] VOLUME",
-  about: "Delete the backups of a volume that 'backup kept' lists",
+  about: "Permanently delete a volume's non-expiring backups (see 'skep backup kept')",
   args: { min: 1, max: 1 },
   offers: { names: ["volume"] },
-  flags: { generation: text("Delete only this generation"), yes: toggle("Delete without asking", { short: "y" }) },
+  flags: {
+    generation: text("Delete only this generation of backups, as listed by 'skep backup kept'"),
+    yes: toggle("Do not prompt for confirmation", { short: "y" }),
+  },
   async run({ flags: { generation, yes = false }, args: [volume = ""], client, world }) {
     const [command, context] = ["backup forget", { client, world }];
     if (volume === "") throw new CliError("the name of a volume must not be empty");

@@ -14,7 +14,7 @@ export const ls = verb({
   name: "ls",
   aliases: ["list"],
   use: "[OPTIONS]",
-  about: "List the last backups, and the data that no backup holds",
+  about: "List the latest backup of each volume, and any data that is not backed up",
   args: noArguments,
   flags: { format: listFormat, quiet: toggle("Only display names", { short: "q" }) },
   async run({ flags: { format, quiet = false }, client, world }) {

@@ -20,23 +20,26 @@ const command = "backup restore";
 export const restore = verb({
   name: "restore",
   use: "[OPTIONS] VOLUME | --all",
-  about: "Restore a volume from the backup target, or write its dump to STDOUT",
+  about: "Restore a volume from the backup target, or write its database dump to STDOUT",
   args: { min: 0, max: 1 },
   offers: { names: ["volume"] },
   flags: {
     ...snapshotFlags,
-    all: toggle("Restore each volume whose data is lost"),
-    as: text("Restore into a new volume of this name, beside the original"),
-    into: text("Replace the data of this other volume or folder, such as a staging copy", {
+    all: toggle("Restore all volumes whose data is lost"),
+    as: text("Restore into a new volume with this name, leaving the original unchanged"),
+    into: text("Restore into another existing volume or bind mount, such as a staging copy, replacing its data", {
       offers: { names: ["volume"] },
     }),
-    node: nodeFlag("Restore on this node, if the volume has no home or its home has lost it"),
-    overwrite: toggle("Delete the present data before the download, for a disk that cannot hold both"),
+    node: nodeFlag("Node to restore on, if the volume has no home node or that node has lost the data"),
+    overwrite: toggle("Delete the current data before downloading, if the disk has no space for both copies"),
     quiet: quietProgress,
-    stdout: toggle("Write the dump to STDOUT, even if the label skep.backup.load could load it"),
-    yes: toggle("Replace the data without asking, and confirm that a home that is down is switched off", {
-      short: "y",
-    }),
+    stdout: toggle("Write the database dump to STDOUT instead of loading it with the skep.backup.load command"),
+    yes: toggle(
+      "Do not prompt for confirmation; if the volume's node is down, this also confirms that it is powered off",
+      {
+        short: "y",
+      },
+    ),
   },
   async run({ flags, args, client, world }) {
     const { all = false, node, overwrite, quiet = false, yes = false } = flags;

@@ -28,15 +28,17 @@ const stepTexts: Readonly<Record<NonNullable<BackupStatus["Progress"]>["Step"], 
 export const run = verb({
   name: "run",
   use: "[OPTIONS] [VOLUME...]",
-  about: "Back up volumes now, or the state and all volumes",
+  about: "Back up the given volumes now (default: all volumes and the swarm state)",
   args: anyArguments,
   offers: { names: ["volume"] },
   flags: {
-    accept: toggle("Make the data of a replaced, emptied or shrunken volume its latest backup"),
-    check: toggle("Read all data of the backups afterwards"),
+    accept: toggle(
+      "Confirm that a volume was replaced, emptied or shrunk on purpose, so that restores use its new backups",
+    ),
+    check: toggle("Verify the backups afterwards by reading all of their data"),
     detach: toggle("Exit immediately instead of waiting for the backups", { short: "d" }),
     quiet: quietProgress,
-    "test-restore": toggle("Restore the backups to a scratch place afterwards, and compare them"),
+    "test-restore": toggle("Verify the backups afterwards by restoring them to a temporary location"),
   },
   async run({
     flags: { accept, check = false, detach, quiet = false, "test-restore": isTested },

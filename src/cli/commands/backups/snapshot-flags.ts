@@ -8,8 +8,11 @@ import { CliError } from "../../errors.js";
 import { text } from "../../flags/basic.js";
 
 export const snapshotFlags = {
-  at: text('Take the latest snapshot up to a time (e.g. "2026-01-02T13:23:37Z") or an age (e.g. "36h", "7d")'),
-  snapshot: text("Take the snapshot with this ID"),
+  at: text(
+    "Restore the latest snapshot taken at or before a timestamp (e.g. " +
+      '"2026-01-02T13:23:37Z") or relative time (e.g. "36h", "7d")',
+  ),
+  snapshot: text("Restore the snapshot with this ID"),
 };
 
 type Given = { readonly [name in keyof typeof snapshotFlags]?: string | undefined };

@@ -11,7 +11,7 @@ import { askTarget, backupPath } from "./target-request.js";
 export const snapshots = verb({
   name: "snapshots",
   use: "[OPTIONS] [VOLUME]",
-  about: "List the snapshots of a volume in the backup target, or those of the swarm's state",
+  about: "List the backup snapshots of a volume (default: those of the swarm state)",
   args: { min: 0, max: 1 },
   offers: { names: ["volume"] },
   flags: { format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },

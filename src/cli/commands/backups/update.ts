@@ -16,7 +16,11 @@ export const update = verb({
   about: "Change how the backups are verified",
   args: noArguments,
   flags: {
-    verify: oneOf(verifyModes, 'A monthly restore, a weekly quarter, or no download ("restore", "read", "off")'),
+    verify: oneOf(
+      verifyModes,
+      'Verification mode: "restore" (monthly test restore), ' +
+        '"read" (read a quarter of the data each week) or "off" (check the structure only)',
+    ),
   },
   async run({ flags, client, world }) {
     const Verify = verifyModes.find((mode) => mode === flags.verify);

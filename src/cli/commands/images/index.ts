@@ -6,6 +6,6 @@ import { push } from "./push.js";
 
 export const image: Noun = {
   name: "image",
-  about: "Manage the images that the managers store",
+  about: "Manage images stored on the swarm's managers",
   verbs: [ls, prune, push],
 };

@@ -14,7 +14,7 @@ export const ls = verb({
   use: "[OPTIONS]",
   about: "List the stored images",
   args: noArguments,
-  flags: { format: listFormat, quiet: toggle("Only display the names with their digests", { short: "q" }) },
+  flags: { format: listFormat, quiet: toggle("Only display image names and digests", { short: "q" }) },
   async run({ flags: { format, quiet = false }, client, world }) {
     const all = await client.get<readonly StoredImage[]>("/skep/v1/images").catch(needsNewerManagers("image ls"));
     const newestFirst = all.toSorted((a, b) => parseTimeMs(b.CreatedAt) - parseTimeMs(a.CreatedAt));

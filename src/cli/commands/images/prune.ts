@@ -10,7 +10,7 @@ const question =
 export const prune = verb({
   name: "prune",
   use: "[OPTIONS]",
-  about: "Remove the stored images that no service or rollback needs, without waiting a day",
+  about: "Remove stored images that no service or rollback needs (otherwise removed after a day)",
   args: noArguments,
   flags: {
     force: toggle("Do not prompt for confirmation", { short: "f" }),

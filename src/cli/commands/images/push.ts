@@ -10,7 +10,7 @@ import { checkStackName } from "../stack/files.js";
 export const push = verb({
   name: "push",
   use: "[OPTIONS] IMAGE",
-  about: "Send an image of the local engine to the managers, and print its name in the swarm",
+  about: "Upload a local image to the managers, and print the name that services can use for it",
   args: oneArgument,
   flags: {
     "build-host": buildHostFlag,

@@ -15,10 +15,10 @@ import { repeatsText } from "./attempts-text.js";
 export const history = verb({
   name: "history",
   use: "[OPTIONS] JOB",
-  about: "Show the last runs of a job, and the runs that did not start",
+  about: "Show the recent runs of a job, including runs that did not start",
   args: oneArgument,
   offers: { names: ["service"] },
-  flags: { attempts: toggle("List each attempt of the runs"), format: listFormat },
+  flags: { attempts: toggle("List every attempt of each run"), format: listFormat },
   async run({ flags, args: [name = ""], client, world }) {
     const { Runs, TimeZone } = await readHistory(name, client);
     const options = { format: flags.format, quiet: false };

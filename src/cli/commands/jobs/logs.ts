@@ -12,7 +12,7 @@ const { follow: _, failed: __, ...flags } = logFlags;
 export const logs = verb({
   name: "logs",
   use: "[OPTIONS] JOB [RUN]",
-  about: "Fetch the logs of a job's last run, or of the run with this number",
+  about: "Fetch the logs of a job run (default: the latest run)",
   args: { min: 1, max: 2 },
   offers: { names: ["service"] },
   laterOffers: { words: [] },

@@ -3,7 +3,7 @@ import { segment } from "../../client.js";
 import { someArguments, type Verb, verb } from "../../command.js";
 import { forEach, needsNewerManagers } from "../../errors.js";
 
-export const pause = switchVerb("pause", "Pause the schedule of one or more jobs. A run that has started continues");
+export const pause = switchVerb("pause", "Pause the schedule of one or more jobs, without stopping runs in progress");
 export const resume = switchVerb("resume", "Resume the schedule of one or more jobs");
 
 function switchVerb(name: "pause" | "resume", about: string): Verb {

@@ -16,12 +16,12 @@ import { readHistory } from "./history.js";
 export const run = verb({
   name: "run",
   use: "[OPTIONS] JOB",
-  about: "Start a run of a job now, and wait for its end",
+  about: "Run a job now and wait for it to finish",
   args: oneArgument,
   offers: { names: ["service"] },
   flags: {
-    detach: toggle("Exit immediately instead of waiting for the run to end", { short: "d" }),
-    replace: toggle("Stop a run that has not ended"),
+    detach: toggle("Exit immediately instead of waiting for the run to finish", { short: "d" }),
+    replace: toggle("Stop the run in progress, if any, and start a new one"),
   },
   async run({ flags, args: [name = ""], client, world }) {
     const { Number: number } = await client

@@ -10,7 +10,7 @@ export const addFlags = {
   "data-path-addr": text('Address or interface to use for data path traffic (format: "<ip|interface>")'),
   ...installFlags,
   role: oneOf(["worker", "manager"], 'Role of the nodes ("worker", "manager")', { shown: '"worker"' }),
-  "skip-checks": toggle("Do not run the checks of 'skep doctor' first"),
+  "skip-checks": toggle("Skip the 'skep doctor' preflight checks"),
 };
 
 export type AddFlags = FlagValues<typeof addFlags>;

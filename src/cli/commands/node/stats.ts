@@ -9,7 +9,7 @@ import { resolveNode } from "./self.js";
 export const stats = verb({
   name: "stats",
   use: "[OPTIONS] [NODE...]",
-  about: "Show the resource usage of all nodes, or of the named nodes' tasks",
+  about: "Show resource usage per node, or per task on the given nodes",
   args: anyArguments,
   offers: { names: ["node"] },
   flags: { format: listFormat },

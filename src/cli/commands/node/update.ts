@@ -21,11 +21,12 @@ import { changeLines } from "../service/change-lines.js";
 import { dataNotes, fetchNodePlan, nodePlanLines } from "./plan.js";
 
 const flags = {
-  allow: accessKinds(`Allow tasks these kinds of host access (${allowances.join(", ")}, all)`),
-  disallow: accessKinds("Withdraw kinds of host access, and stop the tasks that use them"),
+  allow: accessKinds(`Allow tasks on the node to use these kinds of host access (${allowances.join(", ")}, all)`),
+  disallow: accessKinds("Revoke these kinds of host access, and stop the tasks that use them"),
   availability: oneOf(availabilities, 'Availability of the node ("active", "pause", "drain")'),
   "drain-timeout": positiveDuration(
-    "Time a drain waits for replacements of start-first tasks to run (ns|us|ms|s|m|h) (default 10m)",
+    "Maximum time that a drain keeps start-first tasks running while their replacements start " +
+      "(ns|us|ms|s|m|h) (default 10m)",
   ),
   "label-add": list('Add or update a node label ("key=value")'),
   "label-rm": list("Remove a node label if exists"),

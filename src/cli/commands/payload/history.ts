@@ -10,7 +10,7 @@ export function history(kind: PayloadKind): Verb {
   return verb({
     name: "history",
     use: `[OPTIONS] ${kind.toUpperCase()}`,
-    about: `Show the kept versions of a ${kind}`,
+    about: `Show the version history of a ${kind}`,
     args: oneArgument,
     offers: { names: [kind] },
     flags: { format: listFormat },

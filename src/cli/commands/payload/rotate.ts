@@ -18,7 +18,7 @@ export function rotate(kind: PayloadKind): Verb {
   return verb({
     name: "rotate",
     use: `[OPTIONS] ${kind.toUpperCase()} file|-`,
-    about: `Give a ${kind} new content and update the services that use it`,
+    about: `Replace the content of a ${kind} and update the services that use it`,
     args: { min: 2, max: 2 },
     offers: { names: [kind] },
     laterOffers: "files",

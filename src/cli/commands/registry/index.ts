@@ -5,6 +5,6 @@ import { ls } from "./ls.js";
 
 export const registry: Noun = {
   name: "registry",
-  about: "Manage the swarm's logins to registries",
+  about: "Manage registry credentials stored in the swarm",
   verbs: [login, logout, ls],
 };

@@ -10,13 +10,13 @@ import type { Input } from "../../world.js";
 export const login = verb({
   name: "login",
   use: "[OPTIONS] REGISTRY[/PATH]",
-  about: "Log the swarm in to a registry, for all services",
+  about: "Log in to a registry and store the credentials in the swarm for all services",
   args: oneArgument,
   flags: {
     helper: text("Get the credentials from docker-credential-<helper> on the leader"),
-    "no-verify": toggle("Store the login without asking the registry"),
+    "no-verify": toggle("Store the credentials without verifying them with the registry"),
     "password-stdin": toggle("Take the password from stdin"),
-    refresh: duration("Time between two runs of the helper (default 5m)"),
+    refresh: duration("Interval at which the helper refreshes the credentials (default 5m)"),
     username: text("Username", { short: "u" }),
   },
   async run({ flags, args: [Registry], client, world }) {
@@ -34,7 +34,7 @@ export const login = verb({
 export const logout = verb({
   name: "logout",
   use: "REGISTRY[/PATH]",
-  about: "Remove the swarm's login to a registry",
+  about: "Remove a registry's credentials from the swarm",
   args: oneArgument,
   flags: {},
   async run({ args: [Registry], client, world }) {

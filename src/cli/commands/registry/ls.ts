@@ -12,7 +12,7 @@ export const ls = verb({
   name: "ls",
   aliases: ["list"],
   use: "[OPTIONS]",
-  about: "List the swarm's logins",
+  about: "List the registries that the swarm is logged in to",
   args: noArguments,
   flags: { format: listFormat, quiet: toggle("Only display registries", { short: "q" }) },
   async run({ flags: { format, quiet = false }, client, world }) {

@@ -6,7 +6,8 @@ import type { World } from "../../world.js";
 
 export const autoFlag = flag(
   { label: "number", parse: parseRun },
-  "Number of the CI's run: skip if a higher number has run, and fail if a person has intervened",
+  "CI run number: skip this run if a later run has already been applied, " +
+    "and fail if a manual change has put the stack on hold",
   {},
 );
 

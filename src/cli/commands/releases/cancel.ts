@@ -8,7 +8,7 @@ import { stackPath } from "./path.js";
 export const cancel = verb({
   name: "cancel",
   use: "STACK",
-  about: "End the deploy or rollback that holds a stack",
+  about: "Cancel the deploy or rollback in progress and unlock the stack",
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: {},

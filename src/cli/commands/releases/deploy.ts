@@ -19,7 +19,7 @@ import { readState } from "./state.js";
 export const releaseFlags = {
   auto: autoFlag,
   message: messageFlag,
-  "rollback-on-failure": toggle("Return the whole stack to the last release that worked if the deploy fails"),
+  "rollback-on-failure": toggle("Roll the whole stack back to its last successful release if the deploy fails"),
 };
 
 /** A refusal that counts as a failed release, so that `deploy || rollback` stays at the release that runs. */

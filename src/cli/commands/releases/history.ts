@@ -18,7 +18,7 @@ const shownMessageMax = 50;
 export const history = verb({
   name: "history",
   use: "[OPTIONS] STACK",
-  about: "Show the releases of a stack",
+  about: "Show the release history of a stack",
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: { format: listFormat, "no-trunc": toggle("Do not truncate output") },

@@ -18,19 +18,24 @@ import { holdText } from "./words.js";
 export const rollback = verb({
   name: "rollback",
   use: "[OPTIONS] STACK",
-  about: "Return a stack to an earlier release",
+  about: "Roll back a stack to an earlier release",
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: {
-    allow: words('Override only these refusals ("data", "room")'),
-    detach: toggle("Exit at once, instead of waiting for the stack to converge", { short: "d" }),
-    except: words("Leave this service as it is", { offers: { names: ["service"] } }),
-    force: toggle("Also return services to their earlier volumes, or stop tasks that no node can replace"),
+    allow: words(
+      "Override one safety check: " +
+        '"data" (a service would lose access to its data) or "room" (no node has capacity for the tasks)',
+    ),
+    detach: toggle("Exit immediately instead of waiting for the stack to converge", { short: "d" }),
+    except: words("Exclude a service from the rollback", { offers: { names: ["service"] } }),
+    force: toggle(
+      "Roll back even if services would switch to their earlier volumes, or tasks would stop that no node can replace",
+    ),
     message: messageFlag,
     plan: toggle("Show what the rollback would do, without doing it"),
     quiet: quietProgress,
-    timeout: positiveDuration("Stop waiting after this time", { shown: "1h" }),
-    to: uint("Release to roll back to, see 'skep stack history' (default the last release that worked)"),
+    timeout: positiveDuration("Maximum time to wait for the rollback", { shown: "1h" }),
+    to: uint("Release to roll back to, see 'skep stack history' (default the last successful release)"),
   },
   async run({ flags, args: [stack = ""], client, world }) {
     checkStackName(stack);

@@ -18,9 +18,13 @@ const commitVariables = [
 ];
 const subjectVariables = ["CI_COMMIT_TITLE", "CI_COMMIT_MESSAGE", "BUILDKITE_MESSAGE"];
 
-export const messageFlag = flag({ label: "string", parse: parseMessage }, "Note for 'skep stack history'", {
-  short: "m",
-});
+export const messageFlag = flag(
+  { label: "string", parse: parseMessage },
+  "Description of the release, shown by 'skep stack history'",
+  {
+    short: "m",
+  },
+);
 
 /** Never fails, because a release needs no commit. */
 export async function findCommit(folder: string, world: World): Promise<ReleaseSource> {

@@ -13,7 +13,7 @@ import { explanationText } from "./explain-text.js";
 export const explain = verb({
   name: "explain",
   use: "[OPTIONS] SERVICE",
-  about: "Explain why a service has not converged, and suggest fixes",
+  about: "Explain why a service's tasks are pending or failing, and suggest fixes",
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { format: inspectFormat },

@@ -6,7 +6,7 @@ import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 
-export const rollbackFlags = { "fail-on-rollback": toggle("Exit with 1 if the update is rolled back") };
+export const rollbackFlags = { "fail-on-rollback": toggle("Exit with status 1 if the update is rolled back") };
 
 /** Call it before the change is sent. @throws CliError if the command would not see the rollback */
 export function onRollbackOf(

@@ -15,10 +15,10 @@ import { LogLines } from "./log-lines.js";
 
 export const logFlags = {
   details: toggle("Show extra details provided to logs"),
-  failed: toggle("Show the last lines of the tasks that failed in the last week"),
+  failed: toggle("Show the last log lines of tasks that failed in the past week"),
   follow: toggle("Follow log output", { short: "f" }),
-  grep: list("Only show lines that contain one of these plain texts"),
-  "ignore-case": toggle("Ignore the case of letters in --grep", { short: "i" }),
+  grep: list("Only show lines that contain this string (not a regular expression; repeat to match any of several)"),
+  "ignore-case": toggle("Make --grep case-insensitive", { short: "i" }),
   "no-resolve": toggle("Do not map IDs to Names in output"),
   "no-task-ids": toggle("Do not include task IDs in output"),
   "no-trunc": toggle("Do not truncate output"),

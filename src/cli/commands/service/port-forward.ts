@@ -26,7 +26,7 @@ interface Forward {
 export const portForward = verb({
   name: "port-forward",
   use: "SERVICE[.SLOT] [LOCAL:]PORT [[LOCAL:]PORT...]",
-  about: "Forward TCP ports of this machine's loopback to a task",
+  about: "Forward local TCP ports to a task of a service",
   args: { min: 2, max: 21 },
   offers: { names: ["service"] },
   flags: {},

@@ -13,15 +13,15 @@ import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 const path = "/skep/v1/rebalance";
 
 const flags = {
-  detach: toggle("Exit immediately instead of waiting for the moves", { short: "d" }),
-  plan: toggle("Show the moves without making them"),
+  detach: toggle("Exit immediately instead of waiting for the tasks to move", { short: "d" }),
+  plan: toggle("Show which tasks would move, without moving them"),
   quiet: quietProgress,
 };
 
 export const rebalance = verb({
   name: "rebalance",
   use: "[OPTIONS] [SERVICE...]",
-  about: "Move the fewest tasks that spread services evenly again",
+  about: "Spread tasks evenly across nodes, moving as few as possible",
   args: anyArguments,
   offers: { names: ["service"] },
   flags,

@@ -9,7 +9,7 @@ import { waitOnService } from "../../progress/wait.js";
 export const restart = verb({
   name: "restart",
   use: "[OPTIONS] SERVICE",
-  about: "Replace the tasks of a service, at the pace of its updates",
+  about: "Perform a rolling restart of a service, using its update settings",
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { detach, quiet: quietProgress },

@@ -6,7 +6,7 @@ import { uint } from "../../flags/basic.js";
 import { detach, quietProgress } from "../../flags/shared.js";
 import { waitOnService } from "../../progress/wait.js";
 
-const to = uint("Revision to roll back to, see 'skep service history' (default the last earlier revision that worked)");
+const to = uint("Revision to roll back to, see 'skep service history' (default the previous successful revision)");
 
 export const rollback = verb({
   name: "rollback",

@@ -6,7 +6,10 @@ import { detach, quietProgress } from "../../flags/shared.js";
 import { waitOnService } from "../../progress/wait.js";
 import { onRollbackOf, rollbackFlags, rollsBackUnasked } from "./fail-on-rollback.js";
 
-export const promote = continuing("promote", "Accept the canaries of a service, and continue its update");
+export const promote = continuing(
+  "promote",
+  "Approve the canary tasks of a service and roll out the update to the rest",
+);
 export const resume = continuing("resume", "Continue a paused update or rollback");
 
 export const pause = verb({

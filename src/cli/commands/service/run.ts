@@ -11,13 +11,13 @@ import { RunSession } from "./run-session.js";
 export const run = verb({
   name: "run",
   use: "[OPTIONS] SERVICE [COMMAND] [ARG...]",
-  about: "Run a command in a new task of a service, and remove the task",
+  about: "Run a one-off command in a temporary task of a service",
   args: { min: 1 },
   offers: { names: ["service"] },
   stopAtArgument: true,
   flags: {
-    entrypoint: text("Program that replaces the entrypoint"),
-    "share-data": toggle("Let the command write to data that running tasks write"),
+    entrypoint: text("Override the entrypoint of the service"),
+    "share-data": toggle("Allow the command to write to volumes and bind mounts that running tasks also write to"),
     ...commandFlags,
   },
   async run({ flags, args: [service = "", ...words], client, world }) {

@@ -8,7 +8,7 @@ import { readUsage, renderStats, type StatsRow, taskRows } from "../stats.js";
 export const stats = verb({
   name: "stats",
   use: "[OPTIONS] [SERVICE...]",
-  about: "Show the resource usage of all services, or of the named services' tasks",
+  about: "Show resource usage per service, or per task of the given services",
   args: anyArguments,
   offers: { names: ["service"] },
   flags: { format: listFormat },

@@ -8,6 +8,6 @@ import { retry } from "./retry.js";
 
 export const site: Noun = {
   name: "site",
-  about: "Manage the sites that the nodes serve over HTTPS",
+  about: "Manage sites: domains that the built-in reverse proxy routes to services",
   verbs: [logs, ls, maintenance, retry],
 };

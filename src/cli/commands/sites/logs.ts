@@ -25,7 +25,7 @@ const listing: Listing<SiteLogEntry> = {
 export const logs = verb({
   name: "logs",
   use: "[OPTIONS] [NAME]",
-  about: "Show the newest requests to one site or to all, from every node",
+  about: "Show the HTTP access log of one or all sites, collected from every node",
   args: { min: 0, max: 1 },
   offers: { names: ["site"] },
   flags: {

@@ -12,7 +12,7 @@ export const ls = verb({
   name: "ls",
   aliases: ["list"],
   use: "[OPTIONS]",
-  about: "List the routes of all sites with their certificates, requests and faults",
+  about: "List the routes of all sites with their certificates, traffic and errors",
   args: noArguments,
   flags: { format: listFormat, quiet: toggle("Only display URLs", { short: "q" }) },
   async run({ flags: { format, quiet = false }, client, world }) {

@@ -12,7 +12,7 @@ const pollMs = 200;
 export const maintenance = verb({
   name: "maintenance",
   use: "[OPTIONS] on|off NAME [NAME...]",
-  about: "Show visitors a maintenance page while the tasks keep running",
+  about: "Turn a site's maintenance page on or off, without stopping its tasks",
   args: { min: 2 },
   offers: { words: ["on", "off"] },
   laterOffers: { names: ["site"] },

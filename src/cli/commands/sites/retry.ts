@@ -7,11 +7,13 @@ import { toggle } from "../../flags/basic.js";
 export const retry = verb({
   name: "retry",
   use: "[OPTIONS] NAME [NAME...]",
-  about: "Try again at once to get the certificate of one or more sites",
+  about: "Retry the TLS certificate request for one or more sites now",
   args: someArguments,
   flags: {
-    force: toggle("Order although Skep's own check of the name fails, or the authority has asked to wait"),
-    renew: toggle("Replace a certificate that is not due, such as after its revocation"),
+    force: toggle(
+      "Request the certificate even if Skep's domain check fails or the certificate authority has asked to retry later",
+    ),
+    renew: toggle("Renew a certificate early, for example after it was revoked"),
   },
   async run({ args, flags, client, world }) {
     const query = { force: flags.force ?? false, renew: flags.renew ?? false };

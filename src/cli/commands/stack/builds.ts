@@ -12,14 +12,14 @@ import type { ReadStack } from "./files.js";
 import { listStackObjects, objectName } from "./members.js";
 import { imageOf, withContainer, withTemplate } from "./specs.js";
 
-export const buildHostFlag = text("Address of the Docker Engine that has or builds the images, as in DOCKER_HOST", {
+export const buildHostFlag = text("Docker Engine to build or read images on, in the format of DOCKER_HOST", {
   shown: "the local engine",
 });
 
 export const buildFlags = {
-  build: toggle("Also build the services that name an image"),
+  build: toggle('Also build services that specify both "build" and "image"'),
   "build-host": buildHostFlag,
-  "no-build": toggle("Build nothing, and keep the images that the services have"),
+  "no-build": toggle("Do not build images; services keep their current images"),
 };
 
 type BuildValues = FlagValues<typeof buildFlags> & { readonly quiet?: boolean | undefined };

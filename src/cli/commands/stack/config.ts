@@ -14,7 +14,7 @@ export const config = verb({
   flags: {
     ...fileFlags,
     format: oneOf(["yaml", "json"], 'Format of the output ("yaml", "json")', { shown: '"yaml"' }),
-    quiet: toggle("Only check the files, and exit with 1 if they cannot be deployed", { short: "q" }),
+    quiet: toggle("Only validate the files, and exit with status 1 if they cannot be deployed", { short: "q" }),
     "skip-interpolation": toggle("Skip interpolation and output only merged config"),
   },
   async run({ flags, args: [name], world }) {

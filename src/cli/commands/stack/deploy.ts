@@ -34,10 +34,10 @@ export const deploy = verb({
     ...changeFlags,
     ...buildFlags,
     ...releaseFlags,
-    detach: toggle("Exit once all services are sent, instead of waiting for them to converge", { short: "d" }),
+    detach: toggle("Exit once all services are submitted, instead of waiting for them to converge", { short: "d" }),
     expires: expiresFlag,
     quiet: quietProgress,
-    timeout: positiveDuration("Fail if the stack does not run after this time", { shown: "5m without progress" }),
+    timeout: positiveDuration("Fail if the stack has not converged within this time", { shown: "5m without progress" }),
   },
   async run({ flags, args: [name], client, world }) {
     const { detach: detaches = false, prune: prunes = false, "rollback-on-failure": rollsBack = false } = flags;

@@ -18,7 +18,7 @@ export const fileFlags = {
   "env-file": list("File with the variables for interpolation, in place of .env; a service's env_file still applies", {
     offers: "files",
   }),
-  profile: words("Switch on the services of a profile"),
+  profile: words("Enable the services of a Compose profile"),
 };
 
 type FileValues = FlagValues<typeof fileFlags> & {

@@ -28,7 +28,7 @@ const detach = toggle("Change all services at once, and do not wait", { short: "
 export const stop = verb({
   ...common,
   name: "stop",
-  about: "Stop all tasks and schedules of a stack, and keep its data and settings",
+  about: "Stop all tasks and scheduled jobs of a stack, keeping its data and configuration",
   flags: { detach },
   async run({ flags, args: [stack = ""], client, world }) {
     const context = { client, world };
@@ -65,7 +65,7 @@ export const start = verb({
 export const restart = verb({
   ...common,
   name: "restart",
-  about: "Replace the tasks of all services of a stack, without running its jobs",
+  about: "Restart all services of a stack, without rerunning its jobs",
   flags: { detach, quiet: quietProgress },
   run: ({ flags, args: [stack = ""], client, world }) =>
     flags.detach

@@ -11,7 +11,7 @@ import type { World } from "../../world.js";
 export const acmeFlags = {
   "acme-cacert": text("File with the root certificate of a private ACME server (default: the public roots)"),
   "acme-directory": text("URL of the ACME directory that issues the certificates of sites (default: Let's Encrypt)"),
-  "acme-email": text("Contact address for the ACME account (default: none)"),
+  "acme-email": text("Contact email address for the ACME account (default: none)"),
 };
 
 /** A new swarm has no secrets, so only `swarm update` has this flag. */

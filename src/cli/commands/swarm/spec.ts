@@ -15,9 +15,13 @@ export const specFlags = {
   "cert-expiry": duration("Validity period for node certificates (ns|us|ms|s|m|h)", { shown: "2160h0m0s" }),
   "data-policy": oneOf(
     ["follow", "pin", "prefer"],
-    'What a task does if it cannot stay with its volume ("follow", "pin", "prefer")',
+    'Default for a task that must leave its volume\'s node: "follow" (move the volume too), ' +
+      '"pin" (wait for that node) or "prefer" (start elsewhere without the data)',
   ),
-  rebalance: oneOf(["auto", "manual"], 'Whether services move tasks to nodes that join or return ("auto", "manual")'),
+  rebalance: oneOf(
+    ["auto", "manual"],
+    'Whether tasks are rebalanced automatically when a node joins or recovers ("auto", "manual")',
+  ),
   "dispatcher-heartbeat": duration("Dispatcher heartbeat period (ns|us|ms|s|m|h)", { shown: "1s" }),
   "external-ca": externalCas(),
   "max-snapshots": uint("Number of additional Raft snapshots to retain"),

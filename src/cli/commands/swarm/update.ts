@@ -12,10 +12,13 @@ import { unlockText } from "./words.js";
 
 export const operationFlags = {
   ...bindingFlags,
-  "disk-limit": text('Share of a disk above which nodes remove old images ("80%", "off")'),
-  "monitor-secret": text('Secret with a URL that gets a request each minute ("" for none)'),
-  "notify-secret": text('Secret with the URL of a webhook for problems ("" for none)'),
-  "traffic-encryption": oneOf(encryptionModes, 'Which traffic between nodes is encrypted ("auto", "always", "off")'),
+  "disk-limit": text('Disk usage above which nodes remove old images (a percentage such as "80%", or "off")'),
+  "monitor-secret": text('Secret with the URL of an uptime monitor that Skep pings every minute ("" for none)'),
+  "notify-secret": text('Secret with the URL of a webhook that receives alerts ("" for none)'),
+  "traffic-encryption": oneOf(
+    encryptionModes,
+    'Encryption of traffic between nodes: "auto" (over public networks), "always" or "off"',
+  ),
 };
 
 export const update = verb({

@@ -21,10 +21,14 @@ const keyHeader = "Skep-Unlock-Key";
 export const backup = verb({
   name: "backup",
   use: "[OPTIONS] FILE",
-  about: "Write the swarm's state, keys included, to a file only you can read",
+  about: "Save the swarm state, including its keys but no volume data, to a file",
   args: oneArgument,
   offers: "files",
-  flags: { "key-file": text("Encrypt with the key in this file; a missing file gets a new key", { offers: "files" }) },
+  flags: {
+    "key-file": text("Encrypt the backup with the key in this file (generated if the file does not exist)", {
+      offers: "files",
+    }),
+  },
   async run({ flags: { "key-file": keyFile }, args: [file = ""], client, world }) {
     if (keyFile !== undefined && resolve(keyFile) === resolve(file))
       throw new CliError("the backup would replace its --key-file: name two files");
@@ -62,13 +66,14 @@ const targetFlagNames = ["at", "env-file", "recovery-key-file", "snapshot"] as c
 const restoreFlags = {
   ...snapshotFlags,
   drill: toggle(
-    "Rehearse with the real secrets, but run no schedule, call no webhook, order no certificate and make no backup",
+    "Restore as a disaster recovery drill: services run with their real secrets, but scheduled jobs, " +
+      "webhooks, certificate requests and backups are disabled",
   ),
-  "env-file": text("File with the variables that open the backup target", { offers: "files" }),
+  "env-file": text("File of environment variables with the credentials for the backup target", { offers: "files" }),
   "recovery-key-file": text("File with the recovery key of the backup target", { offers: "files" }),
   "advertise-addr": text('Advertised address (format: "<ip|interface>[:port]")'),
   "data-path-addr": text('Address or interface to use for data path traffic (format: "<ip|interface>")'),
-  "key-file": text("File with the key of the backup, or with the swarm's unlock key", { offers: "files" }),
+  "key-file": text("File with the backup's encryption key or the swarm's unlock key", { offers: "files" }),
   "listen-addr": listenAddress('Listen address (format: "<ip|interface>[:port]")'),
 };
 

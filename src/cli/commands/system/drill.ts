@@ -7,7 +7,7 @@ import { confirm } from "../confirm.js";
 export const endDrill = verb({
   name: "end-drill",
   use: "",
-  about: "Let a swarm that was restored with --drill act for real, in place of the original",
+  about: "Turn a swarm restored with --drill into the production swarm, replacing the original",
   args: noArguments,
   flags: {},
   async run({ client, world }) {

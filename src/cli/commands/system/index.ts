@@ -6,4 +6,8 @@ import { endDrill } from "./drill.js";
 import { info } from "./info.js";
 import { status } from "./status.js";
 
-export const system: Noun = { name: "system", about: "Manage Skep", verbs: [backup, endDrill, info, restore, status] };
+export const system: Noun = {
+  name: "system",
+  about: "Show the health of the swarm, and back up or restore its state",
+  verbs: [backup, endDrill, info, restore, status],
+};

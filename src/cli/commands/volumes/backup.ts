@@ -15,15 +15,16 @@ import { warn } from "./words.js";
 export const backup = verb({
   name: "backup",
   use: "[OPTIONS] VOLUME",
-  about: "Write a volume to a tar archive (streamed to STDOUT by default)",
+  about: "Export a volume to a tar archive (streamed to STDOUT by default)",
   args: oneArgument,
   offers: { names: ["volume"] },
   flags: {
     mode: oneOf(
       ["snapshot", "stop", "live"],
-      'Pause the tasks for a moment ("snapshot", the default), stop them until the end ("stop"), or neither ("live")',
+      'How to keep the archive consistent: "snapshot" (pause the tasks briefly; the default), ' +
+        '"stop" (stop them for the whole backup) or "live" (do not interrupt them)',
     ),
-    node: nodeFlag("Read the copy on this node instead of the volume's home"),
+    node: nodeFlag("Back up the copy on this node instead of the current copy on the volume's home node"),
     output: text("Write to a file, instead of STDOUT", { short: "o", offers: "files" }),
     quiet: quietProgress,
   },

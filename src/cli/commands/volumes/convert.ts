@@ -10,8 +10,8 @@ import { dataIdOf } from "./data-id.js";
 
 export const convert = verb({
   name: "convert",
-  use: "[OPTIONS] FOLDER [VOLUME]",
-  about: "Copy a bind folder into a new volume, and give that volume to its services",
+  use: "[OPTIONS] DIRECTORY [VOLUME]",
+  about: "Copy a bind-mounted directory into a new named volume, and switch its services to that volume",
   args: { min: 1, max: 2 },
   offers: "files",
   flags: { quiet: quietProgress },

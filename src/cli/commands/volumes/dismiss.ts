@@ -7,7 +7,7 @@ import { dataIdOf } from "./data-id.js";
 export const dismiss = verb({
   name: "dismiss",
   use: "VOLUME [VOLUME...]",
-  about: "Accept a failed move, a replaced volume, or that a task lacks some data",
+  about: "Dismiss a warning about a failed move, a replaced volume or data left behind; no data is changed",
   args: someArguments,
   offers: { names: ["volume"] },
   flags: {},

@@ -10,11 +10,11 @@ import { dataIdOf } from "./data-id.js";
 export const forget = verb({
   name: "forget",
   use: "[OPTIONS] VOLUME [VOLUME...]",
-  about: "Give up the data on a lost node, so that its task starts empty",
+  about: "Abandon a volume's data on a lost node, so that its task can start with an empty volume",
   args: someArguments,
   offers: { names: ["volume"] },
   flags: {
-    force: toggle("Give the data up even if its node is Ready"),
+    force: toggle("Abandon the data even if its node is Ready"),
     yes: toggle("Do not prompt for confirmation", { short: "y" }),
   },
   async run({ flags: { force, yes = false }, args, client, world }) {

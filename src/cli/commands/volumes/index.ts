@@ -13,6 +13,6 @@ import { rm } from "./rm.js";
 
 export const volume: Noun = {
   name: "volume",
-  about: "Manage the volumes of all nodes",
+  about: "Manage volumes across all nodes",
   verbs: [backup, convert, dismiss, forget, inspect, ls, move, prune, restore, rm],
 };

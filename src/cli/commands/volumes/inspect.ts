@@ -12,7 +12,7 @@ import { dataIdOf } from "./data-id.js";
 export const inspect = verb({
   name: "inspect",
   use: "[OPTIONS] VOLUME [VOLUME...]",
-  about: "Display the home and the copies of one or more volumes",
+  about: "Display detailed information on one or more volumes, including the nodes that store them",
   args: someArguments,
   offers: { names: ["volume"] },
   flags: { format: inspectFormat },

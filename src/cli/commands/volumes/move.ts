@@ -11,7 +11,7 @@ import { pollMs, retryDuringOutage, waitOnService } from "../../progress/wait.js
 import { ByteProgress } from "./progress.js";
 
 const flags = {
-  cancel: toggle("Cancel the volume's move while its tasks still run"),
+  cancel: toggle("Cancel a move in progress (possible until its tasks are stopped)"),
   detach: toggle("Exit immediately instead of waiting for the move", { short: "d" }),
   quiet: quietProgress,
 };

@@ -15,10 +15,10 @@ import { copySizeText, humanSize, lastWriteText, warn } from "./words.js";
 export const prune = verb({
   name: "prune",
   use: "[OPTIONS]",
-  about: "Remove stale and set-aside copies of volumes",
+  about: "Remove outdated copies of volumes, such as those left by moves and restores",
   args: noArguments,
   flags: {
-    all: toggle("Also remove the volumes that no service and no container uses, with their data", { short: "a" }),
+    all: toggle("Also delete volumes that are not used by any service or container", { short: "a" }),
     "dry-run": toggle("Only list what would be removed"),
     filter: filter('Provide filter values (e.g. "label=<label>")', {}),
     force: toggle("Do not prompt for confirmation", { short: "f" }),

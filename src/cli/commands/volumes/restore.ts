@@ -25,9 +25,13 @@ export const restore = verb({
   offers: { names: ["volume"] },
   flags: {
     input: text("Read from a file, instead of STDIN", { short: "i", offers: "files" }),
-    node: nodeFlag("Restore on this node, if the volume has no home or its home is down"),
+    node: nodeFlag("Node to restore on, if the volume has no home node or that node is down"),
     quiet: quietProgress,
-    yes: toggle("Confirm that a home that is down is switched off, and accept another volume's backup", { short: "y" }),
+    yes: toggle(
+      "Do not prompt: accept an archive of a different volume and, if the volume's node is down, " +
+        "confirm that it is powered off",
+      { short: "y" },
+    ),
   },
   async run({ flags: { input = "-", node, quiet = false, yes = false }, args: [name = ""], client, world }) {
     if (input === "-" && world.stdin.isTerminal) throw new CliError("name the archive with -i, or redirect STDIN");

@@ -17,7 +17,10 @@ export const rm = verb({
   args: someArguments,
   offers: { names: ["volume"] },
   flags: {
-    force: toggle("Remove an older copy even if the home does not answer, and ignore a missing volume", { short: "f" }),
+    force: toggle(
+      "Remove an outdated copy even if the node with the current copy is unreachable, and ignore missing volumes",
+      { short: "f" },
+    ),
     node: nodeFlag("Only remove the copy on this node"),
   },
   async run({ flags: { force, node }, args, client, world }) {

@@ -29,12 +29,14 @@ const pollMs = 500;
 export const finish = verb({
   name: "finish",
   use: "[OPTIONS] [ssh://USER@HOST]",
-  about: "Dissolve the Docker swarm once everything runs in Skep",
+  about: "Complete the migration by removing all hosts from the Docker swarm",
   args: { min: 0, max: 1 },
   anyEngine: true,
   flags: {
-    force: toggle("Finish even if services lack tasks in Skep, did not move, or have conflicts with Docker's swarm"),
-    yes: toggle("Do not ask for confirmation", { short: "y" }),
+    force: toggle(
+      "Finish even if services are missing tasks in Skep, were not migrated, or conflict with the Docker swarm",
+    ),
+    yes: toggle("Do not prompt for confirmation", { short: "y" }),
     ...hostFlags,
   },
   async run(invocation) {

@@ -16,7 +16,7 @@ const writesAtOnce = 8;
 export const reopen = verb({
   name: "reopen",
   use: "[OPTIONS] [ssh://USER@HOST]",
-  about: "Prepare the return to the Docker swarm after a move was finished",
+  about: "Reopen a finished migration so that you can roll back to Docker Swarm",
   args: { min: 0, max: 1 },
   anyEngine: true,
   flags: hostFlags,

@@ -3,8 +3,8 @@ import { list } from "../../../cli/flags/basic.js";
 import type { FlagValues } from "../../../cli/flags/flag.js";
 
 export const choiceFlags = {
-  "drop-anonymous": list("Let this service lose the data in its anonymous volumes"),
-  "no-login": list("Move without a login to this registry"),
+  "drop-anonymous": list("Migrate this service even though the data in its anonymous volumes will be lost"),
+  "no-login": list("Migrate without credentials for this registry"),
   single: list("Never run this service in Docker and Skep at the same time"),
   twice: list("Let this service run in Docker and Skep at the same time"),
 };

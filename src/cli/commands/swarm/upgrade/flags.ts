@@ -6,13 +6,13 @@ import { installFlags } from "../../../machines/install.js";
 import { sshFlags } from "../../../machines/nodes.js";
 
 export const upgradeFlags = {
-  "allow-downgrade": toggle("Accept a release that is older than a node's"),
+  "allow-downgrade": toggle("Allow installing an older version than a node currently runs"),
   plan: toggle("Show what would happen, without doing it"),
   release: installFlags.release,
-  skip: list("Leave a node as it is", { offers: { names: ["node"] } }),
+  skip: list("Do not upgrade this node", { offers: { names: ["node"] } }),
   ...sshFlags,
-  timeout: duration("Time for each node to come back (ns|us|ms|s|m|h)", { shown: "2m" }),
-  yes: toggle("Accept the warnings without asking", { short: "y" }),
+  timeout: duration("Maximum time to wait for each node to become ready again (ns|us|ms|s|m|h)", { shown: "2m" }),
+  yes: toggle("Proceed despite warnings, without prompting for confirmation", { short: "y" }),
 };
 
 export type UpgradeFlags = FlagValues<typeof upgradeFlags>;

@@ -5,7 +5,7 @@ import { upgradeFlags } from "./flags.js";
 export const upgrade = verb({
   name: "upgrade",
   use: "[OPTIONS]",
-  about: "Install a release of Skep on all nodes, one at a time",
+  about: "Upgrade Skep on all nodes, one at a time",
   args: noArguments,
   flags: upgradeFlags,
   async run(invocation) {
