@@ -3,6 +3,7 @@
 import type { Noun, Verb } from "../../src/cli/command.js";
 import { nouns, topVerbs } from "../../src/cli/commands/index.js";
 import type { FlagTable } from "../../src/cli/flags/flag.js";
+import { exampleLines } from "../../src/cli/help.js";
 import { globalFlags } from "../../src/cli/run.js";
 import { daemonCommand } from "../../src/daemon/flags.js";
 import { code, compareText, page, table } from "./markdown.js";
@@ -40,9 +41,9 @@ export function daemonPage(): string {
   );
 }
 
-function nounBlocks({ name, about, verbs }: Noun): readonly string[] {
+function nounBlocks({ name, about, details, verbs }: Noun): readonly string[] {
   const blocks = verbs.toSorted(byName).flatMap((verb) => verbBlocks("###", `skep ${name}`, verb));
-  return [`## skep ${name}`, summary(about), ...blocks];
+  return [`## skep ${name}`, summary(about), fenced("text", details), ...blocks];
 }
 
 function verbBlocks(level: string, parent: string, verb: Verb): readonly string[] {
@@ -51,10 +52,16 @@ function verbBlocks(level: string, parent: string, verb: Verb): readonly string[
   return [
     `${level} ${parent} ${verb.name}`,
     summary(verb.about),
-    `\`\`\`text\n${[usage, ...details].join("\n")}\n\`\`\``,
+    fenced("text", [usage, ...details].join("\n")),
+    fenced("text", verb.details),
+    fenced("sh", verb.examples && exampleLines(verb.examples)),
     verb.aliases?.length ? `Aliases: ${verb.aliases.map((alias) => code(`${parent} ${alias}`)).join(", ")}` : "",
     verb.name === "daemon" ? "See the [flags of the daemon](daemon.md)." : flagsTable(verb.flags),
   ];
+}
+
+function fenced(language: string, text: string | undefined): string {
+  return text === undefined ? "" : `\`\`\`${language}\n${text}\n\`\`\``;
 }
 
 function flagsTable(flags: FlagTable): string {

@@ -27,12 +27,21 @@ export interface HelpText {
   readonly usage: string;
 }
 
+export interface Example {
+  readonly about: string;
+  /** A complete command line, starting with `skep`. */
+  readonly command: string;
+}
+
 export interface Verb {
   readonly name: string;
   readonly aliases?: readonly string[];
   /** The text after the verb's name in its usage line. */
   readonly use: string;
   readonly about: string;
+  /** Follows `about` on the command's own help page. It is not wrapped. */
+  readonly details?: string;
+  readonly examples?: readonly Example[];
   readonly args: Arity;
   /** For tab completion of its arguments. */
   readonly offers?: CompletionSource;
@@ -54,6 +63,8 @@ export interface Verb {
 export interface Noun {
   readonly name: string;
   readonly about: string;
+  /** Follows `about` on the command's own help page. It is not wrapped. */
+  readonly details?: string;
   readonly verbs: readonly Verb[];
 }
 

@@ -1,4 +1,6 @@
-// Help pages in docker's layout: usage, aliases, options wrapped to the terminal.
+// Help pages in docker's layout: usage, aliases, options wrapped to the terminal. Examples come last, where they
+// stay on screen after a long list of options.
+import type { Example } from "./command.js";
 import type { Flag, FlagTable } from "./flags/flag.js";
 
 export interface HelpPage {
@@ -7,6 +9,7 @@ export interface HelpPage {
   /** `[OPTIONS] IMAGE [COMMAND] [ARG...]` */
   readonly use: string;
   readonly about: string;
+  readonly examples?: readonly Example[] | undefined;
   /** The full commands that mean the same, including this one. */
   readonly aliases?: readonly string[];
   readonly flags?: FlagTable;
@@ -23,7 +26,12 @@ export function helpPage(page: HelpPage, columns: number): string {
   }
   const options = optionLines(page.flags ?? {}, columns);
   if (options !== "") parts.push(`Options:\n${options}`);
+  if (page.examples !== undefined) parts.push(`Examples:\n${exampleLines(page.examples, "  ")}`);
   return `${parts.join("\n\n")}\n`;
+}
+
+export function exampleLines(examples: readonly Example[], indent = ""): string {
+  return examples.map(({ about, command }) => `${indent}# ${about}\n${indent}${command}`).join("\n\n");
 }
 
 export interface CommandLine {
@@ -50,10 +58,7 @@ export function commandsPage(
 
 function commandLines(commands: readonly CommandLine[]): string {
   const width = Math.max(10, ...commands.map(({ name }) => name.length));
-  return [...commands]
-    .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .map(({ name, about }) => `  ${name.padEnd(width)}  ${about}`)
-    .join("\n");
+  return commands.map(({ name, about }) => `  ${name.padEnd(width)}  ${about}`).join("\n");
 }
 
 /** The least width for the text beside a flag's name. With less, it goes below the flag. */

@@ -4,7 +4,7 @@
 import { nearest, plural } from "../base/index.js";
 import type { Client } from "./client.js";
 import type { Arity, HelpText, Noun, Verb } from "./command.js";
-import { nouns, topVerbs } from "./commands/index.js";
+import { commonCommands, nouns, topVerbs } from "./commands/index.js";
 import { complete } from "./completion/complete.js";
 import { chooseClient } from "./context.js";
 import { CliError, FlagError, UnknownFlagError } from "./errors.js";
@@ -103,7 +103,8 @@ async function runVerb(
   const page = {
     path: path.join(" "),
     use: verb.use,
-    about: verb.about,
+    about: description(verb),
+    examples: verb.examples,
     flags: verb.flags,
     aliases: aliasesOf(verb, path),
   };
@@ -183,8 +184,10 @@ function topPage(world: World): string {
   return commandsPage(
     { path: program, about },
     [
-      { title: "Management Commands", commands: nouns },
-      { title: "Commands", commands: topVerbs },
+      // Scripts that walk the help expect single-word commands below a title that ends in "Commands:".
+      { title: "Common Commands (add --help for examples)", commands: commonCommands },
+      { title: "Management Commands", commands: nouns.toSorted(byName) },
+      { title: "Commands", commands: topVerbs.toSorted(byName) },
     ],
     globalFlags,
     world.stdout.columns,
@@ -192,7 +195,17 @@ function topPage(world: World): string {
 }
 
 function nounPage(noun: Noun, path: string): string {
-  return commandsPage({ path, about: noun.about }, [{ title: "Commands", commands: noun.verbs }]);
+  return commandsPage({ path, about: description(noun) }, [
+    { title: "Commands", commands: noun.verbs.toSorted(byName) },
+  ]);
+}
+
+function description({ about, details }: Noun | Verb): string {
+  return details === undefined ? about : `${about}\n\n${details}`;
+}
+
+function byName(a: Noun | Verb, b: Noun | Verb): number {
+  return a.name < b.name ? -1 : 1;
 }
 
 function print(world: World, text: string): number {

@@ -24,7 +24,7 @@ function withOwnHeartbeat(help: string): string {
 /** Docker has no such flags. */
 function withoutDataPolicy(help: string): string {
   return help.replace(
-    / +--(acme-[a-z]+|acme-eab-secret|data-policy|disk-limit|monitor-secret|notify-secret|proxy-protocol|rebalance|traffic-encryption|trusted-proxy) [^)]*\)\n/g,
+    / +--(acme-[a-z]+|acme-eab-secret|data-policy|disk-limit|monitor-secret|notify-secret|proxy-protocol|rebalance|traffic-encryption|trusted-proxy) .*\n( {7,}.*\n)*/g,
     "",
   );
 }
@@ -102,9 +102,10 @@ describe("help pages match docker's", () => {
     expect(await runCli([...command.split(" "), "--help"], world)).toBe(0);
     const theirs = withOwnHeartbeat(page).replaceAll("docker", "skep").replaceAll("docs.skep.com", "docs.docker.com");
     const own = ours[command] ?? [];
-    if (own.length === 0) expect(withoutNewFlags(world.out())).toBe(theirs);
+    const shown = withoutNewFlags(withoutExamples(world.out()));
+    if (own.length === 0) expect(shown).toBe(theirs);
     // Skep's own line may be the longest, and then it moves the columns of all lines.
-    else expect(own.reduce(without, flat(withoutNewFlags(world.out())))).toBe(flat(theirs));
+    else expect(own.reduce(without, flat(shown))).toBe(flat(theirs));
   });
 });
 
@@ -174,6 +175,11 @@ function flat(page: string): string {
 function without(page: string, line: string): string {
   expect(page).toContain(` ${line}`);
   return page.replace(` ${line}`, "");
+}
+
+/** Docker's help has no examples. `help.test.ts` checks them. */
+function withoutExamples(page: string): string {
+  return page.replace(/\nExamples:(\n {2}# .*\n {2}skep .*\n)+$/, "");
 }
 
 /** The recorded CLI talked to an engine that is too old for these flags. Then docker does not show them. */

@@ -29,6 +29,10 @@ export const doctor = verb({
   name: "doctor",
   use: "[OPTIONS] [ssh://[USER@]HOST...]",
   about: "Check hosts and the swarm for problems, and suggest fixes",
+  examples: [
+    { about: "Check this host", command: "skep doctor" },
+    { about: "Check all nodes and the network between them", command: "skep doctor --all" },
+  ],
   args: anyArguments,
   anyEngine: true,
   flags,

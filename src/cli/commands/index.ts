@@ -2,6 +2,7 @@
 
 import { migration } from "../../migration/cli/index.js";
 import type { Noun, Verb } from "../command.js";
+import type { CommandLine } from "../help.js";
 import { access } from "./access/index.js";
 import { audit } from "./audit.js";
 import { backup } from "./backups/index.js";
@@ -48,3 +49,19 @@ export const nouns: readonly Noun[] = [
 ];
 
 export const topVerbs: readonly Verb[] = [audit, daemon, doctor, info, top, ui, version];
+
+/** Listed first by `skep --help`, in the order in which a new user needs them. */
+export const commonCommands: readonly CommandLine[] = [
+  { name: "doctor", about: "Check that a host is ready to run Skep" },
+  { name: "swarm init", about: "Create a swarm on this host" },
+  { name: "node add", about: "Add hosts to the swarm over SSH" },
+  { name: "stack deploy", about: "Deploy or update a stack from a Compose file" },
+  { name: "stack rollback", about: "Roll back a stack to an earlier release" },
+  { name: "service ls", about: "List services" },
+  { name: "service logs", about: "Fetch the logs of a service" },
+  { name: "service exec", about: "Execute a command in a running task" },
+  { name: "service explain", about: "Find out why a service is not running" },
+  { name: "system status", about: "Show the swarm's health and current problems" },
+  { name: "backup init", about: "Set up nightly backups" },
+  { name: "ui", about: "Open the dashboard in a browser" },
+];

@@ -7,6 +7,10 @@ export const ui = verb({
   name: "ui",
   use: "[OPTIONS]",
   about: "Open a live dashboard of the swarm in a browser",
+  examples: [
+    { about: "Open a read-only dashboard", command: "skep ui" },
+    { about: "Use a fixed port and allow changes", command: "skep ui --port 9000 --allow-changes" },
+  ],
   args: noArguments,
   flags: {
     "allow-changes": toggle(

@@ -11,5 +11,8 @@ import { status } from "./status.js";
 export const migration: Noun = {
   name: "move",
   about: "Migrate from Docker Swarm to Skep",
+  details:
+    "Run 'check', then 'start', then 'finish' (or 'back' to roll back). Services that\n" +
+    "share networks or volumes form a group, and are migrated together.",
   verbs: [back, check, copy, finish, reopen, start, status],
 };

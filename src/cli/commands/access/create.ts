@@ -13,6 +13,13 @@ export const create = verb({
   name: "create",
   use: "[OPTIONS] NAME",
   about: "Create a credential that gives a user or CI job role-based access to the swarm",
+  examples: [
+    { about: "Create a read-only credential for a colleague", command: "skep access create --role viewer alice" },
+    {
+      about: "Print a credential that lets CI deploy one stack",
+      command: "skep access create --role deployer --stack shop --env ci",
+    },
+  ],
   args: oneArgument,
   flags: {
     address: list("Manager address that the client connects to, as HOST[:PORT] (default: the managers' own addresses)"),

@@ -1,5 +1,7 @@
 // `skep backup …`
+
 import type { Noun } from "../../command.js";
+import { backupComparison } from "./comparison.js";
 import { init, off } from "./init.js";
 import { forget, kept } from "./kept.js";
 import { ls } from "./ls.js";
@@ -11,5 +13,6 @@ import { update } from "./update.js";
 export const backup: Noun = {
   name: "backup",
   about: "Manage scheduled backups of volumes and the swarm state",
+  details: backupComparison,
   verbs: [forget, init, kept, ls, off, restore, run, snapshots, update],
 };

@@ -33,6 +33,12 @@ export const init = verb({
   name: "init",
   use: "[OPTIONS] TARGET",
   about: "Set up nightly backups of volumes and the swarm state to a target, such as an S3 bucket",
+  examples: [
+    {
+      about: "Back up to an S3 bucket, with the AWS credentials in keys.env",
+      command: "skep backup init --env-file keys.env --recovery-key-file recovery.key s3:https://s3.example.com/acme",
+    },
+  ],
   args: oneArgument,
   flags: {
     "env-file": text("File of environment variables with the credentials for the target", { offers: "files" }),

@@ -21,6 +21,13 @@ export const restore = verb({
   name: "restore",
   use: "[OPTIONS] VOLUME | --all",
   about: "Restore a volume from the backup target, or write its database dump to STDOUT",
+  examples: [
+    { about: "Replace a volume's data with its latest backup", command: "skep backup restore shop_data" },
+    {
+      about: "Restore the data from two days ago into a new volume",
+      command: "skep backup restore --at 2d --as shop_data_old shop_data",
+    },
+  ],
   args: { min: 0, max: 1 },
   offers: { names: ["volume"] },
   flags: {

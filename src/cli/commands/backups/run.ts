@@ -29,6 +29,13 @@ export const run = verb({
   name: "run",
   use: "[OPTIONS] [VOLUME...]",
   about: "Back up the given volumes now (default: all volumes and the swarm state)",
+  examples: [
+    { about: "Back up everything now", command: "skep backup run" },
+    {
+      about: "Back up one volume and test that it can be restored",
+      command: "skep backup run --test-restore shop_data",
+    },
+  ],
   args: anyArguments,
   offers: { names: ["volume"] },
   flags: {

@@ -14,6 +14,10 @@ export const ls = verb({
   aliases: ["list"],
   use: "[OPTIONS]",
   about: "List nodes in the swarm",
+  examples: [
+    { about: "List all nodes", command: "skep node ls" },
+    { about: "List only the managers", command: "skep node ls --filter role=manager" },
+  ],
   args: noArguments,
   flags: { filter: filter(), format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },
   async run({ flags, client, world }) {

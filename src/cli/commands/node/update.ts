@@ -38,6 +38,11 @@ export const update = verb({
   name: "update",
   use: "[OPTIONS] NODE",
   about: "Update a node",
+  examples: [
+    { about: "Move all tasks off a node before maintenance", command: "skep node update --availability drain node2" },
+    { about: "Let the node accept tasks again", command: "skep node update --availability active node2" },
+    { about: "Add a label for placement constraints", command: "skep node update --label-add disk=ssd node2" },
+  ],
   args: oneArgument,
   offers: { names: ["node"] },
   flags,

@@ -14,6 +14,7 @@ export function create(kind: PayloadKind): Verb {
     name: "create",
     use: isSecret ? "[OPTIONS] SECRET [file|-]" : "[OPTIONS] CONFIG file|-",
     about: `Create a ${kind} from a file or STDIN${isSecret ? " as content" : ""}`,
+    examples: [{ about: `Create a ${kind} from a file`, command: `skep ${kind} create app_settings ./settings.json` }],
     args: { min: isSecret ? 1 : 2, max: 2 },
     laterOffers: "files",
     flags: {

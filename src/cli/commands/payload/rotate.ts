@@ -19,6 +19,12 @@ export function rotate(kind: PayloadKind): Verb {
     name: "rotate",
     use: `[OPTIONS] ${kind.toUpperCase()} file|-`,
     about: `Replace the content of a ${kind} and update the services that use it`,
+    examples: [
+      {
+        about: "Roll out new content under the same name",
+        command: `skep ${kind} rotate app_settings ./settings.json`,
+      },
+    ],
     args: { min: 2, max: 2 },
     offers: { names: [kind] },
     laterOffers: "files",

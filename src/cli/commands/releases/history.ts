@@ -19,6 +19,7 @@ export const history = verb({
   name: "history",
   use: "[OPTIONS] STACK",
   about: "Show the release history of a stack",
+  examples: [{ about: "Show who deployed each release, and whether it succeeded", command: "skep stack history shop" }],
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: { format: listFormat, "no-trunc": toggle("Do not truncate output") },

@@ -19,6 +19,13 @@ export const rollback = verb({
   name: "rollback",
   use: "[OPTIONS] STACK",
   about: "Roll back a stack to an earlier release",
+  examples: [
+    {
+      about: "Roll back to the last successful release (volume data is not restored)",
+      command: "skep stack rollback shop",
+    },
+    { about: "Show what a rollback to release 3 would change", command: "skep stack rollback --plan --to 3 shop" },
+  ],
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: {

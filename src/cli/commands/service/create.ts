@@ -13,6 +13,16 @@ export const create = verb({
   name: "create",
   use: "[OPTIONS] IMAGE [COMMAND] [ARG...]",
   about: "Create a new service",
+  examples: [
+    {
+      about: "Run three replicas and publish port 8080 on every node",
+      command: "skep service create --name web --replicas 3 --publish 8080:80 nginx",
+    },
+    {
+      about: "Run a stateful service with a named volume",
+      command: "skep service create --name cache --mount source=cache,target=/data redis",
+    },
+  ],
   args: someArguments,
   offers: { names: ["image"] },
   stopAtArgument: true,

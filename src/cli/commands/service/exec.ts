@@ -23,6 +23,10 @@ export const exec = verb({
   name: "exec",
   use: "[OPTIONS] SERVICE[.SLOT] COMMAND [ARG...]",
   about: "Execute a command in a running task of a service",
+  examples: [
+    { about: "Open a shell in a running task", command: "skep service exec shop_web sh" },
+    { about: "Run a command in replica 2", command: "skep service exec shop_web.2 ls -l /run/secrets" },
+  ],
   args: { min: 2 },
   offers: { names: ["service"] },
   stopAtArgument: true,

@@ -14,6 +14,7 @@ export const explain = verb({
   name: "explain",
   use: "[OPTIONS] SERVICE",
   about: "Explain why a service's tasks are pending or failing, and suggest fixes",
+  examples: [{ about: "Find out why a service does not start", command: "skep service explain shop_web" }],
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { format: inspectFormat },

@@ -33,6 +33,10 @@ export const logs = verb({
   name: "logs",
   use: "[OPTIONS] SERVICE|TASK",
   about: "Fetch the logs of a service or task",
+  examples: [
+    { about: "Follow the logs, starting with the last 100 lines", command: "skep service logs -f --tail 100 shop_web" },
+    { about: "Show the last output of tasks that crashed", command: "skep service logs --failed shop_web" },
+  ],
   args: oneArgument,
   offers: { names: ["service", "task"] },
   flags: logFlags,

@@ -15,6 +15,10 @@ export const ls = verb({
   aliases: ["list"],
   use: "[OPTIONS]",
   about: "List services",
+  examples: [
+    { about: "List all services", command: "skep service ls" },
+    { about: 'List the services whose names start with "shop"', command: "skep service ls --filter name=shop" },
+  ],
   args: noArguments,
   flags: { filter: filter(), format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },
   async run({ flags, client, world }) {

@@ -27,6 +27,12 @@ export const portForward = verb({
   name: "port-forward",
   use: "SERVICE[.SLOT] [LOCAL:]PORT [[LOCAL:]PORT...]",
   about: "Forward local TCP ports to a task of a service",
+  examples: [
+    {
+      about: "Make a database's port 5432 available at 127.0.0.1:15432",
+      command: "skep service port-forward shop_db 15432:5432",
+    },
+  ],
   args: { min: 2, max: 21 },
   offers: { names: ["service"] },
   flags: {},

@@ -14,6 +14,9 @@ export const ps = verb({
   name: "ps",
   use: "[OPTIONS] SERVICE [SERVICE...]",
   about: "List the tasks of one or more services",
+  examples: [
+    { about: "List the tasks of a service, with full error messages", command: "skep service ps --no-trunc shop_web" },
+  ],
   args: someArguments,
   offers: { names: ["service"] },
   flags: taskFlags,

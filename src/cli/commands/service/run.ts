@@ -12,6 +12,12 @@ export const run = verb({
   name: "run",
   use: "[OPTIONS] SERVICE [COMMAND] [ARG...]",
   about: "Run a one-off command in a temporary task of a service",
+  examples: [
+    {
+      about: "Run a database migration with the service's image, networks and secrets",
+      command: "skep service run shop_web ./manage.py migrate",
+    },
+  ],
   args: { min: 1 },
   offers: { names: ["service"] },
   stopAtArgument: true,

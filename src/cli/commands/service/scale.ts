@@ -17,6 +17,7 @@ export const scale = verb({
   name: "scale",
   use: "SERVICE=REPLICAS [SERVICE=REPLICAS...]",
   about: "Scale one or multiple replicated services",
+  examples: [{ about: "Scale two services at once", command: "skep service scale shop_web=4 shop_worker=2" }],
   args: someArguments,
   offers: { names: ["service"], after: "=" },
   flags: { detach },

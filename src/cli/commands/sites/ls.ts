@@ -13,6 +13,7 @@ export const ls = verb({
   aliases: ["list"],
   use: "[OPTIONS]",
   about: "List the routes of all sites with their certificates, traffic and errors",
+  examples: [{ about: "Check the routes and TLS certificates of all sites", command: "skep site ls" }],
   args: noArguments,
   flags: { format: listFormat, quiet: toggle("Only display URLs", { short: "q" }) },
   async run({ flags: { format, quiet = false }, client, world }) {

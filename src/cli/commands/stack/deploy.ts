@@ -27,6 +27,17 @@ export const deploy = verb({
   aliases: ["up"],
   use: "[OPTIONS] [STACK]",
   about: "Deploy a new stack or update an existing stack",
+  examples: [
+    { about: 'Deploy compose.yaml from the current directory as the stack "shop"', command: "skep stack deploy shop" },
+    {
+      about: "Merge two Compose files, and roll back if the deploy fails",
+      command: "skep stack deploy -c compose.yaml -c prod.yaml --rollback-on-failure shop",
+    },
+    {
+      about: "Deploy a preview that is deleted, with its volumes, after 7 days",
+      command: "skep stack deploy --expires 7d shop-pr-42",
+    },
+  ],
   args: { min: 0, max: 1 },
   offers: { names: ["stack"] },
   flags: {

@@ -21,6 +21,10 @@ export const ls = verb({
   aliases: ["list"],
   use: "[OPTIONS]",
   about: "List stacks",
+  examples: [
+    { about: "List all stacks", command: "skep stack ls" },
+    { about: "Print only their names", command: "skep stack ls --format '{{.Name}}'" },
+  ],
   args: noArguments,
   flags: { format: listFormat },
   async run({ flags, client, world }) {
@@ -59,6 +63,10 @@ export const ps = verb({
   name: "ps",
   use: "[OPTIONS] STACK",
   about: "List the tasks in the stack",
+  examples: [
+    { about: "List the tasks of a stack, with full error messages", command: "skep stack ps --no-trunc shop" },
+    { about: "Hide tasks that were shut down", command: "skep stack ps --filter desired-state=running shop" },
+  ],
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: taskFlags,

@@ -28,6 +28,13 @@ export const logs = verb({
   name: "logs",
   use: "[OPTIONS] STACK [SERVICE...]",
   about: "Fetch the logs of the services in the stack",
+  examples: [
+    { about: "Follow the logs of all services in a stack", command: "skep stack logs -f shop" },
+    {
+      about: "Search the last hour of one service's logs",
+      command: "skep stack logs --since 1h --grep error shop web",
+    },
+  ],
   args: someArguments,
   offers: { names: ["stack", "service"] },
   flags: logFlags,

@@ -23,6 +23,7 @@ export const plan = verb({
   name: "plan",
   use: "[OPTIONS] [STACK]",
   about: "Show what 'stack deploy' would do, without doing it",
+  examples: [{ about: "Show what deploying compose.yaml would change", command: "skep stack plan shop" }],
   args: { min: 0, max: 1 },
   offers: { names: ["stack"] },
   flags: { ...fileFlags, ...changeFlags, ...buildFlags, expires: expiresFlag, format: inspectFormat },

@@ -21,6 +21,10 @@ export const rm = verb({
   aliases: ["remove", "down"],
   use: "[OPTIONS] STACK [STACK...]",
   about: "Remove one or more stacks",
+  examples: [
+    { about: "Remove a stack and keep its volumes", command: "skep stack rm shop" },
+    { about: "Remove a stack and delete its volumes", command: "skep stack rm --volumes shop" },
+  ],
   args: someArguments,
   offers: { names: ["stack"] },
   flags: {

@@ -38,6 +38,12 @@ export const init = verb({
   name: "init",
   use: "[OPTIONS]",
   about: "Initialize a swarm",
+  examples: [
+    {
+      about: "Create a swarm with this host as its first manager",
+      command: "skep swarm init --advertise-addr 10.0.0.1",
+    },
+  ],
   args: noArguments,
   flags,
   async run({ flags: given, client, world }) {

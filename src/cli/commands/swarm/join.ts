@@ -17,6 +17,12 @@ export const join = verb({
   name: "join",
   use: "[OPTIONS] HOST:PORT",
   about: "Join a swarm as a node and/or manager",
+  examples: [
+    {
+      about: "Join with the token that 'skep swarm join-token worker' prints on a manager",
+      command: 'skep swarm join --token "$TOKEN" 10.0.0.1:2377',
+    },
+  ],
   args: oneArgument,
   flags,
   async run({ flags: given, args: [remote = ""], client, world }) {

@@ -10,6 +10,7 @@ import { listenAddress } from "../../flags/swarm.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { fileErrorText, fileFailure, readTextFile } from "../../text-file.js";
 import type { World } from "../../world.js";
+import { backupComparison } from "../backups/comparison.js";
 import { snapshotFlags, snapshotQuery } from "../backups/snapshot-flags.js";
 import { readKey } from "../swarm/unlock.js";
 import { confirmDrill, drillNotice, requireDrills } from "./drill.js";
@@ -22,6 +23,13 @@ export const backup = verb({
   name: "backup",
   use: "[OPTIONS] FILE",
   about: "Save the swarm state, including its keys but no volume data, to a file",
+  details: backupComparison,
+  examples: [
+    {
+      about: "Save an encrypted copy of the swarm state",
+      command: "skep system backup --key-file state.key state.backup",
+    },
+  ],
   args: oneArgument,
   offers: "files",
   flags: {
@@ -81,6 +89,17 @@ export const restore = verb({
   name: "restore",
   use: "[OPTIONS] FILE | TARGET",
   about: "Restore a swarm from a file or a backup target, with this node as its only manager",
+  examples: [
+    {
+      about: "Restore a file created by 'skep system backup'",
+      command: "skep system restore --key-file state.key --advertise-addr 10.0.0.1 state.backup",
+    },
+    {
+      about: "Recover from the scheduled backups after losing every host",
+      command:
+        "skep system restore --env-file keys.env --recovery-key-file recovery.key s3:https://s3.example.com/acme",
+    },
+  ],
   args: oneArgument,
   offers: "files",
   flags: restoreFlags,

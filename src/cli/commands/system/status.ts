@@ -19,6 +19,10 @@ export const status = verb({
   name: "status",
   use: "[OPTIONS]",
   about: "Show the health of the cluster and of this node",
+  examples: [
+    { about: "List current problems with suggested fixes", command: "skep system status" },
+    { about: "Print the status as JSON", command: "skep system status --format json" },
+  ],
   args: noArguments,
   flags: { format: inspectFormat },
   async run({ flags, client, world }) {

@@ -1,4 +1,5 @@
 // `skep volume backup`
+
 import type { ArchiveOutcome } from "../../../docker/index.js";
 import { segment } from "../../client.js";
 import { oneArgument, verb } from "../../command.js";
@@ -7,6 +8,7 @@ import { oneOf, text } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
 import { fileErrorText } from "../../text-file.js";
 import type { World } from "../../world.js";
+import { backupComparison } from "../backups/comparison.js";
 import { followArchive } from "./archive-stream.js";
 import { dataIdOf } from "./data-id.js";
 import { nodeFlag } from "./flags.js";
@@ -16,6 +18,14 @@ export const backup = verb({
   name: "backup",
   use: "[OPTIONS] VOLUME",
   about: "Export a volume to a tar archive (streamed to STDOUT by default)",
+  details: backupComparison,
+  examples: [
+    { about: "Export a volume to a file", command: "skep volume backup -o data.tar shop_data" },
+    {
+      about: "Keep its tasks stopped during the export",
+      command: "skep volume backup --mode stop -o data.tar shop_data",
+    },
+  ],
   args: oneArgument,
   offers: { names: ["volume"] },
   flags: {

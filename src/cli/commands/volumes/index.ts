@@ -14,5 +14,7 @@ import { rm } from "./rm.js";
 export const volume: Noun = {
   name: "volume",
   about: "Manage volumes across all nodes",
+  details:
+    "A volume's home is the node that stores its current data. Tasks that mount the\nvolume are scheduled on that node.",
   verbs: [backup, convert, dismiss, forget, inspect, ls, move, prune, restore, rm],
 };

@@ -22,6 +22,10 @@ export const ls = verb({
   aliases: ["list"],
   use: "[OPTIONS]",
   about: "List the volumes of all nodes",
+  examples: [
+    { about: "List all volumes and the nodes that store them", command: "skep volume ls" },
+    { about: "List outdated copies", command: "skep volume ls --filter state=stale" },
+  ],
   args: noArguments,
   flags: {
     filter: filter('Provide filter values (e.g. "state=stale")'),

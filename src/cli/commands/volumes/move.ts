@@ -22,6 +22,9 @@ export const move = verb({
   name: "move",
   use: "[OPTIONS] VOLUME NODE",
   about: "Move a volume and its tasks to another node",
+  examples: [
+    { about: "Move a volume, and the tasks that use it, to node2", command: "skep volume move shop_data node2" },
+  ],
   args: { min: 1, max: 2 },
   offers: { names: ["volume"] },
   laterOffers: { names: ["node"] },

@@ -21,6 +21,12 @@ export const restore = verb({
   name: "restore",
   use: "[OPTIONS] VOLUME",
   about: "Replace a volume's data with a tar archive (read from STDIN by default)",
+  examples: [
+    {
+      about: "Restore an archive created by 'skep volume backup'",
+      command: "skep volume restore -i data.tar shop_data",
+    },
+  ],
   args: oneArgument,
   offers: { names: ["volume"] },
   flags: {
