@@ -20,15 +20,15 @@ const { values: flags } = parseArgs({
   options: {
     rounds: { type: "string", default: "5" },
     megabytes: { type: "string", default: "1000" },
-    engine: { type: "string", default: "28" },
+    engine: { type: "string", default: "newest" },
   },
 });
-const builders = ["the engine builds", ...(flags.engine === "28" ? ["a separate builder builds"] : [])];
+const builders = ["the engine builds", ...(flags.engine === "newest" ? ["a separate builder builds"] : [])];
 const barsOf = (atMost: number): Bars => Object.fromEntries(builders.map((each) => [each, { atMost }]));
 const small = "Skep, 10 MB";
 const comparisons = [
   [["Docker", "Skep"], barsOf(0.8)],
-  [[small, "Skep"], flags.engine === "28" ? barsOf(1.2) : {}],
+  [[small, "Skep"], flags.engine === "newest" ? barsOf(1.2) : {}],
 ] as const;
 
 interface Way {

@@ -1,4 +1,4 @@
-// Installs the missing programs of programs.mjs: Debian's packages with apt-get, and conda-forge's into .cache/programs.
+// Installs the missing programs of programs.mjs: Debian's packages with apt-get, and the others into .cache.
 //   npm run programs [-- --apps --bench --machine]      each flag adds a group of programs.mjs
 // Tests start their own servers. So the servers in Debian's packages do not start, now or at the next boot.
 import { spawnSync } from "node:child_process";
@@ -20,6 +20,7 @@ const from = (source) => missing.filter((name) => programs[name][source] !== und
 if (from("debian").length > 0) installFromDebian(from("debian"));
 if (!flags.includes("--debian")) {
   if (from("conda").length > 0) installFromConda(from("conda"));
+  for (const name of from("fetch")) spawnSync("bash", programs[name].fetch, { stdio: "inherit" });
   const left = missingPrograms(wanted);
   console.log(left.length === 0 ? "All programs are installed." : `Still missing: ${left.join(", ")}`);
   process.exitCode = left.length === 0 ? 0 : 1;

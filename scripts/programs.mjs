@@ -4,10 +4,12 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
 import process from "node:process";
+import { ltsMajor } from "./release/node.mjs";
 
 /**
  * - `debian` names a package, and `units` the servers that this package would start at each boot.
  * - `conda` names a package of conda-forge, and `file` the program in it.
+ * - `fetch` is a command that downloads the program into .cache.
  * - `find` returns the path of a program that PATH does not lead to.
  * - `only` names a group that is installed only on request: `apps` for the tests of real applications, `bench` for
  *   benchmarks, `machine` for the emulated machine.
@@ -35,6 +37,7 @@ export const programs = {
   "docker-compose-2": { conda: "docker-compose=2", file: "docker-compose" },
   "docker-registry": { debian: "docker-registry", units: ["docker-registry.service"] },
   dockerd: { debian: "docker.io", units: ["docker.service", "docker.socket"] },
+  "dockerd-newest": { fetch: ["scripts/engines.sh", "newest"], find: () => cached("engines/newest/usr/sbin/dockerd") },
   "dpkg-deb": { debian: "dpkg" },
   etcd: { debian: "etcd-server", units: ["etcd.service"] },
   etcdctl: { debian: "etcd-client" },
@@ -60,6 +63,7 @@ export const programs = {
   "musl-gcc": { debian: "musl-tools" },
   nft: { debian: "nftables" },
   nginx: { debian: "nginx", units: ["nginx.service"] },
+  "node-lts": { fetch: ["scripts/node.sh", `${ltsMajor}`], find: () => cached(`programs/node-${ltsMajor}/bin/node`) },
   nsenter: { debian: "util-linux" },
   openssl: { debian: "openssl" },
   pebble: { debian: "pebble" },
@@ -135,6 +139,10 @@ export function condaFolder(name) {
 export function whichAll(name) {
   const folders = [...(process.env.PATH ?? "").split(delimiter), "/usr/sbin", "/sbin", "/usr/bin", "/bin"];
   return [...new Set(folders.map((folder) => join(folder, name)).filter(existsSync))];
+}
+
+function cached(path) {
+  return [resolve(".cache", path)].find(existsSync);
 }
 
 function below(parent, path) {

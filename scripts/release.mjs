@@ -5,9 +5,9 @@ import { join, resolve } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { packDeb, packTarball } from "./release/archives.mjs";
-import { fetchNode, ltsMajor } from "./release/fetch-node.mjs";
+import { fetchNode } from "./release/fetch-node.mjs";
 import { fetchRestic } from "./release/fetch-restic.mjs";
-import { architectures, isSupported, readNode } from "./release/node.mjs";
+import { architectures, isSupported, ltsMajor, readNode } from "./release/node.mjs";
 import { readRestic } from "./release/restic.mjs";
 import { layOutTree, manifest } from "./release/tree.mjs";
 

@@ -4,11 +4,9 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { architectures } from "./node.mjs";
+import { architectures, ltsMajor } from "./node.mjs";
 import { root } from "./tree.mjs";
 
-/** .ci/run tests the same release. */
-export const ltsMajor = 24;
 const cache = join(root, ".cache/packed");
 const fetchSeconds = 600;
 

@@ -3,6 +3,9 @@ import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
 
+/** The Node version that the packages ship, and that real-host tests and benchmarks run. */
+export const ltsMajor = 24;
+
 /** By Debian's name. `machine` is the number in an ELF header. */
 export const architectures = {
   amd64: { machine: 62, nodeName: "x64", condaName: "linux-64" },

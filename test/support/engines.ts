@@ -1,10 +1,10 @@
 // Chooses the Docker Engine for tests: the installed one, or one that scripts/engines.sh fetched.
 
-import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { existsSync, realpathSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
 
 export interface EngineChoice {
-  /** The environment of `dockerd`. The PATH begins with the engine's own programs; `runc` is the installed one. */
+  /** The environment of `dockerd`. The PATH begins with the engine's own programs. */
   readonly env: Readonly<Record<string, string>>;
   /** Further flags of `dockerd`. */
   readonly flags: readonly string[];
@@ -14,15 +14,16 @@ export interface EngineChoice {
 const containerdStoreFrom = 28;
 
 /**
- * `version` is "26", "28", or "28-classic" for the image store of older engines. Empty or absent means the installed
- * engine. `SKEP_ENGINE` chooses it for a whole run.
+ * `version` is "newest", "installed" or a major version such as "26". The suffix "-classic" keeps the image store of
+ * older engines. `SKEP_ENGINE` sets the default for a whole run.
  */
-export function chooseEngine(version = process.env["SKEP_ENGINE"]): EngineChoice {
-  if (version === undefined || version === "") return { env: {}, flags: [] };
-  const [major = "", store] = version.split("-");
-  const root = resolve(".cache/engines", major);
+export function chooseEngine(version = process.env["SKEP_ENGINE"] || "newest"): EngineChoice {
+  const [name = "", store] = version.split("-");
+  if (name === "installed") return { env: {}, flags: [] };
+  const root = resolve(".cache/engines", name);
   if (!existsSync(join(root, "usr/sbin/dockerd")))
-    throw new Error(`Docker Engine ${major} is not here; run: scripts/engines.sh ${major}`);
+    throw new Error(`${root} is missing. Run 'scripts/engines.sh ${name}', or set SKEP_ENGINE=installed`);
+  const major = basename(realpathSync(root));
   return {
     env: { PATH: [join(root, "usr/sbin"), join(root, "usr/bin"), process.env["PATH"] ?? ""].join(":") },
     flags:

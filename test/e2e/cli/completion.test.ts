@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
-import { skepProgram } from "../support/daemon.js";
+import { skepNode, skepProgram } from "../support/daemon.js";
 import { DockerHttp, eventually, run } from "../support/index.js";
 
 const folder = mkdtempSync(join(tmpdir(), "skep-tab-"));
@@ -23,7 +23,7 @@ beforeAll(async () => {
   symlinkSync(resolve("bin/skep"), join(folder, "skep"));
   writeFileSync(join(folder, "only-one.env"), "");
   const flags = ["--data-dir", join(folder, "data"), "--host", env.SKEP_HOST, "--engine", "embedded:", "--name", "h1"];
-  daemon = spawn(process.execPath, [...skepProgram.slice(1), "daemon", ...flags], { stdio: "ignore" });
+  daemon = spawn(skepNode, [...skepProgram.slice(1), "daemon", ...flags], { stdio: "ignore" });
   const http = new DockerHttp(socket);
   await eventually(async () => (await http.get("/_ping")).status === 200, {
     what: "the daemon answers",

@@ -79,7 +79,7 @@ const familyTexts = (version: string) => Object.entries({ web: `${version} a $b 
 
 onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "openssl"], "builders", slow), () => {
   beforeAll(async () => {
-    hosts = await startHosts(2, { engine: ["", "28"] });
+    hosts = await startHosts(2, { engine: ["installed", "newest"] });
     [h1, h2] = [hosts.host(1), hosts.host(2)];
     for (const host of hosts.all) {
       const plugins = join(host.folder, "home/.docker/cli-plugins");

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { freePort } from "../../../scripts/free-ports.js";
 import { SeededRandom } from "../../../src/sim/index.js";
-import { skepProgram } from "../support/daemon.js";
+import { skepNode, skepProgram } from "../support/daemon.js";
 import { DockerHttp, eventually } from "../support/index.js";
 
 const kills = Number(process.env["SKEP_CRASH_KILLS"] ?? 20);
@@ -145,7 +145,7 @@ async function check(round: number): Promise<void> {
 async function start(): Promise<void> {
   const command = [...skepProgram.slice(1), "daemon", "--data-dir", join(folder, "data")];
   const flags = ["--host", `unix://${join(folder, "skep.sock")}`, "--engine", "embedded:", "--name", "crash"];
-  const shell = spawn(process.execPath, [...command, ...flags], {
+  const shell = spawn(skepNode, [...command, ...flags], {
     stdio: ["ignore", "pipe", "pipe"],
   });
   daemon = shell;

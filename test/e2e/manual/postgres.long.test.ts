@@ -75,7 +75,7 @@ onRealHosts(
     }
 
     beforeAll(async () => {
-      hosts = await startHosts(4, { images: [], engine: ["", "", "28", "28"] });
+      hosts = await startHosts(4, { images: [], engine: ["installed", "installed", "newest", "newest"] });
       database = new Database(hosts);
       await database.prepare();
     }, timeout);

@@ -221,13 +221,13 @@ onRealHosts("a node's disk", () => {
     const socket = "/run/containerd/containerd.sock";
 
     beforeAll(async () => {
-      hosts = await startHosts(1, { images: [], engine: "28" });
+      hosts = await startHosts(1, { images: [], engine: "newest" });
       await host().engine.stop();
       await sh(`mkdir -p ${disk()} ${store()} && mount -t tmpfs -o size=${12 * imageMb}m tmpfs ${disk()}`);
       const config = join(host().folder, "containerd.toml");
       const plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"];
       writeFileSync(config, `version = 2\nroot = "${disk()}"\ndisabled_plugins = ${JSON.stringify(plugins)}\n`);
-      const containerd = ["env", `PATH=${chooseEngine("28").env["PATH"]}`, "containerd", "--config", config];
+      const containerd = ["env", `PATH=${chooseEngine("newest").env["PATH"]}`, "containerd", "--config", config];
       await host().start(containerd, join(host().folder, "containerd.log"));
       await until("containerd listens", () => sh(`test -S ${socket}`));
       await host().startEngine({ extra: ["--containerd", socket] });

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { skepProgram } from "../support/daemon.js";
+import { skepNode, skepProgram } from "../support/daemon.js";
 import { DockerHttp, eventually } from "../support/index.js";
 
 const folder = mkdtempSync(join(tmpdir(), "skep-first-"));
@@ -16,7 +16,7 @@ let daemon: ChildProcess;
 beforeAll(async () => {
   const flags = ["--data-dir", join(folder, "data"), "--host", `unix://${socket}`, "--engine", "embedded:"];
   const from = performance.now();
-  daemon = spawn(process.execPath, [...skepProgram.slice(1), "daemon", ...flags], { stdio: "ignore" });
+  daemon = spawn(skepNode, [...skepProgram.slice(1), "daemon", ...flags], { stdio: "ignore" });
   await eventually(async () => (await http.get("/_ping")).status === 200, {
     what: "the daemon answers",
     withinMs: 5_000,

@@ -17,7 +17,7 @@ const [production, preview] = ["shop.example.com", "shop-pr-1.example.net"];
 
 onRealHosts(...needs(["gitea", "act", "git", "docker-buildx", "haproxy", "pebble"], "the shipped workflow"), () => {
   test("deploys each push, and gives a pull request a preview that goes away", { timeout: 1_800_000 }, async () => {
-    await using hosts = await startHosts(3, { engine: ["", "", "28"] });
+    await using hosts = await startHosts(3, { engine: ["installed", "installed", "newest"] });
     const [manager, worker, runner] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     const nodes = [manager, worker];
     const [pebble, gitea] = await Promise.all([

@@ -9,7 +9,7 @@ import type { Host } from "./host.js";
 import type { Result, RunOptions } from "./process.js";
 
 /** The three kinds of engines, for `startHosts`. */
-export const engineKinds = ["", "28", "28-classic"];
+export const engineKinds = ["installed", "newest", "newest-classic"];
 
 export class Project {
   readonly folder: string;

@@ -14,5 +14,5 @@ export async function startDebian13(count: number): Promise<Hosts> {
   const digest = createHash("sha256").update(readFileSync(script)).digest("hex").slice(0, 16);
   const system = join(useBuildFolder(resolve(".cache/debian-13"), digest), "root");
   if (!existsSync(system)) await run([script, system], { timeoutMs: 900_000 });
-  return await startHosts(count, { images: [], engine: "28", system });
+  return await startHosts(count, { images: [], engine: "newest", system });
 }

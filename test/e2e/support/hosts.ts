@@ -13,8 +13,8 @@ export interface StartHostsOptions {
    */
   readonly isLiveRestore?: boolean;
   /**
-   * The major version of Docker Engine, "26" or "28", fetched by scripts/engines.sh. Without it SKEP_ENGINE counts,
-   * otherwise the installed one. The hosts take turns through a list.
+   * The version of Docker Engine, as for `chooseEngine`. The default is SKEP_ENGINE, or else the newest. A list is
+   * assigned to the hosts in turn.
    */
   readonly engine?: string | readonly string[];
   /** Builds the network between the hosts; one switch when absent. `startWorld` has others. */

@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { has } from "../../support/programs.js";
-import { nodeFlags } from "./daemon.js";
+import { nodeFlags, skepNode } from "./daemon.js";
 import { realHosts } from "./detect.js";
 
 /** The release with stored format 1 (docs/internals/stored-format.md). */
@@ -40,7 +40,7 @@ export function releasedProgram(commit: string): readonly string[] {
   const built = join(folder, commit);
   if (!existsSync(built)) build(commit, built);
   const program = join(built, "bin/skep.js");
-  return [process.execPath, ...nodeFlags(program), program];
+  return [skepNode, ...nodeFlags(program), program];
 }
 
 function build(commit: string, into: string): void {

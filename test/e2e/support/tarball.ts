@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { copyFileSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { useBuildFolder } from "./build-folders.js";
+import { skepNode } from "./daemon.js";
 import { run } from "./process.js";
 import { releasedProgram } from "./release.js";
 
@@ -48,7 +49,7 @@ export async function releasedDeb(commit: string): Promise<string> {
 }
 
 async function made(kind: string): Promise<{ readonly folder: string; readonly file: string }> {
-  const digest = createHash("sha256").update(process.execPath).update(process.version);
+  const digest = createHash("sha256").update(skepNode).update(statSync(skepNode).ctime.toISOString());
   for (const path of inputs.flatMap(filesOf)) digest.update(readFileSync(path));
   const folder = join(useBuildFolder(cache, digest.digest("hex").slice(0, 16)), kind);
   if (!existsSync(join(folder, "SHA256SUMS"))) await pack(".", kind, folder);
@@ -58,7 +59,7 @@ async function made(kind: string): Promise<{ readonly folder: string; readonly f
 /** The files inside are those of a plain `npm run release`, with less compression. Test hosts have this machine's libraries. */
 async function pack(checkout: string, kind: string, folder: string, extra: readonly string[] = []): Promise<void> {
   const flags = ["--quick", "--allow-libraries", "--only", kind, "--out", folder, ...extra];
-  await run([process.execPath, join(checkout, "scripts/release.mjs"), ...flags], { timeoutMs: 300_000 });
+  await run([skepNode, join(checkout, "scripts/release.mjs"), ...flags], { timeoutMs: 300_000 });
 }
 
 function packageIn(folder: string): string {

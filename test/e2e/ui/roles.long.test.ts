@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { freePort } from "../../../scripts/free-ports.js";
 import { needs } from "../../support/programs.js";
 import { newPage, startBrowser, startUiWith } from "../support/browser.js";
-import { skepProgram } from "../support/daemon.js";
+import { skepNode, skepProgram } from "../support/daemon.js";
 import { eventually, run } from "../support/index.js";
 
 const withinMs = 90_000;
@@ -114,7 +114,7 @@ describe(...needs(["chromium"], "skep ui with a role"), () => {
 async function startSwarm(): Promise<void> {
   folder = mkdtempSync(join(tmpdir(), "skep-ui-"));
   const flags = ["--data-dir", join(folder, "data"), "--host", socket(), "--engine", "embedded:", "--name", "local"];
-  daemon = spawn(process.execPath, [...skepProgram.slice(1), "daemon", ...flags], { stdio: "ignore" });
+  daemon = spawn(skepNode, [...skepProgram.slice(1), "daemon", ...flags], { stdio: "ignore" });
   await eventually(() => skep("info"), { what: "the daemon answers", withinMs });
   const address = `127.0.0.1:${await freePort()}`;
   await skep(`swarm init --listen-addr ${address} --advertise-addr ${address}`);
