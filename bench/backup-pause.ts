@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { busybox, type Host, realHosts, startHosts } from "../test/e2e/support/index.js";
+import { asRoot, busybox, type Host, realHosts, startHosts } from "../test/e2e/support/index.js";
 import { startSwarm } from "../test/e2e/support/swarm.js";
 import { median } from "./support/cluster.js";
 import { align } from "./support/report.js";
@@ -45,7 +45,7 @@ if (!found.ok) {
   process.exit(2);
 }
 {
-  await using hosts = await startHosts(1);
+  await using hosts = await startHosts(1, { images: [asRoot(busybox)] });
   await startSwarm(hosts);
   await hosts.host(1).skep(["swarm", "update", "--dispatcher-heartbeat", "30s"]);
   const rows = [["pause", "median", "longest", "bar"]];

@@ -11,7 +11,15 @@ import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
 import { createSeparateBuilder, Project, serveEngine } from "../test/e2e/support/builds.js";
 import { startDockerSwarm } from "../test/e2e/support/docker-swarm.js";
-import { busybox, eventually, type Host, type Hosts, realHosts, startHosts } from "../test/e2e/support/index.js";
+import {
+  asRoot,
+  busybox,
+  eventually,
+  type Host,
+  type Hosts,
+  realHosts,
+  startHosts,
+} from "../test/e2e/support/index.js";
 import { join as joinSwarm } from "../test/e2e/support/swarm.js";
 import { useOf } from "./support/process-use.js";
 import { type Bars, type Measured, missed, note, table } from "./support/report.js";
@@ -54,7 +62,7 @@ const measured: Measured = new Map();
 {
   await using hosts = await startHosts(7, { images: [], engine: flags.engine });
   const [nodes, builder] = [hosts.all.slice(0, 3), hosts.host(7)];
-  await builder.importImage(busybox);
+  await builder.importImage(asRoot(busybox));
   const projectOf = (name: string, megabytes: number): Project =>
     new Project(builder, name, { SKEP_HOST: `unix://${hosts.host(1).daemon.socketPath}` }).write({
       Dockerfile: `FROM ${busybox.name}\nCOPY large /large\nCOPY version /version\nCMD ["sleep", "1d"]\n`,

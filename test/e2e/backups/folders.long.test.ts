@@ -8,7 +8,7 @@ import { needs, programPath } from "../../support/programs.js";
 import { BackupSwarm } from "../support/backup-swarm.js";
 import { Checkout, databaseFile, dataProblems, sql } from "../support/checkout.js";
 import { CountingWriter, postgres } from "../support/databases.js";
-import { type Image, layProgram, web } from "../support/images.js";
+import { asRoot, type Image, layProgram, web } from "../support/images.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
 const deploy = "skep stack deploy -q --resolve-image never";
@@ -33,7 +33,7 @@ onRealHosts(
       expect.poll(() => dataProblems(swarm.manager), { timeout: 90_000, interval: 500 }).toEqual(kinds);
 
     beforeAll(async () => {
-      swarm = await BackupSwarm.start([withClient, web("1"), web("2")]);
+      swarm = await BackupSwarm.start([withClient, asRoot(web("1")), asRoot(web("2"))]);
       // The folders are on another file system than the engine's volumes.
       for (const host of swarm.hosts.all) await host.exec(["mount", "-t", "tmpfs", "tmpfs", "/srv"]);
       await swarm.init(await swarm.server.startS3());

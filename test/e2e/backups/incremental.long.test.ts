@@ -7,7 +7,7 @@ import { printTree, treePrograms } from "../../support/volume-tree.js";
 import { BackupSwarm, mountVolumeDisk } from "../support/backup-swarm.js";
 import type { Target } from "../support/bucket.js";
 import { skepProgram } from "../support/daemon.js";
-import { busybox } from "../support/index.js";
+import { asRoot, busybox } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { fifthRelease, hasRelease, releasedProgram } from "../support/release.js";
 
@@ -54,7 +54,7 @@ const title = needs(["restic", "weed", "curl", "mkfs.ext4", "python3-docker", ..
 
 onRealHosts(...title, () => {
   beforeAll(async () => {
-    swarm = await BackupSwarm.start([busybox], (hosts) => mountVolumeDisk(hosts.host(2), 4_000));
+    swarm = await BackupSwarm.start([asRoot(busybox)], (hosts) => mountVolumeDisk(hosts.host(2), 4_000));
     s3 = await swarm.server.startS3();
     await swarm.init(s3);
   }, 600_000);

@@ -130,12 +130,12 @@ onRealHosts(...needs(["postgres", "rsync"], "a backup"), () => {
   });
 
   test("leaves the healthcheck in force after the pause", async () => {
-    const check = ["--health-cmd", "test ! -f /sick", "--health-interval", "4s", "--health-retries", "2"];
+    const check = ["--health-cmd", "test ! -f /tmp/sick", "--health-interval", "4s", "--health-retries", "2"];
     const id = await serve("checked", "date > f; exec sleep 9999", ...check);
     expect((await backUp("checked")).code).toBe(0);
     await home.engine.http.ok("POST", `/containers/${id}/pause`);
     await home.engine.http.ok("POST", `/containers/${id}/unpause`);
-    await skep("service exec checked touch /sick");
+    await skep("service exec checked touch /tmp/sick");
     await until("the sick container is stopped", async () => (await stateOf(id)).Status === "exited");
   });
 

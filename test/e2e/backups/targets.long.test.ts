@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { BackupSwarm } from "../support/backup-swarm.js";
 import type { Target } from "../support/bucket.js";
-import { busybox } from "../support/index.js";
+import { asRoot, busybox } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
 let swarm: BackupSwarm;
@@ -43,7 +43,7 @@ async function startDump(): Promise<string> {
 
 onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a backup", { timeout: 900_000 }), () => {
   beforeAll(async () => {
-    swarm = await BackupSwarm.start([busybox]);
+    swarm = await BackupSwarm.start([asRoot(busybox)]);
     [s3, container] = await Promise.all([swarm.server.startS3(), swarm.serve("files", ...idle)]);
     started = await swarm.stateOf(container);
     await swarm.init(s3);

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { UsageHistory, UsageSample } from "../../../src/docker/index.js";
-import { busybox, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
@@ -12,7 +12,7 @@ let hosts: Hosts;
 
 onRealHosts("usage", () => {
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [busybox] });
+    hosts = await startHosts(2, { images: [asRoot(busybox)] });
     await startSwarm(hosts, { managers: 2, flags: ["--metrics-addr", "127.0.0.1:9323"] });
     await setHeartbeat(hosts.host(1), "4s");
     await create("busy", "h2", "while :; do :; done", "--limit-cpu=0.05");

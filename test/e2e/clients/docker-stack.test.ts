@@ -2,7 +2,7 @@
 
 import { existsSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { busybox, dockerClis, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, dockerClis, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { allContainers, setHeartbeat, startSwarm, untilRunning } from "../support/swarm.js";
 
@@ -58,7 +58,7 @@ let hosts: Hosts;
 
 onRealHosts("docker stack", () => {
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [busybox] });
+    hosts = await startHosts(2, { images: [asRoot(busybox)] });
     await startSwarm(hosts);
     await setHeartbeat(hosts.host(1), "4s");
   });

@@ -3,7 +3,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { busybox, dockerClis, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, dockerClis, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { startSwarm } from "../support/swarm.js";
 
@@ -18,7 +18,7 @@ let host: Host;
 
 onRealHosts("through Skep's socket to the engine", () => {
   beforeAll(async () => {
-    hosts = await startHosts(1, { images: [busybox] });
+    hosts = await startHosts(1, { images: [asRoot(busybox)] });
     host = hosts.host(1);
     await startSwarm(hosts);
     await host.exec(["sh", "-c", `head -c ${bigMiB}M /dev/urandom > /run/big`]);

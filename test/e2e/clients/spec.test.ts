@@ -178,7 +178,7 @@ onRealHosts("a container of a service", () => {
       await create(skep(), "skep", "slow", [
         ...checked,
         "--health-cmd",
-        "test -f /ok",
+        "test -f /tmp/ok",
         "--health-retries",
         "99",
         ...sleep,
@@ -189,7 +189,7 @@ onRealHosts("a container of a service", () => {
       expect((await skep().skep(["service", "ls", "--filter", "name=slow", "--format", "{{.Replicas}}"])).stdout).toBe(
         "0/1\n",
       );
-      await skep().docker(["exec", id, "touch", "/ok"], { to: "engine" });
+      await skep().docker(["exec", id, "touch", "/tmp/ok"], { to: "engine" });
       await eventuallyTasks("slow", ["running "]);
     });
 
@@ -197,14 +197,14 @@ onRealHosts("a container of a service", () => {
       await create(skep(), "skep", "sick", [
         ...checked,
         "--health-cmd",
-        "test ! -f /bad",
+        "test ! -f /tmp/bad",
         "--health-retries",
         "1",
         ...sleep,
       ]);
       await eventuallyTasks("sick", ["running "]);
       const first = (await runningOf(skep(), "sick")) ?? "";
-      await skep().docker(["exec", first, "touch", "/bad"], { to: "engine" });
+      await skep().docker(["exec", first, "touch", "/tmp/bad"], { to: "engine" });
       await eventuallyTasks("sick", ["running ", "failed task: non-zero exit (137): dockerexec: unhealthy container"]);
       expect(await runningOf(skep(), "sick")).not.toBe(first);
     });

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { needs, programPath } from "../../support/programs.js";
-import { busybox, eventually, type Host, type Hosts, nodeWeb, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, nodeWeb, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { setHeartbeat } from "../support/swarm.js";
 
@@ -51,7 +51,7 @@ const socket = "/var/run/docker.sock";
 
 onRealHosts(...needs(["traefik"], "behind Traefik", { timeout: 4 * withinMs }), () => {
   beforeAll(async () => {
-    hosts = await startHosts(1, { images: [busybox, nodeWeb] });
+    hosts = await startHosts(1, { images: [asRoot(busybox), nodeWeb] });
     host = hosts.host(1);
     await host.startDaemon();
     await host.skep(["swarm", "init", "--advertise-addr", host.address]);

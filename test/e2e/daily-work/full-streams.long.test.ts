@@ -99,8 +99,8 @@ onRealHosts("streams at full speed", () => {
     expect(await shell(`${peer} down 7003 20000000`)).toMatchObject({ code: 0 });
     await expect.poll(helpers).toEqual([]);
     // https://github.com/kubernetes/kubernetes/issues/73056: a broken connection must not look like success.
-    const cut = shell("$EXEC sh -c 'touch /began; cat /dev/zero' </dev/null >/dev/null");
-    await expect.poll(async () => (await shell("$EXEC ls /began </dev/null")).code).toBe(0);
+    const cut = shell("$EXEC sh -c 'touch /tmp/began; cat /dev/zero' </dev/null >/dev/null");
+    await expect.poll(async () => (await shell("$EXEC ls /tmp/began </dev/null")).code).toBe(0);
     await leader.killDaemon();
     expect(await cut).toMatchObject({ code: 255, stderr: expect.stringContaining("exec was interrupted") });
   });

@@ -78,8 +78,8 @@ onRealHosts("streams", () => {
 
   test("a revoked credential ends its stream", async () => {
     const { variable } = await createCredential(manager, "laptop", ["--role", "admin"]);
-    const running = shell("yes | $EXEC sh -c 'touch /began; cat >/dev/null'", { access: variable });
-    await expect.poll(async () => (await shell("$EXEC ls /began")).code).toBe(0);
+    const running = shell("yes | $EXEC sh -c 'touch /tmp/began; cat >/dev/null'", { access: variable });
+    await expect.poll(async () => (await shell("$EXEC ls /tmp/began")).code).toBe(0);
     await manager.skep(["access", "revoke", "laptop"]);
     expect((await running).code).toBe(255);
   });

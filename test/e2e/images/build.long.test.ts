@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { engineKinds, filesInTasks, Project, receivedBytes } from "../support/builds.js";
 import { createCredential } from "../support/credentials.js";
-import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { join, leaderOf } from "../support/swarm.js";
 
@@ -33,7 +33,7 @@ onRealHosts(...needs(["docker-buildx"], "images that a deploy builds", slow), ()
   beforeAll(async () => {
     hosts = await startHosts(6, { engine: engineKinds, images: [] });
     [managers, laptops] = [hosts.all.slice(0, 3), hosts.all.slice(3)];
-    for (const laptop of laptops) await laptop.importImage(busybox);
+    for (const laptop of laptops) await laptop.importImage(asRoot(busybox));
     await Promise.all(managers.map((host) => host.startDaemon()));
     await h1().skep(["swarm", "init", "--advertise-addr", h1().address, "--dispatcher-heartbeat", "10s"]);
     for (const host of managers.slice(1)) await join(host, h1(), "manager");

@@ -10,7 +10,7 @@ import { opensslCertificate } from "../../support/roots.js";
 import { createSeparateBuilder, filesInTasks, Project, sentBytes, serveEngine } from "../support/builds.js";
 import { createCredential } from "../support/credentials.js";
 import { skepProgram } from "../support/daemon.js";
-import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { nginxImage } from "../support/stand-ins.js";
 
@@ -79,7 +79,7 @@ const familyTexts = (version: string) => Object.entries({ web: `${version} a $b 
 
 onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "openssl"], "builders", slow), () => {
   beforeAll(async () => {
-    hosts = await startHosts(2, { engine: ["installed", "newest"] });
+    hosts = await startHosts(2, { images: [asRoot(busybox)], engine: ["installed", "newest"] });
     [h1, h2] = [hosts.host(1), hosts.host(2)];
     for (const host of hosts.all) {
       const plugins = join(host.folder, "home/.docker/cli-plugins");

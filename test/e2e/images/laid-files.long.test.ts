@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { startBucket } from "../support/bucket.js";
 import { DataSwarm } from "../support/data-swarm.js";
-import { busybox } from "../support/index.js";
+import { asRoot, busybox } from "../support/index.js";
 import { Laptop } from "../support/laptop.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { serviceContainers } from "../support/swarm.js";
@@ -50,7 +50,7 @@ async function sh(name: string, script: string): Promise<string> {
 onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
   describe(...needs(["git", "restic", "weed", "rsync"], "with backups"), () => {
     beforeAll(async () => {
-      swarm = await DataSwarm.start(3, [busybox]);
+      swarm = await DataSwarm.start(3, [asRoot(busybox)]);
       await swarm.skep("swarm update --dispatcher-heartbeat 30s");
       const { url, envFile } = await startBucket(swarm.hosts);
       await swarm.skep(

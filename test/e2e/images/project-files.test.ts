@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { filesInTasks } from "../support/builds.js";
 import { DataSwarm } from "../support/data-swarm.js";
-import { busybox } from "../support/index.js";
+import { asRoot, busybox } from "../support/index.js";
 import { Laptop } from "../support/laptop.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
@@ -20,7 +20,7 @@ const compose = `services:
 
 onRealHosts(...needs(["git"], "the project's files"), () => {
   test("reach a read-only and a writable mount, which keeps what its task wrote", async () => {
-    const swarm = await DataSwarm.start(1, [busybox]);
+    const swarm = await DataSwarm.start(1, [asRoot(busybox)]);
     await using hosts = swarm.hosts;
     const laptop = new Laptop(swarm.h(1), "shop");
     await laptop.add({ "compose.yaml": compose, ".gitignore": "*.db", "app/local.db": "of the laptop\n" });

@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { startDockerSwarm } from "../support/docker-swarm.js";
 import { importImage } from "../support/images.js";
-import { busybox, type DockerHttp, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, type DockerHttp, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { Machine, machinePrograms } from "../support/machine.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { startRequests } from "../support/requests.js";
@@ -49,12 +49,12 @@ onRealHosts(
     }
 
     beforeAll(async () => {
-      hosts = await startHosts(1);
+      hosts = await startHosts(1, { images: [asRoot(busybox)] });
       h1 = hosts.host(1);
       laptop = await startSsh(hosts);
       vm = await Machine.start(hosts, laptop);
       await h1.startDaemon();
-      await importImage(vm.engine, busybox);
+      await importImage(vm.engine, asRoot(busybox));
       await vm.type("cat > skep.deb", { input: readFileSync((await testDeb()).deb) });
     }, timeout);
 

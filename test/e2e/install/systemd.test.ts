@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { protectSavedRulesets } from "../../../src/worker/network/fast-path/saved-ruleset.js";
 import { needs } from "../../support/programs.js";
-import { eventually, type Host, type Hosts, run, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, run, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { cgroupOf } from "../support/run-folder.js";
 import { Systemd, unitFile } from "../support/systemd.js";
@@ -23,7 +23,7 @@ onRealHosts(...needs(["systemd"], "under systemd"), () => {
   let systemd: Systemd;
 
   beforeAll(async () => {
-    hosts = await startHosts(2);
+    hosts = await startHosts(2, { images: [asRoot(busybox)] });
     host = hosts.host(1);
     systemd = await Systemd.start(host, cgroupOf(hosts.run, "systemd1"));
   });

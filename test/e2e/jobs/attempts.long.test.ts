@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { busybox, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
@@ -41,7 +41,7 @@ async function runOnWorker(name: string, starts: () => number): Promise<void> {
 onRealHosts("the attempts of jobs", () => {
   describe("on a manager and a worker", { timeout: 300_000 }, () => {
     beforeAll(async () => {
-      hosts = await startHosts(2, { images: [busybox] });
+      hosts = await startHosts(2, { images: [asRoot(busybox)] });
       await startSwarm(hosts, { managers: 1 });
       await setHeartbeat(hosts.host(1), "4s");
     });

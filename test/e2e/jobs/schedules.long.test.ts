@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { busybox, dockerClis, eventually, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, dockerClis, eventually, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { leaderOf, setHeartbeat, startSwarm } from "../support/swarm.js";
 
@@ -24,7 +24,7 @@ const create = (name: string, labels: readonly string[], ...rest: readonly strin
 onRealHosts("scheduled jobs", () => {
   describe("on three managers", { timeout: 3 * waitMs }, () => {
     beforeAll(async () => {
-      hosts = await startHosts(3, { images: [busybox] });
+      hosts = await startHosts(3, { images: [asRoot(busybox)] });
       await startSwarm(hosts, { managers: 3 });
       await setHeartbeat(hosts.host(1), "4s");
     });

@@ -8,7 +8,7 @@ import { blocksOf, missingLines, stepsOf } from "../../support/manual.js";
 import { needs, programPath } from "../../support/programs.js";
 import { BareHost } from "../support/bare-host.js";
 import { Project } from "../support/builds.js";
-import { busybox, startHosts } from "../support/index.js";
+import { asRoot, busybox, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
 import { testDeb } from "../support/tarball.js";
@@ -31,7 +31,7 @@ onRealHosts(
       await using hosts = await startHosts(1, { images: [] });
       const pebble = await Pebble.start(hosts);
       await pebble.point("hello.example.com", hosts.all);
-      const h1 = await BareHost.start(hosts, hosts.host(1), [busybox], [deb]);
+      const h1 = await BareHost.start(hosts, hosts.host(1), [asRoot(busybox)], [deb]);
       expect(await h1.type("sudo apt-get install ./skep_*.deb; sudo skep doctor")).toMatch(/programs +ok .*restic/);
       await h1.type(`skep swarm init --advertise-addr ${h1.host.address} ${pebble.flags.join(" ")}`);
       new Project(h1.host, "hello").write({ "compose.yaml": compose, Dockerfile });

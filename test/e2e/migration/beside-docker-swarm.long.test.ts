@@ -16,7 +16,7 @@ const stackFile = `version: "3.8"
 services:
   web:
     image: busybox
-    command: [sh, -c, "mkdir /www; echo $$NODE > /www/index.html; exec httpd -f -p 80 -h /www"]
+    command: [sh, -c, "echo $$NODE > /www/index.html; exec httpd -f -p 80 -h /www"]
     environment: { NODE: "{{.Node.ID}}" }
     stop_grace_period: 1s
     ports: [{ target: 80, published: 8080, mode: host }]

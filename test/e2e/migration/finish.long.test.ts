@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type DockerSwarm, startDockerSwarm } from "../support/docker-swarm.js";
-import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { startRequests } from "../support/requests.js";
 import { type Laptop, startSsh } from "../support/sshd.js";
 
@@ -22,7 +22,7 @@ const swarmStates = () => Promise.all(hosts.all.map((host) => engine(host, "info
 const create = "service create -d --no-resolve-image --endpoint-mode dnsrr --stop-grace-period 1s";
 
 beforeAll(async () => {
-  hosts = await startHosts(3);
+  hosts = await startHosts(3, { images: [asRoot(busybox)] });
   [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
   docker = await startDockerSwarm(hosts.all, { managers: 2 });
   [laptop] = await Promise.all([startSsh(hosts), ...hosts.all.map((host) => host.startDaemon())]);

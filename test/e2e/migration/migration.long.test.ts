@@ -7,7 +7,7 @@ import { needs, programPath } from "../../support/programs.js";
 import { skepProgram } from "../support/daemon.js";
 import { CountingWriter, postgres } from "../support/databases.js";
 import { type DockerSwarm, startDockerSwarm } from "../support/docker-swarm.js";
-import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { withoutSlowNotices } from "../support/notices.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { startRequests } from "../support/requests.js";
@@ -194,7 +194,7 @@ onRealHosts(
     }
 
     beforeAll(async () => {
-      hosts = await startHosts(3);
+      hosts = await startHosts(3, { images: [asRoot(busybox)] });
       [h1, h2] = [hosts.host(1), hosts.host(2)];
       [laptop, swarm] = await Promise.all([
         startSsh(hosts),
@@ -320,7 +320,7 @@ onRealHosts(
 
 onRealHosts("a Docker swarm on a single host", { timeout: 2 * withinMs }, () => {
   test("migrates without an address, and a group that fails in Skep goes back by itself", async () => {
-    await using hosts = await startHosts(1);
+    await using hosts = await startHosts(1, { images: [asRoot(busybox)] });
     const host = hosts.host(1);
     const [swarm] = await Promise.all([startDockerSwarm(hosts.all), host.startDaemon()]);
     const create = (name: string, ...rest: string[]) =>

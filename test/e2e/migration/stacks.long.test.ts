@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Service } from "../../../src/docker/index.js";
 import { hasPublicStacks, publicText, whereAbsent } from "../../compose/support.js";
 import { type DockerSwarm, startDockerSwarm } from "../support/docker-swarm.js";
-import { type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { namePort, PublicStack } from "../support/public-stack.js";
 import { type Laptop, startSsh } from "../support/sshd.js";
@@ -54,7 +54,7 @@ onRealHosts("public stacks in a Docker swarm", () => {
   describe.skipIf(!hasPublicStacks)(`twelve of them ${whereAbsent}`, { timeout: timeoutMs }, () => {
     beforeAll(async () => {
       stacks = names.map((name) => new PublicStack(name));
-      hosts = await startHosts(3);
+      hosts = await startHosts(3, { images: [asRoot(busybox)] });
       [laptop, old] = await Promise.all([startSsh(hosts), startDockerSwarm(hosts.all)]);
       const external = (kind: "networks" | "secrets") =>
         new Set(stacks.flatMap(({ recording }) => recording.external[kind] ?? []));

@@ -2,7 +2,7 @@
 // else gets in.
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { busybox, eventually, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { devices, inContainer, inside, lockUp, type Place, placeOf, rulesOf, untilClean } from "../support/overlay.js";
 import { join, serviceContainers, startSwarm } from "../support/swarm.js";
@@ -16,7 +16,7 @@ onRealHosts("overlay networks", () => {
   let rules: readonly string[];
 
   beforeAll(async () => {
-    hosts = await startHosts(3, { images: [busybox], isLiveRestore: true });
+    hosts = await startHosts(3, { images: [asRoot(busybox)], isLiveRestore: true });
     // As on a locked-down host, only requested traffic gets in, and nothing is forwarded.
     for (const host of hosts.all) await lockUp(host);
     await startSwarm(hosts);

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { has, needs, programPath } from "../../support/programs.js";
-import { type Host, type Hosts, startHosts, web } from "../support/index.js";
+import { asRoot, type Host, type Hosts, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { addressOf, docker, lookUp, page, soon, taskOn } from "../support/plain-containers.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
@@ -20,7 +20,7 @@ onRealHosts("options of overlay networks", () => {
   let third: Host;
 
   beforeAll(async () => {
-    hosts = await startHosts(3, { images: [web("1")] });
+    hosts = await startHosts(3, { images: [asRoot(web("1"))] });
     [manager, worker, third] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     for (const host of hosts.all) await harden(host);
     // One host has a device of its own, one gets it from its daemon, and one lacks the program for now.

@@ -5,7 +5,7 @@ import { join as joinPath } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { ProblemList } from "../../../src/docker/index.js";
 import { needs } from "../../support/programs.js";
-import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { join, managerStates } from "../support/swarm.js";
 
@@ -59,7 +59,7 @@ function untilServing(address = h1.address): Promise<unknown> {
 onRealHosts(...needs(["curl", "haproxy", "rsync"], "a host that changes"), () => {
   describe("in a swarm of one", { timeout: 3 * withinMs }, () => {
     beforeAll(async () => {
-      hosts = await startHosts(1);
+      hosts = await startHosts(1, { images: [asRoot(busybox)] });
       h1 = hosts.host(1);
       await h1.startDaemon();
       await skep(`swarm init --advertise-addr ${h1.address}`);
@@ -149,7 +149,7 @@ onRealHosts(...needs(["curl", "haproxy", "rsync"], "a host that changes"), () =>
     let filesOutsideSwarm: readonly string[];
 
     beforeAll(async () => {
-      hosts = await startHosts(2);
+      hosts = await startHosts(2, { images: [asRoot(busybox)] });
       [h1, h2] = [hosts.host(1), hosts.host(2)];
       await Promise.all([h1.startDaemon(), h2.startDaemon()]);
       filesOutsideSwarm = filesOf(h2);

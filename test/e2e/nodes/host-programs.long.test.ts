@@ -3,7 +3,7 @@
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { busybox, type Host, type Hosts, startHosts, web } from "../support/index.js";
+import { asRoot, busybox, type Host, type Hosts, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { soon, taskOn } from "../support/plain-containers.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
@@ -47,7 +47,7 @@ onRealHosts("a published port on which a program listens", () => {
   const skep = async (words: string) => (await manager.skep(words.split(" "))).stdout;
 
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [web("1")] });
+    hosts = await startHosts(2, { images: [asRoot(web("1"))] });
     [manager, worker] = [hosts.host(1), hosts.host(2)];
     await startSwarm(hosts);
     await setHeartbeat(manager, "4s");
@@ -123,7 +123,7 @@ onRealHosts("an engine with userns-remap", () => {
     // The remapped root must reach the engine's folder.
     for (const folder of [dirname(host.folder), host.folder]) chmodSync(folder, 0o711);
     await host.startEngine({ extra: ["--userns-remap", "nobody:nogroup"] });
-    await host.importImage(busybox);
+    await host.importImage(asRoot(busybox));
     await startSwarm(hosts);
     await host.skep(["secret", "create", "key", "-"], { input: "word" });
     await host.skep(["config", "create", "text", "-"], { input: "line" });

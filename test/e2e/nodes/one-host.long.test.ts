@@ -66,7 +66,7 @@ onRealHosts("one host", () => {
   });
 
   test("an engine that restarts, or is killed, ends no service and completes no job", async () => {
-    const untilStopped = 'trap "exit 0" TERM; while [ ! -e /done ]; do sleep 0.1; done';
+    const untilStopped = 'trap "exit 0" TERM; while [ ! -e /tmp/done ]; do sleep 0.1; done';
     const create = ["service", "create", "--detach", "--stop-grace-period", "5s"];
     const onFailure = ["--name", "kept", "--restart-condition", "on-failure"];
     await host.skep([...create, ...onFailure, "web:1", "sh", "-c", untilStopped]);
@@ -86,7 +86,7 @@ onRealHosts("one host", () => {
     }
     const { stdout } = await host.skep(["service", "ls", "--format", "{{.Name}} {{.Replicas}}"]);
     expect(stdout).toContain("once 1/1 (0/1 completed)");
-    await host.docker(["exec", before[1] ?? "", "touch", "/done"], { to: "engine" });
+    await host.docker(["exec", before[1] ?? "", "touch", "/tmp/done"], { to: "engine" });
     const isDone = async () => expect((await host.skep(["service", "ls"])).stdout).toContain("0/1 (1/1 completed)");
     await eventually(isDone, { what: "the job is done when it ends by itself", withinMs: 15_000 });
     await host.skep(["service", "rm", "kept", "once"]);

@@ -8,7 +8,7 @@ import { needs, programPath } from "../../support/programs.js";
 import { users } from "../../worker/sites/support.js";
 import { Project } from "../support/builds.js";
 import { type ForgeEvent, Gitea } from "../support/gitea.js";
-import { startHosts } from "../support/index.js";
+import { asRoot, busybox, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
 import { join as joinSwarm, setHeartbeat } from "../support/swarm.js";
@@ -17,7 +17,10 @@ const [production, preview] = ["shop.example.com", "shop-pr-1.example.net"];
 
 onRealHosts(...needs(["gitea", "act", "git", "docker-buildx", "haproxy", "pebble"], "the shipped workflow"), () => {
   test("deploys each push, and gives a pull request a preview that goes away", { timeout: 1_800_000 }, async () => {
-    await using hosts = await startHosts(3, { engine: ["installed", "installed", "newest"] });
+    await using hosts = await startHosts(3, {
+      images: [asRoot(busybox)],
+      engine: ["installed", "installed", "newest"],
+    });
     const [manager, worker, runner] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     const nodes = [manager, worker];
     const [pebble, gitea] = await Promise.all([

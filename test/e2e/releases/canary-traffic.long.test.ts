@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import type { Service } from "../../../src/docker/index.js";
 import { needs, programPath } from "../../support/programs.js";
-import { busybox, eventually, type Host, type Hosts, nodeWeb, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, nodeWeb, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { fifthRelease, fourthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
@@ -87,7 +87,7 @@ function stack(): object {
 
 onRealHosts(...needs(["traefik"], "canaries behind Traefik", { timeout: 3 * withinMs }), () => {
   beforeAll(async () => {
-    hosts = await startHosts(1, { images: [busybox, nodeWeb] });
+    hosts = await startHosts(1, { images: [asRoot(busybox), nodeWeb] });
     host = hosts.host(1);
     await host.startDaemon();
     await host.skep(["swarm", "init", "--advertise-addr", host.address]);

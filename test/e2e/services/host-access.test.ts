@@ -1,7 +1,7 @@
 // Host access as a container sees it, and ports on one address as other hosts see them.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { busybox, type Host, type Hosts, startHosts, web } from "../support/index.js";
+import { asRoot, busybox, type Host, type Hosts, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { setHeartbeat, startSwarm, untilRunning } from "../support/swarm.js";
 
@@ -12,7 +12,7 @@ let h2: Host;
 
 onRealHosts("host access", () => {
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [busybox, web("1")] });
+    hosts = await startHosts(2, { images: [asRoot(busybox), asRoot(web("1"))] });
     [h1, h2] = [hosts.host(1), hosts.host(2)];
     await startSwarm(hosts);
     await setHeartbeat(h1, "4s");

@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { setHeartbeat, startSwarm, untilRunning } from "../support/swarm.js";
 
@@ -41,7 +41,7 @@ async function filesWithSecret(host: Host, paths: string): Promise<readonly stri
 
 onRealHosts("secrets and configs", () => {
   beforeAll(async () => {
-    hosts = await startHosts(3, { images: [busybox] });
+    hosts = await startHosts(3, { images: [asRoot(busybox)] });
     [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     // Debian mounts /run like this, and a config must still be able to be a script.
     await h2.exec(["mount", "-o", "remount,bind,noexec,nosuid,nodev", "/run"]);

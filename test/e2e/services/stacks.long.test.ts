@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { ServiceSpec } from "../../../src/docker/index.js";
 import { hasPublicStacks, whereAbsent } from "../../compose/support.js";
-import { busybox, eventually, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { namePort, PublicStack } from "../support/public-stack.js";
 import { allContainers, type PlacedContainer, serviceContainers, setHeartbeat, startSwarm } from "../support/swarm.js";
@@ -67,7 +67,7 @@ const groups = [
 
 onRealHosts("stacks", () => {
   beforeAll(async () => {
-    hosts = await startHosts(3, { images: [busybox] });
+    hosts = await startHosts(3, { images: [asRoot(busybox)] });
     await startSwarm(hosts);
     await setHeartbeat(hosts.host(1), "4s");
   });

@@ -7,7 +7,7 @@ import type { Service } from "../../../src/docker/index.js";
 import { needs, programPath } from "../../support/programs.js";
 import { SiteAuthority } from "../../support/site-certificates.js";
 import { createCredential } from "../support/credentials.js";
-import { busybox, eventually, type Host, type Hosts, nodeWeb, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, nodeWeb, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { startSwarm } from "../support/swarm.js";
 
@@ -71,7 +71,7 @@ const site = { "skep.http": "http://shop.test:3000" };
 
 onRealHosts(...needs(["haproxy", "traefik"], "sites", { timeout: 2 * withinMs }), () => {
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [busybox, nodeWeb] });
+    hosts = await startHosts(2, { images: [asRoot(busybox), nodeWeb] });
     host = hosts.host(1);
     await startSwarm(hosts);
     await skep("swarm update --dispatcher-heartbeat 10s");

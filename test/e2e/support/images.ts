@@ -2,7 +2,9 @@
 
 import { createHash } from "node:crypto";
 import {
+  appendFileSync,
   chmodSync,
+  chownSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -31,14 +33,26 @@ export interface Image {
   readonly fill: (root: string) => Promise<void>;
   /** Otherwise root owns all files. */
   readonly keepsOwners?: boolean;
+  /** The image runs as the user `app`, who owns `appDirectories`. It needs the files of `layBusybox`. */
+  readonly isNonRoot?: boolean;
 }
 
-/** An image with `sh` and the usual small programs. */
+const appId = 1000;
+/** A new volume at one of these paths inherits its owner, so the task can write to it. */
+const appDirectories = ["d", "data", "www"];
+
+/** The image without the user `app` and its directories, for a workload that needs root. */
+export function asRoot(image: Image): Image {
+  return { ...image, isNonRoot: false };
+}
+
+/** An image with `sh` and the usual small programs. Like a production image, it does not run as root. */
 export const busybox: Image = {
   name: "busybox:latest",
   changes: ['CMD ["sh"]'],
   recipe: "busybox-1",
   fill: layBusybox,
+  isNonRoot: true,
 };
 
 /** A small server that answers `web TAG on HOSTNAME` on port 80. */
@@ -47,6 +61,7 @@ export function web(tag: string): Image {
     name: `web:${tag}`,
     changes: ['CMD ["/bin/serve"]', "EXPOSE 80"],
     recipe: `web-${tag}-1`,
+    isNonRoot: true,
     async fill(root) {
       await layBusybox(root);
       // exec makes the server itself process 1, so that it gets the stop signal.
@@ -84,27 +99,38 @@ export async function importImage(engine: DockerHttp, image: Image): Promise<voi
   const [repo = "", tag = "latest"] = image.name.split(":");
   const query = new URLSearchParams({ fromSrc: "-", repo, tag });
   for (const change of image.changes) query.append("changes", change);
+  if (image.isNonRoot) query.append("changes", "USER app");
   await engine.ok("POST", `/images/create?${query.toString()}`, { tar: readFileSync(await tarOf(image)) });
 }
 
 /** The image as a tar file, which is made once for each machine and recipe. */
-export async function tarOf({ recipe, fill, keepsOwners }: Image): Promise<string> {
+export async function tarOf({ recipe, fill, keepsOwners, isNonRoot }: Image): Promise<string> {
   const source = statSync(which("busybox") ?? "/bin/busybox");
   const key = createHash("sha256").update(`${recipe} ${source.size} ${source.mtimeMs}`).digest("hex").slice(0, 12);
-  const path = join(base, "cache", `${recipe}-${key}.tar`);
+  const path = join(base, "cache", `${recipe}${isNonRoot ? "-app" : ""}-${key}.tar`);
   if (existsSync(path)) return path;
   mkdirSync(dirname(path), { recursive: true });
   const work = mkdtempSync(join(base, "cache", "making-"));
   try {
     mkdirSync(join(work, "root"));
     await fill(join(work, "root"));
-    const owners = keepsOwners ? ["--numeric-owner"] : ["--owner=0", "--group=0"];
+    if (isNonRoot) addAppUser(join(work, "root"));
+    const owners = keepsOwners || isNonRoot ? ["--numeric-owner"] : ["--owner=0", "--group=0"];
     await run(["tar", ...owners, "-C", join(work, "root"), "-cf", join(work, "image.tar"), "."]);
     renameSync(join(work, "image.tar"), path);
   } finally {
     rmSync(work, { recursive: true });
   }
   return path;
+}
+
+function addAppUser(root: string): void {
+  appendFileSync(join(root, "etc/passwd"), `app:x:${appId}:${appId}:app:/tmp:/bin/sh\n`);
+  appendFileSync(join(root, "etc/group"), `app:x:${appId}:\n`);
+  for (const directory of appDirectories) {
+    mkdirSync(join(root, directory), { recursive: true });
+    chownSync(join(root, directory), appId, appId);
+  }
 }
 
 export async function layBusybox(root: string): Promise<void> {

@@ -8,5 +8,5 @@ export { eventually } from "./eventually.js";
 export { type DockerOptions, dockerClis, type Host } from "./host.js";
 export { type Hosts, startHosts } from "./hosts.js";
 export { type Answer, DockerHttp } from "./http.js";
-export { busybox, type Image, nodeWeb, web } from "./images.js";
+export { asRoot, busybox, type Image, nodeWeb, web } from "./images.js";
 export { type Result, run } from "./process.js";

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { skepProgram } from "../support/daemon.js";
-import { busybox, eventually, type Hosts, type Image, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Hosts, type Image, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { hasRelease, releasedProgram, thirdRelease } from "../support/release.js";
 import { startSwarm } from "../support/swarm.js";
@@ -11,7 +11,7 @@ const timeout = 400_000;
 const withinMs = 90_000;
 /** Like a database, it writes into each new volume. /bin has files from the image, which nobody writes. */
 const database: Image = {
-  ...busybox,
+  ...asRoot(busybox),
   name: "database:1",
   changes: ["VOLUME /db/data", "VOLUME /bin", 'CMD ["sh", "-c", "date > /db/data/started; exec sleep 9999"]'],
 };

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { makeTree, printTree, treePrograms } from "../../support/volume-tree.js";
 import { skepProgram } from "../support/daemon.js";
-import { busybox, eventually, type Host, type Hosts, type Result, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, type Result, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { leaderOf, serviceContainers, startSwarm, untilRunning } from "../support/swarm.js";
 
@@ -51,7 +51,7 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
   let tree: string;
 
   beforeAll(async () => {
-    hosts = await startHosts(3, { images: [busybox] });
+    hosts = await startHosts(3, { images: [asRoot(busybox)] });
     await startSwarm(hosts, { managers: 2 });
     await hosts.host(1).skep(["swarm", "update", "--dispatcher-heartbeat", "30s"]);
     door = hosts.host(3 - (await leaderOf(hosts, hosts.host(1))).number);

@@ -3,7 +3,7 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { needs, programPath } from "../../support/programs.js";
 import { DataSwarm } from "../support/data-swarm.js";
-import { busybox, type Host } from "../support/index.js";
+import { asRoot, busybox, type Host } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { serviceContainers } from "../support/swarm.js";
 
@@ -41,7 +41,7 @@ const untilHome = (volume: string, { name }: Host) =>
 
 onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () => {
   beforeAll(async () => {
-    s = await DataSwarm.start(3, [busybox]);
+    s = await DataSwarm.start(3, [asRoot(busybox)]);
   });
   afterEach(() => s.reset());
   afterAll(() => s?.hosts.end());

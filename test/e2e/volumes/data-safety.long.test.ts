@@ -8,7 +8,7 @@ import { skepProgram } from "../support/daemon.js";
 import { DataSwarm } from "../support/data-swarm.js";
 import { Database, type DatabaseOptions } from "../support/database-swarm.js";
 import { CountingWriter, postgres } from "../support/databases.js";
-import { busybox, type Host } from "../support/index.js";
+import { asRoot, busybox, type Host } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { hasRelease, releasedProgram, secondRelease } from "../support/release.js";
 import { join, nodeStates, serviceContainers } from "../support/swarm.js";
@@ -17,7 +17,7 @@ let s: DataSwarm;
 let db: Database;
 
 async function start(count: number, options: DatabaseOptions = {}, program?: readonly string[]): Promise<Host> {
-  s = await DataSwarm.start(count, [postgres, busybox], program);
+  s = await DataSwarm.start(count, [postgres, asRoot(busybox)], program);
   db = new Database(s.hosts, options);
   await db.create();
   return (await db.expectWhole()).host;
@@ -145,11 +145,11 @@ onRealHosts("a database", { timeout: 600_000 }, () => {
     });
 
     test.each([
-      ["cannot start", { ...busybox, name: postgres.name, changes: ['CMD ["/bin/missing"]'] }],
+      ["cannot start", { ...asRoot(busybox), name: postgres.name, changes: ['CMD ["/bin/missing"]'] }],
       [
         "writes and fails",
         {
-          ...busybox,
+          ...asRoot(busybox),
           name: postgres.name,
           changes: ['CMD ["sh", "-c", "touch /data/tried; exit 1"]', "HEALTHCHECK CMD false"],
         },

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { makeTree, printTree, treePrograms } from "../../support/volume-tree.js";
 import { skepProgram } from "../support/daemon.js";
-import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { fifthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { cgroupOf } from "../support/run-folder.js";
@@ -61,7 +61,7 @@ async function restartWorker(start: () => Promise<unknown>): Promise<void> {
 
 onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [busybox] });
+    hosts = await startHosts(2, { images: [asRoot(busybox)] });
     await startSwarm(hosts, { managers: 1 });
     [manager, worker] = [hosts.host(1), hosts.host(2)];
     await manager.skep(["swarm", "update", "--dispatcher-heartbeat", "30s"]);
@@ -193,7 +193,7 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
       `mkdir ${disk}; mount -t tmpfs -o size=200m tmpfs ${disk}; cp -a skep ${disk}/skep`,
     );
     await worker.startEngine({ extra: ["--data-root", `${disk}/docker`] });
-    await worker.importImage(busybox);
+    await worker.importImage(asRoot(busybox));
     await worker.startDaemon({ extra: ["--data-dir", `${disk}/skep`] });
     await serve(manager, "rows", "echo precious > f");
     expect.soft(await skep("volume move rows h2")).toMatchObject(succeeded);

@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { BackupSwarm } from "../support/backup-swarm.js";
 import { Checkout, dataProblems } from "../support/checkout.js";
-import { web } from "../support/images.js";
+import { asRoot, web } from "../support/images.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { serviceContainers } from "../support/swarm.js";
 
@@ -44,7 +44,7 @@ onRealHosts(...needs(["restic", "weed", "rsync", "haproxy"], "the judge of data"
   const hostsOf = async (name: string) => (await serviceContainers(swarm.hosts, name)).map(({ host }) => host);
 
   beforeAll(async () => {
-    swarm = await BackupSwarm.start([web("1"), web("2")]);
+    swarm = await BackupSwarm.start([asRoot(web("1")), asRoot(web("2"))]);
     for (const host of swarm.hosts.all) await host.exec(["mount", "-t", "tmpfs", "tmpfs", "/srv"]);
     await swarm.skep("node update --availability active h1");
     await swarm.skep("node update --availability pause h2");

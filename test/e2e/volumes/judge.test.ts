@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Checkout } from "../support/checkout.js";
 import { DataSwarm } from "../support/data-swarm.js";
-import { busybox } from "../support/images.js";
+import { asRoot, busybox } from "../support/images.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
 const deploy = "skep stack deploy -q --prune --resolve-image never";
@@ -24,7 +24,7 @@ volumes: { data: , data17: }`,
     });
 
   beforeAll(async () => {
-    s = await DataSwarm.start(1, [busybox]);
+    s = await DataSwarm.start(1, [asRoot(busybox)]);
   });
 
   afterAll(() => s?.hosts.end());

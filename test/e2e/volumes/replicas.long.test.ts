@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { Checkout, dataProblems } from "../support/checkout.js";
 import { DataSwarm } from "../support/data-swarm.js";
-import { busybox } from "../support/images.js";
+import { asRoot, busybox } from "../support/images.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { serviceContainers } from "../support/swarm.js";
 
@@ -29,7 +29,7 @@ volumes: { uploads: }`;
   }
 
   beforeAll(async () => {
-    s = await DataSwarm.start(3, [busybox]);
+    s = await DataSwarm.start(3, [asRoot(busybox)]);
     await s.skep("swarm update --dispatcher-heartbeat 30s");
     await s.skep("node update --availability active h1");
     project = new Checkout(s.h(1), "/srv/shop");

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { skepProgram } from "../support/daemon.js";
-import { busybox, eventually, type Hosts, type Image, startHosts } from "../support/index.js";
+import { asRoot, busybox, eventually, type Hosts, type Image, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { fifthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { startSwarm } from "../support/swarm.js";
@@ -10,7 +10,7 @@ import { startSwarm } from "../support/swarm.js";
 const timeout = 600_000;
 const withinMs = 180_000;
 const imageWith = (name: string, script: string, ...volumes: readonly string[]): Image => ({
-  ...busybox,
+  ...asRoot(busybox),
   name,
   changes: [...volumes.map((path) => `VOLUME ${path}`), `CMD ["sh", "-c", "${script}"]`],
 });

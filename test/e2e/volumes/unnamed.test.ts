@@ -1,7 +1,7 @@
 // An image's VOLUME that the Compose file does not name. unnamed.long.test.ts has the other cases.
 
 import { afterAll, expect, test } from "vitest";
-import { busybox, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { startSwarm } from "../support/swarm.js";
 
@@ -11,7 +11,7 @@ onRealHosts("a volume without a name", () => {
   afterAll(() => hosts?.end());
 
   test("keeps an upload through a deploy and a later name, and goes with its stack", { timeout: 240_000 }, async () => {
-    const image = { ...busybox, name: "blog:1", changes: ["VOLUME /www", 'CMD ["sleep", "9999"]'] };
+    const image = { ...asRoot(busybox), name: "blog:1", changes: ["VOLUME /www", 'CMD ["sleep", "9999"]'] };
     hosts = await startHosts(1, { images: [image] });
     await startSwarm(hosts);
     const host = hosts.host(1);
