@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Finding } from "../../../src/cli/doctor/index.js";
 import { needs, programPath } from "../../support/programs.js";
-import { sh, startUfw } from "../support/firewalls.js";
+import { documentedPorts, sh, startUfw } from "../support/firewalls.js";
 import { type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { type Laptop, startSsh } from "../support/sshd.js";
@@ -60,7 +60,7 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "s
   });
 
   test("tells a host's own firewall from a loss on the way, on the ports that it is given", async () => {
-    await startUfw(h2);
+    await startUfw(h2, documentedPorts("manager", "private"));
     await sh(h2, "ufw allow 22/tcp");
     await sh(h3, "iptables -A OUTPUT -d 10.30.0.1 -p udp -j DROP; iptables -A INPUT -p tcp --dport 2378 -j REJECT");
     await sh(h1, "iptables -A INPUT -s 10.30.0.2 -p udp -m length --length 1401:9000 -j DROP");

@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { sweepMs } from "../../../src/worker/network/kernel-tables.js";
 import { needs } from "../../support/programs.js";
-import { sh, startFirewalld, startUfw, useIptablesLegacy } from "../support/firewalls.js";
+import { documentedPorts, sh, startFirewalld, startUfw, useIptablesLegacy } from "../support/firewalls.js";
 import { type Host, type Hosts, startHosts, web } from "../support/index.js";
 import { firewallWarnings, published, startWebSwarm, untilAllWorks } from "../support/neighbours.js";
 import { metrics, startDaemon } from "../support/network-health.js";
@@ -26,7 +26,11 @@ onRealHosts("hosts with a firewall", () => {
       await Promise.all(hosts.all.map((host) => host.engine.stop()));
       for (const host of nodes()) await sh(host, "nft flush ruleset");
       await useIptablesLegacy(legacy);
-      [restartFirewalld] = await Promise.all([startFirewalld(firewalld), startUfw(ufw), loadLegacyRules(legacy)]);
+      [restartFirewalld] = await Promise.all([
+        startFirewalld(firewalld, documentedPorts("worker", "private")),
+        startUfw(ufw, documentedPorts("manager", "private")),
+        loadLegacyRules(legacy),
+      ]);
       await Promise.all(nodes().map((host) => host.startEngine()));
       await startWebSwarm(nodes(), outside);
     }, 300_000);
@@ -165,7 +169,6 @@ function loadLegacyRules(host: Host): Promise<string> {
 :FORWARD DROP [0:0]
 -A INPUT -i lo -j ACCEPT
 -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
--A INPUT -p tcp --dport 2377 -j ACCEPT
 -A INPUT -p udp --dport 4789 -j ACCEPT
 -A FORWARD -j REJECT --reject-with icmp-host-prohibited
 COMMIT

@@ -2,7 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
-import { sh, startFirewalld } from "../support/firewalls.js";
+import { documentedPorts, sh, startFirewalld } from "../support/firewalls.js";
 import { type Host, type Hosts, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { startSwarm } from "../support/swarm.js";
@@ -41,7 +41,7 @@ onRealHosts(
 
     test("sites work again by themselves after firewalld has started later than the engine", async () => {
       await sh(h2, "sysctl -w net.bridge.bridge-nf-call-iptables=1");
-      await startFirewalld(h2);
+      await startFirewalld(h2, documentedPorts("worker", "private"));
       await sh(h2, "firewall-cmd --permanent --add-port=80/tcp --add-port=443/tcp && firewall-cmd --reload");
       await expect.poll(() => get(h2, "a.test"), slowly).toContain("web 1");
       await expect.poll(sites, slowly).toMatch(/ready +2\/2/);

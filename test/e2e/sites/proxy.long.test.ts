@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
 import { needs } from "../../support/programs.js";
-import { sh, startFirewalld, startUfw } from "../support/firewalls.js";
+import { documentedPorts, sh, startFirewalld, startUfw } from "../support/firewalls.js";
 import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { cgroupOf } from "../support/run-folder.js";
@@ -118,7 +118,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     await sh(h2, "nft delete table inet own");
     await expect.poll(() => warned().then(nodeText), slowly).not.toContain("drops the clients");
 
-    await startUfw(h2);
+    await startUfw(h2, documentedPorts("worker", "private"));
     expect(await doctor()).toMatch(/Run: ufw allow 80\/tcp.*Run: ufw allow 443\/tcp/s);
     await sh(h2, "ufw allow 80/tcp; ufw allow 443/tcp");
     expect(await doctor()).toMatch(/ok +haproxy is installed, and no firewall rule closes/);
@@ -127,7 +127,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
 
     // At a boot, the firewall starts before the engine, which then puts its bridges into a zone.
     await h2.engine.stop();
-    await startFirewalld(h2);
+    await startFirewalld(h2, documentedPorts("worker", "private"));
     await h2.startEngine();
     expect(await doctor()).toContain("firewall-cmd --permanent --add-port=443/tcp");
     await sh(h2, "firewall-cmd --permanent --add-port=80/tcp --add-port=443/tcp && firewall-cmd --reload");

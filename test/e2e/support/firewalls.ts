@@ -17,19 +17,25 @@ async function makePrivate(host: Host, ...paths: readonly string[]): Promise<voi
   }
 }
 
-/** Denies incoming and rejects routed packets, and opens the ports of a swarm. */
-export async function startUfw(host: Host): Promise<void> {
-  await makePrivate(host, "/etc/ufw", "/etc/default");
-  await sh(host, "ufw allow 2377/tcp; ufw allow 4789/udp; ufw default reject routed; ufw --force enable");
+/** The ports that docs/guides/networks.md tells users to open on such a node. */
+export function documentedPorts(role: "manager" | "worker", network: "private" | "internet"): readonly string[] {
+  return [...(role === "manager" ? ["2377/tcp"] : []), network === "private" ? "4789/udp" : "4790/udp"];
 }
 
-/** Starts firewalld with its default zone, and opens the ports of a swarm. Returns a function that restarts it. */
-export async function startFirewalld(host: Host): Promise<() => Promise<void>> {
+/** Denies incoming and rejects routed packets, and opens the ports. */
+export async function startUfw(host: Host, ports: readonly string[]): Promise<void> {
+  await makePrivate(host, "/etc/ufw", "/etc/default");
+  for (const port of ports) await sh(host, `ufw allow ${port}`);
+  await sh(host, "ufw default reject routed; ufw --force enable");
+}
+
+/** Starts firewalld with its default zone, and opens the ports. Returns a function that restarts it. */
+export async function startFirewalld(host: Host, ports: readonly string[]): Promise<() => Promise<void>> {
   await makePrivate(host, "/etc/firewalld");
   // The kernel's modules are the machine's.
   await sh(host, "sed -i 's/^CleanupModulesOnExit=.*/CleanupModulesOnExit=no/' /etc/firewalld/firewalld.conf");
   await sh(host, "mount -t tmpfs tmpfs /var/log; mkdir /run/dbus");
-  await sh(host, "firewall-offline-cmd --add-port=2377/tcp --add-port=4789/udp");
+  await sh(host, `firewall-offline-cmd ${ports.map((port) => `--add-port=${port}`).join(" ")}`);
   const config = join(host.folder, "dbus.conf");
   writeFileSync(config, busConfig);
   await host.start(["dbus-daemon", "--nofork", `--config-file=${config}`], join(host.folder, "dbus.log"));
