@@ -1,6 +1,7 @@
 import { availableParallelism } from "node:os";
 import process from "node:process";
 import { defineConfig } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 // No daemon of a test has a default ACME authority, so none can reach a public one.
 process.env["SKEP_ACME_DIRECTORY"] = "";
@@ -22,6 +23,7 @@ const integration = [
   "test/compose/{real-stacks,specification}.test.ts",
   "test/manager/{ca/rotation,service-metrics}.test.ts",
   "test/restic/host.test.ts",
+  "test/scripts/{steps,test-run}.test.ts",
   "test/store/certificates/bundle.test.ts",
   "test/worker/{payloads,probe-helper}.test.ts",
 ];
@@ -42,7 +44,20 @@ const mainJob = ["test/e2e/manual/demo-embedded.test.ts"];
 /** These tests on real hosts build dist/ again or measure short times, so nothing runs beside them. */
 const alone = ["test/e2e/{manual/demo,managers/failover,harness/hosts,install/pack,install/systemd}.test.ts"];
 
-/** Only `npm run test:long` runs these tests on real hosts. */
+/** It mostly waits, so CI runs it beside `npm test`. */
+const week = ["test/e2e/week/week.test.ts"];
+
+/** Without recorded durations, vitest starts the smallest files last. These are small but slow, and would leave a core idle. */
+const startsFirst = /e2e\/(week|upgrade|manual)\/|e2e\/.*\/(chaos|compose|providers)\.test/;
+
+class SlowFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number => (startsFirst.test(moduleId) ? 0 : 1);
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+  }
+}
+
+/** Only `npm run test:release` runs these tests on real hosts. */
 const long = ["test/e2e/**/*.long.test.ts"];
 const longAlone = ["test/e2e/{harness/compose,manual/demo,install/machine,clients/passthrough,ui/ui}.long.test.ts"];
 
@@ -51,6 +66,9 @@ const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };
 const oneByOne = { ...onHosts, maxWorkers: 1, sequence: { groupOrder: 2 } };
 /** Long tests import large images and start databases while another file runs. */
 const longLimits = { testTimeout: 600_000, hookTimeout: 600_000 };
+
+/** CI gives the simulations only the CPU time that the real hosts leave. */
+const lowPriorityLimits = { testTimeout: 4 * hangsMs, hookTimeout: 4 * hangsMs };
 
 /** `npm test` runs these projects, also on a bare machine. So their tests may ask for no installed program. */
 const bare = { env: { SKEP_BARE_TESTS: "true" } };
@@ -78,6 +96,7 @@ export default defineConfig({
     reporters: process.env["CI"] ? ["default", "json"] : ["default"],
     outputFile: `.cache/tests/${Date.now()}.json`,
     globalSetup: ["test/support/notice.ts"],
+    sequence: { sequencer: SlowFirst },
     projects: [
       {
         test: {
@@ -89,16 +108,17 @@ export default defineConfig({
         },
       },
       { test: { ...oneByOne, ...bare, name: "main-job", include: mainJob, testTimeout: 2 * hangsMs } },
-      { test: { ...inProcess, name: "simulation", include: simulation } },
+      { test: { ...inProcess, ...lowPriorityLimits, name: "simulation", include: simulation } },
       { test: { ...inProcess, name: "integration", include: integration } },
       {
         test: {
           ...sideBySide,
           name: "e2e",
           include: ["test/e2e/**/*.test.ts"],
-          exclude: [...mainJob, ...alone, ...long],
+          exclude: [...mainJob, ...week, ...alone, ...long],
         },
       },
+      { test: { ...sideBySide, name: "week", include: week } },
       { test: { ...oneByOne, name: "e2e-alone", include: alone } },
       { test: { ...sideBySide, ...longLimits, name: "long", include: long, exclude: longAlone } },
       { test: { ...oneByOne, ...longLimits, name: "long-alone", include: longAlone } },

@@ -1,4 +1,4 @@
-// Repeats the failures in vitest's JSON reports, and prints, only in the last line, `N passed, N failed, N skipped`.
+// Prints the slowest files and the failures in vitest's JSON reports, and in the last line `N passed, N failed, N skipped`.
 //   node scripts/ci-sum.mjs STEPS FOLDER
 // STEPS are those that failed. One without a failed test (lint, a build …) counts as a failure.
 // A report named `*.again` is of tests that ran a second time, with another program. It is not counted.
@@ -14,6 +14,10 @@ const read = (ending) =>
 const reports = read(".json");
 const results = [...reports, ...read(".again")].flatMap(({ testResults = [] }) => testResults);
 const all = (field) => reports.reduce((sum, report) => sum + report[field], 0);
+
+const durations = results.map(({ name, startTime, endTime }) => ({ name, seconds: (endTime - startTime) / 1_000 }));
+for (const { name, seconds } of durations.sort((a, b) => b.seconds - a.seconds).slice(0, 10))
+  console.log(`${seconds.toFixed().padStart(5)} s  ${name}`);
 
 for (const { name, status, message, assertionResults } of results) {
   if (status !== "failed") continue;

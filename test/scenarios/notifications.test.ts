@@ -49,7 +49,7 @@ test("a lost node gives one message after a minute, and one all-clear", async ()
 
 const seeds = Array.from({ length: Number(process.env["SKEP_NOTIFY_SEEDS"] ?? 6) }, (_, at) => at + 1);
 
-test.each(seeds)("an election adds at most one message (seed %i)", { timeout: 120_000 }, async (seed) => {
+test.each(seeds)("an election adds at most one message (seed %i)", async (seed) => {
   const { cluster, states } = await notifying({ seed, managers: 3, hosts: 1 });
   const random = new SeededRandom(seed);
   cluster.webhook.answerMs = 3_000;

@@ -1,0 +1,32 @@
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+
+const withSteps = (script: string) => ["-uc", `. scripts/steps.sh; ${script}`];
+
+describe.runIf(process.platform === "linux")("the steps of CI", () => {
+  test("count failures and timeouts, also in the background, and keep the exit code", () => {
+    const script = `start_step bad 99 sh -c 'echo why; false'; start_step good 99 true
+      step slow 0.1 sleep 99; step fine 99 true; finish_step bad; finish_step good; printf %s "$red_steps"; exit $red`;
+    const { stdout, status } = spawnSync("bash", withSteps(script), { encoding: "utf8" });
+    expect(stdout).toMatch(/fine: ok.*why\n== bad: FAILED.*good: ok.*\nFAILED: slow\nFAILED: bad\n$/s);
+    expect(status).toBe(2);
+  });
+
+  test("end with the script", async () => {
+    const shell = spawn("bash", withSteps("step long 999 sh -c 'echo $$ >&2; exec sleep 999'"));
+    const pid = Number(String(await once(shell.stderr, "data")));
+    shell.kill();
+    await once(shell, "close");
+    expect(() => process.kill(pid, 0)).toThrow("ESRCH");
+  });
+
+  test("include every project of npm run test:all", () => {
+    const projectsIn = (text: string) => text.match(/--project [\w-]+/g) ?? [];
+    const { test: _, ...scripts } = JSON.parse(readFileSync("package.json", "utf8")).scripts;
+    expect(projectsIn(readFileSync(".ci/run", "utf8"))).toEqual(
+      expect.arrayContaining(projectsIn(JSON.stringify(scripts))),
+    );
+  });
+});
