@@ -1,4 +1,4 @@
-// Real databases come back from backups that were taken under a writer. SKEP_BACKUPS=5 makes a short run.
+// Real databases come back from backups that were taken under a writer. SKEP_BACKUPS sets their number.
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -11,7 +11,7 @@ import type { Image } from "../support/index.js";
 import type { Resident } from "../support/namespaces.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
-const backups = Number(process.env["SKEP_BACKUPS"] ?? 100);
+const backups = Number(process.env["SKEP_BACKUPS"] ?? 5);
 const fewBackups = Math.min(backups, 3);
 
 const stores: Image = {

@@ -12,7 +12,7 @@ import { busybox, eventually, type Host, type Hosts, startHosts } from "../suppo
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { join, nodeStates, serviceContainers, setHeartbeat } from "../support/swarm.js";
 
-const megabytes = Number(process.env["SKEP_RECOVERY_MB"] ?? 1_000);
+const megabytes = Number(process.env["SKEP_RECOVERY_MB"] ?? 100);
 const withinMs = 240_000;
 const timeoutMs = 900_000;
 /** Each row fills a page, and does not compress. */

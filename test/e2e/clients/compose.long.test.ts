@@ -4,7 +4,7 @@ import { needs } from "../../support/programs.js";
 import { testSeeds } from "../support/compose/seeds.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
-const asked = process.env["SKEP_COMPOSE_SEEDS"] ?? "1..200";
+const asked = process.env["SKEP_COMPOSE_SEEDS"] ?? "1..10";
 if (!/^\d+(\.\.\d+)?$/.test(asked)) throw new Error(`SKEP_COMPOSE_SEEDS must be like 7 or 1..50, not ${asked}`);
 const [first = 1, last = first] = asked.split("..").map(Number);
 

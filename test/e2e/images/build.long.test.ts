@@ -12,7 +12,7 @@ import { asRoot, busybox, eventually, type Host, type Hosts, startHosts } from "
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { join, leaderOf } from "../support/swarm.js";
 
-const megabytes = Number(process.env["SKEP_IMAGE_MB"] ?? 500);
+const megabytes = Number(process.env["SKEP_IMAGE_MB"] ?? 50);
 const slow = { timeout: 1_200_000 };
 const sleeps = 'CMD ["sleep", "1d"]';
 const service = (more = "") => `init: true\n    deploy: { update_config: { parallelism: 0, monitor: 1s }${more} }`;

@@ -16,7 +16,7 @@ import { problemsOn, quietDeploy } from "../support/quiet-deploy.js";
 import { join } from "../support/swarm.js";
 
 const timeout = 1_200_000;
-const rounds = Number(process.env["SKEP_POSTGRES_ROUNDS"] ?? 10);
+const rounds = Number(process.env["SKEP_POSTGRES_ROUNDS"] ?? 1);
 const pauseMaxMs = 40_000;
 const sections = readFileSync("docs/guides/postgres.md", "utf8").split("\n## ");
 

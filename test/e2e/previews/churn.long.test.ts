@@ -13,7 +13,7 @@ import { Laptop } from "../support/laptop.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { join as joinSwarm, setHeartbeat } from "../support/swarm.js";
 
-const [early, all, batch] = [20, Number(process.env["SKEP_PREVIEWS"] ?? 200), 10];
+const [early, all, batch] = [20, Number(process.env["SKEP_PREVIEWS"] ?? 30), 10];
 /** The audit trail, Raft's log and the answers to recent requests grow up to their limits. So does compiled code. */
 const heapGrowthMaxMiB = 12;
 

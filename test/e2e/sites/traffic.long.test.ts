@@ -13,8 +13,8 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 import { proxyPids, siteImage, Visitor } from "../support/site-traffic/index.js";
 import { startSwarm } from "../support/swarm.js";
 
-const postsMin = Number(process.env["SKEP_POSTS"] ?? 50_000);
-const updates = Number(process.env["SKEP_UPDATES"] ?? 10);
+const postsMin = Number(process.env["SKEP_POSTS"] ?? 5_000);
+const updates = Number(process.env["SKEP_UPDATES"] ?? 3);
 const reloadsPerUpdate = 3;
 const slow = { timeoutMs: 300_000 };
 

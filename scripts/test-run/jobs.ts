@@ -1,0 +1,83 @@
+// The jobs of a release run and of a soak run.
+
+export interface Job {
+  readonly name: string;
+  readonly command: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+  /** It rebuilds dist/ or measures short times, so no other job runs beside it. */
+  readonly isExclusive?: boolean;
+}
+
+/** A test file, relative to the checkout, with its project in vitest.config.ts. */
+export interface TestFile {
+  readonly file: string;
+  readonly projectName: string;
+}
+
+type Variant = readonly [file: string, env: Readonly<Record<string, string>>];
+
+/** The files in test/e2e that a release run repeats on another kind of host. */
+const hostVariants: readonly Variant[] = [
+  ["services/main-job", { SKEP_ENGINE: "26" }],
+  ["nodes/engine", { SKEP_ENGINE: "26" }],
+  ["networks/networks", { SKEP_ENGINE: "26" }],
+  ["migration/install.long", { SKEP_ENGINE: "installed" }],
+  ...["networks", "names", "ports", "mesh.long", "gateway.long", "fast-path.long", "options.long"].map(
+    (name): Variant => [`networks/${name}`, { SKEP_BR_NETFILTER: "0" }],
+  ),
+];
+
+/** The files in test/e2e that have a size. Without these variables, each runs at the size of a release run. */
+const soakSizes: readonly Variant[] = [
+  ["backups/databases.long", { SKEP_BACKUPS: "100" }],
+  ["backups/recovery.long", { SKEP_RECOVERY_MB: "1000" }],
+  ["clients/compose.long", { SKEP_COMPOSE_SEEDS: "1..200" }],
+  ["images/build.long", { SKEP_IMAGE_MB: "500" }],
+  ["managers/chaos", { SKEP_CHAOS_MS: "300000" }],
+  ["managers/crash", { SKEP_CRASH_KILLS: "100" }],
+  ["manual/postgres.long", { SKEP_POSTGRES_ROUNDS: "10" }],
+  ["networks/faults.long", { SKEP_NETWORK_FAULTS: "200" }],
+  ["networks/load", { SKEP_LOAD: "full" }],
+  ["previews/churn.long", { SKEP_PREVIEWS: "200" }],
+  ["sites/traffic.long", { SKEP_POSTS: "50000", SKEP_UPDATES: "10" }],
+];
+
+/** CI, every file that CI leaves out, and the host variants. */
+export function releaseJobs(files: readonly TestFile[]): readonly Job[] {
+  return [
+    { name: ".ci/run", command: [".ci/run"], isExclusive: true },
+    ...files.filter(({ projectName }) => projectName.startsWith("long")).map((file) => jobOf(file)),
+    ...variantJobs(hostVariants, files),
+  ];
+}
+
+/** The soak sizes, and every network file without br_netfilter. */
+export function soakJobs(files: readonly TestFile[]): readonly Job[] {
+  const networks = files.filter(({ file }) => /^test\/e2e\/.*networks[/.]/.test(file));
+  return [...variantJobs(soakSizes, files), ...networks.map((file) => jobOf(file, { SKEP_BR_NETFILTER: "0" }))];
+}
+
+/** The jobs of a shard such as "2/6". Only their names decide, so every machine divides them in the same way. */
+export function shardOf(jobs: readonly Job[], shard: string): readonly Job[] {
+  const [, index = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(shard)?.map(Number) ?? [];
+  if (index < 1 || index > count || count > jobs.length)
+    throw new Error(`--shard ${shard}: expected INDEX/COUNT, such as 2/6, with at most ${jobs.length} shards`);
+  return jobs.toSorted((a, b) => (a.name < b.name ? -1 : 1)).filter((_, at) => at % count === index - 1);
+}
+
+function variantJobs(variants: readonly Variant[], files: readonly TestFile[]): readonly Job[] {
+  return variants.map(([name, env]) => {
+    const found = files.find(({ file }) => file === `test/e2e/${name}.test.ts`);
+    if (found === undefined) throw new Error(`test/e2e/${name}.test.ts does not exist`);
+    return jobOf(found, env);
+  });
+}
+
+function jobOf({ file, projectName }: TestFile, env: Variant[1] = {}): Job {
+  return {
+    name: [file, ...Object.entries(env).map((pair) => pair.join("="))].join(" "),
+    command: ["node_modules/.bin/vitest", "run", "--reporter=verbose", "--project", projectName, file],
+    env,
+    isExclusive: projectName.endsWith("-alone"),
+  };
+}

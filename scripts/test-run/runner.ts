@@ -1,0 +1,98 @@
+// Runs jobs in parallel lanes. Each result is stored under its commit, so an interrupted run resumes.
+
+import { spawn } from "node:child_process";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import type { Job } from "./jobs.js";
+
+export interface Result {
+  readonly name: string;
+  readonly hasPassed: boolean;
+  readonly seconds: number;
+  /** Has result.json, output.log and the logs of the hosts. */
+  readonly directory: string;
+}
+
+export interface RunOptions {
+  /** Has one directory for each commit. */
+  readonly root: string;
+  readonly commit: string;
+  readonly lanes: number;
+  /** Stops the running jobs. They get no result. */
+  readonly signal: AbortSignal;
+  /** Whether the checkout still equals the commit. If not, the run stops without another result. */
+  readonly isUnchanged: () => boolean;
+  readonly onResult: (result: Result) => void;
+}
+
+/** Ends a job that hangs outside the timeouts of its tests. */
+const jobTimeout = "2h";
+
+/** Runs the jobs that have no result yet, and returns all results. A failure is a result too: nothing is retried. */
+export async function runJobs(jobs: readonly Job[], options: RunOptions): Promise<readonly Result[]> {
+  const { root, commit } = options;
+  mkdirSync(join(root, commit), { recursive: true });
+  const pending = longestFirst(jobs, root).filter((job) => resultOf(job, root, commit) === undefined);
+  const exclusive = pending.filter((job) => job.isExclusive);
+  const shared = pending.filter((job) => !job.isExclusive);
+  await runLane(exclusive, options);
+  await Promise.all(Array.from({ length: options.lanes }, () => runLane(shared, options)));
+  return jobs.flatMap((job) => resultOf(job, root, commit) ?? []);
+}
+
+/** Sorts by the durations on other commits, so that no lane starts a long job last. */
+function longestFirst(jobs: readonly Job[], root: string): readonly Job[] {
+  const commits = readdirSync(root);
+  return jobs
+    .map((job) => ({ job, seconds: Math.max(...commits.map((commit) => resultOf(job, root, commit)?.seconds ?? 0)) }))
+    .sort((a, b) => b.seconds - a.seconds)
+    .map(({ job }) => job);
+}
+
+async function runLane(queue: Job[], { root, commit, signal, isUnchanged, onResult }: RunOptions): Promise<void> {
+  const mayContinue = (): boolean => !signal.aborted && isUnchanged();
+  for (let job = queue.shift(); job !== undefined && mayContinue(); job = queue.shift()) {
+    const result = await runJob(job, directoryOf(job, root, commit), signal);
+    if (!mayContinue()) return;
+    const path = join(result.directory, "result.json");
+    writeFileSync(`${path}.new`, JSON.stringify(result));
+    renameSync(`${path}.new`, path);
+    onResult(result);
+  }
+}
+
+async function runJob({ name, command, env }: Job, directory: string, signal: AbortSignal): Promise<Result> {
+  mkdirSync(directory, { recursive: true });
+  const log = openSync(join(directory, "output.log"), "w");
+  // A variable left in the caller's shell could select another checkout, engine or size.
+  const inherited = Object.fromEntries(Object.entries(process.env).filter(([key]) => !/^(SKEP|SIM)_/.test(key)));
+  const startedMs = performance.now();
+  // timeout passes a signal on to its whole process group.
+  const child = spawn("timeout", ["--kill-after=30", jobTimeout, ...command], {
+    env: { ...inherited, SKEP_REAL_HOSTS: "required", SKEP_LOGS: join(directory, "logs"), ...env },
+    stdio: ["ignore", log, log],
+    signal,
+  });
+  child.on("error", (error) => writeFileSync(log, `${error.message}\n`));
+  const code = await new Promise((resolve) => child.on("close", resolve));
+  closeSync(log);
+  return { name, hasPassed: code === 0, seconds: (performance.now() - startedMs) / 1_000, directory };
+}
+
+function resultOf(job: Job, root: string, commit: string): Result | undefined {
+  const path = join(directoryOf(job, root, commit), "result.json");
+  return existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : undefined;
+}
+
+function directoryOf({ name }: Job, root: string, commit: string): string {
+  return join(root, commit, name.replaceAll(/\W+/g, "_"));
+}

@@ -1,0 +1,102 @@
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { type Job, releaseJobs, shardOf, soakJobs } from "../../scripts/test-run/jobs.js";
+import { type RunOptions, runJobs } from "../../scripts/test-run/runner.js";
+
+describe("the list of jobs", () => {
+  const files = readdirSync("test/e2e", { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".test.ts"))
+    .map((name) => ({ file: `test/e2e/${name}`, projectName: name.includes(".long.") ? "long" : "e2e" }));
+  const jobs = releaseJobs(files);
+  const namesOf = (all: readonly Job[]) => all.map(({ name }) => name).sort();
+
+  test("a release run has CI and every long file", () => {
+    const long = files.map(({ file }) => file).filter((file) => file.includes(".long."));
+    expect(namesOf(jobs)).toEqual(expect.arrayContaining([".ci/run", ...long]));
+  });
+
+  test("each soak size is a variable that its file reads", () => {
+    for (const { command, env = {} } of soakJobs(files)) {
+      const sizes = Object.keys(env).filter((key) => key !== "SKEP_BR_NETFILTER");
+      for (const key of sizes) expect(readFileSync(command.at(-1) ?? "", "utf8")).toContain(`process.env["${key}"]`);
+    }
+  });
+
+  test("a variant of a deleted file is an error", () => {
+    expect(() => releaseJobs([])).toThrow("main-job.test.ts does not exist");
+  });
+
+  test("the shards have each job once, however a machine orders the files", () => {
+    expect(namesOf([...shardOf(jobs, "1/3"), ...shardOf(jobs, "2/3"), ...shardOf(jobs.toReversed(), "3/3")])).toEqual(
+      namesOf(jobs),
+    );
+  });
+
+  test.each(["0/2", "3/2", "2", "1/9999"])("the shard %s is refused", (shard) => {
+    expect(() => shardOf(jobs, shard)).toThrow("expected INDEX/COUNT");
+  });
+});
+
+describe.runIf(process.platform === "linux")("the runner", () => {
+  let work: string;
+  beforeEach(() => void (work = mkdtempSync(join(tmpdir(), "skep-test-run-"))));
+  afterEach(() => {
+    rmSync(work, { recursive: true });
+    vi.unstubAllEnvs();
+  });
+
+  const job = (name: string, script = ""): Job => ({
+    name,
+    command: ["sh", "-c", `cd "$0"; printf ${name} >> started; ${script}`, work],
+  });
+  const started = () => readFileSync(join(work, "started"), "utf8");
+
+  async function run(jobs: readonly Job[], options: Partial<RunOptions> = {}) {
+    const { signal } = new AbortController();
+    const usual = { root: join(work, "runs"), commit: "one", lanes: 1, signal, isUnchanged: () => true, onResult() {} };
+    const results = await runJobs(jobs, { ...usual, ...options });
+    return Object.fromEntries(results.map(({ name, hasPassed }) => [name, hasPassed]));
+  }
+
+  test("resumes with the interrupted job, and retries no failure", async () => {
+    const stop = new AbortController();
+    const jobs = [job("a"), job("b", "echo why; false"), job("c", "[ -e was ] || { : > was; sleep 999; }"), job("d")];
+    const first = run(jobs, { signal: stop.signal });
+    await expect.poll(() => existsSync(join(work, "was"))).toBe(true);
+    stop.abort();
+    expect(await first).toEqual({ a: true, b: false });
+    expect(await run(jobs)).toEqual({ a: true, b: false, c: true, d: true });
+    expect(started()).toBe("abccd");
+    expect(readFileSync(join(work, "runs/one/b/output.log"), "utf8")).toBe("why\n");
+  });
+
+  test("uses another commit's results only to start the longest job first", async () => {
+    mkdirSync(join(work, "runs/old/b"), { recursive: true });
+    writeFileSync(join(work, "runs/old/b/result.json"), JSON.stringify({ name: "b", hasPassed: true, seconds: 9 }));
+    expect(await run([job("a"), job("b", "false")])).toEqual({ a: true, b: false });
+    expect(started()).toBe("ba");
+  });
+
+  test("runs two jobs at once, but none beside an exclusive job", async () => {
+    const meeting = (name: string, other: string) => job(name, `until grep -q ${other} started; do sleep 0.01; done`);
+    const exclusive = { ...job("x", "sleep 0.2; grep -qx x started"), isExclusive: true };
+    expect(await run([meeting("a", "b"), exclusive, meeting("b", "a")], { lanes: 2 })).toEqual({
+      a: true,
+      b: true,
+      x: true,
+    });
+  });
+
+  test("records nothing once the checkout has changed", async () => {
+    const isUnchanged = () => !existsSync(join(work, "edit"));
+    expect(await run([job("a"), job("b", ": > edit"), job("c")], { isUnchanged })).toEqual({ a: true });
+  });
+
+  test("requires real hosts, and ignores the caller's test variables", async () => {
+    vi.stubEnv("SKEP_CHECKOUT", "/another");
+    const check = job("a", '[ "$SKEP_CHECKOUT,$SKEP_REAL_HOSTS,$SKEP_ENGINE" = ,required,26 ]');
+    expect(await run([{ ...check, env: { SKEP_ENGINE: "26" } }])).toEqual({ a: true });
+  });
+});
