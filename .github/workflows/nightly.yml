@@ -1,4 +1,4 @@
-name: Long tests
+name: Nightly
 on:
   schedule:
     - cron: 17 2 * * *
@@ -6,30 +6,22 @@ on:
 permissions:
   contents: read
 jobs:
-  long:
+  release-run:
+    strategy:
+      fail-fast: false
+      matrix: { shard: [1/4, 2/4, 3/4, 4/4] }
+    uses: ./.github/workflows/long.yml
+    with: { script: "test:release", shard: "${{ matrix.shard }}" }
+  weekday:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
-    container:
-      image: node:20-bookworm
-      # The test hosts keep their engines' data in /tmp, which therefore must not be an overlay.
-      options: --privileged --init --cgroupns host --volume /tmp --volume /lib/modules:/lib/modules:ro --shm-size 1g
+    timeout-minutes: 5
+    outputs:
+      number: ${{ steps.date.outputs.number }}
     steps:
-      # The upgrade tests build earlier releases from the history.
-      - uses: actions/checkout@v4
-        with: { fetch-depth: 0, persist-credentials: false }
-      - run: git config --global --add safe.directory "$PWD"
-      - uses: mamba-org/setup-micromamba@v2
-        with: { init-shell: none }
-      - run: npm run programs
-      - run: npm ci
-      - run: npm run test:long
-      - if: failure()
-        uses: actions/upload-artifact@v4
-        with:
-          name: logs
-          path: |
-            .cache/logs
-            .cache/postgres
-            .cache/week
-          include-hidden-files: true
-          if-no-files-found: ignore
+      - id: date
+        run: date +number=%u >> "$GITHUB_OUTPUT"
+  # Each soak test runs once a week.
+  soak:
+    needs: weekday
+    uses: ./.github/workflows/long.yml
+    with: { script: "test:soak", shard: "${{ needs.weekday.outputs.number }}/7" }

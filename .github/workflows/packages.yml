@@ -5,6 +5,12 @@ on:
 permissions:
   contents: read
 jobs:
+  release-run:
+    strategy:
+      fail-fast: false
+      matrix: { shard: [1/4, 2/4, 3/4, 4/4] }
+    uses: ./.github/workflows/long.yml
+    with: { script: "test:release", shard: "${{ matrix.shard }}" }
   packages:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
@@ -29,7 +35,7 @@ jobs:
       - uses: actions/upload-artifact@v4
         with: { name: packages, path: release }
   draft:
-    needs: packages
+    needs: [release-run, packages]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { accessSync, constants, readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { describe, expect, test } from "vitest";
+import { parse } from "yaml";
 import { needs, programPath } from "../support/programs.js";
 
 const files = readdirSync(".github/workflows").map((name) => `.github/workflows/${name}`);
@@ -20,12 +21,26 @@ describe(...needs(["actionlint"], "actionlint"), () => {
 
 test.each(files)("%s runs scripts that exist", (file) => {
   const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
-  const calls = [...readFileSync(file, "utf8").matchAll(/run: (?:npm run (\S+)|(\.ci\/\S+))/g)];
+  const calls = [...readFileSync(file, "utf8").matchAll(/(?:run: npm run |script: ")([\w:]+)|run: (\.ci\/\S+)/g)];
   expect(calls).not.toEqual([]);
   for (const [, name, path] of calls) {
     if (path === undefined) expect(Object.keys(scripts)).toContain(name);
     else accessSync(path, constants.X_OK);
   }
+});
+
+const jobsOf = (file: string) => parse(readFileSync(file, "utf8")).jobs;
+
+test.each(files)("each job of %s ends before GitHub's limit of six hours", (file) => {
+  for (const job of Object.values<Record<string, unknown>>(jobsOf(file)))
+    if (!("uses" in job)) expect(job["timeout-minutes"]).toBeLessThan(360);
+});
+
+test("a release is drafted only after every shard of the release run", () => {
+  const { draft, "release-run": run } = jobsOf(".github/workflows/packages.yml");
+  const shards: readonly string[] = run.strategy.matrix.shard;
+  expect([draft.needs, draft.if, run.with.script]).toEqual([["release-run", "packages"], undefined, "test:release"]);
+  expect(shards).toEqual(shards.map((_, at) => `${at + 1}/${shards.length}`));
 });
 
 test("a tag that is not the version makes no packages", () => {
