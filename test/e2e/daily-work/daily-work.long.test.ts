@@ -3,6 +3,7 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { exampleOf } from "../../support/manual.js";
 import { needs, programPath } from "../../support/programs.js";
 import { startBucket } from "../support/bucket.js";
 import { type CredentialUser, createCredential } from "../support/credentials.js";
@@ -119,7 +120,7 @@ onRealHosts(...needs(["postgres", "restic", "weed"], "daily work"), () => {
   });
 
   test("the guide's example, with a backup and reboots while the stack is stopped", long, async () => {
-    const steps = [...readFileSync("docs/guides/daily-work.md", "utf8").matchAll(/\$ (skep .*)\n([^`]*)/g)];
+    const steps = [...exampleOf("services#day-to-day-operations").text.matchAll(/\$ (skep .*)\n([^`]*)/g)];
     const follow = async (at: number) =>
       expect(await output(steps[at]?.[1] ?? "false")).toBe(steps[at]?.[2]?.replace(/^ +/gm, "").trim());
     await follow(0);
