@@ -2,7 +2,7 @@
 services:
   prometheus:
     image: prom/prometheus:v3.5.0
-    ports: ["9090:9090"]    # has no login: close this port in your firewall
+    ports: ["9090:9090"]    # has no authentication: close this port in your firewall
     volumes: [data:/prometheus]
     configs:
       - { source: settings, target: /etc/prometheus/prometheus.yml }

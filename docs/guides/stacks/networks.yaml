@@ -11,4 +11,4 @@ services:
 networks:
   front:
   back:
-    internal: true    # no way to the host or the internet
+    internal: true    # no route to the host or the internet

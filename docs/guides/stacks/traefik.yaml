@@ -1,4 +1,4 @@
-# Replace example.com with a name that leads to your nodes.
+# Replace example.com with a name that resolves to your nodes.
 services:
   traefik:
     image: traefik:v3.7

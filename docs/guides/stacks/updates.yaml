@@ -10,5 +10,5 @@ services:
       update_config:
         parallelism: 2             # tasks at a time
         order: start-first         # the old task stops when the new task is healthy
-        monitor: 10s               # a task that ends within this time fails the update
+        monitor: 10s               # a task that exits within this time fails the update
         failure_action: rollback

@@ -3,13 +3,13 @@ import { expect, test } from "vitest";
 import { exampleOf, missingLines } from "../../support/manual.js";
 import { replicas, service, TwoSwarms, volume } from "./two-swarms.js";
 
-test("the example of moving-in prints what the guide shows", async () => {
+test("the example of from-swarm prints what the guide shows", async () => {
   const swarms = await TwoSwarms.start((docker) => {
     const task = { Networks: [{ Target: docker.addNetwork("shop_back") }] };
     docker.addService(service("shop_web", { task, ...replicas(2) }));
     docker.addService(service("shop_db", { task, container: volume("shop_data") }));
   });
-  const { steps } = exampleOf("moving-in");
+  const { steps } = exampleOf("from-swarm");
   const verbs = ["start", "status"] as const;
   expect(steps.map(({ command }) => command)).toEqual(verbs.map((verb) => `skep move ${verb} ssh://root@h1`));
   for (const [at, verb] of verbs.entries()) {

@@ -1,5 +1,4 @@
-// Runs the first examples of docs/guides/sites.md, docs/guides/site-rules.md, docs/guides/cloudflare.md and
-// docs/guides/traefik.md on a cluster in memory.
+// Runs the examples of docs/guides/sites.md and docs/guides/proxies.md on a cluster in memory.
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
@@ -8,7 +7,9 @@ import { blocksOf, exampleOf, missingLines } from "../../support/manual.js";
 import { users } from "../../worker/sites/support.js";
 import { commandLineOf } from "../support/cluster.js";
 
-test.each(["sites", "site-rules", "cloudflare", "traefik"])("the example of %s prints what it shows", async (guide) => {
+const examples = ["sites", "sites#basic-auth-and-ip-allowlists", "proxies", "proxies#traefik"];
+
+test.each(examples)("the example of %s prints what it shows", async (guide) => {
   const { text, steps } = exampleOf(guide);
   const skep = commandLineOf(await SimCluster.start({ hosts: 2 }));
   const files = {

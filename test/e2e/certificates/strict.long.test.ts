@@ -1,8 +1,8 @@
 // Certificates outside the lab: an authority as strict as Let's Encrypt, a CDN, and records that are out of date.
 
-import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
+import { exampleOf } from "../../support/manual.js";
 import { needs } from "../../support/programs.js";
 import { eventually, type Host, type Hosts, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
@@ -33,7 +33,7 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates from a strict authorit
   });
 
   test("the guide's example: after DNS is mended, the same deploy succeeds", async () => {
-    const guide = readFileSync("docs/guides/certificates.md", "utf8");
+    const guide = exampleOf("sites#certificates").text;
     const [failure = "?", success = "?"] = [...guide.matchAll(/\$ skep stack deploy shop\n([^`]+)\n *```/g)].map(
       ([, text = ""]) => text.replace(/^ {3}/gm, ""),
     );

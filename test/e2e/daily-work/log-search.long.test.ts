@@ -1,8 +1,9 @@
 // Filters and the kept lines of failed tasks, on a manager and a worker that begins with 0.4. The tests build on each
 // other.
 
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { exampleOf } from "../../support/manual.js";
 import { skepProgram } from "../support/daemon.js";
 import { busybox, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
@@ -10,7 +11,7 @@ import { fourthRelease, hasRelease, releasedProgram } from "../support/release.j
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const slowly = { timeout: 240_000, interval: 3_000 };
-const guide = readFileSync("docs/guides/logs.md", "utf8");
+const guide = exampleOf("monitoring#logs").text;
 const inShop = "--label com.docker.stack.namespace=shop";
 
 let hosts: Hosts;

@@ -35,7 +35,7 @@ onRealHosts("servers at several providers", () => {
 
       test("a site, a port and a database work, and the internet reads nothing from the first packet on", async () => {
         const capture = await world.internet.capture();
-        const [init, inspect] = exampleOf("providers").steps;
+        const [init, inspect] = exampleOf("networks#multi-cloud-swarms").steps;
         expect(
           missingLines(init?.shown ?? ["no step"], await formSwarm(world, manager.address, { heartbeat: "4s" })),
         ).toEqual([]);

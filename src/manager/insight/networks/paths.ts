@@ -22,7 +22,7 @@ import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
 /** @limit Networks: timeout for a node to list its paths */
 const withinMs = 3_000;
 const namesMax = 5;
-const guide = "docs/guides/providers.md";
+const guide = "docs/guides/networks.md#workers-behind-nat";
 
 export async function listPaths(view: View, calls: NodeCaller, node: Node): Promise<readonly NodePath[]> {
   const answer = await calls.call(node, { $case: "listPaths", value: {} }, { withinMs });
