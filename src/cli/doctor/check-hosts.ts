@@ -1,7 +1,9 @@
 // Gathers the facts of some hosts, probes the ways between them, and applies the rules.
+
+import { mapAtMost } from "../../base/index.js";
 import type { Client } from "../client.js";
 import { CliError } from "../errors.js";
-import { hostsAtOnce, mapAtMost } from "../parallel.js";
+import { hostsAtOnce } from "../parallel.js";
 import type { World } from "../world.js";
 import { type Context, type HostFacts, skepOf } from "./facts.js";
 import { type Finding, failure, warning } from "./finding.js";

@@ -1,9 +1,9 @@
 // Sends real TCP and UDP packets between all pairs of hosts: all listen, all send, and then all report.
 import { randomBytes } from "node:crypto";
-import { parseIpv4, splitHostPort } from "../../base/index.js";
+import { mapAtMost, parseIpv4, splitHostPort } from "../../base/index.js";
 import { CliError } from "../errors.js";
 import type { Machine } from "../machines/machine.js";
-import { hostsAtOnce, mapAtMost } from "../parallel.js";
+import { hostsAtOnce } from "../parallel.js";
 import { isPublic, mtuOf } from "./addresses.js";
 import { type Host, noIpv4Text, type Path, type PortProbes, skepOf } from "./facts.js";
 import { portProbeProgram } from "./port-probe-program.js";

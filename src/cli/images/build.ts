@@ -1,11 +1,10 @@
 // Builds the images of a stack, and brings them to the managers.
 
 import { join } from "node:path";
-import { append } from "../../base/index.js";
+import { append, mapAtMost } from "../../base/index.js";
 import type { StackBuild } from "../../compose/index.js";
 import type { StoredImage } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
-import { mapAtMost } from "../parallel.js";
 import { type BakeRequest, BuildFailed, bake, loadedImage, ownTag } from "./bake.js";
 import { type Bases, findBases, namedBases } from "./bases.js";
 import { type Builder, findBuilder } from "./builder.js";

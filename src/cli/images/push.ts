@@ -1,11 +1,10 @@
 // Brings images to the managers. Only the blobs that the leader lacks travel.
 
 import { randomUUID } from "node:crypto";
-import { append, escapeControls, formatBytes, plural } from "../../base/index.js";
+import { append, escapeControls, formatBytes, mapAtMost, plural } from "../../base/index.js";
 import type { StoredImage } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
 import { CliError, DaemonError } from "../errors.js";
-import { mapAtMost } from "../parallel.js";
 import { bar, ProgressView } from "../progress/render.js";
 import { isTemporary, retryDuringOutage } from "../progress/wait.js";
 import { Uploader } from "../upload.js";

@@ -1,7 +1,8 @@
 // Works on several hosts at a time, and reports the failures of all hosts together.
 
+import { mapAtMost } from "../../base/index.js";
 import { CliError } from "../errors.js";
-import { hostsAtOnce, mapAtMost } from "../parallel.js";
+import { hostsAtOnce } from "../parallel.js";
 
 /** Runs `work` for each host. The results have the order of `items`. `outcome` is the last line of the error. */
 export async function onEachHost<T, R>(

@@ -1,10 +1,9 @@
 // The steps of `skep move check`: the survey of `start`, and whether Skep could be made to run on each host.
 
-import { groupBy } from "../../base/index.js";
+import { groupBy, mapAtMost } from "../../base/index.js";
 import { CliError, ignoreCliError } from "../../cli/errors.js";
 import { type InstallFlags, planDaemon } from "../../cli/machines/install.js";
 import { Releases } from "../../cli/machines/releases.js";
-import { mapAtMost } from "../../cli/parallel.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import type { World } from "../../cli/world.js";
 import type { Task } from "../../docker/index.js";

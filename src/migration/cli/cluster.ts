@@ -1,10 +1,9 @@
 // Starts Skep's cluster beside Docker's, on the same hosts. A second run does only what is missing.
 
-import { plural } from "../../base/index.js";
+import { mapAtMost, plural } from "../../base/index.js";
 import { type Client, segment } from "../../cli/client.js";
 import { CliError } from "../../cli/errors.js";
 import { ensureDaemon, type InstallFlags } from "../../cli/machines/install.js";
-import { mapAtMost } from "../../cli/parallel.js";
 import { pollMs, retryDuringOutage } from "../../cli/progress/wait.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import type { World } from "../../cli/world.js";

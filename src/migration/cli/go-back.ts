@@ -1,9 +1,8 @@
 // The steps of `skep move back`: list what stays behind, ask, and return the groups.
 
-import { plural } from "../../base/index.js";
+import { mapAtMost, plural } from "../../base/index.js";
 import { type Client, filtersParam } from "../../cli/client.js";
 import { CliError } from "../../cli/errors.js";
-import { mapAtMost } from "../../cli/parallel.js";
 import type { World } from "../../cli/world.js";
 import { type Network, type Node, type Service } from "../../docker/index.js";
 import { isParked, type JournalEntry, type MigrationStatus, type MigrationSwitch } from "../docker/index.js";

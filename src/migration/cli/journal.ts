@@ -1,8 +1,8 @@
 // The journal of a migration. It lives in Skep's store, and each record is written before Docker is changed.
 
+import { mapAtMost } from "../../base/index.js";
 import type { Client } from "../../cli/client.js";
 import { CliError } from "../../cli/errors.js";
-import { mapAtMost } from "../../cli/parallel.js";
 import type { NodeAvailability, ServiceSpec } from "../../docker/index.js";
 import { type JournalEntry } from "../docker/index.js";
 import type { Group, PlannedService } from "./plan.js";

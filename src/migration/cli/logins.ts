@@ -1,10 +1,17 @@
 // Finds the registries that need a login, and takes it from the user. Docker's API shows none of the logins that it has.
 
-import { authConfigOf, encodeAuthConfig, groupBy, listSome, parseImage, registryServer } from "../../base/index.js";
+import {
+  authConfigOf,
+  encodeAuthConfig,
+  groupBy,
+  listSome,
+  mapAtMost,
+  parseImage,
+  registryServer,
+} from "../../base/index.js";
 import { type Client, segment } from "../../cli/client.js";
 import { registryAuth } from "../../cli/commands/service/registry-login.js";
 import { DaemonError } from "../../cli/errors.js";
-import { mapAtMost } from "../../cli/parallel.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import type { World } from "../../cli/world.js";
 import type { AuthConfig, RegistryLogin } from "../../docker/index.js";

@@ -1,8 +1,8 @@
 // Creates the networks, configs and secrets of a plan in Skep. A second run creates only what is missing.
 
+import { mapAtMost } from "../../base/index.js";
 import { type Client, segment } from "../../cli/client.js";
 import { CliError, DaemonError } from "../../cli/errors.js";
-import { mapAtMost } from "../../cli/parallel.js";
 import type { World } from "../../cli/world.js";
 import type { Network, Payload, PayloadKind, Rotation } from "../../docker/index.js";
 import type { MigrationHosts } from "./hosts.js";

@@ -4,11 +4,10 @@
 // The task has an empty image, so no registry is needed. It runs the host's own `sleep` and `cat`. One templated config
 // joins all values, because Docker gives it the source of a templated secret, while a mounted file is already expanded.
 
-import { readAll, singleChunk } from "../../base/index.js";
+import { mapAtMost, readAll, singleChunk } from "../../base/index.js";
 import { type Client, filtersParam, segment, unlessNotFound } from "../../cli/client.js";
 import { logFrames } from "../../cli/commands/service/log-frames.js";
 import { CliError, DaemonError, ignoreCliError } from "../../cli/errors.js";
-import { mapAtMost } from "../../cli/parallel.js";
 import type { World } from "../../cli/world.js";
 import type { Payload, ServiceSpec, Task } from "../../docker/index.js";
 import type { MigrationHost, MigrationHosts } from "./hosts.js";

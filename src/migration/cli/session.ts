@@ -1,9 +1,8 @@
 // What `move start`, `back` and `status` share: the migration that has begun, and the run over many groups.
 
-import { listSome } from "../../base/index.js";
+import { listSome, mapAtMost } from "../../base/index.js";
 import { confirm } from "../../cli/commands/confirm.js";
 import { CliError, ConnectionError, needsNewerManagers } from "../../cli/errors.js";
-import { mapAtMost } from "../../cli/parallel.js";
 import type { World } from "../../cli/world.js";
 import { isParked, type MigrationStatus } from "../docker/index.js";
 import { swarmInfo } from "./connect.js";

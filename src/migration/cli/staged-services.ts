@@ -1,8 +1,8 @@
 // Creates the services of a plan in Skep, staged: their containers are prepared, and nothing runs or listens.
 
+import { mapAtMost } from "../../base/index.js";
 import type { Client } from "../../cli/client.js";
 import { DaemonError, ignoreCliError } from "../../cli/errors.js";
-import { mapAtMost } from "../../cli/parallel.js";
 import { type MigrationStatus, type ServiceImport } from "../docker/index.js";
 import { explain } from "./objects.js";
 import type { PlannedService, SkepIds } from "./plan.js";

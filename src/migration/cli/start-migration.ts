@@ -1,10 +1,9 @@
 // The steps of `skep move start`: resume, survey, ask, form the cluster, copy the objects, and move the groups.
 
-import { groupBy, listSome, plural } from "../../base/index.js";
+import { groupBy, listSome, mapAtMost, plural } from "../../base/index.js";
 import { unlessNotFound } from "../../cli/client.js";
 import { CliError } from "../../cli/errors.js";
 import type { InstallFlags } from "../../cli/machines/install.js";
-import { mapAtMost } from "../../cli/parallel.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import type { World } from "../../cli/world.js";
 import type { Service, Task } from "../../docker/index.js";

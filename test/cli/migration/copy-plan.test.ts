@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { mapAtMost } from "../../../src/cli/parallel.js";
+import { mapAtMost } from "../../../src/base/index.js";
 import type { Node, Service, Task } from "../../../src/docker/index.js";
 import { copyFindings, dataRows, pairNodes, unplaced } from "../../../src/migration/cli/copy-plan.js";
 import { bind, node, planOf, service, task, volume } from "./old-swarm.js";

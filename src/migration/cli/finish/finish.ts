@@ -1,12 +1,11 @@
 // `skep move finish`: Docker's swarm is dissolved, after a copy of its state has been made on each node.
 
-import { escapeControls, listSome, plural } from "../../../base/index.js";
+import { escapeControls, listSome, mapAtMost, plural } from "../../../base/index.js";
 import type { Client } from "../../../cli/client.js";
 import { verb } from "../../../cli/command.js";
 import { confirm } from "../../../cli/commands/confirm.js";
 import { CliError } from "../../../cli/errors.js";
 import { toggle } from "../../../cli/flags/basic.js";
-import { mapAtMost } from "../../../cli/parallel.js";
 import { withRepeatedNotice } from "../../../cli/slow-notice.js";
 import type { World } from "../../../cli/world.js";
 import { type Service } from "../../../docker/index.js";

@@ -1,10 +1,9 @@
 // Reaches the hosts of a migration through Skep's list of nodes, because Docker's list ends with its quorum.
-import { escapeControls } from "../../../base/index.js";
+import { escapeControls, mapAtMost } from "../../../base/index.js";
 import type { Client } from "../../../cli/client.js";
 import { CliError } from "../../../cli/errors.js";
 import type { Machine } from "../../../cli/machines/machine.js";
 import { machineOfNode, type SshFlags } from "../../../cli/machines/nodes.js";
-import { mapAtMost } from "../../../cli/parallel.js";
 import type { World } from "../../../cli/world.js";
 import type { Node, SwarmInfo } from "../../../docker/index.js";
 import { swarmInfo } from "../connect.js";

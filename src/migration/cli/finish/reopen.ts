@@ -1,8 +1,8 @@
 // `skep move reopen`: takes back `finish` on Skep's side, so that the engines can return to Docker's swarm.
 
+import { mapAtMost } from "../../../base/index.js";
 import { verb } from "../../../cli/command.js";
 import { CliError } from "../../../cli/errors.js";
-import { mapAtMost } from "../../../cli/parallel.js";
 import type { Service } from "../../../docker/index.js";
 import { type MigrationStatus, type MigrationSwitch } from "../../docker/index.js";
 import { connect, hostFlags } from "../connect.js";

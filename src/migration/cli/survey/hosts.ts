@@ -1,8 +1,8 @@
 // Reads from each node what Docker's managers do not know: routes, containers and WireGuard. It changes nothing.
 
+import { mapAtMost } from "../../../base/index.js";
 import { type Client, segment, unlessNotFound } from "../../../cli/client.js";
 import { CliError } from "../../../cli/errors.js";
-import { mapAtMost } from "../../../cli/parallel.js";
 import { parseSubnet } from "../../../model/index.js";
 import type { MigrationHost, MigrationHosts } from "../hosts.js";
 import type { PlainContainer, PlannedNode } from "../plan.js";

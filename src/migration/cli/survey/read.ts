@@ -1,8 +1,8 @@
 // Reads a Docker swarm through the API of one of its managers. It changes nothing.
 
+import { mapAtMost } from "../../../base/index.js";
 import { type Client, segment, unlessNotFound } from "../../../cli/client.js";
 import { CliError } from "../../../cli/errors.js";
-import { mapAtMost } from "../../../cli/parallel.js";
 import type { ClusterInfo, Info, Network, Node, Payload, Service, Task } from "../../../docker/index.js";
 import { readerLabel } from "../reader-spec.js";
 import { networkTargets } from "./services.js";

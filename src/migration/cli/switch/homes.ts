@@ -1,8 +1,7 @@
 // Finds the nodes on which a group's slots are in Skep. Their data may have migrated since the group left Docker.
-import { groupBy } from "../../../base/index.js";
+import { groupBy, mapAtMost } from "../../../base/index.js";
 import { type Client, filtersParam, unlessNotFound } from "../../../cli/client.js";
 import { CliError } from "../../../cli/errors.js";
-import { mapAtMost } from "../../../cli/parallel.js";
 import { parseTimeMs } from "../../../cli/words.js";
 import type { Task, VolumeRecord } from "../../../docker/index.js";
 import type { GroupRecord, ServiceRecord } from "../journal.js";

@@ -1,8 +1,8 @@
 // What one run of `move start` or `move back` shares between its groups.
 
+import { mapAtMost } from "../../../base/index.js";
 import { type Client, filtersParam, segment } from "../../../cli/client.js";
 import { CliError } from "../../../cli/errors.js";
-import { mapAtMost } from "../../../cli/parallel.js";
 import type { World } from "../../../cli/world.js";
 import type { Node, NodeAvailability, Service, Task } from "../../../docker/index.js";
 import type { MigrationHost, MigrationHosts } from "../hosts.js";

@@ -1,9 +1,8 @@
 // Reads both swarms for the groups that are on their way. The groups share each reading, so more groups cost no more calls.
 
-import { groupBy } from "../../../base/index.js";
+import { groupBy, mapAtMost } from "../../../base/index.js";
 import { type Client, filtersParam } from "../../../cli/client.js";
 import { ignoreCliError } from "../../../cli/errors.js";
-import { mapAtMost } from "../../../cli/parallel.js";
 import { type Service, type Task, type TaskState } from "../../../docker/index.js";
 import { isParked, type MigrationStatus } from "../../docker/index.js";
 import type { GroupRecord, ServiceRecord } from "../journal.js";

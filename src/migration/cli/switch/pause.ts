@@ -2,10 +2,9 @@
 // All nodes are paused, because data can be on shared storage or move in Skep. Also, Docker would restart a task of a
 // paused node on an active node, with an empty volume.
 
-import { listSome } from "../../../base/index.js";
+import { listSome, mapAtMost } from "../../../base/index.js";
 import { filtersParam } from "../../../cli/client.js";
 import { CliError } from "../../../cli/errors.js";
-import { mapAtMost } from "../../../cli/parallel.js";
 import { retryDuringOutage } from "../../../cli/progress/wait.js";
 import { type Service, type Task } from "../../../docker/index.js";
 import { type MigrationStatus, parkedSpec } from "../../docker/index.js";

@@ -1,8 +1,8 @@
 // Carries out one step of a group. Each step is safe to repeat.
 
+import { mapAtMost } from "../../../base/index.js";
 import { segment, unlessNotFound } from "../../../cli/client.js";
 import { CliError, ignoreCliError } from "../../../cli/errors.js";
-import { mapAtMost } from "../../../cli/parallel.js";
 import { type Network, type Task } from "../../../docker/index.js";
 import { isParked } from "../../docker/index.js";
 import type { GroupRecord, ServiceRecord } from "../journal.js";
