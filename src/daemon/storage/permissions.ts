@@ -21,7 +21,7 @@ export async function makePrivate(folder: string, log: Log): Promise<void> {
     const root = await realpath(folder);
     rootMode = (await lstat(root)).mode;
     if (await clearModeBits(root, others)) corrected.push(root);
-    for (const path of await privatePaths(root)) if (await clearModeBits(path, others)) corrected.push(path);
+    for (const path of privatePaths(root)) if (await clearModeBits(path, others)) corrected.push(path);
     await reopenResolvFiles(join(root, folders.resolv));
   } catch (error) {
     // @log The file system may not support file modes. Move the data folder.
@@ -39,21 +39,11 @@ export async function makePrivate(folder: string, log: Log): Promise<void> {
 }
 
 /**
- * Lists the files and folders that only the daemon reads. Running containers may have mounted anything else: their
- * resolv.conf, or the files of a `--secrets-dir` below the data folder.
+ * The top-level entries with state. Closing them protects everything below. This never descends, because tasks mount
+ * files from there, such as their resolv.conf and project files, and non-root tasks depend on those modes.
  */
-async function privatePaths(root: string): Promise<readonly string[]> {
-  const names = ["node", ...Object.values(folders)].filter((name) => name !== folders.resolv);
-  const paths: string[] = [];
-  for (const entry of await readdir(root, { withFileTypes: true })) {
-    if (!names.includes(entry.name)) continue;
-    const path = join(root, entry.name);
-    paths.push(path);
-    if (!entry.isDirectory()) continue;
-    for (const { parentPath, name } of await readdir(path, { recursive: true, withFileTypes: true }))
-      paths.push(join(parentPath, name));
-  }
-  return paths;
+function privatePaths(root: string): readonly string[] {
+  return ["node", ...Object.values(folders)].map((name) => join(root, name));
 }
 
 /**

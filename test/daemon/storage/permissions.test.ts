@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type LogFields, silentLog } from "../../../src/base/index.js";
 import { makePrivate, makeSocketFolder } from "../../../src/daemon/storage/permissions.js";
+import { folders } from "../../../src/daemon/storage/state.js";
 
 let root: string;
 let lines: (LogFields | undefined)[];
@@ -28,12 +29,12 @@ function openFolder(): string {
   return data;
 }
 
-test("a data folder that others could access becomes private with all its files, and the log says so once", async () => {
+test("a data folder that others could access becomes private with its directories, and the log says so once", async () => {
   const data = openFolder();
   await makePrivate(data, log);
-  expect([data, join(data, "worker"), join(data, "worker", "000003.log")].map(modeOf)).toEqual(["700", "700", "600"]);
+  expect([data, join(data, "worker")].map(modeOf)).toEqual(["700", "700"]);
   expect(modeOf(join(root, "not-ours"))).toBe("644");
-  expect(lines).toEqual([expect.objectContaining({ folder: data, count: 3 })]);
+  expect(lines).toEqual([expect.objectContaining({ folder: data, count: 2 })]);
   await makePrivate(data, log);
   expect(lines).toHaveLength(1);
 });
@@ -42,7 +43,7 @@ test.each(["700", "744"])("open files in a folder with mode %s were not open to 
   const data = openFolder();
   chmodSync(data, mode);
   await makePrivate(data, log);
-  expect([data, join(data, "worker", "000003.log")].map(modeOf)).toEqual(["700", "600"]);
+  expect([data, join(data, "worker")].map(modeOf)).toEqual(["700", "700"]);
   expect(lines).toEqual([]);
 });
 
@@ -72,7 +73,7 @@ test("all users can enter a socket's folder, but only the owner can write to Ske
 });
 
 test.each([
-  ["resolv", "644", "644"],
+  ...Object.values(folders).map((name) => [name, "644", "644"] as const),
   ["resolv", "600", "644"],
   ["secrets-dir", "444", "444"],
 ])("a mounted file in %s with mode %s has mode %s after a start", async (folder, before, after) => {
