@@ -324,6 +324,19 @@ export interface LogOptions {
  */
 export type Outage = "none" | "stopped" | "crashed";
 
+export interface UserQuery {
+  readonly image: string;
+  /** `USER[:GROUP]`, by name or number. Empty: the image's USER. */
+  readonly user: string;
+  /** For the temporary container through which the image's files are read. */
+  readonly name: string;
+}
+
+export interface UserIds {
+  readonly uid: number;
+  readonly gid: number;
+}
+
 export interface Engine {
   /** Extra time for each answer and each stop. The worker sets it from the swarm's heartbeat period. */
   slackMs: number;
@@ -337,6 +350,8 @@ export interface Engine {
   hasImage(image: string, signal: AbortSignal): Promise<boolean>;
   /** The paths that an image of this engine declares with VOLUME. Absent: containers have no files. */
   imageVolumes?(image: string, signal: AbortSignal): Promise<readonly string[]>;
+  /** The IDs that a container would run with. Undefined: the image has no such user. Absent: containers have no files. */
+  resolveUser?(query: UserQuery, signal: AbortSignal): Promise<UserIds | undefined>;
   /**
    * Pulls an image. `registryAuth` is the base64url JSON of X-Registry-Auth ("" = none). Fails with the registry's
    * text. Progress is reported, so that a slow pull is not mistaken for one that hangs.

@@ -20,6 +20,8 @@ import type {
   LogOptions,
   Outage,
   PullProgress,
+  UserIds,
+  UserQuery,
 } from "../engine.js";
 import type { ExecConfig, ExecProcess } from "../exec.js";
 import type { ImageStore } from "../images.js";
@@ -32,6 +34,7 @@ import { rejectUnsupportedOptions } from "./create.js";
 import { pullFailure, RemovalInProgress, UnsupportedVersion, unreachable, withoutCredentials } from "./errors.js";
 import { type ExecCalls, startExec } from "./exec.js";
 import { type Call, EngineHttp, type EngineResponse, path, type Query } from "./http.js";
+import { ImageUsers } from "./image-user.js";
 import { parseImage } from "./images.js";
 import { parseInfo } from "./info.js";
 import { items, object, text } from "./json.js";
@@ -85,6 +88,23 @@ export class DockerEngine implements Engine {
       await ignoreNotFound(this.#send("DELETE", path`/images/${image}`, request));
     },
   };
+  readonly #users = new ImageUsers({
+    inspectImage: (image, signal) => this.#inspectImage(image, signal),
+    create: (name, body, signal) =>
+      this.#create("/containers/create", {
+        what: `create ${name}`,
+        signal,
+        query: { name },
+        body,
+        boundMs: bounds.workMs,
+      }),
+    remove: (id, signal) => this.remove(id, signal),
+    archive: async (id, file, signal) => {
+      const request = { what: `read ${file} in ${id}`, signal, query: { path: file }, boundMs: bounds.workMs };
+      const answer = await ignoreNotFound(this.#send("GET", path`/containers/${id}/archive`, request));
+      return answer && Buffer.from(answer.body);
+    },
+  });
 
   constructor(
     options: { readonly address: SocketAddress },
@@ -116,9 +136,17 @@ export class DockerEngine implements Engine {
   }
 
   async imageVolumes(image: string, signal: AbortSignal): Promise<readonly string[]> {
+    return Object.keys(object(object(object(await this.#inspectImage(image, signal))["Config"])["Volumes"]));
+  }
+
+  resolveUser(query: UserQuery, signal: AbortSignal): Promise<UserIds | undefined> {
+    return this.#users.resolve(query, signal);
+  }
+
+  async #inspectImage(image: string, signal: AbortSignal): Promise<unknown> {
     const request = { what: `image ${image}`, signal, quick: true };
     const answer = await ignoreNotFound(this.#send("GET", path`/images/${lookupName(image)}/json`, request));
-    return Object.keys(object(object(object(answer && tryParseJson(answer.body))["Config"])["Volumes"]));
+    return answer && tryParseJson(answer.body);
   }
 
   pull(
