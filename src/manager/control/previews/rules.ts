@@ -3,15 +3,18 @@
 import { rpcError } from "../../../base/index.js";
 import { type Mount, MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  holdsData,
   isPlainVolume,
   isReplacedBySocket,
+  isWithin,
   patternOf,
   routeKey,
   routesOf,
   stackIn,
   stackOf,
+  writtenDataOf,
 } from "../../../model/index.js";
-import { previewOf, type View } from "../../../store/index.js";
+import { previewOf, specOf, type View } from "../../../store/index.js";
 import { withAskedSites } from "../sites/sites.js";
 
 /** For each service, network, secret and config that is written. */
@@ -30,7 +33,9 @@ export function checkPreviewSpec(view: View, spec: ServiceSpec): void {
   if (stack === undefined || !previewOf(view, stack)) return;
   checkPreviewObject(view, "service", spec.annotations?.name ?? "", stack);
   const [fault] = [
-    ...(spec.task?.container?.mounts ?? []).flatMap((mount) => mountFault(mount, spec, stack) ?? []),
+    ...(spec.task?.container?.mounts ?? []).flatMap(
+      (mount) => mountFault(mount, spec, stack) ?? foreignDataFault(view, mount) ?? [],
+    ),
     // The row would go with the preview.
     ...routesOf(withAskedSites(view, spec, undefined)).flatMap((route) => {
       const row = view.table("protection").get(routeKey(route));
@@ -38,6 +43,17 @@ export function checkPreviewSpec(view: View, spec: ServiceSpec): void {
     }),
   ];
   if (fault) throw rpcError("InvalidArgument", `the preview ${stack} cannot ${fault}`);
+}
+
+/** Even read-only, a branch must not see what production has written. */
+function foreignDataFault(view: View, { type, source }: Mount): string | undefined {
+  if (type !== MountType.BIND || !holdsData(source)) return undefined;
+  // A service that mounts the whole host does not make every path its data.
+  const overlaps = (path: string) => path !== "/" && (isWithin(source, path) || isWithin(path, source));
+  const writer = [...view.table("service").all()].find((service) =>
+    writtenDataOf(specOf(view, service), service.id).some(({ id }) => overlaps(id)),
+  );
+  return writer && `mount ${source}, which ${writer.name} writes: use a path relative to the project, or a volume`;
 }
 
 function mountFault(mount: Mount, spec: ServiceSpec, stack: string): string | undefined {
