@@ -14,20 +14,20 @@ import {
   devicesOf,
   endExecs,
   Haproxy,
-  HostLaidFolders,
   HostPauseGuard,
   HostSentCopies,
+  HostSyncedDirectories,
   HostVolumeFiles,
   HostVolumeMarks,
   measureDisk,
   memoryRoot,
   openHostNetwork,
   privateMemoryFolder,
-  type ReadSentFiles,
   RealFiles,
   readHostCounters,
   remoteFiles,
   remoteSentCopies,
+  type SentFilesSource,
 } from "../worker/host/index.js";
 import { type ApiSocket, MemoryProxy, memoryVolumeFiles, unreadableMarks, type WorkerHost } from "../worker/index.js";
 import { findApiSocket } from "./api/socket-path.js";
@@ -46,7 +46,7 @@ type HostModules = Shared &
   );
 
 interface DaemonParts extends Pick<WorkerHost, "roleSockets"> {
-  readonly readSentFiles: ReadSentFiles;
+  readonly sentFiles: SentFilesSource;
   readonly log: Log;
 }
 
@@ -55,7 +55,7 @@ const proxyFolderPrefix = "skep-proxy-";
 export async function openHostModules(
   options: DaemonOptions,
   address: EngineAddress,
-  { roleSockets, readSentFiles, log }: DaemonParts,
+  { roleSockets, sentFiles, log }: DaemonParts,
 ): Promise<HostModules> {
   const { dataDir } = options;
   const inMemory = (prefix: string) => () => privateMemoryFolder(prefix, memoryFolderOf(options));
@@ -96,7 +96,8 @@ export async function openHostModules(
       sentCopies: remoteSentCopies,
       payloadFolder,
     };
-  const laidFolders = new HostLaidFolders(`${dataDir}/laid-files`);
+  const syncedDirectories = new HostSyncedDirectories(`${dataDir}/laid-files`, log);
+  void syncedDirectories.pruneRecords();
   return {
     ...shared,
     ...openHostNetwork(dataDir),
@@ -105,9 +106,9 @@ export async function openHostModules(
     roleSockets,
     readHostCounters,
     apiSocket: () => findApiSocket(options),
-    files: new RealFiles(laidFolders),
-    laidFolders,
-    sentCopies: new HostSentCopies(`${dataDir}/${folders.sentFiles}`, readSentFiles),
+    files: new RealFiles(syncedDirectories),
+    syncedDirectories,
+    sentCopies: new HostSentCopies(`${dataDir}/${folders.sentFiles}`, sentFiles),
     marks: new HostVolumeMarks(`${dataDir}/removed-volumes`, systemRandom),
     volumeFiles: new HostVolumeFiles(`${dataDir}/${folders.transfers}`, inMemory("skep-transfers-")),
     pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),

@@ -152,14 +152,14 @@ class Daemon {
     const opened: (() => Promise<void> | void)[] = [() => state.close()];
     try {
       await makePrivate(options.dataDir, log);
-      const { registry, readSentFiles } = openStoredImages(() => node.member, clock);
+      const { registry, sentFiles } = openStoredImages(() => node.member, clock);
       const engine = await engineAt(address, (...pull) => registry.serve(...pull));
       opened.unshift(() => engine.close());
       const version = SKEP_VERSION;
       const roleSockets = new HostRoleSockets(memoryFolderOf(options), (taskId, name) =>
         api.taskServer({ taskId, name }),
       );
-      const host = await openHostModules(options, address, { roleSockets, readSentFiles, log });
+      const host = await openHostModules(options, address, { roleSockets, sentFiles, log });
       const modules = { ...host, engine, clock, log, metrics };
       const starter = new MemberStarter(
         {

@@ -37,8 +37,8 @@ export function revisionsByImage(view: View): ReadonlyMap<string, readonly Revis
   return users;
 }
 
-/** Whether the spec has a single sent file laid at this path. */
-export function laysOneFile(view: View, spec: ServiceSpec, path: string): boolean {
+/** Whether the spec syncs a single project file to this path. */
+export function syncsOneFile(view: View, spec: ServiceSpec, path: string): boolean {
   const id = spec.task?.container?.mounts.find(({ source, files }) => files && source === path)?.files;
   const image = id === undefined ? undefined : view.table("image").get(id);
   return image !== undefined && holdsOneFile(image);

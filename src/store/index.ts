@@ -50,7 +50,7 @@ export {
   requireLevel,
   requireWritable,
 } from "./format.js";
-export { findImage, imageIdOf, imageIdsOf, laysOneFile, revisionsByImage } from "./images.js";
+export { findImage, imageIdOf, imageIdsOf, revisionsByImage, syncsOneFile } from "./images.js";
 export {
   autoscaledReplicasAfterRollback,
   networkLackingNodeAddress,

@@ -7,7 +7,7 @@ import type { HostDisks } from "./disks.js";
 import type { LogFolder } from "./logs/failed-logs.js";
 import type { HostNetwork } from "./network/index.js";
 import type { PayloadFolder } from "./payloads/folder.js";
-import type { LaidFolders, SentCopies } from "./project-files/project-files.js";
+import type { SentCopies, SyncedDirectories } from "./project-files/storage.js";
 import type { Proxy } from "./sites/proxy.js";
 import type { ReadHostCounters } from "./usage/rates.js";
 import type { HostFiles } from "./volumes/copies.js";
@@ -20,7 +20,7 @@ export interface WorkerHost extends HostNetwork {
   readonly payloadFolder: PayloadFolder;
   readonly files: HostFiles;
   readonly sentCopies: SentCopies;
-  readonly laidFolders: LaidFolders;
+  readonly syncedDirectories: SyncedDirectories;
   readonly disks: HostDisks;
   /** For the last lines of failed tasks. */
   readonly logFolder: LogFolder;

@@ -31,6 +31,10 @@ export interface LocalTask {
 
 /** The facts about a task's container that the next daemon cannot get from the engine. */
 export interface ContainerMemo {
+  /** The host's IDs of the user that the task runs as. Only a task with project files has them. */
+  readonly owner?: { readonly uid: number; readonly gid: number };
+  /** The order of the task's claim on its synced directories. */
+  readonly filesOrder?: number;
   /** Whether the engine had live restore when the container was last seen running. */
   readonly hadLiveRestore?: boolean;
   /** The process that began at `startedAt` got its stop signal at the wall time `atMs`. */

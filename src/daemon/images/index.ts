@@ -2,7 +2,7 @@
 
 import type { Clock } from "../../base/index.js";
 import { askForImage } from "../../rpc/index.js";
-import type { ReadSentFiles } from "../../worker/host/index.js";
+import type { SentFilesSource } from "../../worker/host/index.js";
 import type { Member } from "../member.js";
 import { ManagerSource } from "./manager-source.js";
 import { NodeRegistry } from "./node-registry.js";
@@ -12,7 +12,7 @@ import { readSentFiles } from "./sent-files.js";
 export function openStoredImages(
   member: () => Member | undefined,
   clock: Clock,
-): { readonly registry: NodeRegistry; readonly readSentFiles: ReadSentFiles } {
+): { readonly registry: NodeRegistry; readonly sentFiles: SentFilesSource } {
   const source = new ManagerSource({
     addresses() {
       const { manager, membership, knownManagers } = member() ?? {};
@@ -30,5 +30,9 @@ export function openStoredImages(
       else yield* askForImage({ addr, credentials: identity.current }, request, { clock, signal });
     },
   });
-  return { registry: new NodeRegistry(source), readSentFiles: (id, signal) => readSentFiles(source, id, signal) };
+  const sentFiles: SentFilesSource = {
+    read: (id, signal) => readSentFiles(source, id, signal),
+    otherVersions: async (id, signal) => (await source.manifests(id, signal)).otherVersions,
+  };
+  return { registry: new NodeRegistry(source), sentFiles };
 }

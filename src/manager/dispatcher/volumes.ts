@@ -31,6 +31,7 @@ export class VolumeRequests implements NodeVolumes {
     measure = false,
     marks,
     asksRoom = false,
+    listsFiles,
     withinMs = volumesTimeoutMs,
   }: CopiesQuery): Promise<readonly NodeCopies[]> {
     const table = this.#modules.store.table("node");
@@ -41,6 +42,7 @@ export class VolumeRequests implements NodeVolumes {
       isHome: marks !== undefined,
       marks: marks ?? [],
       asksRoom,
+      listsFiles,
     };
     return Promise.all(
       nodes.map(async (node): Promise<NodeCopies> => {

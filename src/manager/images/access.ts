@@ -1,7 +1,14 @@
 // Decides which images a node may read (IM4). Pure.
 
-import { backupLoad, isOrBecomesManager, placementConstraints, satisfiesAll, sentFilesOf } from "../../model/index.js";
-import { imageIdsOf, revisionId, specOf, type View } from "../../store/index.js";
+import {
+  backupLoad,
+  holdsSentFiles,
+  isOrBecomesManager,
+  placementConstraints,
+  satisfiesAll,
+  sentFilesOf,
+} from "../../model/index.js";
+import { imageIdsOf, revisionId, specOf, taskSpecOf, type View } from "../../store/index.js";
 
 /** The images of its tasks, of their services' updates, and of the tasks that follow a volume to it. */
 export function mayReadImage(view: View, nodeId: string, imageId: string): boolean {
@@ -15,7 +22,22 @@ export function mayReadImage(view: View, nodeId: string, imageId: string): boole
         runs(serviceId, revision) || runs(serviceId, view.table("service").get(serviceId)?.revision),
     ),
   );
-  return hasTask || mayLoadDumpWith(view, nodeId, imageId);
+  return hasTask || mayLoadDumpWith(view, nodeId, imageId) || syncsOtherVersion(view, nodeId, imageId);
+}
+
+/** For sent files: the other images of the same project path. */
+export function otherVersionsOf(view: View, imageId: string): string[] {
+  const versions = [...view.table("image").by("repository", imageId.split("@", 1)[0] ?? "")].filter(holdsSentFiles);
+  if (!versions.some(({ id }) => id === imageId)) return [];
+  return versions.flatMap(({ id, isReady, holders }) => (id !== imageId && isReady && holders.length > 0 ? id : []));
+}
+
+/** A node compares a restored directory with every version that its backup may hold. */
+function syncsOtherVersion(view: View, nodeId: string, imageId: string): boolean {
+  const versions = new Set<string | undefined>(otherVersionsOf(view, imageId));
+  return [...view.table("task").by("node", nodeId)].some((task) =>
+    taskSpecOf(view, task).task?.container?.mounts.some(({ files }) => versions.has(files)),
+  );
 }
 
 /** A restore loads a dump with a container of the service, on a node that may have none of its tasks yet. */

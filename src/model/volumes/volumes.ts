@@ -26,6 +26,8 @@ export interface CopiesQuery {
   readonly marks?: readonly string[];
   /** Also asks whether each node can copy volumes, and for its free space. */
   readonly asksRoom?: boolean;
+  /** Also lists the files in each bind directory. */
+  readonly listsFiles?: boolean;
   /** How long a node may take. Absent: 20 s. */
   readonly withinMs?: number;
 }

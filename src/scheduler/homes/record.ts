@@ -25,11 +25,11 @@ import {
   type DataUser,
   dataUserOf,
   isBoundToHome,
-  laysOneFile,
   nameKey,
   nodeNameById,
   slotKey,
   specOf,
+  syncsOneFile,
   type Transaction,
   type View,
 } from "../../store/index.js";
@@ -133,7 +133,7 @@ function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInp
   const { holders, silent } = finding;
   const isFolder = isBindFolder(data.id);
   // Only folders have homes. The task still stays with its file, as with a file that the node has.
-  if (isFolder && laysOneFile(view, user.spec, data.id)) return undefined;
+  if (isFolder && syncsOneFile(view, user.spec, data.id)) return undefined;
   const isAdopted = isFolder && adoptsFolder(view, user, node, inputs.folders.get(data.id));
   if (isFolder && !isAdopted && (holders.includes(node.id) || silent.includes(node.id))) return undefined;
   const unasked = silent.filter((id) => id !== node.id);

@@ -20,11 +20,11 @@ import {
 import {
   agentCan,
   boundVolumesOf,
-  laysOneFile,
   mayWrite,
   nodeNameById,
   type RowChange,
   revisionId,
+  syncsOneFile,
   type Transaction,
   taskSpecOf,
 } from "../../store/index.js";
@@ -191,7 +191,7 @@ export class Verifier {
     if (!hasNewContainer && !hasStarted && !isRejected) return;
     const { store } = this.#modules;
     for (const row of boundVolumesOf(store, task)) {
-      if (hasStarted && laysOneFile(store, taskSpecOf(store, task), row.id)) this.#due.add(row.id);
+      if (hasStarted && syncsOneFile(store, taskSpecOf(store, task), row.id)) this.#due.add(row.id);
       // The engine makes a volume with the container, but a bind folder only at its start.
       const isUsed = isBindFolder(row.id) ? hasStarted : hasNewContainer;
       if (row.home !== task.nodeId || (isUsed ? row.copy && !mayStartEmpty(row) : !isRejected)) continue;

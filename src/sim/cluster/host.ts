@@ -118,7 +118,7 @@ export class SimHost {
   /** Replaces some of the ways in which the next daemon changes volumes. */
   volumeFiles: Partial<VolumeFiles> = {};
   /** Containers get sent files only if this is set when the daemon starts. */
-  projectFiles: Pick<WorkerHost, "sentCopies" | "laidFolders"> | undefined;
+  projectFiles: Pick<WorkerHost, "sentCopies" | "syncedDirectories"> | undefined;
   /** A daemon keeps the lines of failed tasks only if this is set when it starts. */
   logDisk: SimDisk | undefined;
   /** The sockets of each of its containers. Undefined: they cannot be read. */

@@ -26,7 +26,7 @@ export interface DumpLoaderModules extends EngineModules {
   readonly nodeId: string;
   readonly node: () => NodeFacts;
   readonly payloads: Pick<NodePayloads, "of">;
-  readonly projectFiles?: Pick<ProjectFiles, "of"> | undefined;
+  readonly projectFiles?: ProjectFiles | undefined;
   readonly readSockets?: ReadSockets | undefined;
 }
 
@@ -53,13 +53,19 @@ export class DumpLoader {
     const name = `${task.serviceName}.load.${task.id}`;
     const payloads = this.#modules.payloads.of(task);
     payloads?.take(new Map(PayloadDelivery.decode(command.payloads).payloads.map((each) => [each.id, each])));
-    const files = this.#modules.projectFiles?.of(task.spec?.container);
+    const releaseFiles = this.#modules.projectFiles?.lease(task);
+    const files = releaseFiles && this.#modules.projectFiles;
     this.#loading.add(name);
     try {
       const plain = containerConfig(task, node());
       const own = (await payloads?.mountedIn(plain, signal)) ?? plain;
       const config = loadContainer(own, { ...copy, Target: command.path }, { [loaderLabel]: nodeId });
-      const id = await engine.create(name, (await files?.mountedIn(config, signal, true)) ?? config, signal);
+      const withFiles = await files?.mountedIn(
+        config,
+        { task, owner: await files.ownerOf(task, signal), signal },
+        true,
+      );
+      const id = await engine.create(name, withFiles ?? config, signal);
       await engine.start(id, signal);
       await this.#untilListening(id, signal);
       await this.#feed(id, command.argv, read, signal);
@@ -69,7 +75,7 @@ export class DumpLoader {
       // The step may have been aborted. If the engine fails, the removal of the staging copy tries again.
       await engine.remove(name, new AbortController().signal).catch(() => undefined);
       await payloads?.release();
-      await files?.release();
+      await releaseFiles?.();
     }
   }
 

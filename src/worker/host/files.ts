@@ -6,7 +6,8 @@ import { dirname } from "node:path";
 import { SwarmError, wallTime } from "../../base/index.js";
 import type { CopyUsage } from "../../gen/skep/v1/copies.js";
 import { folderPlaceholders } from "../../model/index.js";
-import type { HostLaidFolders } from "../project-files/host/folders.js";
+import type { HostSyncedDirectories } from "../project-files/host/directories.js";
+import { listFiles } from "../project-files/host/listing.js";
 import { Semaphore } from "../tasks/semaphore.js";
 import type { FolderFacts, HostFiles } from "../volumes/copies.js";
 import { type HostMount, isOnSharedFileSystem, mountsBelow } from "../volumes/file-systems.js";
@@ -24,16 +25,16 @@ export class RealFiles implements HostFiles {
   /** A folder on a file system that hangs takes one thread, however often the leader asks. */
   readonly #checks = new Map<string, Promise<FolderFacts | undefined>>();
 
-  readonly #laid: Pick<HostLaidFolders, "describe"> | undefined;
+  readonly #synced: Pick<HostSyncedDirectories, "describe"> | undefined;
 
-  constructor(laid?: Pick<HostLaidFolders, "describe">) {
-    this.#laid = laid;
+  constructor(synced?: Pick<HostSyncedDirectories, "describe">) {
+    this.#synced = synced;
   }
 
   look(path: string): Promise<FolderFacts | undefined> {
     const check = async (): Promise<FolderFacts | undefined> => {
       const facts = await factsOf(path).catch(goneIsUndefined);
-      const laid = facts && (await this.#laid?.describe(facts.realPath ?? path).catch(() => undefined));
+      const laid = facts && (await this.#synced?.describe(facts.realPath ?? path).catch(() => undefined));
       return facts && laid ? { ...facts, laid } : facts;
     };
     const answer =
@@ -49,6 +50,10 @@ export class RealFiles implements HostFiles {
       return real === undefined ? undefined : mountsBelow(await readFile("/proc/self/mountinfo", "utf8"), real);
     };
     return this.#reads.run(-1, read, new AbortController().signal);
+  }
+
+  list(path: string): Promise<string[]> {
+    return this.#reads.run(0, () => listFiles(path), new AbortController().signal);
   }
 
   async measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined> {

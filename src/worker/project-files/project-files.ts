@@ -1,113 +1,154 @@
-// Gives containers the files that a deploy has sent, and removes a copy when no task of this node names it.
+// Gives containers the files that a deploy has sent, and removes a copy when no task of this node needs it.
 
-import type { Log } from "../../base/index.js";
-import type { CreateContainer, EngineMount } from "../../engine/index.js";
-import type { ContainerSpec } from "../../gen/skep/v1/specs.js";
-import { sentFilesOf } from "../../model/index.js";
+import { type Log, mapAtMost } from "../../base/index.js";
+import type { CreateContainer, Engine, EngineMount } from "../../engine/index.js";
+import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import type { Mount } from "../../gen/skep/v1/specs.js";
+import { mountsSentFiles, sentFilesOf } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
+import { Claims } from "./claims.js";
+import { isSameOwner, type Owner, roleOf, type User } from "./ownership.js";
+import type { SentCopies, SyncedDirectories, SyncRequest } from "./storage.js";
 
-/** The node's copies of sent files. */
-export interface SentCopies {
-  /** Fetches the files unless this node has them, and resolves with their path. */
-  provide(imageId: string, owner: Owner, signal: AbortSignal): Promise<string>;
-  /** Removes the copies of all other images. `keptIds` is called when the removal has its turn. */
-  keepOnly(keptIds: () => readonly string[]): Promise<void>;
-}
-
-/** The node's own folders, which tasks write. */
-export interface LaidFolders {
-  /** Resolves with the paths that keep their own content, although the project has other content for them. */
-  lay(request: LayRequest, signal: AbortSignal): Promise<readonly string[]>;
-}
-
-export interface LayRequest {
-  /** A path from `SentCopies`. */
-  readonly source: string;
-  readonly path: string;
-  readonly owner: Owner;
-  readonly onlyIfEmpty: boolean;
-}
-
-export interface Owner {
-  readonly uid: number;
-  readonly gid: number;
-}
+/** @limit Stacks: mounts of one task that a node fetches or syncs at a time */
+const mountsAtOnce = 3;
 
 export interface FilesModules {
   readonly copies: SentCopies;
   /** Absent: `copies` refuses all files. */
-  readonly laidFolders?: LaidFolders | undefined;
+  readonly syncedDirectories?: SyncedDirectories | undefined;
+  readonly engine: Pick<Engine, "resolveUser">;
   readonly node: () => NodeFacts;
   readonly log: Log;
 }
 
-/** The sent files of one container. */
-export interface ContainerFiles {
-  /** Fetches all files, and mounts the read-only copies. `copiesAll`: a copy also stands in for each laid folder. */
-  mountedIn(config: CreateContainer, signal: AbortSignal, copiesAll?: boolean): Promise<CreateContainer>;
-  /** As in `LaidFolders`, for all bind mounts with files. */
-  lay(options: Pick<LayRequest, "onlyIfEmpty">, signal: AbortSignal): Promise<readonly string[]>;
-  /** Call it when the container is gone. Never rejects. */
-  release(): Promise<void>;
+export interface TaskSync extends Pick<SyncRequest, "onlyIf"> {
+  readonly task: TaskAssignment;
+  readonly owner: Owner;
+  readonly signal: AbortSignal;
 }
 
 export class ProjectFiles {
+  readonly claims = new Claims();
   readonly #modules: FilesModules;
-  /** The ids of the images of each container. */
-  readonly #uses = new Set<readonly string[]>();
+  readonly #leases = new Set<readonly string[]>();
 
   constructor(modules: FilesModules) {
     this.#modules = modules;
   }
 
-  /** Undefined: the container has no sent files. */
-  of(container: ContainerSpec | undefined): ContainerFiles | undefined {
-    const ids = container?.mounts.flatMap((mount) => sentFilesOf(mount) ?? []) ?? [];
-    if (container === undefined || ids.length === 0) return undefined;
-    this.#uses.add(ids);
-    const provide = (id: string, signal: AbortSignal) =>
-      this.#modules.copies.provide(id, this.#ownerOf(container), signal);
+  /** Keeps the task's copies on the node until the result is called. Undefined: it has no project files. */
+  lease(task: TaskAssignment): (() => Promise<void>) | undefined {
+    const ids = imageIdsOf(task);
+    return ids.length === 0 ? undefined : this.#lease(ids);
+  }
+
+  /** The user that the task runs as. The engine must have its image. */
+  async ownerOf({ id, spec }: TaskAssignment, signal: AbortSignal): Promise<Owner> {
+    const { image = "", user = "" } = spec?.container ?? {};
+    const ids = await this.#modules.engine.resolveUser?.({ image, user, name: `skep-user-check.${id}` }, signal);
+    return { uid: this.#root.uid + (ids?.uid ?? 0), gid: this.#root.gid + (ids?.gid ?? 0) };
+  }
+
+  /** Fetches all files, and mounts the read-only copies. `copiesAll`: a copy also replaces each synced directory. */
+  async mountedIn(
+    config: CreateContainer,
+    { task, owner, signal }: TaskSync,
+    copiesAll = false,
+  ): Promise<CreateContainer> {
+    const copies = new Map<string | undefined, string>();
+    await mapAtMost(mountsOf(task), mountsAtOnce, async (mount) => {
+      const id = sentFilesOf(mount);
+      const isMounted = copiesAll || mountsSentFiles(mount);
+      const copy = id && (await this.#modules.copies.provide(id, isMounted ? owner : undefined, signal));
+      if (copy && isMounted) copies.set(mount.source, copy);
+    });
+    const Mounts = (config.HostConfig.Mounts ?? []).map((mount): EngineMount => {
+      const Source = copies.get(mount.Source);
+      return Source ? { Type: "bind", Source, Target: mount.Target, ReadOnly: true } : mount;
+    });
+    return { ...config, HostConfig: { ...config.HostConfig, Mounts } };
+  }
+
+  async repairCopies(task: TaskAssignment, signal: AbortSignal): Promise<void> {
+    await mapAtMost(imageIdsOf(task), mountsAtOnce, (id) => this.#modules.copies.repair(id, signal));
+  }
+
+  /** Brings the task's synced directories to their desired version, and resolves with the conflicts. */
+  async sync(request: TaskSync): Promise<readonly string[]> {
+    // An outer directory comes first, while it is still empty.
+    const paths = [...syncedVersionsOf(request.task)].sort(([a], [b]) => a.length - b.length);
+    const conflicts = await mapAtMost(paths, mountsAtOnce, ([path, version]) =>
+      this.claims.exclusively(path, () => this.#syncPath(path, version, request)),
+    );
+    return [...new Set(conflicts.flat())];
+  }
+
+  /** Creates missing directories for a non-root user. The engine would create them for root. */
+  async createDirectories(paths: readonly string[], owner: Owner): Promise<void> {
+    if (isSameOwner(owner, this.#root)) return;
+    for (const path of paths.toSorted()) await this.#modules.syncedDirectories?.create(path, owner);
+  }
+
+  async #syncPath(path: string, own: string, { task, owner, onlyIf, signal }: TaskSync): Promise<readonly string[]> {
+    signal.throwIfAborted();
+    const { copies, syncedDirectories } = this.#modules;
+    const [desired = own, ...older] = this.claims.versionsAt(path);
+    const ids = [desired];
+    async function* otherVersions(): AsyncGenerator<string> {
+      for (const id of await copies.otherVersions(desired, signal)) {
+        ids.push(id);
+        yield await copies.provide(id, undefined, signal);
+      }
+    }
+    const release = this.#lease(ids);
+    try {
+      const source = await copies.provide(desired, undefined, signal);
+      const user = this.#userAt(path, task, owner);
+      const request = { source, path, user, onlyIf, hasOlderTasks: older.length > 0, otherVersions };
+      return (await syncedDirectories?.sync(request)) ?? [];
+    } finally {
+      await release();
+    }
+  }
+
+  #userAt(path: string, task: TaskAssignment, owner: Owner): User {
+    // `service run --user` must not take the files from the service.
+    const writes = !task.spec?.isOneOff && mountsOf(task).some(({ source, readOnly }) => source === path && !readOnly);
+    const isJob = task.desiredState === TaskState.COMPLETE;
     return {
-      async mountedIn(config, signal, copiesAll = false) {
-        const copies = new Map<string | undefined, string>();
-        for (const mount of container.mounts) {
-          const id = sentFilesOf(mount);
-          const copy = id && (await provide(id, signal));
-          if (copy && (copiesAll || !mount.files)) copies.set(mount.source, copy);
-        }
-        const Mounts = (config.HostConfig.Mounts ?? []).map((mount): EngineMount => {
-          const Source = copies.get(mount.Source);
-          return Source ? { Type: "bind", Source, Target: mount.Target, ReadOnly: true } : mount;
-        });
-        return { ...config, HostConfig: { ...config.HostConfig, Mounts } };
-      },
-      lay: async (options, signal) => {
-        const kept: string[] = [];
-        // An outer folder comes first, while it is still empty.
-        for (const { source: path, files } of container.mounts.toSorted((a, b) => a.source.length - b.source.length)) {
-          if (!files) continue;
-          const request = { ...options, source: await provide(files, signal), path, owner: this.#ownerOf(container) };
-          kept.push(...((await this.#modules.laidFolders?.lay(request, signal)) ?? []));
-        }
-        return [...new Set(kept)];
-      },
-      release: () => this.#release(ids),
+      ...owner,
+      service: task.serviceName,
+      role: roleOf({ isRoot: owner.uid === this.#root.uid, isJob, writes }),
     };
   }
 
-  /** The files belong to the container's user if its number is known, so that a key with the mode 0600 stays usable. */
-  #ownerOf({ user }: ContainerSpec): Owner {
-    const root = this.#modules.node().remappedRoot ?? { uid: 0, gid: 0 };
-    const [, uid = "0", gid = "0"] = /^(\d{1,9})(?::(\d{1,9})|:.*)?$/.exec(user) ?? [];
-    return { uid: root.uid + Number(uid), gid: root.gid + Number(gid) };
+  get #root(): Owner {
+    return this.#modules.node().remappedRoot ?? { uid: 0, gid: 0 };
   }
 
-  async #release(ids: readonly string[]): Promise<void> {
+  #lease(ids: readonly string[]): () => Promise<void> {
     const { copies, log } = this.#modules;
-    this.#uses.delete(ids);
-    await copies
-      .keepOnly(() => [...this.#uses].flat())
-      // @log The files stay in the data folder until the next task with sent files ends.
-      .catch((error: unknown) => log.warn("removing sent files failed", { error }));
+    const leased = () => [...this.#leases].flat();
+    this.#leases.add(ids);
+    return async () => {
+      this.#leases.delete(ids);
+      const remaining = new Set(leased());
+      if (ids.every((id) => remaining.has(id))) return;
+      await copies
+        .keepOnly(leased)
+        // @log The files stay in the data directory until the next task with project files is removed.
+        .catch((error: unknown) => log.warn("removing sent files failed", { error }));
+    };
   }
 }
+
+/** The ID of the image with the files, by the path of each synced directory. */
+export function syncedVersionsOf(task: TaskAssignment): ReadonlyMap<string, string> {
+  return new Map(mountsOf(task).flatMap(({ source, files }) => (files ? [[source, files]] : [])));
+}
+
+const mountsOf = ({ spec }: TaskAssignment): readonly Mount[] => spec?.container?.mounts ?? [];
+const imageIdsOf = (task: TaskAssignment): readonly string[] =>
+  mountsOf(task).flatMap((mount) => sentFilesOf(mount) ?? []);

@@ -11,12 +11,13 @@ import { healthReportStep } from "./health-report.js";
 import { hostPortsStep } from "./host-ports.js";
 import { lateAddressStep } from "./late-address.js";
 import { localRestartStep } from "./local-restart.js";
+import { newDirectoriesStep } from "./new-directories.js";
 import { oneOffStep } from "./one-off.js";
 import { pauseReportStep } from "./pause-report.js";
 import { payloadsStep } from "./payloads.js";
 import { prePullReportStep } from "./pre-pull-report.js";
 import { probeStep } from "./probe.js";
-import { laidFilesStep, projectFilesStep } from "./project-files.js";
+import { fetchedFilesStep, syncedFilesStep } from "./project-files.js";
 import { quiesceStep } from "./quiesce.js";
 import { requiredDataStep } from "./required-data.js";
 import { routedPortsStep } from "./routed-ports.js";
@@ -34,7 +35,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   // Its client attaches when the other guards have nothing to wait for.
   oneOffStep,
   payloadsStep,
-  projectFilesStep,
+  fetchedFilesStep,
   roleSocketStep,
   apiSocketStep,
   hostPortsStep,
@@ -42,8 +43,9 @@ export const taskSteps: readonly MakeTaskStep[] = [
   unnamedVolumesStep,
   // It comes after the steps that may wait, so that the engine acts right after the check.
   requiredDataStep,
-  // It comes after that check, or it would put a new folder in the place of lost data.
-  laidFilesStep,
+  // These come after that check, or they would put a new directory in place of lost data.
+  syncedFilesStep,
+  newDirectoriesStep,
   confinedMountsStep,
   canaryStep,
   connectionDrainingStep,

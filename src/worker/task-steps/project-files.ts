@@ -1,33 +1,154 @@
-// Gives the container the files that its deploy has sent.
+// Gives the container its project files, and keeps its synced directories at the desired version while it lives.
 
-import { truncate } from "../../base/index.js";
-import type { MakeTaskStep } from "./task-step.js";
+import { backoffMs, isKind, messageOf, millis, settledWithin, sleep, truncate } from "../../base/index.js";
+import type { CreateContainer } from "../../engine/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { deepEqual, isTerminal, sentFilesOf } from "../../model/index.js";
+import type { Claim } from "../project-files/claims.js";
+import { type ProjectFiles, syncedVersionsOf, type TaskSync } from "../project-files/project-files.js";
+import type { LocalTask } from "../tasks/local-task.js";
+import type { TaskModules } from "../tasks/modules.js";
+import { isRunning } from "../tasks/step.js";
+import type { MakeTaskStep, TaskStep } from "./task-step.js";
 
-const keptShownMax = 5;
+const conflictsShownMax = 5;
+const backoff = { firstMs: 1_000, maxMs: 30_000 };
+/** @limit Stacks: delay of a task's final status while the previous project files are restored */
+const restoreWaitMs = 10_000;
 
-export const projectFilesStep: MakeTaskStep = (task, { projectFiles }) => {
-  const files = projectFiles?.of(task.assignment.spec?.container);
-  return files && { prepare: (config) => files.mountedIn(config, task.waits), release: () => files.release() };
+export const fetchedFilesStep: MakeTaskStep = (task, { projectFiles }) => {
+  const release = projectFiles?.lease(task.assignment);
+  if (!projectFiles || !release) return undefined;
+  return { prepare: async (config) => projectFiles.mountedIn(config, await requestOf(task, projectFiles)), release };
 };
 
-/** Lays files over the task's folders just before its first start. A task that it replaces has usually stopped by then. */
-export const laidFilesStep: MakeTaskStep = (task, { projectFiles }) => {
-  const container = task.assignment.spec?.container;
-  const files = container?.mounts.some((mount) => mount.files) ? projectFiles?.of(container) : undefined;
-  if (files === undefined) return undefined;
-  return {
-    // The engine would make an empty folder, also in the place of a file.
-    prepare: (config) => files.lay({ onlyIfEmpty: true }, task.waits).then(() => config),
-    async beforeStart() {
-      const kept = task.container.isFresh ? await files.lay({ onlyIfEmpty: false }, task.waits) : [];
-      const { status } = task;
-      if (kept.length === 0 || !status.container) return;
-      const keptFiles = { paths: kept.slice(0, keptShownMax).map((path) => truncate(path, 256)), count: kept.length };
-      task.report(
-        { state: status.state, message: status.message },
-        { ...status, container: { ...status.container, keptFiles } },
-      );
-    },
-    release: () => files.release(),
-  };
+export const syncedFilesStep: MakeTaskStep = (task, modules) => {
+  const { projectFiles } = modules;
+  const hasFiles = task.assignment.spec?.container?.mounts.some(sentFilesOf);
+  return projectFiles && hasFiles ? new SyncedFiles(task, projectFiles, modules) : undefined;
 };
+
+class SyncedFiles implements TaskStep {
+  readonly #task: LocalTask;
+  readonly #files: ProjectFiles;
+  readonly #modules: TaskModules;
+  #claim: Claim | undefined;
+  /** Whether an earlier daemon started the task, and this daemon has not checked its files yet. */
+  #isUnchecked: boolean;
+  #isWithdrawing = false;
+  #isRetryPending = false;
+  #failures = 0;
+
+  constructor(task: LocalTask, files: ProjectFiles, modules: TaskModules) {
+    this.#task = task;
+    this.#files = files;
+    this.#modules = modules;
+    const { status, memo } = task;
+    this.#isUnchecked = this.#isLive && status.state >= TaskState.STARTING;
+    // A task that 0.6 started has no order. @compat 0.6
+    const runningSince = status.state === TaskState.RUNNING ? status.timestamp : undefined;
+    const order = memo.filesOrder ?? (runningSince && millis(runningSince));
+    if (this.#isUnchecked && order !== undefined) this.#addClaim(order);
+  }
+
+  /** Fills missing paths before the engine would create them as empty directories. */
+  async prepare(config: CreateContainer): Promise<CreateContainer> {
+    await this.#files.sync({ ...(await requestOf(this.#task, this.#files)), onlyIf: "empty" });
+    return config;
+  }
+
+  /** A first start fails without its files. A restart must also work while no manager is reachable. */
+  beforeStart(): Promise<void> {
+    this.#addClaim();
+    this.#isUnchecked = false;
+    return this.#task.status.state === TaskState.RUNNING ? this.#syncOrRetry() : this.#sync();
+  }
+
+  follow(): undefined {
+    const { isConfirmed, container } = this.#task;
+    if (!this.#isLive) void this.#withdraw();
+    else if (this.#isUnchecked && isConfirmed && isRunning(container.observed)) {
+      this.#isUnchecked = false;
+      void this.#addClaim().refresh();
+    }
+  }
+
+  /** By the time a deploy learns that this task has failed, the previous files are back. */
+  holdsReport(state: TaskState): boolean {
+    if (!isTerminal(state)) return false;
+    void this.#withdraw();
+    return this.#isWithdrawing;
+  }
+
+  get #isLive(): boolean {
+    return this.#task.isWanted && !isTerminal(this.#task.status.state);
+  }
+
+  #addClaim(known = this.#task.memo.filesOrder): Claim {
+    if (this.#claim) return this.#claim;
+    const { assignment, memo } = this.#task;
+    const { claims } = this.#files;
+    // A `service run` gets the files of the tasks that run beside it.
+    const order = assignment.spec?.isOneOff ? 0 : (known ?? claims.nextOrder(this.#modules.clock.now()));
+    if (order !== memo.filesOrder) this.#task.note({ filesOrder: order });
+    // Only a start fills an empty path, because only a start has checked that no data is lost.
+    this.#claim = { order, versions: syncedVersionsOf(assignment), refresh: () => this.#syncOrRetry("filled") };
+    claims.add(this.#claim);
+    return this.#claim;
+  }
+
+  async #withdraw(): Promise<void> {
+    const claim = this.#claim;
+    if (claim === undefined) return;
+    this.#claim = undefined;
+    this.#isWithdrawing = true;
+    await settledWithin(this.#modules.clock, restoreWaitMs, this.#files.claims.withdraw(claim));
+    this.#isWithdrawing = false;
+    this.#task.wake.notify();
+  }
+
+  async #sync(onlyIf?: TaskSync["onlyIf"]): Promise<void> {
+    const task = this.#task;
+    await this.#files.repairCopies(task.assignment, task.waits);
+    const hasSynced = syncedVersionsOf(task.assignment).size > 0;
+    const conflicts = hasSynced ? await this.#files.sync({ ...(await requestOf(task, this.#files)), onlyIf }) : [];
+    const paths = conflicts.slice(0, conflictsShownMax).map((path) => truncate(path, 256));
+    const keptFiles = conflicts.length === 0 ? undefined : { paths, count: conflicts.length };
+    const { status } = task;
+    const isNews = this.#failures > 0 || !deepEqual(keptFiles, status.container?.keptFiles);
+    this.#failures = 0;
+    if (!isNews || !status.container || !this.#isLive) return;
+    const { state, message } = status;
+    task.report({ state, message }, { ...status, container: { ...status.container, keptFiles } });
+  }
+
+  /** Resolves after the first attempt. A failure appears as the task's error until a retry succeeds. */
+  async #syncOrRetry(onlyIf?: TaskSync["onlyIf"]): Promise<void> {
+    const task = this.#task;
+    try {
+      await this.#sync(onlyIf);
+    } catch (error) {
+      if (task.waits.aborted || !this.#isLive) return;
+      this.#failures += 1;
+      if (!isKind(error, "Unavailable")) task.announce({ err: messageOf(error) });
+      // @log The task may see another release's files. Skep retries. Check the node's free space.
+      if (this.#failures === 1) this.#modules.log.warn("syncing project files failed", { task: task.name, error });
+      if (!this.#isRetryPending) void this.#retry();
+    }
+  }
+
+  async #retry(): Promise<void> {
+    const { clock, random } = this.#modules;
+    this.#isRetryPending = true;
+    await Promise.allSettled([sleep(clock, backoffMs(backoff, this.#failures, random), this.#task.waits)]);
+    this.#isRetryPending = false;
+    if (!this.#task.waits.aborted) await this.#claim?.refresh();
+  }
+}
+
+/** The owner is stored, because the image's tag may later point to another image. */
+async function requestOf(task: LocalTask, files: ProjectFiles): Promise<TaskSync> {
+  const owner = task.memo.owner ?? (await files.ownerOf(task.assignment, task.waits));
+  if (task.memo.owner === undefined) task.note({ owner });
+  return { task: task.assignment, owner, signal: task.waits };
+}

@@ -36,6 +36,8 @@ export interface HostFiles {
   measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined>;
   /** Undefined: the path does not exist. Absent: the daemon cannot see the host's mounts. */
   submounts?(path: string): Promise<readonly HostMount[] | undefined>;
+  /** The files and symlinks below a directory, without `.git`. */
+  list?(path: string): Promise<string[]>;
 }
 
 export type FolderFacts = Pick<
@@ -55,10 +57,10 @@ interface Modules {
 
 /** Never rejects: a failure is part of the answer. */
 export async function listCopies(request: CopiesRequest, modules: Modules, signal: AbortSignal): Promise<CopiesAnswer> {
-  const { number, names, measure } = request;
+  const { number, measure } = request;
   const { marks } = modules;
   try {
-    const found = [...(await findVolumes(request, modules, signal)), ...(await findBindFolders(names, modules))];
+    const found = [...(await findVolumes(request, modules, signal)), ...(await findBindFolders(request, modules))];
     // The notes are read after the list, because a note is written before its volume goes.
     const removedMarks: string[] = [];
     for (const mark of request.marks) if (await marks?.isRemoved(mark)) removedMarks.push(mark);
@@ -110,11 +112,13 @@ export function toCopyUser({ name, state, labels }: EngineVolume["containers"][n
   };
 }
 
-async function findBindFolders(names: readonly string[], { files }: Modules): Promise<VolumeCopy[]> {
+async function findBindFolders({ names, listsFiles }: CopiesRequest, { files }: Modules): Promise<VolumeCopy[]> {
   const found: VolumeCopy[] = [];
   for (const name of new Set(names.filter(isBindFolder))) {
     const facts = await files?.look(name);
-    if (facts) found.push(VolumeCopy.fromPartial({ name, mountpoint: name, ...facts }));
+    if (facts === undefined) continue;
+    const listed = listsFiles && !facts.isFile ? await files?.list?.(name) : undefined;
+    found.push(VolumeCopy.fromPartial({ name, mountpoint: name, ...facts, listing: listed && { names: listed } }));
   }
   return found;
 }

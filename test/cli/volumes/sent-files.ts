@@ -2,9 +2,9 @@
 // Each sent path has one file, whose text is `version N`. test/worker/project-files tests the real copies.
 
 import { createHash } from "node:crypto";
-import { existsSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { gunzipSync } from "node:zlib";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { readAll, singleChunk } from "../../../src/base/index.js";
 import type { World } from "../../../src/cli/index.js";
 import type { ManagerFiles } from "../../../src/manager/index.js";
@@ -17,9 +17,13 @@ const unused = () => {
 };
 
 export class SentFiles {
+  /** The error of each sync. */
+  failure = "";
+  /** A planted bug. */
+  syncsOnlyAtStart = false;
   readonly #blobs = new Map<string, Buffer>();
-  /** By the path of a laid file that no task has written since. */
-  readonly #laid = new Map<string, string>();
+  /** By the path of a synced file that no task has written since. */
+  readonly #synced = new Map<string, string>();
   readonly #roots = new Set<string>();
   /** The host's files, with the time of their last change. */
   readonly #files: Map<string, number>;
@@ -35,7 +39,7 @@ export class SentFiles {
         new Map([...this.#blobs].map(([digest, { length }]) => [digest, { bytes: length, writtenAtMs: Infinity }])),
       put: async (digest, gzip) => void this.#blobs.set(digest, gunzipSync(await readAll(gzip, 1e6, unused))),
       verify: async (digest) => this.#blobs.has(digest),
-      read: (digest) => singleChunk(this.#blobs.get(digest) ?? unused()),
+      read: (digest) => singleChunk(gzipSync(this.#blobs.get(digest) ?? unused())),
       readText: async (digest) => String(this.#blobs.get(digest)),
       remove: async (digest) => void this.#blobs.delete(digest),
       digestOf: (text) => `sha256:${createHash("sha256").update(text).digest("hex")}`,
@@ -44,7 +48,7 @@ export class SentFiles {
     },
   };
 
-  modulesFor(cluster: SimCluster): Pick<WorkerHost, "sentCopies" | "laidFolders"> {
+  modulesFor(cluster: SimCluster): Pick<WorkerHost, "sentCopies" | "syncedDirectories"> {
     return {
       sentCopies: {
         provide: async (id) => {
@@ -52,17 +56,22 @@ export class SentFiles {
           const [, version] = /version (\d+)/.exec(String(this.#blobs.get(image.blobs[1]?.digest ?? ""))) ?? [];
           return `/sent/${version}/${holdsOneFile(image) ? "file" : "folder"}`;
         },
+        repair: async () => {},
+        otherVersions: async () => [],
         keepOnly: async () => {},
       },
-      laidFolders: {
-        lay: async ({ source, path, onlyIfEmpty }) => {
+      syncedDirectories: {
+        create: async () => {},
+        sync: async ({ source, path, onlyIf }) => {
+          if (this.failure) throw new Error(this.failure);
+          if (onlyIf === "filled" && this.syncsOnlyAtStart) return [];
           const [, , version = "", kind] = source.split("/");
           const file = kind === "file" ? path : `${path}/index`;
-          if (onlyIfEmpty && this.#below(path).length > 0) return [];
+          if (onlyIf === (this.#below(path).length > 0 ? "empty" : "filled")) return [];
           this.#roots.add(path);
-          if (this.#files.has(file) && !this.#laid.has(file)) return [file];
-          if (this.#laid.get(file) !== version) this.#files.set(file, cluster.clock.now());
-          this.#laid.set(file, version);
+          if (this.#files.has(file) && !this.#synced.has(file)) return [file];
+          if (this.#synced.get(file) !== version) this.#files.set(file, cluster.clock.now());
+          this.#synced.set(file, version);
           return [];
         },
       },
@@ -70,25 +79,31 @@ export class SentFiles {
   }
 
   describe(path: string) {
-    return this.#roots.has(path) ? { isUnchanged: this.#below(path).every((file) => this.#laid.has(file)) } : undefined;
+    return this.#roots.has(path)
+      ? { isUnchanged: this.#below(path).every((file) => this.#synced.has(file)) }
+      : undefined;
   }
 
   noteWrite(path: string): void {
-    this.#laid.delete(path);
+    this.#synced.delete(path);
   }
 
   /** The version of the project that a container finds in this folder or file. */
   versionIn(path: string): string | undefined {
-    return /^\/sent\/(\d+)/.exec(path)?.[1] ?? this.#laid.get(path) ?? this.#laid.get(`${path}/index`);
+    return /^\/sent\/(\d+)/.exec(path)?.[1] ?? this.#synced.get(path) ?? this.#synced.get(`${path}/index`);
   }
 
-  /** Git tracks each single file, and the `index` of each folder. */
+  blob(digest: string): Buffer {
+    return this.#blobs.get(digest) ?? unused();
+  }
+
+  /** Git tracks every file that is not named `local`. */
   readonly git: World["runProgram"] = async (_, command) => {
-    const [folder = "", name = ""] = [command[command.indexOf("-C") + 1], command.at(-1)];
     if (!command.includes("ls-files")) return { code: 1, stdout: "", stderr: "" };
-    const tracked = statSync(join(folder, name)).isFile() ? name : "index";
-    const isListed = !command.includes("--others") && existsSync(join(folder, tracked));
-    return { code: 0, stdout: isListed ? `${tracked}\0` : "", stderr: "" };
+    const root = command[command.indexOf("-C") + 1] ?? "";
+    const names = readdirSync(root, { recursive: true, encoding: "utf8" });
+    const tracked = names.filter((name) => statSync(join(root, name)).isFile() && !name.endsWith("local"));
+    return { code: 0, stdout: tracked.map((name) => `100644 0 0\t${name}\0`).join(""), stderr: "" };
   };
 
   #below(path: string): readonly string[] {

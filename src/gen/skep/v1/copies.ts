@@ -23,6 +23,8 @@ export interface CopiesRequest {
   readonly marks: readonly string[];
   /** Also say whether the node can copy volumes, and how much space it has for them. */
   readonly asksRoom: boolean;
+  /** Also list the files in each bind directory. */
+  readonly listsFiles?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -82,7 +84,11 @@ export interface VolumeCopy {
     | string
     | undefined;
   /** Absent: the node has laid no sent files at the bound path. */
-  readonly laid?: LaidFiles | undefined;
+  readonly laid?:
+    | LaidFiles
+    | undefined;
+  /** Absent: it was not requested, or the node runs 0.6 or older. */
+  readonly listing?: FileListing | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -95,6 +101,12 @@ export interface VolumeCopy_OptionsEntry {
 export interface VolumeCopy_LabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface FileListing {
+  /** Relative to the directory. A very long list is truncated. */
+  readonly names: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -141,7 +153,15 @@ export interface CopyUsage {
 }
 
 function createBaseCopiesRequest(): CopiesRequest {
-  return { number: 0, names: [], measure: false, isHome: false, marks: [], asksRoom: false };
+  return {
+    number: 0,
+    names: [],
+    measure: false,
+    isHome: false,
+    marks: [],
+    asksRoom: false,
+    listsFiles: undefined,
+  };
 }
 
 export const CopiesRequest = {
@@ -163,6 +183,9 @@ export const CopiesRequest = {
     }
     if (message.asksRoom !== false) {
       writer.uint32(816).bool(message.asksRoom);
+    }
+    if (message.listsFiles !== undefined) {
+      writer.uint32(824).bool(message.listsFiles);
     }
     writeUnknown(message, writer);
     return writer;
@@ -217,6 +240,13 @@ export const CopiesRequest = {
 
           message.asksRoom = reader.bool();
           continue;
+        case 103:
+          if (tag !== 824) {
+            break;
+          }
+
+          message.listsFiles = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -238,6 +268,7 @@ export const CopiesRequest = {
     message.isHome = object.isHome ?? false;
     message.marks = object.marks?.map((e) => e) || [];
     message.asksRoom = object.asksRoom ?? false;
+    message.listsFiles = object.listsFiles ?? undefined;
     return message;
   },
 };
@@ -380,6 +411,7 @@ function createBaseVolumeCopy(): VolumeCopy {
     isFile: undefined,
     realPath: undefined,
     laid: undefined,
+    listing: undefined,
   };
 }
 
@@ -429,6 +461,9 @@ export const VolumeCopy = {
     }
     if (message.laid !== undefined) {
       LaidFiles.encode(message.laid, writer.uint32(5122).fork()).ldelim();
+    }
+    if (message.listing !== undefined) {
+      FileListing.encode(message.listing, writer.uint32(5130).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -552,6 +587,13 @@ export const VolumeCopy = {
 
           message.laid = LaidFiles.decode(reader, reader.uint32());
           continue;
+        case 641:
+          if (tag !== 5130) {
+            break;
+          }
+
+          message.listing = FileListing.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -594,6 +636,9 @@ export const VolumeCopy = {
     message.isFile = object.isFile ?? undefined;
     message.realPath = object.realPath ?? undefined;
     message.laid = (object.laid !== undefined && object.laid !== null) ? LaidFiles.fromPartial(object.laid) : undefined;
+    message.listing = (object.listing !== undefined && object.listing !== null)
+      ? FileListing.fromPartial(object.listing)
+      : undefined;
     return message;
   },
 };
@@ -710,6 +755,53 @@ export const VolumeCopy_LabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseFileListing(): FileListing {
+  return { names: [] };
+}
+
+export const FileListing = {
+  encode(message: FileListing, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): FileListing {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseFileListing() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<FileListing>, I>>(base?: I): FileListing {
+    return FileListing.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<FileListing>, I>>(object: I): FileListing {
+    const message = createBaseFileListing() as any;
+    copyUnknown(object, message);
+    message.names = object.names?.map((e) => e) || [];
     return message;
   },
 };

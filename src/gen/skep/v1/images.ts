@@ -77,6 +77,8 @@ export interface BlobRequest {
 export interface ImageManifests {
   readonly manifests: readonly string[];
   readonly blobs: readonly ImageBlob[];
+  /** For sent files: the ids of the other images of the same project path. */
+  readonly otherVersions: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -555,7 +557,7 @@ export const BlobRequest = {
 };
 
 function createBaseImageManifests(): ImageManifests {
-  return { manifests: [], blobs: [] };
+  return { manifests: [], blobs: [], otherVersions: [] };
 }
 
 export const ImageManifests = {
@@ -565,6 +567,9 @@ export const ImageManifests = {
     }
     for (const v of message.blobs) {
       ImageBlob.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    for (const v of message.otherVersions) {
+      writer.uint32(26).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -591,6 +596,13 @@ export const ImageManifests = {
 
           message.blobs.push(ImageBlob.decode(reader, reader.uint32()));
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.otherVersions.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -608,6 +620,7 @@ export const ImageManifests = {
     copyUnknown(object, message);
     message.manifests = object.manifests?.map((e) => e) || [];
     message.blobs = object.blobs?.map((e) => ImageBlob.fromPartial(e)) || [];
+    message.otherVersions = object.otherVersions?.map((e) => e) || [];
     return message;
   },
 };

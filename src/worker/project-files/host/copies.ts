@@ -1,71 +1,143 @@
-// Keeps sent files in the data folder. A copy has its name only when it is complete and flushed, and never changes.
+// Keeps sent files in the data directory. A copy gets its name only when it is complete and flushed.
 
-import { lstat, readdir, rename, rm } from "node:fs/promises";
+import { chmod, lstat, readdir, rename, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { makeFolders } from "../../../base/host/index.js";
-import { messageOf, SwarmError } from "../../../base/index.js";
+import { getOrInsert, messageOf, SwarmError } from "../../../base/index.js";
 import { sentRootName } from "../../../model/index.js";
 import { Semaphore } from "../../tasks/semaphore.js";
-import type { Owner, SentCopies } from "../project-files.js";
-import { flush, unpack } from "./unpack.js";
+import type { Owner } from "../ownership.js";
+import type { SentCopies } from "../storage.js";
+import { ignoring } from "./entries.js";
+import { flush } from "./flush.js";
+import { restoreModes, unpack } from "./unpack.js";
 
-/** The archive of an image with sent files. It ends with an error if its bytes are wrong. */
-export type ReadSentFiles = (imageId: string, signal: AbortSignal) => AsyncIterable<Uint8Array>;
+/** The managers' images of sent files. */
+export interface SentFilesSource extends Pick<SentCopies, "otherVersions"> {
+  /** The image's archive. It ends with an error if its bytes are wrong. */
+  read(imageId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+}
 
-const unfinished = "unfinished";
+/**
+ * More than one task can use, so that a large project does not block other stacks.
+ * @limit Stacks: downloads of project files per node at a time
+ */
+const downloadsMax = 4;
+/** Each start of 0.6 made every copy private, including the directory around it. This mode shows that none has since. */
+const intactMode = 0o755;
+const never = new AbortController().signal;
 
 export class HostSentCopies implements SentCopies {
-  readonly #folder: string;
-  readonly #read: ReadSentFiles;
-  /** A manager allows a node only a few connections, and a removal must not meet a fetch. */
-  readonly #turns = new Semaphore(() => 1);
+  readonly #directory: string;
+  readonly #source: SentFilesSource;
+  readonly #downloads = new Semaphore(() => downloadsMax);
+  /** By the image's hash. */
+  readonly #locks = new Map<string, { readonly turns: Semaphore; users: number }>();
 
-  constructor(folder: string, read: ReadSentFiles) {
-    this.#folder = resolve(folder);
-    this.#read = read;
+  constructor(directory: string, source: SentFilesSource) {
+    this.#directory = resolve(directory);
+    this.#source = source;
   }
 
-  async provide(imageId: string, owner: Owner, signal: AbortSignal): Promise<string> {
-    const copy = join(this.#folder, `${hashOf(imageId)}-${owner.uid}-${owner.gid}`);
-    const path = join(copy, sentRootName);
-    const fetch = async (): Promise<void> => {
-      if (await lstat(path).catch(() => undefined)) return;
-      const work = join(this.#folder, unfinished);
+  async provide(imageId: string, owner: Owner | undefined, signal: AbortSignal): Promise<string> {
+    const { uid = 0, gid = 0 } = owner ?? {};
+    const wanted = join(this.#directory, `${hashOf(imageId)}-${uid}-${gid}`);
+    return this.#locked(hashOf(imageId), signal, async () => {
+      const found = (await this.#intactCopies(imageId, signal)).find((copy) => !owner || copy === wanted);
+      if (found === undefined) await this.#fetch(imageId, wanted, owner, signal);
+      return join(found ?? wanted, sentRootName);
+    });
+  }
+
+  async repair(imageId: string, signal: AbortSignal): Promise<void> {
+    await this.#locked(hashOf(imageId), signal, () => this.#intactCopies(imageId, signal));
+  }
+
+  otherVersions(imageId: string, signal: AbortSignal): Promise<readonly string[]> {
+    return this.#source.otherVersions(imageId, signal);
+  }
+
+  async keepOnly(keptIds: () => readonly string[]): Promise<void> {
+    const kept = () => new Set(keptIds().map(hashOf));
+    const keptBefore = kept();
+    for (const name of await this.#names()) {
+      const [hash = ""] = name.split(/[-.]/, 1);
+      if (keptBefore.has(hash)) continue;
+      await this.#locked(hash, never, async () => {
+        if (kept().has(hash)) return;
+        const work = this.#workPathOf(hash);
+        await remove(work);
+        // A crash must not leave half a copy under its name.
+        await rename(join(this.#directory, name), work).catch(ignoring("ENOENT"));
+        await remove(work);
+      });
+    }
+  }
+
+  /** Repairs copies in place, because running containers have mounted them. */
+  async #intactCopies(imageId: string, signal: AbortSignal): Promise<readonly string[]> {
+    const names = (await this.#names()).filter((name) => name.startsWith(`${hashOf(imageId)}-`));
+    const copies: string[] = [];
+    for (const copy of names.map((name) => join(this.#directory, name))) {
+      if (!(await lstat(join(copy, sentRootName)).catch(ignoring("ENOENT")))) continue;
+      copies.push(copy);
+      if (((await lstat(copy)).mode & 0o777) === intactMode) continue;
+      await this.#download(imageId, signal, (archive) => restoreModes(archive, copy));
+      await chmod(copy, intactMode);
+    }
+    return copies;
+  }
+
+  #fetch(imageId: string, copy: string, owner: Owner | undefined, signal: AbortSignal): Promise<void> {
+    const work = this.#workPathOf(hashOf(imageId));
+    return this.#download(imageId, signal, async (archive) => {
       try {
         for (const each of [work, copy]) await remove(each);
         await makeFolders(work, 0o700);
-        await unpack(this.#read(imageId, signal), work, owner);
+        await chmod(work, intactMode);
+        await unpack(archive, work, owner);
         await rename(work, copy);
-        await flush(this.#folder);
+        await flush(this.#directory);
       } catch (error) {
         await remove(work).catch(() => undefined);
-        signal.throwIfAborted();
-        throw new SwarmError("FailedPrecondition", `fetching the project's files failed: ${messageOf(error)}`);
+        throw error;
       }
-    };
-    await this.#turns.run(0, fetch, signal);
-    return path;
+    });
   }
 
-  keepOnly(keptIds: () => readonly string[]): Promise<void> {
-    const sweep = async (): Promise<void> => {
-      const kept = new Set(keptIds().map(hashOf));
-      const work = join(this.#folder, unfinished);
-      await remove(work);
-      for (const name of await readdir(this.#folder).catch(() => [])) {
-        if (kept.has(name.split("-", 1)[0] ?? "")) continue;
-        // A crash must not leave half a copy under its name.
-        await rename(join(this.#folder, name), work);
-        await remove(work);
-      }
-    };
-    return this.#turns.run(1, sweep, new AbortController().signal);
+  async #download(imageId: string, signal: AbortSignal, use: (archive: AsyncIterable<Uint8Array>) => Promise<void>) {
+    try {
+      await this.#downloads.run(0, () => use(this.#source.read(imageId, signal)), signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      throw new SwarmError("FailedPrecondition", `fetching the project files failed: ${messageOf(error)}`);
+    }
+  }
+
+  #locked<T>(hash: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    const lock = getOrInsert(this.#locks, hash, () => ({ turns: new Semaphore(() => 1), users: 0 }));
+    lock.users += 1;
+    return lock.turns.run(0, work, signal).finally(() => {
+      lock.users -= 1;
+      if (lock.users === 0) this.#locks.delete(hash);
+    });
+  }
+
+  async #names(): Promise<readonly string[]> {
+    return (await readdir(this.#directory).catch(ignoring("ENOENT"))) ?? [];
+  }
+
+  #workPathOf(hash: string): string {
+    return join(this.#directory, `${hash}.unfinished`);
   }
 }
 
 /** For an engine behind a TCP address, which may belong to another host. */
 export const remoteSentCopies: SentCopies = {
-  provide: () => Promise.reject(new SwarmError("Unimplemented", "its engine is remote, so it cannot mount sent files")),
+  provide: () =>
+    Promise.reject(new SwarmError("Unimplemented", "a node with a remote engine cannot mount project files")),
+  repair: () => Promise.resolve(),
+  otherVersions: () => Promise.resolve([]),
   keepOnly: () => Promise.resolve(),
 };
 

@@ -1,163 +1,190 @@
-// Reads and writes single entries below a path, and follows no link there. Running tasks control the links in that
-// folder, and may change them at any moment. So each step goes through the handle of an open folder.
+// Reads and writes single entries below a path, and follows no symlink there. Running tasks control the symlinks in that
+// directory, and may change them at any moment. So each step goes through the handle of an open directory.
 
 import { createHash } from "node:crypto";
-import { type BigIntStats, constants, createReadStream } from "node:fs";
+import { constants } from "node:fs";
 import * as fs from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { makeFolders } from "../../../base/host/index.js";
-import { sentBytesMax, sentRootName } from "../../../model/index.js";
-import type { Owner } from "../project-files.js";
+import { isWithin, sentBytesMax, sentRootName } from "../../../model/index.js";
+import { isSameOwner, type Owner } from "../ownership.js";
+import { directoryContent, type Entry, fileContent, ignoring, isFileContent, linkContent, stampOf } from "./entries.js";
+import { flushAll } from "./flush.js";
 
-export interface Found {
-  /** As in `LaidEntry`, or `other`. */
-  readonly content: string;
-  readonly mode: number;
-  readonly stamp: string;
-}
-
-export const folderContent = "folder";
-export const linkContent = (target: string): string => `link:${target}`;
-
-export async function fileContent(bytes: AsyncIterable<Uint8Array>): Promise<string> {
-  const hash = createHash("sha256");
-  for await (const chunk of bytes) hash.update(chunk);
-  return `file:${hash.digest("hex")}`;
-}
-
-/** Changes with each write. */
-export const stampOf = ({ size, mtimeNs }: BigIntStats): string => `${size}:${mtimeNs}`;
-
-const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY } = constants;
+const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY, COPYFILE_EXCL } = constants;
 const readFlags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
-const unfinishedName = ".skep-unfinished";
+/** The name of the directory that contains the tree. */
+const parentName = ".";
 
-/** Names begin with `files`, which stands for the path itself. */
+export interface Found extends Entry, Owner {}
+
+interface OpenDirectory extends Owner {
+  readonly name: string;
+  readonly handle: fs.FileHandle;
+}
+
+/** Names begin with `files`, which stands for the path itself. Calls must not overlap. */
 export class Tree {
   readonly #path: string;
   readonly #owner: Owner;
-  readonly #modeOf: (folder: string) => number;
+  readonly #modeOf: (directory: string) => number;
+  /** The directories above the last entry, the outermost first. */
+  readonly #open: OpenDirectory[] = [];
+  /** The files and directories that have changed since the last flush. */
+  readonly #dirty = new Set<string>();
 
-  constructor(path: string, owner: Owner, modeOf: (folder: string) => number) {
+  constructor(path: string, owner: Owner, modeOf: (directory: string) => number) {
     this.#path = path;
     this.#owner = owner;
     this.#modeOf = modeOf;
   }
 
-  /** Without `reads`, the content of a file is `other`. */
-  find(name: string, reads = true): Promise<Found | undefined> {
-    return this.#at(name, false, async (path) => {
-      const stats = await fs.lstat(path, { bigint: true }).catch(ignoring("ENOENT"));
-      if (stats === undefined) return undefined;
-      const facts = { mode: Number(stats.mode) & 0o777, stamp: stampOf(stats) };
-      if (stats.isDirectory()) return { ...facts, content: folderContent };
-      if (stats.isSymbolicLink()) return { ...facts, content: linkContent(await fs.readlink(path)) };
-      if (!reads || !stats.isFile() || stats.size > sentBytesMax) return { ...facts, content: "other" };
-      const read = (file: fs.FileHandle) => fileContent(file.createReadStream({ end: sentBytesMax, autoClose: false }));
-      return { ...facts, content: await withOpen(path, readFlags, read) };
-    });
+  async find(name: string, reads = true): Promise<Found | undefined> {
+    const path = await this.#locate(name);
+    return path === undefined ? undefined : describe(path, reads);
   }
 
-  /** False: it is a folder with entries, or a mount point. */
+  /** False: it is a directory with entries, or a mount point. */
   async remove(name: string): Promise<boolean> {
-    const removed = await this.#at(name, false, async (path, folder) => {
-      const removal = (await fs.lstat(path)).isDirectory() ? fs.rmdir(path) : fs.unlink(path);
-      return removal.then(() => folder.sync().then(() => true), ignoring("ENOTEMPTY", "EEXIST", "EBUSY"));
-    });
-    return removed === true;
+    const path = await this.#locate(name);
+    const stats = path && (await fs.lstat(path).catch(ignoring("ENOENT")));
+    if (!path || !stats) return true;
+    this.#dirty.add(dirname(name));
+    const removal = stats.isDirectory() ? fs.rmdir(path) : fs.unlink(path);
+    return (await removal.then(() => true, ignoring("ENOTEMPTY", "EEXIST", "EBUSY"))) ?? false;
   }
 
   async setMode(name: string, mode: number): Promise<void> {
-    await this.#at(name, false, (path) => withOpen(path, readFlags, (file) => file.chmod(mode)));
+    await this.#withOpen(name, (file) => file.chmod(mode));
+    this.#dirty.add(name);
   }
 
-  /** False: a file or link is in the place of a folder above it. */
-  async makeFolder(name: string): Promise<boolean> {
-    return (await this.#at(name, true, (path, folder) => this.#make(name, path, folder).then(() => true))) === true;
+  /** Gives the entry to the tree's owner, unless someone has changed its owner on the node. */
+  async takeFrom(previous: Owner, name: string): Promise<void> {
+    const path = await this.#locate(name);
+    const found = path && (await describe(path, false));
+    if (!path || !found || !isSameOwner(found, previous)) return;
+    await fs.lchown(path, this.#owner.uid, this.#owner.gid).catch(ignoring("EPERM", "ENOENT"));
+    this.#dirty.add(name);
   }
 
-  /** Copies a file or link. Readers see the old one or the new one, also after a power cut. False: as `makeFolder`. */
-  async place(name: string, source: string, mode: number): Promise<boolean> {
-    const placed = await this.#at(name, true, async (path, folder) => {
-      const { uid, gid } = (await ownerOfFile(path)) ?? (await this.#ownerIn(name, folder));
-      const unfinished = `${dirname(path)}/${unfinishedName}`;
-      const write = async (file: fs.FileHandle): Promise<void> => {
-        await fs.writeFile(file, createReadStream(source));
-        await file.chown(uid, gid).catch(ignoring("EPERM"));
-        await file.chmod(mode);
-        await file.sync();
-      };
-      await fs.rm(unfinished, { force: true });
-      try {
-        if ((await fs.lstat(source)).isSymbolicLink()) await fs.symlink(await fs.readlink(source), unfinished);
-        else await withOpen(unfinished, "wx", write);
-        await fs.rename(unfinished, path);
-      } finally {
-        await fs.rm(unfinished, { force: true });
-      }
-      await folder.sync();
-      return true;
-    });
-    return placed === true;
+  /** False: a file or symlink is in its place, or in the place of a directory above it. */
+  async makeDirectory(name: string): Promise<boolean> {
+    return (await this.#enter(name, true)) !== undefined;
   }
 
-  /**
-   * Calls `use` with a path to the entry that leads through its open folder. Undefined: there is no such folder.
-   * `creates`: missing folders are made.
-   */
-  async #at<T>(
+  /** Writes a file or symlink under a temporary name, and resolves with its stamp. Undefined: as `makeDirectory`. */
+  async stage(
     name: string,
-    creates: boolean,
-    use: (path: string, folder: fs.FileHandle) => Promise<T>,
-  ): Promise<T | undefined> {
-    const isRoot = name === sentRootName;
-    const enter = async (path: string, flags: number): Promise<T | undefined> => {
-      await using folder = await fs
-        .open(path, flags | O_RDONLY | O_DIRECTORY)
-        .catch(ignoring("ENOENT", "ENOTDIR", "ELOOP"));
-      const entry = `/proc/self/fd/${folder?.fd}/${basename(isRoot ? this.#path : name)}`;
-      return folder && (await use(entry, folder));
-    };
-    if (isRoot) {
+    source: string,
+    { content }: Entry,
+    replaced: Owner | undefined,
+  ): Promise<string | undefined> {
+    const directory = await this.#enter(dirname(name), true);
+    if (directory === undefined) return undefined;
+    const staged = this.#stagedName(name);
+    const path = this.#pathIn(directory, staged);
+    if (isFileContent(content)) await fs.copyFile(source, path, COPYFILE_EXCL);
+    else await fs.symlink(await fs.readlink(source), path);
+    const { uid, gid } = replaced ?? this.#ownerIn(directory);
+    await fs.lchown(path, uid, gid).catch(ignoring("EPERM"));
+    this.#dirty.add(staged);
+    return stampOf(await fs.lstat(path, { bigint: true }));
+  }
+
+  /** Renames the staged entry. After a `flush`, readers see the old or the new content, even after a power failure. */
+  async commit(name: string): Promise<void> {
+    const directory = await this.#enter(dirname(name), false);
+    if (directory) await fs.rename(this.#pathIn(directory, this.#stagedName(name)), this.#pathIn(directory, name));
+    this.#dirty.add(dirname(name));
+  }
+
+  async unstage(name: string): Promise<void> {
+    await this.remove(this.#stagedName(name));
+  }
+
+  async flush(): Promise<void> {
+    await flushAll(this.#path, [...this.#dirty], async (name) => {
+      if (name === parentName) await (await this.#enter(name, false))?.handle.sync();
+      else await this.#withOpen(name, (file) => file.sync());
+    });
+    this.#dirty.clear();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const { handle } of this.#open.splice(0)) await handle.close();
+  }
+
+  /** A path to the entry through its open directory. It is valid until the next call. */
+  async #locate(name: string): Promise<string | undefined> {
+    const directory = await this.#enter(dirname(name), false);
+    return directory && this.#pathIn(directory, name);
+  }
+
+  async #enter(name: string, creates: boolean): Promise<OpenDirectory | undefined> {
+    const depth = this.#open.findLastIndex((each) => each.name === parentName || isWithin(name, each.name));
+    for (const { handle } of this.#open.splice(depth + 1)) await handle.close();
+    if (this.#open.at(-1)?.name === name) return this.#open.at(-1);
+    if (name === parentName) {
       if (creates) await makeFolders(dirname(this.#path), 0o755);
-      return enter(dirname(this.#path), 0);
+      return this.#push(name, dirname(this.#path), 0);
     }
-    return this.#at(dirname(name), creates, async (path, above) => {
-      if (creates) await this.#make(dirname(name), path, above);
-      return enter(path, O_NOFOLLOW);
-    });
+    const parent = await this.#enter(dirname(name), creates);
+    if (parent === undefined) return undefined;
+    const path = this.#pathIn(parent, name);
+    if (creates && (await fs.mkdir(path, 0o700).then(() => true, ignoring("EEXIST")))) {
+      const { uid, gid } = this.#ownerIn(parent);
+      await using created = await fs.open(path, readFlags | O_DIRECTORY);
+      await created.chown(uid, gid).catch(ignoring("EPERM"));
+      await created.chmod(this.#modeOf(name));
+      this.#dirty.add(parent.name);
+    }
+    return this.#push(name, path, O_NOFOLLOW);
   }
 
-  async #make(name: string, path: string, above: fs.FileHandle): Promise<void> {
-    if (!(await fs.mkdir(path, 0o700).then(() => true, ignoring("EEXIST")))) return;
-    const { uid, gid } = await this.#ownerIn(name, above);
-    await withOpen(path, readFlags | O_DIRECTORY, async (folder) => {
-      await folder.chown(uid, gid).catch(ignoring("EPERM"));
-      await folder.chmod(this.#modeOf(name));
-    });
-    await above.sync();
+  async #push(name: string, path: string, flags: number): Promise<OpenDirectory | undefined> {
+    const handle = await fs.open(path, flags | O_RDONLY | O_DIRECTORY).catch(ignoring("ENOENT", "ENOTDIR", "ELOOP"));
+    if (handle === undefined) return undefined;
+    const { uid, gid } = await handle.stat();
+    this.#open.push({ name, handle, uid, gid });
+    return this.#open.at(-1);
   }
 
-  /** A new entry follows its folder, which a user or an entrypoint may have given to the program's user. */
-  async #ownerIn(name: string, folder: fs.FileHandle): Promise<Owner> {
-    const stats = await folder.stat();
-    return name === sentRootName || stats.uid === 0 ? this.#owner : stats;
+  async #withOpen(name: string, use: (file: fs.FileHandle) => Promise<void>): Promise<void> {
+    const path = await this.#locate(name);
+    await using file = path ? await fs.open(path, readFlags).catch(ignoring("ENOENT", "ELOOP", "ENXIO")) : undefined;
+    if (file) await use(file);
+  }
+
+  #pathIn({ handle }: OpenDirectory, name: string): string {
+    return `/proc/self/fd/${handle.fd}/${basename(name === sentRootName ? this.#path : name)}`;
+  }
+
+  /** The same for each attempt, so that the next sync finds what a crash has left. */
+  #stagedName(name: string): string {
+    const hash = createHash("sha256").update(`${this.#path}/${name}`).digest("hex");
+    return `${dirname(name)}/.skep-unfinished-${hash.slice(0, 16)}`;
+  }
+
+  /** A new entry follows its directory, which a user or an entrypoint may have given to the program's user. */
+  #ownerIn(directory: OpenDirectory): Owner {
+    return directory.name === parentName || directory.uid === 0 ? this.#owner : directory;
   }
 }
 
-async function ownerOfFile(path: string): Promise<Owner | undefined> {
-  const stats = await fs.lstat(path).catch(ignoring("ENOENT"));
-  return stats?.isFile() ? stats : undefined;
-}
-
-async function withOpen<T>(path: string, flags: number | string, use: (file: fs.FileHandle) => Promise<T>): Promise<T> {
-  await using file = await fs.open(path, flags, 0o600);
-  return await use(file);
-}
-
-export function ignoring(...codes: readonly string[]): (error: NodeJS.ErrnoException) => undefined {
-  return (error) => {
-    if (!codes.includes(error.code ?? "")) throw error;
-    return undefined;
+/** Without `reads`, the content of a file is `other`. */
+export async function describe(path: string, reads = true): Promise<Found | undefined> {
+  const stats = await fs.lstat(path, { bigint: true }).catch(ignoring("ENOENT"));
+  if (stats === undefined) return undefined;
+  const found = {
+    mode: Number(stats.mode) & 0o777,
+    stamp: stampOf(stats),
+    uid: Number(stats.uid),
+    gid: Number(stats.gid),
   };
+  if (stats.isDirectory()) return { ...found, content: directoryContent };
+  if (stats.isSymbolicLink()) return { ...found, content: linkContent(await fs.readlink(path)) };
+  if (!reads || !stats.isFile() || stats.size > sentBytesMax) return { ...found, content: "other" };
+  await using file = await fs.open(path, readFlags);
+  return { ...found, content: await fileContent(file.createReadStream({ end: sentBytesMax, autoClose: false })) };
 }

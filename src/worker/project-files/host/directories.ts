@@ -1,0 +1,172 @@
+// Syncs the directories of this host, starting from what its records know about them.
+
+import { lstat, opendir, realpath } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { type Log, messageOf, SwarmError } from "../../../base/index.js";
+import type { LaidFiles } from "../../../gen/skep/v1/copies.js";
+import { deepEqual, sentRootName } from "../../../model/index.js";
+import { hostFolders } from "../../volumes/transfer/host/folders.js";
+import { isSameOwner, nextOwner, type Owner, type User } from "../ownership.js";
+import type { SyncedDirectories, SyncRequest } from "../storage.js";
+import { directoryContent, type Entries, entriesOf, ignoring, isFileContent, stampOf } from "./entries.js";
+import { type History, recognize, superseded } from "./history.js";
+import { holdInode, releaseInodes, restoreInode } from "./mounted-file.js";
+import { type SyncRecord, SyncRecords } from "./records.js";
+import { recover, sync } from "./sync.js";
+import { Tree } from "./tree.js";
+
+/** Assumed where no record names an owner. */
+const root: User = { uid: 0, gid: 0, service: "", role: "root writer" };
+
+export class HostSyncedDirectories implements SyncedDirectories {
+  readonly #records: SyncRecords;
+  readonly #log: Log;
+
+  constructor(recordsDirectory: string, log: Log) {
+    this.#records = new SyncRecords(recordsDirectory);
+    this.#log = log;
+  }
+
+  async sync(request: SyncRequest): Promise<readonly string[]> {
+    try {
+      const path = (await realpath(request.path).catch(ignoring("ENOENT"))) ?? request.path;
+      const conflicts = await this.#sync({ ...request, path });
+      return conflicts.map((name) => request.path + name.slice(sentRootName.length));
+    } catch (error) {
+      const reason = messageOf(error).replace(/\/proc\/self\/fd\/\d+\//g, "");
+      throw new SwarmError("FailedPrecondition", `writing the project files to ${request.path} failed: ${reason}`);
+    }
+  }
+
+  /** If this fails, the engine creates the directory or reports why it cannot. */
+  async create(path: string, owner: Owner): Promise<void> {
+    try {
+      await hostFolders.make(dirname(path)).catch(ignoring("EEXIST"));
+      await using tree = new Tree(path, owner, () => 0o755);
+      await tree.makeDirectory(sentRootName);
+      await tree.flush();
+    } catch (error) {
+      this.#log.debug("creating a bind mount's directory failed", { path, error });
+    }
+  }
+
+  async describe(path: string): Promise<LaidFiles | undefined> {
+    const record = await this.#records.read(path);
+    if (record === undefined || record.birth !== (await birthOf(path))) return undefined;
+    return { isUnchanged: await isAsSynced(path, sentRootName, new Map(record.base)).catch(() => false) };
+  }
+
+  /** Never rejects. */
+  async pruneRecords(): Promise<void> {
+    await this.#records.prune().catch((error: unknown) => this.#log.debug("pruning sync records failed", { error }));
+  }
+
+  async #sync(request: SyncRequest): Promise<readonly string[]> {
+    const { path, source, user, onlyIf, hasOlderTasks } = request;
+    const isEmpty = await isMissingOrEmpty(path);
+    if (onlyIf === "empty" && !isEmpty) return [];
+    const record = await this.#records.read(path);
+    const birth = await birthOf(path);
+    // Emptying a directory resets it, unless the last version had no files.
+    const isKnown = record?.birth === birth && (!isEmpty || (birth !== "" && record.base.length === 1));
+    if (onlyIf === "filled" && isEmpty && !isKnown) return [];
+    const owner = isEmpty && !isKnown ? user : nextOwner(record?.owner ?? root, user);
+    const isCurrent = isKnown && record.source === source && deepEqual(record.owner, owner);
+    const state = isKnown ? "known" : isEmpty ? "empty" : "replaced";
+    const conflicts = isCurrent ? [] : await this.#update(request, record, state, owner);
+    if (birth === "" && !hasOlderTasks)
+      // @log A task edited a mounted file while an update replaced it. Merge `file` into `path`, and delete it.
+      for (const file of await releaseInodes(path))
+        this.#log.warn("edits to a replaced project file kept", { path, file });
+    return conflicts;
+  }
+
+  async #update(
+    request: SyncRequest,
+    record: SyncRecord | undefined,
+    state: "known" | "empty" | "replaced",
+    owner: User,
+  ): Promise<readonly string[]> {
+    const { path, source } = request;
+    const wanted = await entriesOf(source);
+    await using tree = new Tree(path, owner, (name) => wanted.get(name)?.mode ?? 0o755);
+    const fetched = state === "replaced" ? await this.#fetchHistory(request) : [];
+    const history = [
+      ...(fetched ?? []),
+      ...(record?.history ?? []),
+      ...(record?.base ?? []),
+      ...(record?.pending ?? []),
+    ];
+    const recovered = await recover(tree, new Map(state === "known" ? record?.base : []), new Map(record?.pending));
+    const base = new Map(state === "replaced" ? await recognize(tree, history) : recovered);
+    const save = async (entries: Entries, rest: Pick<SyncRecord, "pending" | "source">): Promise<void> => {
+      // Without the managers' versions the directory stays unknown, so the next sync asks again.
+      const birth = fetched ? await birthOf(path) : "unknown";
+      await this.#records.write(path, {
+        birth,
+        base: [...entries],
+        owner,
+        history: superseded(history, entries),
+        ...rest,
+      });
+    };
+    const previous = state === "empty" ? root : (record?.owner ?? root);
+    if (!isSameOwner(previous, owner))
+      for (const name of new Set([sentRootName, ...base.keys()])) await tree.takeFrom(previous, name);
+    const before = base.get(sentRootName);
+    const after = wanted.get(sentRootName);
+    // The record identifies the directory by its birth, so it must exist.
+    if (after?.content === directoryContent) await tree.makeDirectory(sentRootName);
+    else if (before && after && isFileContent(before.content) && before.content !== after.content) {
+      if (request.hasOlderTasks) await holdInode(path, before);
+      base.set(sentRootName, await restoreInode(path, before, after));
+    }
+    const result = await sync({
+      tree,
+      source,
+      wanted,
+      base,
+      begin: (pending) => save(base, { pending: [...pending] }),
+    });
+    await save(result.base, { pending: [], source: result.conflicts.length === 0 ? source : undefined });
+    return result.conflicts;
+  }
+
+  /** This node may never have run the release that the backup holds. Undefined: no manager responded. */
+  async #fetchHistory(request: SyncRequest): Promise<History | undefined> {
+    let history: History = [];
+    try {
+      for await (const copy of request.otherVersions())
+        history = superseded([...history, ...(await entriesOf(copy))], new Map());
+      return history;
+    } catch (error) {
+      this.#log.debug("fetching earlier project files failed", { path: request.path, error });
+      return undefined;
+    }
+  }
+}
+
+/** A file has none, because programs replace a file to change it. */
+async function birthOf(path: string): Promise<string> {
+  const stats = await lstat(path, { bigint: true }).catch(ignoring("ENOENT"));
+  return stats?.isDirectory() ? String(stats.birthtimeNs || stats.ino) : "";
+}
+
+async function isMissingOrEmpty(path: string): Promise<boolean> {
+  const directory = await opendir(path).catch((error: NodeJS.ErrnoException) => error.code);
+  if (typeof directory !== "object") return directory === "ENOENT";
+  // Leaving the loop closes the directory.
+  for await (const _ of directory) return false;
+  return true;
+}
+
+/** Whether the path holds only project files, and nobody has written them since their sync. */
+async function isAsSynced(path: string, name: string, base: Entries): Promise<boolean> {
+  const entry = base.get(name);
+  const stats = await lstat(path, { bigint: true });
+  if (!stats.isDirectory()) return entry?.stamp === stampOf(stats);
+  if (entry?.content !== directoryContent) return false;
+  for await (const child of await opendir(path))
+    if (!(await isAsSynced(join(path, child.name), `${name}/${child.name}`, base))) return false;
+  return true;
+}

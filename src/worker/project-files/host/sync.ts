@@ -1,0 +1,92 @@
+// Merges a version of the project into a directory that tasks write, as `git pull` would. It replaces or removes a file
+// only if the file still has the content of the last sync.
+
+import { dirname, join } from "node:path";
+import { directoryContent, type Entries, type Entry, isFileContent } from "./entries.js";
+import type { Found, Tree } from "./tree.js";
+
+export interface Sync {
+  readonly tree: Tree;
+  /** The node's copy of the version. */
+  readonly source: string;
+  readonly wanted: Entries;
+  /** What earlier syncs have written. */
+  readonly base: Entries;
+  /** Stores the changes before any is made, so that a crash cannot turn a project file into a task's. */
+  begin(pending: Entries): Promise<void>;
+}
+
+interface Staged {
+  readonly entry: Entry;
+  readonly replaced: Found | undefined;
+}
+
+export async function sync({ tree, source, wanted, ...job }: Sync): Promise<{ base: Entries; conflicts: string[] }> {
+  const base = new Map(job.base);
+  const changed = [...wanted].filter(
+    ([name, { content, mode }]) => base.get(name)?.content !== content || base.get(name)?.mode !== mode,
+  );
+  await job.begin(new Map(changed));
+  await removeObsolete(tree, base, wanted);
+  const conflicts = new Set<string>();
+  const staged = new Map<string, Staged>();
+  for (const [name, entry] of changed) {
+    const known = base.get(name);
+    const found = await tree.find(name);
+    const isEqual = found?.content === entry.content;
+    if (isEqual || known?.content === entry.content) {
+      if (known && known.mode !== entry.mode && (isEqual || found?.mode === known.mode))
+        await tree.setMode(name, entry.mode);
+      base.set(name, { ...entry, stamp: isEqual ? found.stamp : known?.stamp });
+    } else if (found && !(await makesWay(tree, name, found, known))) conflicts.add(name);
+    else if (entry.content === directoryContent) {
+      if (await tree.makeDirectory(name)) base.set(name, entry);
+      else conflicts.add(name);
+    } else {
+      const replaced = found?.content === directoryContent ? undefined : found;
+      const stamp = await tree.stage(name, join(dirname(source), name), entry, replaced && ownerOfFile(replaced));
+      if (stamp === undefined) conflicts.add(name);
+      else staged.set(name, { entry: { ...entry, stamp }, replaced });
+    }
+  }
+  await tree.flush();
+  for (const [name, { entry, replaced }] of staged) {
+    // A running task may have written the file since it was compared.
+    if ((await tree.find(name, false))?.stamp === replaced?.stamp) {
+      await tree.commit(name);
+      base.set(name, entry);
+    } else {
+      await tree.unstage(name);
+      conflicts.add(name);
+    }
+  }
+  await tree.flush();
+  return { base, conflicts: [...conflicts].filter((name) => !conflicts.has(dirname(name))) };
+}
+
+/** Adds what an interrupted sync has written to its base, and removes its temporary files. */
+export async function recover(tree: Tree, base: Entries, pending: Entries): Promise<Entries> {
+  const recovered = new Map(base);
+  for (const [name, { content }] of pending) {
+    await tree.unstage(name);
+    const found = await tree.find(name);
+    if (found?.content === content) recovered.set(name, { content, mode: found.mode, stamp: found.stamp });
+  }
+  return recovered;
+}
+
+async function removeObsolete(tree: Tree, base: Map<string, Entry>, wanted: Entries): Promise<void> {
+  for (const [name, { content }] of [...base].sort(([a], [b]) => (a < b ? 1 : -1))) {
+    const next = wanted.get(name)?.content;
+    if (next !== undefined && (next === directoryContent) === (content === directoryContent)) continue;
+    if ((await tree.find(name))?.content === content) await tree.remove(name);
+    base.delete(name);
+  }
+}
+
+/** An engine creates an empty directory in place of a missing file. */
+async function makesWay(tree: Tree, name: string, found: Found, known: Entry | undefined): Promise<boolean> {
+  return found.content === directoryContent ? tree.remove(name) : found.content === known?.content;
+}
+
+const ownerOfFile = (found: Found): Found | undefined => (isFileContent(found.content) ? found : undefined);

@@ -1,0 +1,37 @@
+// What project files need from the node's file system.
+
+import type { Owner, User } from "./ownership.js";
+
+/** The node's immutable copies of the files that deploys have sent. */
+export interface SentCopies {
+  /** Fetches the files unless the node has them, and resolves with their path. Without `owner`, any copy will do. */
+  provide(imageId: string, owner: Owner | undefined, signal: AbortSignal): Promise<string>;
+  /** Restores the modes in the image's copies, if an earlier version of Skep may have changed them. */
+  repair(imageId: string, signal: AbortSignal): Promise<void>;
+  /** Lists the other images that the managers store for the same path of the project. */
+  otherVersions(imageId: string, signal: AbortSignal): Promise<readonly string[]>;
+  /** Removes the copies of all other images. `keptIds` is called when the removal has its turn. */
+  keepOnly(keptIds: () => readonly string[]): Promise<void>;
+}
+
+/** The bind mounts that hold both project files and what tasks write. */
+export interface SyncedDirectories {
+  /** Resolves with the conflicts: paths that changed in the project, but keep a change made on the node. */
+  sync(request: SyncRequest): Promise<readonly string[]>;
+  /** Creates a directory unless the path exists. */
+  create(path: string, owner: Owner): Promise<void>;
+}
+
+export interface SyncRequest {
+  /** A path from `SentCopies`. */
+  readonly source: string;
+  /** A directory or a single file. */
+  readonly path: string;
+  readonly user: User;
+  /** Limits the sync to a path that is missing or empty, or to one that has content. */
+  readonly onlyIf?: "empty" | "filled" | undefined;
+  /** Whether a task that started with another version still runs. */
+  readonly hasOlderTasks: boolean;
+  /** Yields a copy of each other version. It identifies the project's files in a restored directory. */
+  otherVersions(): AsyncIterable<string>;
+}

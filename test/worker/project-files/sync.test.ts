@@ -1,0 +1,262 @@
+// Project files are synced into a directory that tasks write.
+
+import * as fs from "node:fs";
+import { dirname, join } from "node:path";
+import process from "node:process";
+import fc from "fast-check";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { silentLog } from "../../../src/base/index.js";
+import { HostSyncedDirectories } from "../../../src/worker/host/index.js";
+import { Tree } from "../../../src/worker/project-files/host/tree.js";
+import type { SyncRequest } from "../../../src/worker/project-files/storage.js";
+import { newFolder, owner, treeOf, writeTree } from "../../support/project-files.js";
+
+const user = { ...owner, service: "web", role: "writer" } as const;
+
+const commitFile = Reflect.get(Tree.prototype, "commit");
+
+type Files = Readonly<Record<string, string>>;
+
+function newNode() {
+  const top = newFolder();
+  const [path, outside, records] = [join(top, "srv/shop/conf"), join(top, "outside"), join(top, "records")];
+  writeTree(outside, { a: "of the host" });
+  let count = 0;
+  const directories = new HostSyncedDirectories(records, silentLog);
+  const syncFrom = (source: string, more: Partial<SyncRequest> = {}) =>
+    directories.sync({ source, path, user, hasOlderTasks: false, async *otherVersions() {}, ...more });
+  /** A text is a single file. */
+  const copyOf = (files: Files | string): string => {
+    const source = join(top, `copy${++count}/files`);
+    if (typeof files === "string") writeTree(dirname(source), { files });
+    else writeTree(fs.mkdirSync(source, { recursive: true }) ? source : "", files);
+    return source;
+  };
+  return {
+    path,
+    outside,
+    records,
+    directories,
+    copyOf,
+    syncFrom,
+    sync: async (files: Files | string, more: Partial<SyncRequest> = {}) =>
+      (await syncFrom(copyOf(files), more)).map((each) => each.slice(path.length + 1)),
+    write: (files: Files) => writeTree(path, files),
+    texts: () => textsOf(path),
+    isUnchanged: async () => (await directories.describe(path))?.isUnchanged,
+  };
+}
+
+function textsOf(folder: string): Files {
+  const files = Object.entries(treeOf(folder)).filter(([, text]) => /^\d+ /.test(text));
+  return Object.fromEntries(files.map(([name, text]) => [name, text.slice(4)]));
+}
+
+describe.runIf(process.platform === "linux")("syncing files", () => {
+  test("new content replaces old content, and a file that left the project goes", async () => {
+    const node = newNode();
+    await node.sync({ a: "1", "old/b": "1", same: "1" });
+    expect(await node.sync({ a: "2", "new/c": "2", same: "1" })).toEqual([]);
+    expect(Object.keys(treeOf(node.path))).toEqual(["a", "new", "new/c", "same"]);
+    expect([node.texts()["a"], await node.isUnchanged()]).toEqual(["2", true]);
+  });
+
+  test("what a task wrote or deleted stays so, and only a conflict is named", async () => {
+    const node = newNode();
+    await node.sync({ both: "1", own: "1", left: "1", deleted: "1" });
+    node.write({ both: "task", own: "task", left: "task", upload: "task", taken: "task" });
+    fs.rmSync(join(node.path, "deleted"));
+    expect(await node.sync({ both: "2", own: "1", deleted: "1", taken: "2" })).toEqual(["both", "taken"]);
+    expect(node.texts()).toEqual({ both: "task", own: "task", left: "task", upload: "task", taken: "task" });
+    expect(await node.isUnchanged()).toBe(false);
+  });
+
+  test("a conflict is named until both sides agree, and then the file follows the project again", async () => {
+    const node = newNode();
+    await node.sync({ a: "1" });
+    node.write({ a: "task" });
+    expect([await node.sync({ a: "2" }), await node.sync({ a: "2" }), await node.sync({ a: "task" })]).toEqual([
+      ["a"],
+      ["a"],
+      [],
+    ]);
+    expect([await node.sync({ a: "3" }), node.texts()]).toEqual([[], { a: "3" }]);
+  });
+
+  test("modes and links arrive, and a new mode alone is a change", async () => {
+    const node = newNode();
+    const [first, second] = [node.copyOf({ run: "1" }), node.copyOf({ run: "1" })];
+    fs.chmodSync(join(second, "run"), 0o755);
+    fs.symlinkSync(node.outside, join(second, "link"));
+    for (const source of [first, second]) await node.syncFrom(source);
+    expect(treeOf(node.path)).toEqual({ run: "755 1", link: `-> ${node.outside}` });
+  });
+
+  test("a link that a task puts in the place of a folder leads no write and no removal to the host", async () => {
+    const node = newNode();
+    await node.sync({ "d/a": "of the host" });
+    act(node, "link", "d", "");
+    expect([await node.sync({ "d/b": "2" }), treeOf(node.outside)]).toEqual([["d/b"], { a: "644 of the host" }]);
+  });
+
+  test("a single file takes the place of the empty folder that an engine made for it", async () => {
+    const node = newNode();
+    fs.mkdirSync(node.path, { recursive: true });
+    for (const text of ["1", "2"]) await node.sync(text);
+    expect([fs.readFileSync(node.path, "utf8"), await node.isUnchanged()]).toEqual(["2", true]);
+    fs.writeFileSync(node.path, "task");
+    expect([await node.sync("3"), fs.readFileSync(node.path, "utf8")]).toEqual([[""], "task"]);
+  });
+
+  test.each(["the node's record", "the managers"])(
+    "%s identify an older release in a restored directory",
+    async (witness) => {
+      const node = newNode();
+      const first = { page: "1", "old/a": "1", settings: "1", both: "1" };
+      const second = { page: "2", "new/a": "1", settings: "1", both: "2" };
+      const isNewNode = witness === "the managers";
+      if (!isNewNode) {
+        for (const files of [first, second]) await node.sync(files);
+        fs.renameSync(node.path, `${node.path}.aside`);
+      }
+      const written = { upload: "task", settings: "task", both: "task" };
+      node.write({ ...first, ...written });
+      async function* otherVersions() {
+        if (isNewNode) yield node.copyOf(first);
+      }
+      expect([await node.sync(second, { otherVersions }), node.texts()]).toEqual([["both"], { ...second, ...written }]);
+    },
+  );
+
+  test("a restored directory is compared again if no manager responded", async () => {
+    const node = newNode();
+    node.write({ page: "1" });
+    const second = node.copyOf({ page: "2" });
+    const versions = (isUp: boolean) => ({
+      async *otherVersions() {
+        yield isUp ? node.copyOf({ page: "1" }) : expect.unreachable();
+      },
+    });
+    expect(await node.syncFrom(second, versions(false))).toHaveLength(1);
+    expect([await node.syncFrom(second, versions(true)), node.texts()]).toEqual([[], { page: "2" }]);
+  });
+
+  test("after an interrupted sync, a rollback replaces the new files and leaves no temporary file", async () => {
+    const node = newNode();
+    await node.sync({ a: "1", b: "1" });
+    const commit = vi.spyOn(Tree.prototype, "commit");
+    onTestFinished(() => commit.mockRestore());
+    commit.mockImplementationOnce(commitFile).mockRejectedValueOnce(new Error("the disk is full"));
+    await expect(node.sync({ a: "2", b: "2", "sub/c": "2" })).rejects.toThrow(`files to ${node.path} failed: the disk`);
+    expect(node.texts()).toMatchObject({ a: "2", b: "1" });
+    expect([await node.sync({ a: "1", b: "1" }), treeOf(node.path)]).toEqual([[], { a: "644 1", b: "644 1" }]);
+  });
+
+  test("a new mode alone neither restores a deleted file nor conflicts with an edit", async () => {
+    const node = newNode();
+    const files = { deleted: "1", edited: "1" };
+    const damaged = node.copyOf(files);
+    for (const name of Object.keys(files)) fs.chmodSync(join(damaged, name), 0o600);
+    await node.syncFrom(damaged);
+    fs.rmSync(join(node.path, "deleted"));
+    fs.writeFileSync(join(node.path, "edited"), "task");
+    expect([await node.sync(files), treeOf(node.path)]).toEqual([[], { edited: "644 task" }]);
+  });
+
+  test("a task that survives a failed deploy still writes to its single file", async () => {
+    const node = newNode();
+    await node.sync("1");
+    await using mounted = await fs.promises.open(node.path, "a");
+    await node.sync("2", { hasOlderTasks: true });
+    await mounted.write(" during");
+    await node.sync("1");
+    await mounted.write(" after");
+    expect([treeOf(dirname(node.path)), await node.isUnchanged()]).toEqual([{ conf: "644 1 during after" }, false]);
+  });
+
+  test("the previous single file is removed when its last task has ended", async () => {
+    const node = newNode();
+    await node.sync("1");
+    const second = node.copyOf("2");
+    for (const hasOlderTasks of [true, false]) await node.syncFrom(second, { hasOlderTasks });
+    expect(treeOf(dirname(node.path))).toEqual({ conf: "644 2" });
+  });
+
+  test("a background sync does not hide the loss of a directory", async () => {
+    const node = newNode();
+    await node.sync({ a: "1" });
+    fs.rmSync(node.path, { recursive: true });
+    await node.sync({ a: "2" }, { onlyIf: "filled" });
+    expect(fs.existsSync(node.path)).toBe(false);
+  });
+
+  test("an old record is removed only with its directory", async () => {
+    const node = newNode();
+    await node.sync({ a: "1" });
+    const remaining = () => node.directories.pruneRecords().then(() => fs.readdirSync(node.records));
+    for (const name of await remaining()) fs.utimesSync(join(node.records, name), 1, 1);
+    expect(await remaining()).toHaveLength(1);
+    fs.rmSync(node.path, { recursive: true });
+    expect(await remaining()).toEqual([]);
+  });
+
+  const name = fc.constantFrom("a", "d", "d/a", "d/e/a");
+  const release = fc.dictionary(name, fc.constantFrom("1", "2", "3"), { minKeys: 2, maxKeys: 3 }).map((files) => {
+    const isFolder = (each: string) => Object.keys(files).some((other) => other.startsWith(`${each}/`));
+    return Object.fromEntries(Object.entries(files).filter(([each]) => !isFolder(each)));
+  });
+  const step = fc.oneof(
+    { weight: 3, arbitrary: release.map((files) => ({ kind: "deploy", files }) as const) },
+    { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom("write", "write", "delete", "link"), name }) },
+  );
+
+  test("after any deploys and writes, a task's files stay, the host's stay, and the project's arrive or are named", async () => {
+    const property = fc.asyncProperty(release, fc.array(step, { minLength: 4, maxLength: 9 }), async (first, steps) => {
+      const node = newNode();
+      /** The paths that a task has written, deleted or replaced. */
+      const touched = new Set<string>();
+      const isTouched = (each: string) =>
+        [...touched].some((other) => `${each}/`.startsWith(`${other}/`) || other.startsWith(`${each}/`));
+      const sent: Files[] = [first];
+      await node.sync(first);
+      for (const [at, next] of steps.entries()) {
+        if (next.kind !== "deploy") {
+          if (act(node, next.kind, next.name, `task ${at}`)) touched.add(next.name);
+          continue;
+        }
+        const ofTask = (text: string) => /task|^->/.test(text);
+        const written = Object.entries(treeOf(node.path)).filter(([, text]) => ofTask(text));
+        const kept = await node.sync(next.files);
+        const texts = node.texts();
+        expect(treeOf(node.path)).toMatchObject(Object.fromEntries(written));
+        expect(treeOf(node.outside)).toEqual({ a: "644 of the host" });
+        for (const [each, text] of Object.entries(next.files)) {
+          const isNamed = kept.some((other) => `${each}/`.startsWith(`${other}/`));
+          // A task may have changed a file that the project has not.
+          const mayDiffer = isTouched(each) && sent.some((files) => files[each] === text);
+          if (!isNamed && !mayDiffer) expect([each, texts[each]]).toEqual([each, text]);
+        }
+        expect(kept.filter((each) => !isTouched(each))).toEqual([]);
+        expect(
+          Object.keys(texts).filter((each) => !(each in next.files) && !ofTask(texts[each] ?? "") && !isTouched(each)),
+        ).toEqual([]);
+        sent.push(next.files);
+      }
+    });
+    await fc.assert(property, { seed: 1, numRuns: 25 });
+  });
+});
+
+/** Acts as a task, whose links lead nowhere on the host. False: it did nothing. */
+function act(node: ReturnType<typeof newNode>, kind: string, name: string, text: string): boolean {
+  const tree = treeOf(node.path);
+  if (Object.keys(tree).some((above) => name.startsWith(`${above}/`) && !tree[above]?.endsWith("/"))) return false;
+  const path = join(node.path, name);
+  fs.rmSync(path, { recursive: true, force: true });
+  if (kind === "write") node.write({ [name]: text });
+  if (kind === "link") {
+    fs.mkdirSync(dirname(path), { recursive: true });
+    fs.symlinkSync(node.outside, path);
+  }
+  return true;
+}
