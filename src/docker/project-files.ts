@@ -9,21 +9,27 @@ export interface PathQuestion {
   readonly Name: string;
   /** The placement constraints of the service that mounts the path. */
   readonly Constraints?: readonly string[];
+  /** Also list the files in the directory. */
+  readonly List?: boolean;
 }
 
 /** Counts the nodes that satisfy the constraints. For a deployer that may not mount the path, all of them lack it. */
 export interface PathPresence {
   readonly Name: string;
-  /** The nodes that have a file there, or a folder with files. Sent files count once somebody has changed them. */
+  /** The nodes that have a file there, or a directory with files. Sent files count once somebody has changed them. */
   readonly Having: number;
   /** The nodes on which a task would find nothing. A drained node does not count. */
   readonly Lacking: number;
   /** The nodes that did not answer. */
   readonly Unknown: number;
-  /** Whether a node has laid sent files at that path. */
+  /** Whether a node has synced project files into that path. */
   readonly Laid: boolean;
   /** The stacks that send their files to that path. */
   readonly Stacks: readonly string[];
+  /** Whether a service writes the path, or a path inside or above it. */
+  readonly Written?: boolean;
+  /** With `List`: up to 10,000 files from each node, relative to the path. */
+  readonly Entries?: readonly string[];
   /** Why files cannot be sent to these nodes. */
   readonly Obstacle?: string;
 }

@@ -1,15 +1,16 @@
-// /skep/v1/folders/locate: tells a deploy which paths of its project it must send. Docker has no such call.
+// Tells a deploy which project files the nodes have, and which the last deploy has sent. Docker has no such calls.
 
 import type { PathPresence } from "../../docker/index.js";
 import { AccessRole, type Rights } from "../../gen/skep/v1/access.js";
-import { countPath } from "../../manager/control/index.js";
-import { isFolderPath, isGranted, parseConstraints } from "../../model/index.js";
-import { filteredByHandler } from "../access/deployer-rules.js";
+import { countPath, stacksMounting } from "../../manager/control/index.js";
+import { isFolderPath, isGranted, managesStack, parseConstraints } from "../../model/index.js";
+import { type DeployerRule, filteredByHandler } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
 import { printable, readBody } from "../decode/body.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
 import { invalid } from "../texts.js";
+import { leaderPart } from "../to-leader.js";
 import { requireNodeVolumes } from "../volumes/nodes.js";
 
 /** @limit Stacks: paths of the project that one deploy looks for on the nodes */
@@ -17,8 +18,13 @@ const pathsMax = 1_000;
 /** @limit Stacks: timeout for a node to look for the paths of a project */
 const lookTimeoutMs = 8_000;
 
+const ownStack: DeployerRule = {
+  check: (deployer, { query }) => deployer.requireStack("the image", query.get("stack") || undefined),
+};
+
 export const projectFileRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/folders/locate", ["plan", "volume", "deploy", filteredByHandler], locate),
+  atLeader("GET", "/skep/v1/images/files", ["read", "image", "deploy", ownStack], download),
 ];
 
 async function locate(call: LeaderCall): Promise<ApiResponse> {
@@ -27,26 +33,46 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
   const questions = listed.map((each) => ({
     path: each.text("Name"),
     constraints: parseConstraints(each.texts("Constraints")),
+    lists: each.flag("List"),
   }));
   const odd = questions.find(({ path }) => !isFolderPath(path));
-  if (odd) throw invalid(`Paths: ${JSON.stringify(printable(odd.path))} is no absolute path`);
-  // A deployer learns only about the paths that it may mount.
-  const names = [...new Set(questions.map(({ path }) => path))].filter((path) => mayMount(call.rights, path));
-  const answers = names.length === 0 ? [] : await requireNodeVolumes(call).list({ names, withinMs: lookTimeoutMs });
+  if (odd) throw invalid(`Paths: ${JSON.stringify(printable(odd.path))} is not an absolute path`);
+  // A deployer learns only about the paths that it may mount, and the files that its own tasks can already read.
+  const isVisible = ({ path, lists }: (typeof questions)[number]) =>
+    mayMount(call.rights, path) ||
+    (lists && stacksMounting(call.control.view, path).some((stack) => managesStack(call.rights, stack)));
+  const names = [...new Set(questions.filter(isVisible).map(({ path }) => path))];
+  const query = { names, listsFiles: questions.some(({ lists }) => lists), withinMs: lookTimeoutMs };
+  const answers = names.length === 0 ? [] : await requireNodeVolumes(call).list(query);
   const found = questions.map((question): PathPresence => {
     const known = names.includes(question.path) ? answers : undefined;
-    const { having, lacking, unknown, isLaid, stacks, obstacle } = countPath(call.control.view, question, known);
+    const { having, lacking, unknown, isSynced, isWritten, entries, stacks, obstacle } = countPath(
+      call.control.view,
+      question,
+      known,
+    );
     return {
       Name: question.path,
       Having: having,
       Lacking: lacking,
       Unknown: unknown,
-      Laid: isLaid,
+      Laid: isSynced,
       Stacks: stacks,
+      ...(isWritten && { Written: true }),
+      ...(question.lists && { Entries: entries }),
       ...(obstacle && { Obstacle: obstacle }),
     };
   });
   return jsonText(JSON.stringify(found));
+}
+
+async function download(call: LeaderCall): Promise<ApiResponse> {
+  const { query } = call;
+  const part = query.get("part");
+  if (part !== "config" && part !== "layer")
+    throw invalid(`invalid part ${JSON.stringify(printable(part))}: use config or layer`);
+  const stream = await leaderPart(call, "imageIntake").readSentFiles(query.get("stack"), query.get("name"), part);
+  return { status: 200, headers: { "Content-Type": "application/gzip" }, body: { kind: "stream", stream } };
 }
 
 function mayMount({ role, grants }: Rights, path: string): boolean {

@@ -37,6 +37,7 @@ export function encodeVolumeRecord(
     ...(split.length > 0 && { Split: split.map((nodeId) => encodeVolumeNode(nodeId, nodes)) }),
     ...(row.convertedTo && { ConvertedTo: row.convertedTo }),
     ...(isBindFolder(id) && services.length === 0 && row.service !== "" && { FormerService: row.service }),
+    ...(row.keptAt && { RetainedAt: row.keptAt.path }),
     Services: services,
     ...(move && {
       Move: {

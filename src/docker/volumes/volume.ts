@@ -27,6 +27,8 @@ export interface VolumeRecord {
   readonly ConvertedTo?: string;
   /** The last service that wrote a folder which no service names. */
   readonly FormerService?: string;
+  /** For a retained anonymous volume: its path in the containers. */
+  readonly RetainedAt?: string;
   /** The services that name it. */
   readonly Services: readonly string[];
   readonly Move?: {

@@ -58,7 +58,7 @@ export type { RotationResult } from "./payloads/rotations.js";
 export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
 export { PreviewLoop } from "./previews/loop.js";
-export { countPath } from "./project-files.js";
+export { countPath, stacksMounting } from "./project-files.js";
 export { realNetworkWarning, realNetworkWarnings } from "./real-networks.js";
 export { currentRelease, releasesRunBy } from "./releases/history.js";
 export { droppedHotfixes, shownHoldOf } from "./releases/hold.js";

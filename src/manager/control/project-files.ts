@@ -33,7 +33,7 @@ export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSp
     if (mount.image?.subpath) throw refusal("InvalidArgument", "sent files are mounted whole: remove the subpath");
     // An older leader would delete the files as unused.
     requireFilesLevel(view);
-    const remedy = "deploy the stack from the folder with its files";
+    const remedy = "deploy the stack from the project directory";
     if (image === undefined) throw refusal("NotFound", `the managers do not have its files: ${remedy}`);
     if (!imageIdsOf(current).includes(id) && !(image.isReady && image.holders.length > 0))
       throw refusal("FailedPrecondition", `its files are not on a majority of the managers: ${remedy}`);
@@ -44,7 +44,9 @@ export interface PathCounts {
   readonly having: number;
   readonly lacking: number;
   readonly unknown: number;
-  readonly isLaid: boolean;
+  readonly isSynced: boolean;
+  readonly isWritten: boolean;
+  readonly entries: readonly string[];
   readonly stacks: readonly string[];
   readonly obstacle: string | undefined;
 }
@@ -68,13 +70,16 @@ export function countPath(
   const count = (nodes: readonly Node[], state: ReturnType<typeof stateOf>): number =>
     nodes.filter((node) => stateOf(node) === state).length;
   const having = count(eligible, "having");
+  const written = answers !== undefined && isWritten(view, path);
   return {
     having,
     // A reader of data follows its writer.
-    lacking: having > 0 && isWritten(view, path) ? 0 : count(active, "lacking"),
+    lacking: having > 0 && written ? 0 : count(active, "lacking"),
     unknown: count(eligible, "unknown"),
-    isLaid: eligible.some((node) => copiesOn(node)?.[0]?.laid),
-    stacks: answers ? stacksLayingAt(view, path) : [],
+    isWritten: written,
+    entries: [...new Set(eligible.flatMap((node) => copiesOn(node)?.[0]?.listing?.names ?? []))],
+    isSynced: eligible.some((node) => copiesOn(node)?.[0]?.laid),
+    stacks: answers ? stacksMounting(view, path, true) : [],
     obstacle: obstacleOf(view, active),
   };
 }
@@ -86,12 +91,14 @@ function eligibleNodes(view: View, constraints: readonly Constraint[]): readonly
   return eligible.length > 0 ? eligible : all;
 }
 
-function stacksLayingAt(view: View, path: string): readonly string[] {
+export function stacksMounting(view: View, path: string, onlySynced = false): readonly string[] {
   const specs = [...view.table("service").all()].map((service) => specOf(view, service));
-  const laying = specs.filter(({ task }) =>
-    task?.container?.mounts.some(({ source, files }) => files && source === path),
+  const mounting = specs.filter(({ task }) =>
+    task?.container?.mounts.some(
+      ({ type, source, files }) => type === MountType.BIND && source === path && (!onlySynced || files),
+    ),
   );
-  return [...new Set(laying.flatMap((spec) => stackOf(spec) ?? []))];
+  return [...new Set(mounting.flatMap((spec) => stackOf(spec) ?? []))];
 }
 
 function isWritten(view: View, path: string): boolean {

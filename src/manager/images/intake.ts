@@ -11,8 +11,9 @@ import {
   type World,
 } from "../../base/index.js";
 import type { ImageBlob } from "../../gen/skep/v1/images.js";
-import type { BlobUpload, ImageIntake, NewImage, Uploader } from "../../model/index.js";
+import { type BlobUpload, holdsSentFiles, type ImageIntake, type NewImage, type Uploader } from "../../model/index.js";
 import type { View } from "../../store/index.js";
+import type { Bytes } from "./blobs.js";
 import { describeImage, parseConfig } from "./manifests.js";
 import type { ImageReplica } from "./replica.js";
 
@@ -91,6 +92,17 @@ export class Intake implements ImageIntake {
     const usable = await this.#usableBlobs(uploader, [...digests, ...configs.flatMap(({ layers }) => layers)]);
     const blobOf = (digest: string): ImageBlob => requireBlob(usable, digest);
     return describeImage({ repository, stack: uploader.stack }, configs, blobOf, (text) => blobs.digestOf(text));
+  }
+
+  async readSentFiles(stack: string, imageId: string, part: "config" | "layer"): Promise<Bytes> {
+    const { store, replica } = this.#modules;
+    const image = store.table("image").get(imageId);
+    const blob = image?.blobs[part === "config" ? 0 : 1];
+    if (!blob || image?.stack !== stack || !holdsSentFiles(image) || image.holders.length === 0)
+      throw new SwarmError("NotFound", "the managers have no such project files for this stack");
+    if (!(await replica.blobs.verify(blob.digest)))
+      throw new SwarmError("Unavailable", "the leader has not yet copied the project files from the other managers");
+    return replica.blobs.read(blob.digest);
   }
 
   /** The lengths of those blobs that this manager has and the uploader may use (IM4). */
