@@ -7,7 +7,8 @@ import process from "node:process";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import { onTestFinished } from "vitest";
-import { allEntries, pack } from "../../src/cli/project-files/index.js";
+import { readEntries } from "../../src/cli/project-files/entries.js";
+import { pack } from "../../src/cli/project-files/index.js";
 
 export const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
 
@@ -40,9 +41,11 @@ export function treeOf(folder: string, prefix = ""): Record<string, string> {
   return Object.fromEntries(entries);
 }
 
+export const packAll = (path: string) => pack({ entries: readEntries(path).entries, senders: undefined });
+
 /** The layer that a deploy would send. */
 export async function archiveOf(path: string): Promise<Buffer> {
-  const source = await pack(path, allEntries(path));
+  const source = await packAll(path);
   const blob = await (await source.open(new Set())).blob(source.layers[0] ?? "");
   if (blob === undefined) throw new Error("the image has no layer");
   return gunzipSync(await buffer(blob.gzip(() => {})));

@@ -1,45 +1,86 @@
 // Packs the files of one path as an image. Equal names, contents and modes give equal bytes on every machine.
 
 import { createHash } from "node:crypto";
-import { readFileSync, readlinkSync } from "node:fs";
+import { once } from "node:events";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import tar from "tar-stream";
+import { isRecord, tryParseJson } from "../../base/index.js";
 import { sentPlatform, sentRootName } from "../../model/index.js";
 import type { ImageSource, SourceBlob } from "../images/source.js";
-import type { Entry } from "./entries.js";
+import { type Entries, type Entry, requireWithinLimits } from "./entries.js";
+import type { Senders } from "./untracked.js";
+
+export interface Contents {
+  readonly entries: Entries;
+  /** Undefined: it is not known which files are untracked. */
+  readonly senders: Senders | undefined;
+}
 
 export interface Archive extends ImageSource {
-  /** Stands for the content. Viewers read tags, so it is no digest of a blob. */
+  /** Identifies the files, whoever has sent them. Viewers can read tags, so it is not the digest of a blob. */
   readonly tag: string;
 }
 
 /** The daemon takes a blob in pieces. */
 const pieceBytes = 1024 * 1024;
 
-export async function pack(root: string, entries: readonly Entry[]): Promise<Archive> {
-  const layer = await tarOf(root, entries);
+/** @throws TooLarge */
+export async function pack({ entries, senders }: Contents): Promise<Archive> {
+  requireWithinLimits(
+    entries.size,
+    [...entries.values()].reduce((sum, { content }) => sum + content.length, 0),
+  );
+  const layer = await tarOf(entries);
   const layers = [digestOf(layer)];
-  const platform = sentPlatform(entries[0]?.stats.isDirectory() === true);
-  const json = Buffer.from(JSON.stringify({ ...platform, rootfs: { type: "layers", diff_ids: layers } }));
+  const image = {
+    ...sentPlatform(entries.get("")?.type === "directory"),
+    rootfs: { type: "layers", diff_ids: layers },
+  };
+  const json = Buffer.from(JSON.stringify({ ...image, untracked: senders && Object.fromEntries(senders) }));
   const config = digestOf(json);
   const opened = {
     digests: [config, ...layers],
     blob: (digest: string) => Promise.resolve(blobOf(digest === config ? json : layer)),
     close: () => Promise.resolve(),
   };
-  const tag = digestOf(Buffer.from(`skep files\n${config}`)).slice(-16);
+  const tag = digestOf(`skep files\n${digestOf(JSON.stringify(image))}`).slice(-16);
   return { config, layers, tag, open: () => Promise.resolve(opened) };
 }
 
-async function tarOf(root: string, entries: readonly Entry[]): Promise<Buffer> {
+/** The reverse of `pack`. It writes nothing to the disk. */
+export async function unpack(config: Buffer, layer: Buffer): Promise<Contents> {
+  const entries = new Map<string, Entry>();
+  const extract = tar.extract().on("entry", ({ name, type, mode = 0, linkname }, stream, next) => {
+    const chunks: Buffer[] = [Buffer.from(linkname ?? "")];
+    stream
+      .on("data", (chunk: Buffer) => chunks.push(chunk))
+      .on("end", () => {
+        if (type === "file" || type === "directory" || type === "symlink")
+          entries.set(name.slice(sentRootName.length + 1).replace(/\/$/, ""), {
+            type,
+            mode,
+            content: Buffer.concat(chunks),
+          });
+        next();
+      });
+  });
+  const finished = once(extract, "finish");
+  extract.end(layer);
+  await finished;
+  const json = tryParseJson(config.toString());
+  const untracked = isRecord(json) && isRecord(json["untracked"]) ? Object.entries(json["untracked"]) : undefined;
+  return { entries, senders: untracked && new Map(untracked.map(([name, sender]) => [name, String(sender)])) };
+}
+
+async function tarOf(entries: Entries): Promise<Buffer> {
   const archive = tar.pack();
-  for (const { name, stats } of entries) {
-    const path = join(root, name);
-    const header = { name: join(sentRootName, name), mode: stats.mode & 0o777, mtime: new Date(0), uid: 0, gid: 0 };
-    if (stats.isDirectory()) archive.entry({ ...header, type: "directory" });
-    else if (stats.isFile()) archive.entry({ ...header, type: "file" }, readFileSync(path));
-    else archive.entry({ ...header, type: "symlink", mode: 0o777, linkname: readlinkSync(path) });
+  // A directory's entries come straight after it.
+  const sorted = [...entries].map(([name, entry]) => ({ ...entry, name, key: name.replaceAll("/", "\0") }));
+  for (const { name, type, mode, content } of sorted.sort((a, b) => (a.key < b.key ? -1 : 1))) {
+    const header = { name: join(sentRootName, name), type, mode, mtime: new Date(0), uid: 0, gid: 0 };
+    if (type === "file") archive.entry(header, content);
+    else archive.entry({ ...header, linkname: content.toString() });
   }
   archive.finalize();
   const chunks: Buffer[] = [];
@@ -61,4 +102,4 @@ function blobOf(bytes: Buffer): SourceBlob {
   };
 }
 
-const digestOf = (bytes: Buffer): string => `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
+const digestOf = (bytes: Buffer | string): string => `sha256:${createHash("sha256").update(bytes).digest("hex")}`;

@@ -1,5 +1,8 @@
-// Reading and packing the files of a project. A deploy loads this folder with `import()`, when it has files to send.
+// Selects and packs the files of a project. A deploy loads this directory with `import()` when it has files to send.
 
 export { type Archive, pack } from "./archive.js";
-export { allEntries, namedEntries, TooLarge } from "./entries.js";
-export { trackedFiles } from "./tracked.js";
+export { TooLarge } from "./entries.js";
+export { Git } from "./git.js";
+export { downloadContents } from "./previous.js";
+export { IncompleteCheckout, type Selected, Selection } from "./selection.js";
+export { sortMissing } from "./untracked.js";

@@ -10,7 +10,7 @@ import type { Screen } from "./screen.js";
 import { answer, fakeWorld } from "./world.js";
 // A command imports these files. That must take little real time, because the virtual clock runs on.
 import "../../../src/cli/images/index.js";
-import "../../../src/cli/project-files/index.js";
+import "../../../src/cli/commands/stack/mounts/contents.js";
 import "../../../src/cli/top/run.js";
 
 export interface CommandOptions {

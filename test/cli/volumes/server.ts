@@ -11,13 +11,19 @@ export interface ServerOptions {
   /** Bends the time that the host reports for the last change in a folder. */
   readonly reportedChangeMs?: (trueMs: number) => number;
   /** Lets the host report that nobody has written beside the sent files. */
-  readonly overlooksLaid?: boolean;
+  readonly overlooksWrites?: boolean;
+  /** Lets the host sync a directory only when a container starts. */
+  readonly syncsOnlyAtStart?: boolean;
 }
 
-export async function startServer({ reportedChangeMs = (ms) => ms, overlooksLaid = false }: ServerOptions = {}) {
+export async function startServer({
+  reportedChangeMs = (ms) => ms,
+  overlooksWrites = false,
+  syncsOnlyAtStart = false,
+}: ServerOptions = {}) {
   /** The time of each file's last change, by its path. */
   const files = new Map<string, number>();
-  const sent = new SentFiles(files);
+  const sent = Object.assign(new SentFiles(files), { syncsOnlyAtStart });
   const cluster = await SimCluster.start({ hosts: 1, imageFiles: sent.imageFiles });
   const [host] = cluster.hosts;
   if (host === undefined) throw new Error("the cluster has a host");
@@ -45,11 +51,12 @@ export async function startServer({ reportedChangeMs = (ms) => ms, overlooksLaid
       for (const { config } of host.engine.containers)
         for (const { Source = "" } of config.HostConfig.Mounts ?? []) folders.add(Source);
       const found = sent.describe(path);
-      const laid = found && overlooksLaid ? { isUnchanged: true } : found;
+      const laid = found && overlooksWrites ? { isUnchanged: true } : found;
       if (files.has(path)) return { isEmpty: false, isShared: false, isFile: true, laid };
       const isEmpty = below(path).length === 0;
       return isEmpty && !folders.has(path) ? undefined : { isEmpty, isShared: false, laid };
     },
+    list: async (path) => below(path).map(([file]) => file.slice(path.length + 1)),
     async measure(path) {
       const times = below(path).map(([, ms]) => ms);
       const last = (ms: number) => (times.length > 0 ? wallTime(ms) : undefined);
@@ -84,8 +91,8 @@ export async function startServer({ reportedChangeMs = (ms) => ms, overlooksLaid
     const text = `services:\n  ${lines.join("\n  ")}\nvolumes: {data: , data17: , cache: , db1: , db2: , web1: , web2: }`;
     const file = `${folder}/compose.yaml`;
     return skep(`stack ${command} --resolve-image=never -c ${file} ${stack}`, {
-      ...options,
       runProgram: sent.git,
+      ...options,
       files: { [file]: text },
     });
   }

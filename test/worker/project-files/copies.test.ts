@@ -1,22 +1,34 @@
 // What the CLI packs, a node unpacks. A deployer can also upload any other bytes.
 
-import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync, truncateSync, utimesSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  utimesSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import fc from "fast-check";
 import tar from "tar-stream";
 import { expect, test } from "vitest";
-import { singleChunk } from "../../../src/base/index.js";
-import { allEntries, pack } from "../../../src/cli/project-files/index.js";
+import { deferred, singleChunk } from "../../../src/base/index.js";
+import { readEntries } from "../../../src/cli/project-files/entries.js";
 import { sentBytesMax } from "../../../src/model/index.js";
-import { HostSentCopies } from "../../../src/worker/host/index.js";
-import { archiveOf, newFolder, owner, treeOf, writeTree } from "../../support/project-files.js";
+import { HostSentCopies, type SentFilesSource } from "../../../src/worker/host/index.js";
+import { archiveOf, newFolder, owner, packAll, treeOf, writeTree } from "../../support/project-files.js";
 
 const { signal } = new AbortController();
+
+const copiesIn = (folder: string, read: SentFilesSource["read"]) =>
+  new HostSentCopies(folder, { read, otherVersions: async () => [] });
 
 function nodeWith(archives: Readonly<Record<string, Uint8Array>>) {
   const [outer, fetched] = [newFolder(), [] as string[]];
   const folder = join(outer, "sent");
-  const copies = new HostSentCopies(folder, (id) => {
+  const copies = copiesIn(folder, (id) => {
     fetched.push(id);
     return singleChunk(archives[id] ?? new Uint8Array());
   });
@@ -55,7 +67,7 @@ test("a single file arrives as a file, also through a link in its place", async 
 test("the place and the times of a checkout do not change its image, and a mode does", async () => {
   const [one, other] = [writeTree(newFolder(), { a: "1", b: "2" }), writeTree(newFolder(), { b: "2", a: "1" })];
   utimesSync(join(other, "a"), 5, 5);
-  const tagOf = async (path: string) => (await pack(path, allEntries(path))).tag;
+  const tagOf = async (path: string) => (await packAll(path)).tag;
   expect(await tagOf(other)).toBe(await tagOf(one));
   chmodSync(join(other, "a"), 0o755);
   expect(await tagOf(other)).not.toBe(await tagOf(one));
@@ -64,36 +76,65 @@ test("the place and the times of a checkout do not change its image, and a mode 
 test("the CLI refuses a path above the limit before it reads a file", () => {
   const project = writeTree(newFolder(), { big: "" });
   truncateSync(join(project, "big"), sentBytesMax + 1);
-  expect(() => allEntries(project)).toThrow("it has more than 100 MiB");
+  expect(() => readEntries(project)).toThrow("it has more than 100 MiB");
 });
 
 test("a node fetches files once, and keeps only those that its tasks name", async () => {
   const archive = await archiveOf(writeTree(newFolder(), { a: "1" }));
   const node = nodeWith({ "x:a": archive, "x:b": archive });
   const [a, b] = await Promise.all([node.provide("x:a"), node.provide("x:b"), node.provide("x:a")]);
-  expect(node.fetched).toEqual(["x:a", "x:b"]);
+  expect(node.fetched.sort()).toEqual(["x:a", "x:b"]);
   await node.copies.keepOnly(() => ["x:b"]);
   expect([existsSync(a), existsSync(b)]).toEqual([false, true]);
+});
+
+test("the modes that 0.6 made private are restored in place, once", async () => {
+  const project = writeTree(newFolder(), { page: "1", "keys/a": "k" });
+  chmodSync(join(project, "keys/a"), 0o600);
+  const node = nodeWith({ a: await archiveOf(project) });
+  const path = await node.provide("a");
+  for (const name of ["..", ".", "keys", "page"]) chmodSync(join(path, name), name === "page" ? 0o600 : 0o700);
+  const inode = statSync(join(path, "page")).ino;
+  for (const _ of [1, 2]) await node.copies.repair("a", signal);
+  expect([treeOf(path), statSync(join(path, "page")).ino, node.fetched]).toEqual([treeOf(project), inode, ["a", "a"]]);
+});
+
+test("downloads that hang delay neither a cached copy, nor another download, nor a removal", async () => {
+  const archive = await archiveOf(writeTree(newFolder(), { a: "1" }));
+  const resumed = deferred();
+  const copies = copiesIn(newFolder(), async function* (id) {
+    if (id.startsWith("slow")) await resumed.promise;
+    yield archive;
+  });
+  const cached = await copies.provide("cached", owner, signal);
+  const slow = ["slow1", "slow2", "slow3"];
+  const hanging = Promise.all(slow.map((id) => copies.provide(id, owner, signal)));
+  expect(await copies.provide("cached", owner, signal)).toBe(cached);
+  expect(treeOf(await copies.provide("other", owner, signal))).toEqual({ a: "644 1" });
+  await copies.keepOnly(() => slow);
+  expect(existsSync(cached)).toBe(false);
+  resumed.resolve();
+  expect((await hanging).map(existsSync)).toEqual([true, true, true]);
 });
 
 const root = { name: "files", type: "directory" } as const;
 
 test.each<[string, readonly tar.Headers[], string]>([
-  ["a link as the mounted path", [{ name: "files", type: "symlink", linkname: "/" }], "is no file or folder"],
+  ["a link as the mounted path", [{ name: "files", type: "symlink", linkname: "/" }], "is not a file or directory"],
   [
     "a file behind a link",
     [root, { name: "files/a", type: "symlink", linkname: "../../.." }, { name: "files/a/x" }],
-    "lies in none",
+    "is outside",
   ],
   [
     "a file over a link",
     [root, { name: "files/a", type: "symlink", linkname: "../../../x" }, { name: "files/a" }],
-    "comes twice",
+    "appears twice",
   ],
-  ["a path upwards", [root, { name: "files/../../../x" }], "lies in none"],
-  ["a second root", [root, { name: "x" }], "lies in none"],
-  ["a hard link", [root, { name: "files/a", type: "link", linkname: "../../x" }], "is no file or folder"],
-  ["a device", [root, { name: "files/a", type: "block-device" }], "is no file or folder"],
+  ["a path upwards", [root, { name: "files/../../../x" }], "is outside"],
+  ["a second root", [root, { name: "x" }], "is outside"],
+  ["a hard link", [root, { name: "files/a", type: "link", linkname: "../../x" }], "is not a file or directory"],
+  ["a device", [root, { name: "files/a", type: "block-device" }], "is not a file or directory"],
   ["nothing", [], "the archive is empty"],
 ])("an archive with %s is refused, and leaves nothing", async (_, entries, text) => {
   const node = nodeWith({ a: await tarOf(entries) });
@@ -104,7 +145,7 @@ test.each<[string, readonly tar.Headers[], string]>([
 test("a transfer that breaks off inside a file leaves nothing", async () => {
   const archive = await archiveOf(writeTree(newFolder(), { a: "1".repeat(5_000) }));
   const folder = newFolder();
-  const copies = new HostSentCopies(folder, async function* () {
+  const copies = copiesIn(folder, async function* () {
     yield archive.subarray(0, 3_000);
     throw new Error("the manager is gone");
   });

@@ -6,7 +6,7 @@ import type { Convergence, Plan, Service, ServiceSpec } from "../../../docker/in
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, DaemonError } from "../../errors.js";
-import { oneOf, toggle } from "../../flags/basic.js";
+import { list, oneOf, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { requireKnownLabels } from "../service/label-flags.js";
@@ -14,8 +14,9 @@ import type { ReadStack } from "./files.js";
 import { judgeData } from "./folders.js";
 import { Images } from "./image-choice.js";
 import { byName, listStackObjects, objectName } from "./members.js";
+import type { PlannedMount } from "./mounts/describe.js";
+import { ProjectFiles } from "./mounts/project-files.js";
 import { withErrorOrigin } from "./origin.js";
-import { ProjectFiles } from "./project-files.js";
 import { type ResourceChanges, resourceChanges } from "./resources.js";
 import { type Candidate, type ServiceChange } from "./service-change.js";
 import { siteTrial, withoutTrialSites } from "./site-trial.js";
@@ -48,6 +49,7 @@ export const changeFlags = {
     'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")',
     { shown: '"always"' },
   ),
+  "send-untracked": list("Also send the files under this project path that Git does not track"),
   "with-registry-auth": toggle("Send registry authentication details to Swarm agents"),
 };
 
@@ -57,9 +59,18 @@ export interface StackChanges {
   /** Services of the stack that the file no longer has. */
   readonly orphans: readonly Service[];
   readonly takeover: Takeover;
+  /** By the name of each service. */
+  readonly mounts: ReadonlyMap<string, readonly PlannedMount[]>;
   /** What the deploy does to data. The leader repeats some of them for single services. */
   readonly warnings: readonly string[];
 }
+
+type ChangeOptions = FlagValues<typeof changeFlags> & {
+  readonly auto?: number | undefined;
+  readonly expires?: number | undefined;
+  readonly quiet?: boolean | undefined;
+  readonly isPlan?: boolean;
+};
 
 interface StackFacts {
   readonly client: Client;
@@ -74,7 +85,7 @@ interface StackFacts {
 
 export async function stackChanges(
   stack: ReadStack,
-  flags: FlagValues<typeof changeFlags> & { readonly quiet?: boolean | undefined; readonly isPlan?: boolean },
+  flags: ChangeOptions,
   parts: CommandContext,
 ): Promise<StackChanges> {
   const { "resolve-image": resolve = "always" } = flags;
@@ -87,11 +98,22 @@ export async function stackChanges(
   const resources = await resourceChanges(stack, parts);
   const images = new Images(stack.name, flags, parts);
   const known = new Map(members.map((service) => [objectName(service), service]));
-  const files = new ProjectFiles({ read: stack, members, isPlan: !!flags.isPlan, isQuiet: !!flags.quiet }, parts);
+  const files = new ProjectFiles(
+    {
+      read: stack,
+      members,
+      untracked: flags["send-untracked"] ?? [],
+      isAuto: flags.auto !== undefined,
+      isPreview: flags.expires !== undefined,
+      isPlan: !!flags.isPlan,
+      isQuiet: !!flags.quiet,
+    },
+    parts,
+  );
   const withCopies = await files.withCopies(stack);
   const { denial, ...judged } = await judgeData(withCopies, members, flags.prune === true, parts);
-  const kept = await files.withLaidFiles(judged.stack);
-  const warnings = judged.warnings.filter((text) => !files.laid.has(judged.newFolders?.get(text)));
+  const kept = await files.withSyncedFiles(judged.stack);
+  const warnings = judged.warnings.filter((text) => !files.isSynced(judged.newFolders?.get(text)));
   const candidates = await Promise.all(kept.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));
@@ -117,7 +139,14 @@ export async function stackChanges(
   const takeover = await stack.takeover(present);
   for (const warning of takeover.warnings) parts.world.stderr.write(`WARNING: ${warning}\n`);
   const losses = services.flatMap(({ action, plan }) => (action === "keep" ? [] : (plan.Losses ?? [])));
-  return { resources, takeover, services, orphans, warnings: [...warnings, ...losses, ...dropped] };
+  return {
+    resources,
+    takeover,
+    services,
+    orphans,
+    mounts: files.mounts,
+    warnings: [...warnings, ...losses, ...dropped],
+  };
 }
 
 /** Checks the right to remove a service by asking for a plan, which needs the same rights. */

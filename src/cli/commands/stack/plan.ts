@@ -18,6 +18,7 @@ import { fileFlags, readStack } from "./files.js";
 import { missingImagesError, newDigestWarnings, uncheckedImagesError } from "./images.js";
 import { capacityLossError } from "./losses.js";
 import { objectName } from "./members.js";
+import { mountLine, type PlannedMount, withRetained } from "./mounts/describe.js";
 
 export const plan = verb({
   name: "plan",
@@ -41,7 +42,8 @@ export const plan = verb({
       changes.warnings.filter((text) => !planned.includes(text)),
       world,
     );
-    const records = flags.prune === true && changes.orphans.length > 0 ? await fetchVolumeRecords(client) : [];
+    const exists = changes.orphans.length > 0 || changes.services.some(({ present }) => present);
+    const records = exists ? await fetchVolumeRecords(client) : [];
     const Steps = [...builds.map(buildStep), ...planSteps(changes, flags.prune === true, records)];
     const Refusal =
       missingImagesError(changes.services) ??
@@ -72,6 +74,7 @@ interface Step {
   readonly Kind: string;
   readonly Name: string;
   readonly Notes: readonly string[];
+  readonly Mounts?: readonly PlannedMount[] | undefined;
   readonly Plan?: Plan;
 }
 
@@ -84,7 +87,7 @@ function buildStep({ build: { key, service, context }, platforms }: PlannedBuild
 }
 
 function planSteps(
-  { resources, services, orphans, takeover }: StackChanges,
+  { resources, services, orphans, takeover, mounts }: StackChanges,
   prunes: boolean,
   records: readonly VolumeRecord[],
 ): readonly Step[] {
@@ -94,6 +97,10 @@ function planSteps(
     Name,
     Notes,
   });
+  const mountsOf = (service: string) => {
+    const Mounts = withRetained(mounts.get(service) ?? [], service, records);
+    return Mounts.length > 0 && { Mounts };
+  };
   return [
     ...resources.newNetworks.map(({ name }) => step("create", "network", name)),
     ...resources.payloads.map(({ action, kind, name, others }) =>
@@ -119,6 +126,7 @@ function planSteps(
           : []),
         ...(action === "keep" ? socketWarnings(plan) : causes),
       ]),
+      ...mountsOf(name),
       ...(action !== "keep" && { Plan: withoutValues(plan, takeover.variables.get(name)) }),
     })),
   ];
@@ -150,7 +158,14 @@ function dataNotes(service: string, records: readonly VolumeRecord[]): readonly 
   );
 }
 
-function stepLines({ Action, Kind, Name, Notes, Plan }: Step, isBuilt: boolean, paint: Paint): readonly string[] {
-  const details = [...Notes.map((note) => `  ${note}`), ...(Plan ? planLines({ ...Plan, isBuilt }, paint) : [])];
+function stepLines(
+  { Action, Kind, Name, Notes, Mounts = [], Plan }: Step,
+  isBuilt: boolean,
+  paint: Paint,
+): readonly string[] {
+  const details = [
+    ...[...Notes, ...Mounts.map(mountLine)].map((note) => `  ${note}`),
+    ...(Plan ? planLines({ ...Plan, isBuilt }, paint) : []),
+  ];
   return [`${Action} ${Kind} ${Name}`, ...details.filter(Boolean).map((line) => `  ${line}`)];
 }

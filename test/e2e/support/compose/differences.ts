@@ -137,9 +137,10 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
   {
     row: "`./file:/path`",
     allows({ kind, subject, compose, skep, service, project, history, all }) {
-      const [folder] =
+      const [folder, { source = "" } = {}] =
         Object.entries(service.mounts).find(([path, { type }]) => type === "bind" && isIn(subject, path)) ?? [];
-      if (!project.isFromLaptop || folder === undefined) return false;
+      const isNew = !Object.keys(project.files).some((path) => isIn(`./${path}`, source.replace(/\/$/, "")));
+      if (!(project.isFromLaptop || isNew) || folder === undefined) return false;
       // With another owner of the folder, other users can write there.
       if (isWritten(subject)) return all.some((each) => each.service === service.id && each.fact === `file ${folder}`);
       const owners = history.flatMap(({ services }) => services.map(ownerOf));
@@ -239,8 +240,16 @@ function contentOf(source: string, { files, shell, page }: Project): string | un
   ];
 }
 
-function ownerOf({ keys }: Service): string {
-  const user = ((keys["user"] as string | undefined) ?? "").replaceAll(/\$\{\w+:-(\d+)\}/g, "$1");
-  const [, uid = "0", gid = "0"] = /^(\d+)(?::(\d+))?$/.exec(user) ?? [];
-  return `${uid}:${gid}`;
+/** The IDs that the images give these users. */
+const userIds: Readonly<Record<string, string>> = {
+  root: "0:0",
+  app: "1000:1000",
+  1000: "1000:1000",
+  nobody: "65534:65534",
+  "app:staff": "1000:50",
+};
+
+function ownerOf({ keys, image }: Service): string {
+  const given = (keys["user"] as string | undefined) ?? (image.startsWith("entry") ? "app" : "root");
+  return userIds[given] ?? given.replaceAll(/\$\{\w+:-(\d+)\}/g, "$1");
 }

@@ -1,22 +1,23 @@
 // Asks which nodes have the paths of a project, and whether this machine has them.
 
 import { readdirSync, statSync } from "node:fs";
-import type { FolderContent, PathPresence, PathQuestion } from "../../../docker/index.js";
-import { folderPlaceholders } from "../../../model/index.js";
-import type { Client } from "../../client.js";
-import { DaemonError, hasCode } from "../../errors.js";
+import type { FolderContent, PathPresence, PathQuestion } from "../../../../docker/index.js";
+import { folderPlaceholders } from "../../../../model/index.js";
+import type { Client } from "../../../client.js";
+import { DaemonError, hasCode } from "../../../errors.js";
 import type { ProjectPath } from "./project-paths.js";
 
 /** Resolves with a function that gives the answers for a path, one for each set of constraints among its services. */
 export async function locatePaths(
   paths: readonly ProjectPath[],
   client: Client,
+  List?: true,
 ): Promise<(path: ProjectPath) => readonly PathPresence[]> {
   const asked = paths.flatMap((each) => {
     const lists = each.services.map(({ spec }) => spec.TaskTemplate.Placement?.Constraints ?? []);
     return [...new Map(lists.map((list) => [list.join("\n"), list])).values()].map((list) => ({ each, list }));
   });
-  const Paths = asked.map(({ each, list }) => ({ Name: each.source, Constraints: list }));
+  const Paths = asked.map(({ each, list }) => ({ Name: each.source, Constraints: list, ...(List && { List }) }));
   const ask = () =>
     client
       .post<readonly PathPresence[]>("/skep/v1/folders/locate", { body: { Paths } })
@@ -25,6 +26,13 @@ export async function locatePaths(
       );
   const answers = asked.length === 0 ? [] : await ask();
   return (path) => answers.filter((_, at) => asked[at]?.each === path);
+}
+
+/** The files that the path's nodes have in this directory. Nodes before 0.7 list none. */
+export async function listOnNodes(source: string, path: ProjectPath, client: Client): Promise<readonly string[]> {
+  const asked = { ...path, source };
+  const found = await locatePaths([asked], client, true);
+  return [...new Set(found(asked).flatMap(({ Entries = [] }) => Entries))];
 }
 
 /** It only knows whether any node has a path. @compat 0.5 */
@@ -39,20 +47,20 @@ async function askOlderLeader(paths: readonly PathQuestion[], client: Client): P
   });
 }
 
-/** A folder that this user may not read counts too. */
-export function hasLocalFiles(path: string): boolean {
+/** A directory that this user cannot read counts as filled. */
+export function localContentOf(path: string): "file" | "directory" | "nothing" {
   try {
-    const kind = localKindOf(path);
-    return kind === "folder" ? readdirSync(path).some((name) => !folderPlaceholders.has(name)) : kind === "file";
+    const kind = localKindOf(path) ?? "nothing";
+    return kind === "directory" && readdirSync(path).every((name) => folderPlaceholders.has(name)) ? "nothing" : kind;
   } catch {
-    return true;
+    return "directory";
   }
 }
 
-export function localKindOf(path: string): "file" | "folder" | undefined {
+export function localKindOf(path: string): "file" | "directory" | undefined {
   try {
     const stats = statSync(path);
-    return stats.isDirectory() ? "folder" : stats.isFile() ? "file" : undefined;
+    return stats.isDirectory() ? "directory" : stats.isFile() ? "file" : undefined;
   } catch {
     return undefined;
   }

@@ -1,31 +1,32 @@
-// Decides which paths of a project a deploy sends. Pure.
+// Finds the paths of a project that a stack mounts, and how its services mount them now. Pure.
 
-import { storedRepository } from "../../../base/index.js";
-import type { Stack, StackService } from "../../../compose/index.js";
-import type { Mount, PathPresence, Service, ServiceSpec } from "../../../docker/index.js";
-import { boundFolderOf, isFolderPath, isWithin } from "../../../model/index.js";
-import { withContainer } from "./specs.js";
+import { posix } from "node:path";
+import { storedRepository } from "../../../../base/index.js";
+import type { Stack, StackService } from "../../../../compose/index.js";
+import type { Mount, Service, ServiceSpec } from "../../../../docker/index.js";
+import { boundFolderOf, isFolderPath, isWithin } from "../../../../model/index.js";
+import { withContainer } from "../specs.js";
 
 /** A path of the project, with all its mounts. */
 export interface ProjectPath {
   /** On this machine. */
   readonly path: string;
-  /** On the nodes. A service may keep the folder of an earlier checkout. */
+  /** On the nodes. A service may keep the directory of an earlier checkout. */
   readonly source: string;
   /** `./conf` */
   readonly shown: string;
   /** The name of its image. */
   readonly name: string;
   readonly services: readonly StackService[];
-  /** Whether the stack writes it, or a path inside it or above it. Then also a reader needs the folder itself. */
+  /** Whether the stack writes it, or a path inside it or above it. Then even a reader needs the directory itself. */
   readonly isWritten: boolean;
   /** A mount through which a service gets sent files of this path now. */
   readonly present: Mount | undefined;
   /** Whether a service mounts `source` now, and gets no sent files there. */
   readonly isBound: boolean;
+  /** This path in a checkout on the nodes, if a service mounts it read-only now. */
+  readonly boundCheckout: string | undefined;
 }
-
-export type PathVerdict = "send" | "leave" | { readonly warning: string };
 
 const nameLengthMax = 100;
 
@@ -43,6 +44,12 @@ export function projectPaths(read: Stack, stack: Stack, members: readonly Servic
     const name = imageNameOf(shown);
     const isOfPath = ({ Source, Files = Source, Target }: Mount) =>
       Files?.startsWith(`${storedRepository(read.name, name)}@`) && (targets.includes(Target) || Source === source);
+    const isCheckout = ({ Type, Source = "", Target, ReadOnly, Files }: Mount) =>
+      Type === "bind" &&
+      ReadOnly &&
+      !Files &&
+      targets.includes(Target) &&
+      Source.endsWith(shown.replace(/^\.+(\/\.\.)*/, ""));
     return {
       path,
       source,
@@ -52,57 +59,26 @@ export function projectPaths(read: Stack, stack: Stack, members: readonly Servic
       isWritten: written.some((each) => isWithin(each, source) || isWithin(source, each)),
       present: presentMounts.find(isOfPath),
       isBound: presentMounts.some((mount) => binds(source)(mount) && !mount.Files),
+      boundCheckout: presentMounts.find(isCheckout)?.Source,
     };
   });
 }
 
-/** For a path that nobody writes. `found`: an answer for each set of constraints among its services. */
-export function judgeCopy(each: ProjectPath, found: readonly PathPresence[]): PathVerdict {
-  if (each.present?.Type === "image") return "send";
-  if (found.every(({ Having, Lacking }) => Having > 0 && Lacking === 0)) return "leave";
-  const isSomewhere = found.some(({ Having }) => Having > 0);
-  // A copy would hide what tasks have written beside the sent files.
-  if (each.present) return isSomewhere ? "leave" : "send";
-  // Somebody may change the files on the node, and the running tasks see that.
-  if (each.isBound && isSomewhere)
-    return {
-      warning: `only some nodes have ${each.source}. Use a placement constraint, or deploy from another folder`,
-    };
-  return judgeLacking(each, found);
-}
+/** Whether the nodes already sync project files into its source. */
+export const isSynced = ({ present, source }: ProjectPath): boolean => present?.Source === source;
 
-/** For a path that stays a folder of its nodes. */
-export function judgeLaying(each: ProjectPath, found: readonly PathPresence[], stack: string): PathVerdict {
-  const { source, shown, services } = each;
-  if (isLaid(each)) return "send";
-  const other = found.flatMap(({ Stacks }) => Stacks).find((name) => name !== stack);
-  if (other !== undefined)
-    return {
-      warning: `${shown} is not sent, because ${source} has the files of the stack ${other}. ${readOnlyRemedy}`,
-    };
-  // The folder is left from a removed stack.
-  if (found.some(({ Laid }) => Laid)) return "send";
-  if (found.every(({ Having }) => Having === 0)) return judgeLacking(each, found);
-  const spreads = services.some(({ spec: { Mode } }) => (Mode.Global ? 2 : (Mode.Replicated?.Replicas ?? 1)) > 1);
-  if (!spreads || found.every(({ Lacking }) => Lacking === 0)) return "leave";
-  return { warning: `only some nodes have ${source}. ${readOnlyRemedy}` };
-}
+export const presentImageOf = ({ present }: ProjectPath): string | undefined => present?.Files ?? present?.Source;
 
-export const readOnlyRemedy = "If no task writes it, mount it with :ro";
-
-/** Whether the nodes get sent files at its source already. */
-export const isLaid = ({ present, source }: ProjectPath): boolean => present?.Source === source;
-
-function judgeLacking({ shown, isBound }: ProjectPath, found: readonly PathPresence[]): PathVerdict {
-  const isUnknown = found.every(({ Lacking }) => Lacking === 0) || (isBound && found.some(({ Unknown }) => Unknown));
-  const obstacle = isUnknown
-    ? "a node that may have it did not answer"
-    : found.find(({ Obstacle }) => Obstacle)?.Obstacle;
-  return obstacle ? { warning: notSentText(shown, obstacle) } : "send";
-}
-
-export function notSentText(shown: string, reason: string): string {
-  return `${shown} is not sent, so it is empty on a node that lacks it: ${reason}`;
+/** The mounts whose target is inside a mount of this path, each with its name below the path. */
+export function mountsInside({ path, services }: ProjectPath): readonly (readonly [string, Mount])[] {
+  return services.flatMap(({ spec }) =>
+    mountsOf(spec)
+      .filter(binds(path))
+      .flatMap(({ Target: outer = "" }) =>
+        mountsOf(spec).map((mount) => [posix.relative(outer, mount.Target ?? ""), mount] as const),
+      )
+      .filter(([name]) => name !== "" && !isWithin(name, "..") && !name.includes("{{")),
+  );
 }
 
 /** Replaces each bind mount that `change` has an answer for. An empty list leaves the mount out. */
@@ -116,7 +92,7 @@ export function withBinds<S extends Stack>(stack: S, change: (mount: Mount) => r
   return { ...stack, services };
 }
 
-function mountsOf({ TaskTemplate }: ServiceSpec): readonly Mount[] {
+export function mountsOf({ TaskTemplate }: ServiceSpec): readonly Mount[] {
   return TaskTemplate.ContainerSpec?.Mounts ?? [];
 }
 

@@ -1,0 +1,159 @@
+// Prepares the image for one path of the project. It changes nothing in the swarm.
+
+import { isDeepStrictEqual } from "node:util";
+import { escapeControls, listSome, messageOf, shellQuote, storedRepository } from "../../../../base/index.js";
+import type { StoredImage } from "../../../../docker/index.js";
+import type { CommandContext } from "../../../command.js";
+import { CliError } from "../../../errors.js";
+import {
+  type Archive,
+  downloadContents,
+  Git,
+  IncompleteCheckout,
+  pack,
+  Selection,
+  sortMissing,
+  TooLarge,
+} from "../../../project-files/index.js";
+import { listOnNodes, localKindOf } from "./path-presence.js";
+import { mountsInside, type ProjectPath, presentImageOf } from "./project-paths.js";
+import type { MountPlan, PathState } from "./resolve.js";
+
+export interface PathContents {
+  /** The stored image with these files, if no upload is needed. */
+  readonly image?: string | undefined;
+  readonly upload?: Archive;
+  /** Why the files cannot be sent, if the nodes may have their own. */
+  readonly failure?: string;
+  /** Names such as `./data/rows`. */
+  readonly leftBehind?: readonly string[];
+  readonly notes?: readonly string[];
+  readonly warnings?: readonly string[];
+}
+
+const namesShownMax = 10;
+const absentNote = "not in this checkout, so the mount keeps the files of the last deploy";
+
+export class ContentsReader {
+  readonly #untrackedPaths: readonly string[];
+  readonly #context: CommandContext;
+  readonly #git: Git;
+
+  /** `untrackedPaths`: the absolute paths from `--send-untracked`. */
+  constructor(untrackedPaths: readonly string[], context: CommandContext) {
+    this.#untrackedPaths = untrackedPaths;
+    this.#context = context;
+    this.#git = new Git(context.world);
+  }
+
+  async read(state: PathState, plan: MountPlan): Promise<PathContents> {
+    const { path, found } = state;
+    try {
+      return await this.#read(state, plan);
+    } catch (error) {
+      if (error instanceof CliError) throw error;
+      const reason = `${messageOf(error)}${error instanceof TooLarge ? ". Put the files into the image, or into a volume" : ""}`;
+      const isOptional =
+        plan.kind === "copy" && !path.present && !state.isPreview && !(error instanceof IncompleteCheckout);
+      if (isOptional && found.some(({ Having, Unknown }) => Having + Unknown > 0)) return { failure: reason };
+      throw refusal(path, reason);
+    }
+  }
+
+  async #read(state: PathState, { kind }: MountPlan): Promise<PathContents> {
+    const { path, stack } = state;
+    const selection = await this.#select(state, kind === "copy");
+    const present = presentImageOf(path);
+    if (present && localKindOf(path.path) === undefined) {
+      selection.requireComplete(undefined, path.shown);
+      return { image: present, notes: [absentNote] };
+    }
+    const own = await selection.mergedWith(undefined);
+    const leftBehind = shownNames(path, own.leftBehind);
+    if (!present) selection.requireComplete(undefined, path.shown);
+    if (kind !== "copy" && !present && selection.entries.size === 0) return { leftBehind };
+    const upload = await pack(own);
+    if (!present)
+      return { upload, leftBehind, warnings: kind === "copy" ? await this.#compareWithNodes(state, selection) : [] };
+    if (await this.#isStoredAs(present, upload, state)) return { image: present, leftBehind };
+    const downloaded = await downloadContents(present, stack, this.#context);
+    // Without a record, a writable mount has only tracked files.
+    const previous =
+      downloaded && path.present?.Files ? { ...downloaded, senders: downloaded.senders ?? new Map() } : downloaded;
+    if (!previous && !selection.git && selection.entries.size === 0) return { image: present, leftBehind };
+    // Docker Compose leaves an empty directory in place of a missing file.
+    if (state.local === "nothing" && previous?.entries.get("")?.type === "file")
+      return { image: present, notes: [absentNote] };
+    selection.requireComplete(previous, path.shown);
+    const merged = await selection.mergedWith(previous);
+    const note = (text: string, names: readonly string[]) =>
+      names.length > 0 ? [`${text}: ${listSome(names, namesShownMax)}`] : [];
+    return {
+      ...(isDeepStrictEqual(merged.entries, previous?.entries) ? { image: present } : { upload: await pack(merged) }),
+      leftBehind: shownNames(path, merged.leftBehind),
+      notes: [
+        ...note("keeping untracked files from an earlier deploy", merged.kept),
+        ...note("removing files that this checkout no longer has", merged.dropped),
+      ],
+    };
+  }
+
+  async #select({ path, found, local, isAuto }: PathState, isReadOnly: boolean): Promise<Selection> {
+    const git = await this.#git.inspect(path.path);
+    // A preview may be deployed from the very directory that holds production's uploads.
+    const isLive = git !== undefined && found.some(({ Written, Having }) => Written && Having > 0);
+    const sendsAll = local === "file" || (isReadOnly && !isLive);
+    const inner = isReadOnly ? mountsInside(path) : [];
+    return new Selection(
+      {
+        path: path.path,
+        isReadOnly,
+        isCi: isAuto || Boolean(this.#context.world.env["CI"]),
+        untrackedPaths: sendsAll ? [path.path] : this.#untrackedPaths,
+        mountPoints: new Map(
+          inner.map(([name, { Type, Source = "" }]) => [name, (Type === "bind" && localKindOf(Source)) || "directory"]),
+        ),
+      },
+      git,
+    );
+  }
+
+  async #isStoredAs(id: string, { tag }: Archive, { stack, path }: PathState): Promise<boolean> {
+    const query = { name: `${storedRepository(stack, path.name)}:${tag}` };
+    const [stored] = await this.#context.client.get<StoredImage[]>("/skep/v1/images", { query });
+    return stored?.ID === id && stored.Ready && stored.Copies.some(({ Complete }) => Complete);
+  }
+
+  /** A copy replaces a checkout on the nodes, which may have untracked files such as keys. Resolves with warnings. */
+  async #compareWithNodes(
+    { path, isPreview, isRequested }: PathState,
+    selection: Selection,
+  ): Promise<readonly string[]> {
+    const { boundCheckout, shown } = path;
+    if (boundCheckout === undefined || isPreview) return [];
+    const lacking = (await listOnNodes(boundCheckout, path, this.#context.client)).filter(
+      (name) => !selection.entries.has(name),
+    );
+    const { kept, dropped } = selection.git
+      ? await sortMissing(lacking, undefined, selection)
+      : { kept: [], dropped: lacking };
+    const flag = `--send-untracked ${shellQuote(shown)}`;
+    if (kept.length > 0 && !isRequested)
+      throw refusal(
+        path,
+        `the tasks would lose untracked files that only ${boundCheckout} has: ${listSome(kept, namesShownMax)}. To keep them, deploy once from that checkout with ${flag}. To drop them, add that flag here`,
+      );
+    const lost = [...kept, ...dropped];
+    return lost.length === 0
+      ? []
+      : [`${shown} replaces ${boundCheckout}, so the tasks no longer see ${listSome(lost, namesShownMax)}`];
+  }
+}
+
+function refusal({ services, shown }: ProjectPath, reason: string): CliError {
+  return new CliError(
+    `${services.at(-1)?.origin}: ${escapeControls(`cannot send ${shown}: ${reason}`)}.\nNothing was changed.`,
+  );
+}
+
+const shownNames = ({ shown }: ProjectPath, names: readonly string[]) => names.map((name) => `${shown}/${name}`);

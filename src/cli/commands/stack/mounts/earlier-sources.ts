@@ -1,0 +1,35 @@
+// `./conf` is another path in each checkout. A mount keeps its earlier path if the nodes have nothing at the new one.
+
+import type { Stack } from "../../../../compose/index.js";
+import { isWithin } from "../../../../model/index.js";
+import type { Client } from "../../../client.js";
+import { localContentOf, locatePaths } from "./path-presence.js";
+import { type ProjectPath, withBinds } from "./project-paths.js";
+
+export async function withEarlierSources<S extends Stack>(
+  stack: S,
+  paths: readonly ProjectPath[],
+  client: Client,
+): Promise<S> {
+  const moves = paths.flatMap((next) => {
+    // A checkout that lacks an untracked key must not take it from the tasks.
+    const bound = !next.isWritten && localContentOf(next.path) === "nothing" ? next.boundCheckout : undefined;
+    const source = next.present?.Files ? next.present.Source : bound;
+    return source && source !== next.source ? { next, earlier: { ...next, source } } : [];
+  });
+  const found = await locatePaths(
+    moves.flatMap(({ next, earlier }) => (next.present ? next : [next, earlier])),
+    client,
+  );
+  const exists = (path: ProjectPath) => found(path).some(({ Having }) => Having > 0);
+  const mayExist = (path: ProjectPath) =>
+    path.present ?? found(path).some(({ Having, Unknown }) => Having + Unknown > 0);
+  const kept = moves
+    .flatMap(({ next, earlier }) => (!exists(next) && mayExist(earlier) ? earlier : []))
+    .sort((a, b) => b.path.length - a.path.length);
+  return withBinds(stack, (mount) => {
+    const { Source = "" } = mount;
+    const above = kept.find(({ path }) => isWithin(Source, path));
+    return above && [{ ...mount, Source: above.source + Source.slice(above.path.length) }];
+  });
+}

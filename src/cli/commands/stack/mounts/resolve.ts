@@ -1,0 +1,108 @@
+// Decides where each mount gets its content, and why. Pure.
+
+import type { Mount, PathPresence } from "../../../../docker/index.js";
+import { isSynced, type ProjectPath } from "./project-paths.js";
+
+export interface MountPlan {
+  /**
+   * `copy`: a read-only copy of project files that belongs to the release. `synced`: a bind mount into which the node
+   * syncs project files. `bind`: a path of the node, as it is.
+   */
+  readonly kind: "copy" | "synced" | "bind" | "volume" | "anonymous" | "tmpfs" | "image";
+  readonly source: string;
+  readonly reason: string;
+  /** Whether a node may lack files that the checkout has. */
+  readonly isLeftBehind?: boolean;
+}
+
+/** What a deploy knows about a path of its project. */
+export interface PathState {
+  readonly path: ProjectPath;
+  /** One answer for each set of constraints among the path's services. */
+  readonly found: readonly PathPresence[];
+  /** What the checkout has there. `nothing` includes an empty directory. */
+  readonly local: "file" | "directory" | "nothing";
+  readonly stack: string;
+  readonly isAuto: boolean;
+  readonly isPreview: boolean;
+  /** Whether `--send-untracked` covers it. */
+  readonly isRequested: boolean;
+}
+
+export const readOnlyFix = "If no task writes it, mount it with :ro";
+
+/** `state`: present for a path of the project. */
+export function resolveMount({ Type, Source: source = "" }: Mount, state?: PathState): MountPlan {
+  if (state) return state.path.isWritten ? resolveWritable(state) : resolveReadOnly(state);
+  if (Type === "tmpfs") return { kind: "tmpfs", source, reason: "each task starts with an empty one" };
+  if (Type === "image") return { kind: "image", source, reason: "the Compose file names it" };
+  if (Type === "bind") return { kind: "bind", source, reason: "the path is outside the project" };
+  if (source !== "") return { kind: "volume", source, reason: "the Compose file names it" };
+  return { kind: "anonymous", source, reason: "the mount has no source" };
+}
+
+/** Whether the plan depends on what the nodes have. */
+export const needsPresence = (path: ProjectPath): boolean =>
+  path.isWritten ? !isSynced(path) : path.present?.Type !== "image";
+
+function resolveReadOnly(state: PathState): MountPlan {
+  const { path, found, local } = state;
+  const { copy, synced, bind, leftBehind } = plansFor(state);
+  if (path.present?.Type === "image") return copy("an earlier deploy sent it");
+  if (state.isPreview) return copy("a preview gets its own files");
+  const isSomewhere = found.some(({ Having }) => Having > 0);
+  if (path.present && !isSomewhere) return copy("no task has written it");
+  // A copy would hide what tasks have written beside the project files.
+  if (isSynced(path)) return synced("tasks have written there");
+  if (local === "nothing") return bind("the checkout has no files there");
+  if (isSomewhere && found.some(({ Written }) => Written)) return bind("a service writes it");
+  if (state.isRequested) return copy("--send-untracked names it");
+  if (state.isAuto) return copy("an automatic deploy never mounts its checkout");
+  if (path.present || found.every(({ Having, Lacking }) => Having > 0 && Lacking === 0))
+    return bind("the nodes have it");
+  if (!path.isBound || !isSomewhere) return isUnknown(state) ? leftBehind(noResponse) : copy("a node lacks it");
+  // Someone may edit the files on the node, and expects the running tasks to see that.
+  if (local === "file") return synced("only some nodes have it");
+  return leftBehind(
+    `only some nodes have ${path.source}. Use a placement constraint, or deploy from another directory`,
+  );
+}
+
+function resolveWritable(state: PathState): MountPlan {
+  const { path, found, local } = state;
+  const { synced, bind, leftBehind } = plansFor(state);
+  if (isSynced(path)) return synced("an earlier deploy sent it");
+  if (local === "nothing" && !path.present) return bind("the checkout has no files there");
+  const other = found.flatMap(({ Stacks }) => Stacks).find((name) => name !== state.stack);
+  if (other !== undefined) return leftBehind(`${path.source} has the files of the stack ${other}. ${readOnlyFix}`);
+  if (found.some(({ Laid }) => Laid)) return synced("an earlier deploy sent it");
+  if (found.every(({ Having }) => Having === 0))
+    return isUnknown(state) ? leftBehind(noResponse) : synced("a node lacks it, and tasks may write it");
+  if (state.isAuto && path.source !== path.path) return synced("tasks write the directory of an earlier checkout");
+  if (state.isRequested) return synced("--send-untracked names it");
+  const spreads = path.services.some(({ spec: { Mode } }) => Mode.Global ?? (Mode.Replicated?.Replicas ?? 1) > 1);
+  if (!spreads || found.every(({ Lacking }) => Lacking === 0))
+    return bind(path.source === path.path ? "the node has it" : "the directory of an earlier checkout has the data");
+  return local === "file"
+    ? synced("only some nodes have it")
+    : leftBehind(`only some nodes have ${path.source}. ${readOnlyFix}`);
+}
+
+const noResponse = "a node that may have it did not respond";
+
+function isUnknown({ path, found }: PathState): boolean {
+  return found.every(({ Lacking }) => Lacking === 0) || (path.isBound && found.some(({ Unknown }) => Unknown > 0));
+}
+
+function plansFor({ path: { source, shown, present }, found }: PathState) {
+  const bind = (reason: string): MountPlan => ({ kind: "bind", source, reason });
+  const leftBehind = (reason: string): MountPlan => ({ ...bind(reason), isLeftBehind: true });
+  const blocker = present ? undefined : found.find(({ Obstacle }) => Obstacle)?.Obstacle;
+  const sent = (plan: MountPlan): MountPlan => (blocker ? leftBehind(blocker) : plan);
+  return {
+    bind,
+    leftBehind,
+    copy: (reason: string) => sent({ kind: "copy", source: shown, reason }),
+    synced: (reason: string) => sent({ kind: "synced", source, reason }),
+  };
+}

@@ -1,0 +1,133 @@
+// Asks Git which files belong to the project. Any other file may be this machine's own data.
+
+import { createHash } from "node:crypto";
+import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
+import { hostname } from "node:os";
+import { basename, dirname, join, relative } from "node:path";
+import { getOrInsert } from "../../base/index.js";
+import type { World } from "../world.js";
+import { tryStat } from "./entries.js";
+
+/** What Git knows about one path. Names are relative to that path, and "" is the path itself. */
+export interface GitPath {
+  readonly tracked: ReadonlySet<string>;
+  /** The submodules that are not checked out. "" also stands for one that contains the path. */
+  readonly emptySubmodules: readonly string[];
+  /** Differs for each clone, even at the same path. */
+  readonly checkoutId: string;
+  /** The umask under which Git wrote the checkout. */
+  readonly umask: number;
+  /** Whether the clone lacks older commits. */
+  readonly isShallow: boolean;
+  ignored(names: readonly string[]): Promise<ReadonlySet<string>>;
+  /** The files that any commit of the clone has had. */
+  everTracked(): Promise<ReadonlySet<string>>;
+}
+
+interface Index {
+  readonly files: readonly string[];
+  readonly submodules: readonly string[];
+}
+
+/** @limit Stacks: one Git command that a deploy runs to list the project's files */
+const gitMaxMs = 30_000;
+const submoduleMode = "160000";
+
+/** Reads the index of each repository once, however many paths a stack mounts. */
+export class Git {
+  readonly #world: Pick<World, "runProgram">;
+  readonly #indexes = new Map<string, Promise<Index | undefined>>();
+
+  constructor(world: Pick<World, "runProgram">) {
+    this.#world = world;
+  }
+
+  /** Undefined: Git is not installed, or the path is outside any checkout that it accepts. */
+  async inspect(given: string): Promise<GitPath | undefined> {
+    const path = realPathOf(given);
+    const root = rootOf(path);
+    const index = root === undefined ? undefined : await this.#indexBelow(root, path);
+    if (root === undefined || index === undefined) return undefined;
+    const gitFile = statSync(join(root, existsSync(join(root, ".git/HEAD")) ? ".git/HEAD" : ".git"));
+    const unset = ~gitFile.mode & 0o066;
+    const inRoot = (names: readonly string[] = []) =>
+      new Set(
+        below(
+          path,
+          names.map((name) => join(root, name)),
+        ),
+      );
+    const log = ["--literal-pathspecs", "log", "--all", "-z", "--format=", "--name-only", "--no-renames"];
+    return {
+      tracked: new Set(index.files),
+      emptySubmodules: index.submodules,
+      checkoutId: checkoutIdOf(join(root, ".git")),
+      // A umask that takes away reading also takes away executing.
+      umask: unset | ((unset & 0o044) >> 2),
+      isShallow: existsSync(join(root, ".git/shallow")),
+      ignored: async (names) => {
+        const input = names.map((name) => `./${relative(root, join(path, name))}\0`).join("");
+        return inRoot(await this.#run(root, ["check-ignore", "-z", "--stdin", "--no-index"], input));
+      },
+      everTracked: async () => inRoot(await this.#run(root, [...log, "--", relative(root, path) || "."])),
+    };
+  }
+
+  /** The tracked files and the empty submodules, relative to `path`. */
+  async #indexBelow(root: string, path: string): Promise<Index | undefined> {
+    const index = await getOrInsert(this.#indexes, root, () => this.#readIndex(root));
+    if (index === undefined) return undefined;
+    const parts = [{ files: below(path, index.files), submodules: [] as readonly string[] }];
+    for (const submodule of index.submodules) {
+      const [name = path.startsWith(`${submodule}/`) ? "" : undefined] = below(path, [submodule]);
+      if (name === undefined) continue;
+      if (!existsSync(submodule) || readdirSync(submodule).every((each) => each === ".git"))
+        parts.push({ files: [], submodules: [name] });
+      else {
+        const inner = existsSync(join(submodule, ".git")) ? await this.#indexBelow(submodule, path) : undefined;
+        if (inner) parts.push(inner);
+      }
+    }
+    return { files: parts.flatMap(({ files }) => files), submodules: parts.flatMap(({ submodules }) => submodules) };
+  }
+
+  /** With absolute paths. */
+  async #readIndex(root: string): Promise<Index | undefined> {
+    const lines = await this.#run(root, ["ls-files", "-z", "--stage"]);
+    const pathOf = (line: string) => join(root, line.slice(line.indexOf("\t") + 1));
+    return (
+      lines && {
+        files: lines.filter((line) => !line.startsWith(submoduleMode)).map(pathOf),
+        submodules: lines.filter((line) => line.startsWith(submoduleMode)).map(pathOf),
+      }
+    );
+  }
+
+  async #run(root: string, words: readonly string[], input = ""): Promise<readonly string[] | undefined> {
+    const command = ["git", "--no-optional-locks", "-c", "core.fsmonitor=false", "-C", root, ...words];
+    const result = await this.#world
+      .runProgram(undefined, command, { timeoutMs: gitMaxMs, input })
+      .catch(() => undefined);
+    return result?.code === 0 ? (result.stdout.match(/[^\0]+/g) ?? []) : undefined;
+  }
+}
+
+/** Identifies a directory on this machine, without revealing the machine or the path. */
+export function checkoutIdOf(path: string): string {
+  const stats = tryStat(path);
+  return createHash("sha256").update(`${hostname()}\0${stats?.ino}\0${stats?.birthtimeMs}`).digest("hex").slice(0, 12);
+}
+
+function below(path: string, paths: readonly string[]): readonly string[] {
+  const prefix = `${path}/`;
+  return paths.filter((each) => each === path || each.startsWith(prefix)).map((each) => each.slice(prefix.length));
+}
+
+function rootOf(path: string): string | undefined {
+  if (existsSync(join(path, ".git"))) return path;
+  return dirname(path) === path ? undefined : rootOf(dirname(path));
+}
+
+function realPathOf(path: string): string {
+  return existsSync(path) ? realpathSync(path) : join(realPathOf(dirname(path)), basename(path));
+}

@@ -1,0 +1,21 @@
+// Removes the checkout's umask from file modes, so that every clone of a commit gives the same release. Pure.
+
+import type { Entry } from "./entries.js";
+
+export interface ModeContext {
+  readonly umask: number;
+  readonly isTracked: boolean;
+  readonly isReadOnly: boolean;
+  /** The mode that the last deploy sent. */
+  readonly previous: number | undefined;
+}
+
+/** A mode that the umask does not explain was set on purpose, such as 600 for a key, and stays. */
+export function sentModeOf({ type, mode }: Entry, { umask, isTracked, isReadOnly, previous }: ModeContext): number {
+  if (type === "symlink") return mode;
+  const unmasked = type === "directory" || mode & 0o100 ? 0o777 : 0o666;
+  const narrowed = mode & ~0o022;
+  if (mode !== (unmasked & ~umask)) return isReadOnly ? narrowed : mode;
+  // Under umask 077 a key looks like any other file. So no untracked file becomes readable, nor one that was private.
+  return isTracked && previous !== narrowed ? unmasked & ~0o022 : narrowed;
+}

@@ -1,0 +1,239 @@
+// Which files a deploy sends, from real Git checkouts to a cluster in memory.
+
+import { execFileSync, spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import type { World } from "../../../src/cli/index.js";
+import { unpack } from "../../../src/cli/project-files/archive.js";
+import { sentFilesOf } from "../../../src/model/index.js";
+import { specOf } from "../../../src/store/index.js";
+import { needs } from "../../support/programs.js";
+import { newFolder, writeTree } from "../../support/project-files.js";
+import { startServer } from "../volumes/server.js";
+
+const settings = "-c user.name=test -c user.email=test@example.test -c protocol.file.allow=always";
+const sh = (cwd: string, script: string) =>
+  void execFileSync("sh", ["-ec", `git() { command git ${settings} "$@"; }; ${script}`], { cwd, stdio: "pipe" });
+const commit = "git add -A; git commit -qm change";
+
+/** Synchronous, because the cluster's virtual clock runs on during real waits. */
+const runProgram: World["runProgram"] = async (_, [program = "", ...words], { input } = {}) => {
+  const { status, stdout, stderr } = spawnSync(program, words, {
+    encoding: "utf8",
+    input: input as string | undefined,
+  });
+  return { code: status ?? 1, stdout, stderr };
+};
+
+function repository(files: Record<string, string>): string {
+  const directory = writeTree(newFolder(), files);
+  sh(directory, `git init -q; ${commit}`);
+  return directory;
+}
+
+function cloneOf(origin: string, umask = "022"): string {
+  const parent = newFolder();
+  sh(parent, `umask ${umask}; git clone -q --depth 1 file://${origin} job`);
+  return join(parent, "job");
+}
+
+async function start(volumes: string) {
+  const server = await startServer();
+  const { store } = server.cluster;
+  const lines = [`web: {image: 'app:1', volumes: [${volumes}], deploy: {update_config: {monitor: 1ms}}}`];
+  const attempt = (checkout: string, command = "deploy", stack = "shop") =>
+    server.run(command, checkout, lines, stack, { runProgram, isMerged: true });
+  const mountAt = (target: string, stack = "shop") =>
+    [...store.table("service").by("name", `${stack}_web`)]
+      .flatMap((service) => specOf(store, service).task?.container?.mounts ?? [])
+      .find((mount) => mount.target === target) ?? expect.unreachable();
+  return {
+    ...server,
+    attempt,
+    mountAt,
+    async ok(...args: Parameters<typeof attempt>) {
+      const { exit, out } = await attempt(...args);
+      expect(exit, out).toBe(0);
+      return out;
+    },
+    /** The files of the mount in the current release, as `name:content`, or all entries as `name:mode`. */
+    async sentAt(target: string, { stack = "shop", modes = false } = {}) {
+      const image = store.table("image").get(sentFilesOf(mountAt(target, stack)) ?? "");
+      const [config, layer] = image?.blobs.map(({ digest }) => server.sent.blob(digest)) ?? [];
+      if (!config || !layer) return undefined;
+      const entries = [...(await unpack(config, layer)).entries].filter(([, { type }]) => modes || type === "file");
+      return entries
+        .map(([name, { mode, content }]) => `${name}:${modes ? mode.toString(8) : String(content)}`)
+        .join(" ");
+    },
+  };
+}
+
+const withKey = { ".gitignore": "*.key", "conf/app": "1", "conf/a.key": "k" };
+
+describe(...needs(["git"], "a deploy"), () => {
+  test.each(["", "git init -q", "git init -q; echo '*' > .gitignore"])(
+    "sends a single writable file after %j",
+    async (script) => {
+      const { ok, sentAt } = await start("./roles.sql:/roles.sql");
+      const project = writeTree(newFolder(), { "roles.sql": "1" });
+      sh(project, script);
+      expect(await ok(project)).not.toContain("does not send");
+      expect(await sentAt("/roles.sql")).toBe(":1");
+    },
+  );
+
+  test("names all that it leaves behind in one warning, and sends it only on request", async () => {
+    const { ok, attempt, sentAt } = await start("./conf:/conf, ./data:/data");
+    const project = repository({ ...withKey, ".gitignore": "*.key\ndata", "data/rows": "laptop" });
+    writeTree(project, { "conf/new": "n" });
+    expect((await ok(project)).match(/^WARNING: the deploy does not send [^:]*/gm)).toEqual([
+      "WARNING: the deploy does not send ./conf/a.key, ./conf/new, ./data/",
+    ]);
+    expect([await sentAt("/conf"), await sentAt("/data")]).toEqual(["app:1", undefined]);
+    expect(await ok(project, "deploy --send-untracked conf/a.key")).toContain("send ./conf/new, ./data/:");
+    await ok(project, "deploy --send-untracked ./conf");
+    expect([await sentAt("/conf"), await sentAt("/data")]).toEqual(["a.key:k app:1 new:n", undefined]);
+    sh(project, "rm conf/new");
+    expect(await ok(project)).toMatch(/does not send \.\/data\/:.*is up to date/s);
+    expect(await attempt(project, "deploy --send-untracked ./cnof")).toMatchObject({
+      exit: 125,
+      out: expect.stringContaining("such as ./conf, ./data"),
+    });
+  });
+
+  test("from CI keeps the untracked files of a laptop, which alone can delete them", async () => {
+    const { ok, sentAt } = await start("./conf:/conf:ro, ./certs:/certs:ro, ./b.key:/b.key:ro");
+    const laptop = repository({ ...withKey, "conf/old": "1", "certs/.gitkeep": "", "certs/c.key": "c", "b.key": "b" });
+    writeTree(laptop, { "conf/unignored": "u" });
+    await ok(laptop);
+    expect(await ok(cloneOf(laptop), "deploy --auto 1")).toContain("is up to date");
+    sh(laptop, "printf 2 > conf/app; git rm -q conf/old; git commit -qam change");
+    expect(await ok(cloneOf(laptop), "deploy --auto 2")).not.toContain("WARNING");
+    expect(await Promise.all(["/conf", "/certs", "/b.key"].map((target) => sentAt(target)))).toEqual([
+      "a.key:k app:2 unignored:u",
+      ".gitkeep: c.key:c",
+      ":b",
+    ]);
+    sh(laptop, "rm conf/a.key b.key; mkdir b.key");
+    expect(await ok(laptop)).toContain("no longer has: a.key");
+    expect([await sentAt("/conf"), await sentAt("/b.key")]).toEqual(["app:2 unignored:u", ":b"]);
+  });
+
+  test("keeps the ignored files of a release that has no record of them", async () => {
+    const { ok, sentAt } = await start("./conf:/conf:ro");
+    await ok(writeTree(newFolder(), { ...withKey, "conf/old": "1" }));
+    expect(await ok(cloneOf(repository(withKey)))).toContain("no longer has: old");
+    expect(await sentAt("/conf")).toBe("a.key:k app:1");
+  });
+
+  test("from CI replaces the output of the last build", async () => {
+    const { ok, sentAt } = await start("./dist:/www:ro");
+    const origin = repository({ ".gitignore": "dist" });
+    for (const run of [1, 2]) await ok(writeTree(cloneOf(origin), { [`dist/${run}.js`]: "" }), `deploy --auto ${run}`);
+    expect(await sentAt("/www")).toBe("2.js:");
+  });
+
+  test("from CI takes no key from a stack that ran from a checkout on its server", async () => {
+    const { ok, attempt, sentAt, write, mountAt } = await start("./conf:/conf:ro, ./b.key:/b.key:ro");
+    const server = repository({ ...withKey, "b.key": "b" });
+    await write(...["conf/app", "conf/a.key", "b.key"].map((name) => join(server, name)));
+    await ok(server);
+    const refused = await attempt(cloneOf(server), "deploy --auto 1");
+    expect(refused).toMatchObject({ exit: 1, out: expect.stringMatching(/has: a\.key\..*--send-untracked \.\/conf/) });
+    expect(await ok(server, "plan --send-untracked ./conf")).toContain(
+      `mount /conf: changes from bind mount ${server}/conf to read-only copy of ./conf (--send-untracked names it)`,
+    );
+    await ok(server, "deploy --send-untracked ./conf");
+    await ok(cloneOf(server), "deploy --auto 2");
+    expect([await sentAt("/conf"), mountAt("/b.key").source]).toEqual(["a.key:k app:1", `${server}/b.key`]);
+  });
+
+  test("with --auto sends read-only mounts although the node has the checkout", async () => {
+    const { ok, sentAt, write } = await start("./conf:/conf:ro");
+    const checkout = repository({ "conf/app": "1" });
+    await write(`${checkout}/conf/app`);
+    await ok(checkout);
+    expect(await sentAt("/conf")).toBeUndefined();
+    expect(await ok(checkout, "deploy --auto 1")).toContain("Service shop_web, mount /conf: changes from bind mount");
+    expect(await sentAt("/conf")).toBe("app:1");
+  });
+
+  test("of a preview gets neither production's directory nor its uploads", async () => {
+    const { ok, sentAt, write, deploy, run } = await start("./site:/www:ro");
+    const checkout = writeTree(repository({ "site/page": "branch" }), { "site/upload": "private" });
+    await write(`${checkout}/site/page`, `${checkout}/site/upload`);
+    await deploy(checkout, ["web: {image: 'app:1', volumes: [./site:/www]}"]);
+    await ok(checkout, "deploy --expires 1h", "pr");
+    expect(await sentAt("/www", { stack: "pr" })).toBe("page:branch");
+    const absolute = await run(
+      "deploy --expires 1h",
+      "/other",
+      [`web: {image: 'app:1', volumes: [${checkout}/site:/www:ro]}`],
+      "pr2",
+    );
+    expect(absolute).toMatchObject({ exit: 1, err: expect.stringContaining("which shop_web writes") });
+  });
+
+  test.each(["./site:/www:ro", "./site:/www", "./site/theme/css:/www:ro"])(
+    "refuses an empty submodule in %s",
+    async (mount) => {
+      const { ok, attempt, sentAt } = await start(mount);
+      const project = repository({ "site/page": "1" });
+      sh(project, `git submodule -q add ${repository({ "css/a": "style" })} site/theme; ${commit}`);
+      const refusal = { exit: 1, out: expect.stringContaining("'submodules: recursive'") };
+      expect(await attempt(cloneOf(project))).toMatchObject(refusal);
+      await ok(project);
+      expect(await attempt(cloneOf(project))).toMatchObject(refusal);
+      expect(await sentAt("/www")).toContain("a:style");
+    },
+  );
+
+  test.each(["\n", "\r\n"])("refuses an LFS pointer whose lines end with %j", async (end) => {
+    const { ok, attempt, sentAt } = await start("./site:/www:ro");
+    const project = repository({ "site/logo": "picture" });
+    await ok(project);
+    const pointer = ["version https://git-lfs.github.com/spec/v1", `oid sha256:${"a".repeat(64)}`, "size 7", ""];
+    const { exit, out } = await attempt(writeTree(cloneOf(project), { "site/logo": pointer.join(end) }));
+    expect([exit, out, await sentAt("/www")]).toEqual([
+      1,
+      expect.stringMatching(/site\/logo.*'lfs: true'/),
+      "logo:picture",
+    ]);
+  });
+
+  test.each(["000", "077"])("gives the same modes and release under every umask, starting with %s", async (first) => {
+    const { ok, sentAt } = await start("./ro:/ro:ro, ./rw:/rw");
+    const origin = repository({ "ro/d/a": "", "ro/run": "", "rw/d/a": "", "rw/run": "" });
+    sh(origin, `chmod +x */run; ${commit}`);
+    await ok(cloneOf(origin, first));
+    for (const umask of ["000", "002", "022", "027", "077"])
+      expect(await ok(cloneOf(origin, umask))).toContain("is up to date");
+    for (const target of ["/ro", "/rw"])
+      expect(await sentAt(target, { modes: true })).toBe(":755 d:755 d/a:644 run:755");
+  });
+
+  test("never makes a private key readable", async () => {
+    const { ok, sentAt } = await start("./conf:/conf:ro");
+    const laptop = repository(withKey);
+    sh(laptop, "chmod 600 conf/*");
+    for (const checkout of [laptop, cloneOf(laptop, "077")]) await ok(checkout);
+    expect(await sentAt("/conf", { modes: true })).toBe(":755 a.key:600 app:600");
+  });
+
+  test("adds the mount points that a read-only copy needs, and its plan explains each mount", async () => {
+    const { ok, sentAt } = await start("./app:/app:ro, /app/node_modules, ./up:/up, data:/d, /etc/ssl:/ssl:ro");
+    const project = repository({ "app/main": "", "up/a": "" });
+    expect((await ok(project, "plan")).match(/mount \/.*/g)?.sort()).toEqual([
+      "mount /app/node_modules: anonymous volume (the mount has no source)",
+      "mount /app: read-only copy of ./app (a node lacks it)",
+      "mount /d: volume shop_data (the Compose file names it)",
+      "mount /ssl: bind mount /etc/ssl (the path is outside the project)",
+      "mount /t: tmpfs (each task starts with an empty one)",
+      `mount /up: synced bind mount ${project}/up (a node lacks it, and tasks may write it)`,
+    ]);
+    await ok(project);
+    expect(await sentAt("/app", { modes: true })).toBe(":755 main:644 node_modules:755");
+    expect(await ok(cloneOf(project), "plan")).not.toContain("changes from");
+  });
+});

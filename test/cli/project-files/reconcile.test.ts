@@ -1,0 +1,65 @@
+// A synced directory follows the tasks that are alive, whatever interrupts the node.
+
+import { expect, test } from "vitest";
+import { sleep } from "../../../src/base/index.js";
+import { newFolder, writeTree } from "../../support/project-files.js";
+import { startServer } from "../volumes/server.js";
+
+/** Version 1 runs, and a `pre_start` step of version 2 will fail after a minute. */
+async function duringStep() {
+  const server = await startServer();
+  const project = newFolder();
+  const deploy = (version: number, keys = "") => {
+    writeTree(project, { ".git/HEAD": "", "site/index": `version ${version}` });
+    return server.run("deploy --timeout 20s", project, [`web: {image: 'app:1', volumes: [./site:/www]${keys}}`]);
+  };
+  await deploy(1);
+  await deploy(2, ", pre_start: [{command: [sh, -c, 'sleep 60; exit 1']}]");
+  const version = () => server.sent.versionIn(`${project}/site`);
+  expect(version()).toBe("2");
+  return { ...server, version };
+}
+
+test.each([
+  ["before the step fails", 1_000, "2"],
+  ["after the step has failed", 60_000, "1"],
+])("the previous files return if the daemon restarts %s", async (_, downMs, meanwhile) => {
+  const { cluster, host, version } = await duringStep();
+  const tasks = cluster.running("shop_web");
+  host.killDaemon();
+  await cluster.advance(downMs);
+  host.startDaemon();
+  await cluster.advance(10_000);
+  expect(version()).toBe(meanwhile);
+  await cluster.advance(60_000);
+  expect([version(), cluster.running("shop_web")]).toEqual(["1", tasks]);
+});
+
+test("a failed sync is the task's error until a retry succeeds", async () => {
+  const { cluster, sent, version, skep } = await duringStep();
+  const error = async () => (await skep("service ps --format {{.Error}} shop_web")).out.trim();
+  sent.failure = "the disk is full";
+  await cluster.advance(60_000);
+  expect([version(), await error()]).toEqual(["2", '"the disk is full"']);
+  sent.failure = "";
+  await cluster.advance(60_000);
+  expect([version(), await error()]).toEqual(["1", ""]);
+});
+
+test("a deploy delivers its files although a list of containers arrives just before the start", async () => {
+  const { host, sent, deploy } = await startServer();
+  const project = newFolder();
+  const files = host.files ?? expect.unreachable();
+  const look = files.look.bind(files);
+  // The check for lost data comes before the sync, and the node lists its containers every 30 s.
+  files.look = async (path) => {
+    if (host.engine.containers.some(({ phase }) => phase.kind === "created"))
+      await sleep(host.clock, 31_000, new AbortController().signal);
+    return look(path);
+  };
+  for (const version of ["1", "2"]) {
+    writeTree(project, { ".git/HEAD": "", "site/index": `version ${version}` });
+    const { exit } = await deploy(project, ["web: {image: 'app:1', volumes: [./site:/www]}"]);
+    expect([exit, sent.versionIn(`${project}/site`)]).toEqual([0, version]);
+  }
+});
