@@ -2,7 +2,8 @@
 // 1. A file that a task wrote is still seen by its service, unless the command failed or named it beforehand.
 // 2. A command is refused only for data that a task has written.
 // With checkouts that only the deploying machine has, a third one holds:
-// 3. After a deploy each service finds the files of that checkout, unless a task has written them.
+// 3. After a deploy each service finds the files of that checkout, unless a task has written them. No failed deploy,
+//    restart or other operation changes what it finds.
 import { expect, test } from "vitest";
 import { isWithin } from "../../src/model/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
@@ -62,7 +63,7 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
     const untracked = roles.map((role) => `${role}/data/local`);
     writeTree(
       folder,
-      Object.fromEntries([...names, ...untracked].map((name) => [name, `version ${checkouts.length}`])),
+      Object.fromEntries([...names, ...untracked, ".git/HEAD"].map((name) => [name, `version ${checkouts.length}`])),
     );
   }
 
@@ -101,12 +102,15 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
     ...(laptop ? [toggleReadOnly, toggleReadOnly] : []),
   ];
 
-  const file = () =>
+  const file = (keys = "", overlaps = false) =>
     [...members.values()].map(({ key, image, mounts, isReadOnly }) => {
       const volumes = [...mounts]
         .map(([target, source]) => `${source}:${target}${isReadOnly && /html|json|conf$/.test(source) ? ":ro" : ""}`)
         .join(", ");
-      return `${key}: {image: 'app:${image}', volumes: [${volumes}], deploy: {update_config: {monitor: 1ms}}}`;
+      const update = overlaps
+        ? "labels: {skep.data.writers: many}, update_config: {order: start-first}"
+        : "update_config: {monitor: 1ms}";
+      return `${key}: {image: 'app:${image}', volumes: [${volumes}], ${keys}deploy: {${update}}}`;
     });
 
   /** What the command says before it acts. A rollback says it in its plan. */
@@ -122,6 +126,47 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
     story.push(`deploy from ${folder}: ${file().join("; ")}`);
     const { exit, out } = await server.run("deploy --prune", folder, file(), "shop", { isMerged: true });
     return { exit, said: out.split(/^(?:Updating|Creating|Removing) service/m)[0] ?? "" };
+  }
+
+  /** Deploys a new checkout, and then returns to the present one. */
+  async function tryRelease(flags: string, lines: readonly string[], stack = "shop"): Promise<number> {
+    const present = folder;
+    await checkOut();
+    const { exit } = await server.run(`deploy ${flags}`, folder, lines, stack);
+    folder = present;
+    return exit;
+  }
+
+  const { host, cluster } = server;
+  const each = async (...lines: readonly string[]) => {
+    for (const line of lines) expect(await server.skep(line)).toMatchObject({ exit: 0 });
+  };
+  const operations: Readonly<Record<string, (service: string) => unknown>> = {
+    "failed deploy": async () =>
+      expect(await tryRelease("--rollback-on-failure", file("labels: {skep.sim: health=bad}, ", true))).toBe(1),
+    "failed pre_start": async () =>
+      expect(await tryRelease("", file("pre_start: [{command: [sh, -c, 'exit 1']}], "))).toBe(1),
+    scale: (service) => each(`service scale ${service}=0`, `service scale ${service}=1`),
+    "stop and start": () => each("stack stop shop", "stack start shop"),
+    "daemon restart": () => [host.killDaemon(), host.startDaemon()],
+    reboot: () => [host.powerOff(), host.powerOn(), host.isDaemonUp || host.startDaemon()],
+    drain: () => each(...["drain", "active"].map((state) => `node update --availability ${state} ${host.nodeId}`)),
+    async preview() {
+      const lines = ["web: {image: 'app:1', volumes: [./web/html:/a:ro], deploy: {update_config: {monitor: 1ms}}}"];
+      expect(await tryRelease("--expires 1h", lines, "pr")).toBe(0);
+    },
+  };
+
+  /** Returns a mount whose files the operation has changed. */
+  async function operate(): Promise<string | undefined> {
+    const [name, operation] = pick(Object.entries(operations));
+    const view = () =>
+      roles.flatMap(mountsOf).map(({ folder, target }) => `${folder}:${target} v${server.sent.versionIn(folder)}`);
+    const before = view();
+    story.push(name);
+    await operation(pick(roles.flatMap(namesOf)));
+    await cluster.advance(15_000);
+    return before.find((mount) => !view().includes(mount));
   }
 
   await checkOut();
@@ -142,7 +187,8 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
       words.some((word) => word === name || (word.startsWith("/") && isWithin(name, word))),
     );
     if (exit !== 0 && !hasReason && !said.includes("no earlier release")) return ["refused", ...story, said];
-    const stale = laptop && exit === 0 && story.at(-1)?.startsWith("deploy") ? staleMount() : undefined;
+    if (!laptop || exit !== 0 || !story.at(-1)?.startsWith("deploy")) continue;
+    const stale = staleMount() ?? (await operate());
     if (stale) return [`stale ${stale}`, ...story, said];
   }
   return [];
@@ -169,9 +215,11 @@ test.each([
   expect(faults[0]).toMatch(fault);
 });
 
-test("a node that overlooks writes to sent files breaks a promise", async () => {
+test.each([
+  ["overlooks writes to sent files", { overlooksWrites: true }, /^lost/],
+  ["syncs only when a container starts", { syncsOnlyAtStart: true }, /^stale/],
+])("a node that %s breaks a promise", async (_, bug, fault) => {
   const faults: string[] = [];
-  for (let seed = 2; seed <= 20 && faults.length === 0; seed++)
-    faults.push(...(await play(seed, { overlooksLaid: true }, newFolder())));
-  expect(faults[0]).toMatch(/^lost/);
+  for (let seed = 1; seed <= 20 && faults.length === 0; seed++) faults.push(...(await play(seed, bug, newFolder())));
+  expect(faults[0]).toMatch(fault);
 });

@@ -9,6 +9,7 @@ import type { Host } from "./host.js";
 export class Laptop {
   /** Each command runs in a new copy of this folder. */
   readonly folder: string;
+  program = skepProgram;
   readonly #host: Host;
   readonly #stack: string;
 
@@ -27,12 +28,17 @@ export class Laptop {
     await this.#host.exec(["sh", "-ec", 'cd "$0"; git init -q; git add -A', this.folder]);
   }
 
+  async commit(): Promise<void> {
+    const author = ["-c", "user.name=test", "-c", "user.email=test@example.test"];
+    await this.#host.exec(["git", "-C", this.folder, ...author, "commit", "-qm", "Change"]);
+  }
+
   /** Runs `skep stack WORDS STACK` in /srv/CHECKOUT. `script` runs there first. */
   async stack(words: string, { checkout = "a", script = ":", stack = this.#stack } = {}) {
     const prepare = `mount -t tmpfs tmpfs /srv; cp -a "$0" /srv/${checkout}; cd /srv/${checkout}; ${script}; exec "$@"`;
     const flags = /^(deploy|plan)/.test(words) ? ["--resolve-image=never"] : [];
     const skep = [
-      ...skepProgram,
+      ...this.program,
       "-H",
       `unix://${this.#host.daemon.socketPath}`,
       "stack",

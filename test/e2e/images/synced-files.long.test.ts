@@ -109,14 +109,14 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
       expect(await sh("site_web", "cat /html/index.html /etc/default.conf")).toBe("page2");
     });
 
-    test("the empty folders of an earlier deploy get their files", async () => {
+    test("without Git a single file arrives, and a later deploy fills the empty directory", async () => {
       const { run } = await projectOf("old", service("web", "./a.conf:/a.conf, ./conf:/conf"), {
         "a.conf": "a",
         "conf/b": "b",
       });
       const text = await run("deploy", { script: "rm -rf .git" });
-      expect(text).toContain("./conf is not sent, so it is empty on a node that lacks it: only files that Git tracks");
-      expect(await sh("old_web", "find /a.conf /conf -type d | xargs")).toBe("/a.conf /conf");
+      expect(text).toContain("does not send ./conf/: a writable mount gets only files that Git tracks");
+      expect(await sh("old_web", "find /a.conf /conf -type d | xargs")).toBe("/conf");
       await run("deploy");
       expect(await sh("old_web", "cat /a.conf /conf/b")).toBe("ab");
       expect(await swarm.attempt("backup run")).toEqual({ code: 0, text: expect.stringContaining("/srv/old/conf") });
@@ -132,6 +132,81 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
       ).toBe("400:999:998 400:999:998");
     });
 
+    // github.com/coollabsio/coolify/issues/8107, 2851, 4490 and 6535
+    test("nested files and the long syntax work for a non-root user, also after an edit of the file", async () => {
+      const mounts = [
+        "./volumes/logs/vector.yml:/etc/vector/vector.yml:ro",
+        "{type: bind, source: ./telegraf/etc/a.conf, target: /etc/telegraf/a.conf, read_only: true}",
+        "{type: bind, source: ./chat.yaml, target: /app/chat.yaml}",
+        "{type: bind, source: ./init, target: /repo/demo/init, read_only: false}",
+      ].join(", ");
+      const files = { "volumes/logs/vector.yml": "v", "telegraf/etc/a.conf": "t", "chat.yaml": "c", "init/a.sh": "" };
+      const { laptop, run } = await projectOf("long", "", files);
+      for (const user of ["1234", "4321"]) {
+        await laptop.add({ "compose.yaml": `services:\n${service("app", mounts, `user: "${user}"`)}` });
+        await run("deploy", { script: "chmod 600 chat.yaml telegraf/etc/a.conf" });
+        const script = `cd /repo/demo/init; echo > a.sh; mkdir ${user}; cat /etc/vector/* /etc/telegraf/* /app/*`;
+        expect(await sh("long_app", script)).toBe("vtc");
+      }
+    });
+
+    // github.com/banago/PHPloy/issues/171
+    test("a file that is deleted in a submodule leaves the node, and a rollback brings it back", async () => {
+      const { run } = await projectOf("theme", service("web", "./site:/site"), { "site/page": "1" });
+      const commit = "git add -A; git -c user.name=test -c user.email=test@example.test commit -qm theme";
+      const script = (names: string) =>
+        `git init -q site/theme; (cd site/theme; touch ${names}; ${commit}); git add -A 2>&-`;
+      for (const names of ["a b", "a"]) {
+        await run("deploy", { script: script(names) });
+        expect(await sh("theme_web", "ls -A /site/theme | xargs")).toBe(names);
+      }
+      await run("rollback");
+      expect(await sh("theme_web", "ls -A /site/theme | xargs")).toBe("a b");
+    });
+
+    test("a restore on another node recognizes the files of an older release", async () => {
+      const { laptop, run } = await projectOf("lost", service("web", "./site:/s"), {
+        "site/page": "1",
+        "site/old": "1",
+      });
+      await run("deploy");
+      await sh("lost_web", "echo task > /s/upload");
+      await swarm.skep("backup run /srv/lost/site");
+      await laptop.add({ "site/page": "2", "site/old": undefined });
+      await run("deploy");
+      const home = await swarm.hostOf("lost_web");
+      await swarm.skep("stack stop lost");
+      await home.exec(["rm", "-r", "/srv/lost/site"]);
+      await swarm.until("the loss is known", async () => (await swarm.record("/srv/lost/site"))?.Loss);
+      await swarm.skep(`backup restore --yes --node ${swarm.besides(home).name} /srv/lost/site`);
+      await swarm.skep("stack start lost");
+      expect(await swarm.hostOf("lost_web")).toBe(swarm.besides(home));
+      expect(await sh("lost_web", "cd /s; grep -r . * | xargs")).toBe("page:2 upload:task");
+    });
+
+    test("CI keeps the key of a checkout on the server, and no node creates a directory for it", async () => {
+      const web = service("web", "./conf:/conf:ro, ./b.key:/b.key:ro");
+      const { laptop, run } = await projectOf("keys", web, {
+        ".gitignore": "*.key",
+        "conf/app": "1",
+        "conf/a.key": "a",
+        "b.key": "b",
+      });
+      await swarm.h(2).exec(["cp", "-a", laptop.folder, "/srv/keys"]);
+      await swarm.skep("node update --availability drain h3");
+      await run("deploy");
+      await swarm.skep("node update --availability active h3");
+      await swarm.skep("service scale -d keys_web=2");
+      await expect.poll(() => serviceContainers(swarm.hosts, "keys_web")).toHaveLength(2);
+      expect((await swarm.h(3).exec(["ls", "/srv"])).stdout).not.toContain("keys");
+      await swarm.skep("service scale keys_web=1");
+      const clone = { checkout: "ci", script: "rm conf/a.key b.key; printf 2 > conf/app" };
+      expect(await laptop.stack("deploy", clone)).toEqual({ code: 1, text: expect.stringContaining("has: a.key") });
+      await run("deploy --send-untracked .");
+      await run("deploy", clone);
+      expect(await sh("keys_web", "cat /conf/* /b.key")).toBe("a2b");
+    });
+
     test("the laptop's data stays there, and a reader gets the folder that another service writes", async () => {
       const services = service("db", "./data:/data") + service("reader", "./data:/data:ro");
       const { run } = await projectOf("pg", services, {
@@ -139,7 +214,7 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
         "data/.gitkeep": "",
         "data/rows": "laptop",
       });
-      expect(await run("deploy")).toContain("Files ./data: not sent, because Git ignores them");
+      expect(await run("deploy")).toContain("the deploy does not send ./data/:");
       expect(await sh("pg_db", "ls -A /data; echo server > /data/rows")).toBe("");
       expect(await sh("pg_reader", "cat /data/rows")).toBe("server");
     });
