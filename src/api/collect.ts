@@ -8,7 +8,7 @@ import type { ApiModules, EngineHttp, EngineRequest, EngineResponse } from "./mo
 const collectedBytesMax = 16 * 1024 * 1024;
 
 export async function collect(body: ApiBody): Promise<string> {
-  const tooLong = () => new SwarmError("ResourceExhausted", "the answer is too large");
+  const tooLong = () => new SwarmError("ResourceExhausted", "the response is too large");
   return (await readAll(bodyChunks(body), collectedBytesMax, tooLong)).toString();
 }
 
@@ -40,7 +40,7 @@ export function readEngineJson<T>(
 ): Promise<T> {
   return withinEngineLimit(modules, limitMs, async (signal) => {
     const { status, text } = await send({ method: "GET", path, query: "", signal });
-    if (status !== 200) throw new SwarmError("Unavailable", `the engine answered ${status} to ${path}`);
+    if (status !== 200) throw new SwarmError("Unavailable", `the engine returned status ${status} for ${path}`);
     return JSON.parse(text) as T;
   });
 }

@@ -14,7 +14,7 @@ export function noLeaderText(quorum: Quorum | undefined, nodeId: string): string
   const own = managers.find((manager) => manager.nodeId === nodeId);
   const unreachable = managers.filter((manager) => !manager.reachable);
   const count = countText(managers);
-  if (unreachable.length === 0) return `${noLeaderMessage}\n${count}: an election should end in a moment.`;
+  if (unreachable.length === 0) return `${noLeaderMessage}\n${count}: a leader should be elected shortly.`;
   const lost = `unreachable: ${listSome(unreachable.map(unreachableText), listedManagersMax)}`;
   return `${noLeaderMessage}\n${count}; ${lost}.\n${adviceText(managers.length, unreachable.length, own)}`;
 }
@@ -45,11 +45,11 @@ function timeOfDay(wallMs: number): string {
 function adviceText(managers: number, unreachable: number, own: QuorumManager | undefined): string {
   const needed = Math.floor(managers / 2) + 1 - (managers - unreachable);
   if (needed <= 0)
-    return "Running containers are not stopped. Enough managers answer: an election should end in a moment.";
+    return "Running containers are not stopped. Enough managers are reachable: a leader should be elected shortly.";
   const here = own === undefined ? "here" : `on ${managerName(own)}`;
   const back = needed === 1 ? "one of them" : `${needed} of them`;
   const lost = unreachable === 1 ? "it is" : unreachable === 2 ? "both are" : "they are";
-  return `Running containers are not stopped. Bring ${unreachable === 1 ? "it" : back} back; if ${lost} lost for good, run ${here}: skep swarm init --force-new-cluster`;
+  return `Running containers are not stopped. Bring ${unreachable === 1 ? "it" : back} back; if ${lost} permanently lost, run ${here}: skep swarm init --force-new-cluster`;
 }
 
 /** For `/info`: the answer comes from this manager alone. */

@@ -33,7 +33,7 @@ export async function awaitReadIndex({ request, shared }: Call, limitMs: number)
   const { node, clock } = shared.modules;
   const late = new AbortController();
   const timer = clock.after(limitMs, () =>
-    late.abort(new SwarmError("Unavailable", "the other managers do not answer")),
+    late.abort(new SwarmError("Unavailable", "the other managers are not responding")),
   );
   const signal = AbortSignal.any([late.signal, request.closed()]);
   try {

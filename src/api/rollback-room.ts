@@ -30,7 +30,7 @@ export async function judgeRoom(
   const planned =
     (await tryWithFewerPorts(changes)) ?? (await tryWithFewerPorts(changes.filter(({ service }) => service))) ?? [];
   return planned.flatMap(({ plan: { Name, Rollout, Tasks, Unplaced, UnplacedWhy } }): ChangeFinding | readonly [] => {
-    const lack = `no node can take ${plural(Unplaced, "task")} of ${Name}: ${UnplacedWhy?.Reason}`;
+    const lack = `no node can run ${plural(Unplaced, "task")} of ${Name}: ${UnplacedWhy?.Reason}`;
     const created = steps.find(({ action, name }) => action === "create" && name === Name)?.spec;
     const mayStop = Rollout?.Order === "stop-first" || Rollout?.IsDefaultOrder;
     const stopped = created ? runningInPlaceOf(control.view, created, removals) : mayStop ? Tasks.Running : 0;
@@ -39,7 +39,7 @@ export async function judgeRoom(
     return {
       service: Name,
       text: `the rollback would stop running tasks, but ${lack}`,
-      remedies: ["mend the nodes", ...(created ? [] : [`leave it as it is with --except ${Name}`])],
+      remedies: ["fix the nodes", ...(created ? [] : [`leave it unchanged with --except ${Name}`])],
       risk: "room",
     };
   });

@@ -16,7 +16,7 @@ const forwardedBytesMax = 60 * 1024;
 const forwardedMax = 16;
 /** A leader that has stalled refuses a request once. The offsets keep input from arriving twice. */
 const triesMax = 3;
-const pieceDone = new Error("the piece has its answer");
+const pieceDone = new Error("the chunk has been acknowledged");
 
 interface InputRoutes {
   readonly input: LeaderRoute;
@@ -28,7 +28,7 @@ interface InputRoutes {
 /** Ends the input only after a whole body, so that a broken upload does not look like the end of a file. */
 export async function streamInput(call: Call, { input, close, execHere }: InputRoutes): Promise<HandlerResult> {
   const { upload } = call.request;
-  if (upload === undefined) throw invalid("this socket takes no stream: send the input in pieces");
+  if (upload === undefined) throw invalid("this socket does not support streaming: send the input in chunks");
   const isLocal = currentLeader(call.shared.modules.node)?.at === "here";
   // The first piece is empty. It refuses a wrong caller before any wait for the body.
   const sending = [send(call, input, 0, new Uint8Array(0))];

@@ -137,7 +137,7 @@ function nonManagerError(node: SwarmNode): string | undefined {
     case "inactive":
       return notInSwarm;
     case "error":
-      return `This node cannot take part in its swarm: ${state.error}`;
+      return `This node cannot participate in its swarm: ${state.error}`;
     case "locked":
       return lockedText;
     case "pending":
@@ -212,9 +212,11 @@ export async function readFromLeader<T>(
 export function leaderPart<Name extends keyof LeaderParts>({ shared }: Pick<Call, "shared">, name: Name) {
   const parts = shared.modules.node.leading();
   // A leader that has stalled since the request began confirms its term first. The request is then handled again.
-  if (parts === undefined) throw new StaleLeaderError(unavailable("this request needs the leader: try again"));
+  if (parts === undefined)
+    throw new StaleLeaderError(unavailable("this request must be handled by the swarm leader: try again"));
   const part = parts[name];
-  if (part === undefined) throw unavailable("this request needs the leader, and there is none: try again");
+  if (part === undefined)
+    throw unavailable("this request must be handled by the swarm leader, but none is elected: try again");
   return part;
 }
 
@@ -232,11 +234,11 @@ function watchLeadership(
     const now = currentLeader(node);
     if (now !== undefined) {
       leaderlessAtMs = undefined;
-      return isSameLeader(now, asked) ? undefined : unavailable("the leader was replaced before it answered");
+      return isSameLeader(now, asked) ? undefined : unavailable("the leader was replaced before it responded");
     }
     leaderlessAtMs ??= clock.monotonic();
     const isGone = clock.monotonic() - leaderlessAtMs >= leaderWaitMs;
-    return isGone ? unavailable("the leader was lost before it answered") : undefined;
+    return isGone ? unavailable("the leader was lost before it responded") : undefined;
   };
 }
 

@@ -41,7 +41,7 @@ export function lostDefaultsWarning(request: ApiRequest, spec: ServiceSpec, stor
     ...(update.failureAction === UpdateFailureAction.PAUSE ? ["--update-failure-action rollback"] : []),
   ];
   if (flags.length === 0) return undefined;
-  return `A bad update can take this site down: with any --update-… flag, Docker's CLI also sends its own defaults. Unless you chose them, run 'docker service update ${flags.join(" ")} ${spec.annotations?.name}'.`;
+  return `A bad update can take this site down: with any --update-… flag, Docker's CLI also overrides Skep's safe update settings with its own defaults. Unless you chose them, run 'docker service update ${flags.join(" ")} ${spec.annotations?.name}'.`;
 }
 
 /**
@@ -54,6 +54,6 @@ export function withRollbackAsPause(view: View, service: Service): Service {
   const failed = view.table("revision").get(revisionId(service.id, previousRevision))?.spec;
   if (!isRollback || !rolledBack?.isAutomatic || !failed || !effectiveUpdateConfig(failed, false).isDefaultAction)
     return service;
-  const message = "the update failed, and Skep rolls the site back to its last working version";
+  const message = "the update failed, and Skep is rolling the site back to its last working version";
   return { ...service, updateStatus: { ...status, state: UpdateState.PAUSED, message } };
 }

@@ -75,7 +75,7 @@ export async function within<T>(
   const limit = new AbortController();
   const signal = parent === undefined ? limit.signal : AbortSignal.any([limit.signal, parent]);
   return await orTimeout(clock, limitMs, work(signal), () => {
-    const error = new SwarmError("DeadlineExceeded", `no answer within ${limitMs} ms`);
+    const error = new SwarmError("DeadlineExceeded", `timed out after ${limitMs} ms`);
     limit.abort(error);
     return error;
   });

@@ -28,7 +28,7 @@ export class Scope {
     this.#running.set(
       name,
       run(this.signal).then(
-        () => this.#onComponentExit(name, new Error("ended by itself")),
+        () => this.#onComponentExit(name, new Error("exited unexpectedly")),
         (error: unknown) => this.#onComponentExit(name, asError(error)),
       ),
     );

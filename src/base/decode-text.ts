@@ -52,7 +52,7 @@ export type PemKind = "certificate" | "private key";
 export function decodePemWith(kind: PemKind, bytes: Uint8Array): string {
   const text = decodeLeniently(bytes);
   if (!text.includes(` ${kind.toUpperCase()}-----`)) throw new TextError(`it has no PEM ${kind}`);
-  if (hasTruncatedPemBlock(text)) throw new TextError("it is cut off: a PEM block has no END line");
+  if (hasTruncatedPemBlock(text)) throw new TextError("it is truncated: a PEM block has no END line");
   return text;
 }
 

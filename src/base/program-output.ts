@@ -15,6 +15,6 @@ export function parseOutput(program: string, text: string): unknown {
   try {
     return JSON.parse(body.replace(token, (all, word) => (word && !/^(true|false|null)$/.test(word) ? "" : all)));
   } catch {
-    throw new Error(`${program} prints no valid JSON`);
+    throw new Error(`${program} printed invalid JSON`);
   }
 }

@@ -63,7 +63,7 @@ export function checkRoutes(services: Stack["services"]): void {
       const claims = siteClaimsOf({ ...toModelSpec(withNamesAsIds(spec)), sites: { certificate: "" } });
       for (const claim of claims) {
         const rival = claimed.find((other) => claimsCollide(claim, other));
-        if (rival) throw new SwarmError("InvalidArgument", `${routeKey(claim)} is also a site of ${rival.service}`);
+        if (rival) throw new SwarmError("InvalidArgument", `${routeKey(claim)} is already routed to ${rival.service}`);
       }
       claimed.push(...claims.map((claim) => ({ ...claim, service: name })));
     });

@@ -121,7 +121,7 @@ async function defaultPaths(lookup: Lookup, { files, folder }: ReadContext): Pro
   };
   const main = await firstOf(defaultFileNames);
   if (main.length === 0)
-    throw new ComposeError(`${folder} has no compose.yaml: name a Compose file with --compose-file`);
+    throw new ComposeError(`${folder} has no compose.yaml: specify a Compose file with --compose-file`);
   return [...main, ...(await firstOf(overrideNames))];
 }
 

@@ -62,7 +62,7 @@ export class Warnings {
         return place.line === 0 ? subject : `${subject} (${where})`;
       });
 
-      return `${text.replace(/\.?$/, text.endsWith("?") ? "" : ".")} Likewise: ${listSome(shown, shown.length, others.length)}`;
+      return `${text.replace(/\.?$/, text.endsWith("?") ? "" : ".")} Also applies to: ${listSome(shown, shown.length, others.length)}`;
     });
   }
 }
@@ -78,5 +78,5 @@ export function quoted(text: string): string {
 export function suggestion(word: string, known: readonly string[]): string {
   const [similar] = nearest(word.slice(0, shownCharactersMax).toLowerCase(), known);
   if (similar !== undefined) return ` Did you mean ${quoted(similar)}?`;
-  return known.length === 0 || known.length > shownNamesMax ? "" : ` Known here: ${known.join(", ")}.`;
+  return known.length === 0 || known.length > shownNamesMax ? "" : ` Available: ${known.join(", ")}.`;
 }

@@ -4,21 +4,23 @@ import { itemsOf, mapChildren, scalarText, type Tree } from "./tree.js";
 
 /** Each text continues "'docker stack deploy' …", and ends with the way to keep the old value. */
 export const quirkTexts = {
-  dotenv: "does not read .env. To keep the values, take their variables out of .env",
+  dotenv: "does not read .env. To keep the values, remove their variables from .env",
   envFile:
-    "takes quotes, comments and $ in an env_file as part of the value. To keep the values, write env_file: [{path: FILE, format: raw}]",
+    "treats quotes, comments and $ in an env_file as part of the value. To keep the values, write env_file: [{path: FILE, format: raw}]",
   emptyValue:
     "fills an empty variable from the shell. To keep the values, write the names without = and without a value",
-  plainDefault: "expands nothing within the default of a variable. To keep the values, write them out",
-  number: "rewrites numbers without quotes, as 1.10 to 1.1. To keep the values, write them as it did",
-  command: "splits a command at other places, and drops all from # on. To keep the words, write them as a list",
+  plainDefault: "does not expand variables nested in a default value. To keep the values, write them literally",
+  number: "rewrites unquoted numbers, for example 1.10 to 1.1. To keep the values, write them in that rewritten form",
+  command: "splits a command differently, and drops everything after #. To keep the arguments, write them as a list",
   ignoredKey:
     "ignores keys such as network_mode, tmpfs, privileged, restart: no and an empty entrypoint. To keep the service as it is, delete these keys",
   merge:
     "merges several files differently. To keep the values, deploy the single file that 'docker stack config' prints",
-  portAddress: "opens a port on all addresses. To keep that, delete the address",
-  hostname: "does not make the name in a healthcheck the hostname. To keep the hostname, use localhost there",
-  device: "leaves the device of a volume relative. A node that has the volume keeps that path until it is removed",
+  portAddress: "publishes a port on all addresses. To keep that, delete the address",
+  hostname:
+    "does not set the hostname to the name that the health check calls. To keep the hostname, use localhost there",
+  device:
+    "does not resolve a volume's relative device path. A node that has the volume keeps that path until the volume is removed",
 } as const;
 
 export type Quirk = keyof typeof quirkTexts;

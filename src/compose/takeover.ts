@@ -64,7 +64,7 @@ export async function analyzeTakeover(
   const warnings = await findCauses([...misread], (quirks) =>
     readWith(quirks, { shortensRanges: true, skipsOverride: false }),
   );
-  const unread = `does not read ${project.override} unasked. To keep the values, name the main file with -c`;
+  const unread = `does not read ${project.override} automatically. To keep the values, specify the main file with -c`;
   if (overridden.length > 0) warnings.push(takeoverWarning(overridden, unread));
   const inherited = [...misread, ...overridden];
   const variables = inherited.flatMap(({ service, name }) =>

@@ -162,12 +162,12 @@ export function daemonCommand(): Command {
         .default("info"),
     )
     .addOption(
-      new Option("--log-format <format>", "text for people, json for machines")
+      new Option("--log-format <format>", "text for human-readable logs, json for structured logs")
         .choices(["text", "json"])
         .default("text"),
     )
-    .option("--metrics-addr <host:port>", "serve /metrics, /healthz and /readyz here")
-    .option("--pidfile <file>", "write the process id here")
+    .option("--metrics-addr <host:port>", "serve /metrics, /healthz and /readyz at this address")
+    .option("--pidfile <file>", "write the process ID to this file")
     .option(
       "--advertise-addr <ip[:port]>",
       "address at which other nodes reach this node, if it changed after init or join",
@@ -201,7 +201,7 @@ function inheritedHosts(inherited: readonly number[], tls: TlsFiles | undefined)
   if (inherited.length > 0) return inherited.map((fd) => ({ kind: "fd", fd, tls }));
   throw new SwarmError(
     "InvalidArgument",
-    `--host "${inheritedSocketHost}": no socket was handed to this process; use a systemd socket unit such as packaging/skep.socket`,
+    `--host "${inheritedSocketHost}": no socket was passed to this process; use a systemd socket unit such as packaging/skep.socket`,
   );
 }
 
@@ -221,7 +221,7 @@ function parseHost(text: string, tls: TlsFiles | undefined): ListenAddress {
   if (tls === undefined && !isLoopback(host)) {
     throw new SwarmError(
       "InvalidArgument",
-      `--host "${text}": anyone who reaches it would control this host; add --tlsverify --tlscacert --tlscert --tlskey, or listen on 127.0.0.1`,
+      `--host "${text}": anyone who can reach it would control this host; add --tlsverify --tlscacert --tlscert --tlskey, or listen on 127.0.0.1`,
     );
   }
   return { kind: "tcp", host, port, tls };
@@ -244,7 +244,10 @@ function parseAdvertised(text: string): { readonly host: string; readonly port: 
   const isBare = isIP(text) !== 0;
   const address = isBare ? { host: text, port: 0 } : parseHostPort("--advertise-addr", text);
   if (isIP(address.host) !== 0 && !isUnspecified(address.host)) return address;
-  throw new SwarmError("InvalidArgument", `--advertise-addr "${text}": must be an IP address other nodes can dial`);
+  throw new SwarmError(
+    "InvalidArgument",
+    `--advertise-addr "${text}": must be an IP address other nodes can connect to`,
+  );
 }
 
 /** Checks only the form, because the interface may come up later. */
@@ -252,7 +255,7 @@ function parseDefaultAdvertiseAddr(text: string): string {
   if (/^[\w.:%@-]{1,253}$/.test(text) && !isUnspecified(text)) return text;
   throw new SwarmError(
     "InvalidArgument",
-    `--swarm-default-advertise-addr "${text}": must be an IP address other nodes can dial, or a network interface`,
+    `--swarm-default-advertise-addr "${text}": must be an IP address other nodes can connect to, or a network interface`,
   );
 }
 

@@ -266,19 +266,20 @@ function healthChecks(node: LocalNode, lag: LoopLag, fatal: { readonly error: Er
     healthy: (): HealthResult => {
       if (fatal.error) return { ok: false, reason: fatal.error.message };
       const failure = node.member?.supervisor.failure;
-      if (failure !== undefined) return { ok: false, reason: `the manager is broken: ${failure}` };
+      if (failure !== undefined) return { ok: false, reason: `the manager has failed: ${failure}` };
       const lagMs = Math.round(lag.lastMs());
-      return lagMs < lagMaxMs ? { ok: true } : { ok: false, reason: `the event loop is ${lagMs} ms late` };
+      return lagMs < lagMaxMs ? { ok: true } : { ok: false, reason: `the event loop is lagging by ${lagMs} ms` };
     },
     ready: (): HealthResult => {
       const member = node.member;
       if (member === undefined) return { ok: false, reason: `this node is ${node.state().local}` };
       const { supervisor } = member;
       if (supervisor.failure !== undefined)
-        return { ok: false, reason: `the manager is broken: ${supervisor.failure}` };
-      if (supervisor.state === "starting") return { ok: false, reason: "the manager is not part of the consensus" };
+        return { ok: false, reason: `the manager has failed: ${supervisor.failure}` };
+      if (supervisor.state === "starting")
+        return { ok: false, reason: "the manager is not a member of the Raft cluster" };
       if (supervisor.runtime?.hasLeader === false)
-        return { ok: false, reason: "the manager has no leader: no quorum?" };
+        return { ok: false, reason: "the manager has no leader: the swarm may have lost quorum" };
       return member.isConnected ? { ok: true } : { ok: false, reason: "the worker has no session with a manager" };
     },
   };

@@ -220,7 +220,7 @@ export class MemberStarter {
       return member;
     } catch (error) {
       await member.stop();
-      throw new SwarmError("Unavailable", `the new swarm did not come up: ${messageOf(error)}`, { cause: error });
+      throw new SwarmError("Unavailable", `the new swarm failed to start: ${messageOf(error)}`, { cause: error });
     }
   }
 
@@ -243,7 +243,7 @@ export class MemberStarter {
     const keyRing = this.#keyRing;
     const identity = await loadIdentity({ ...this.#modules, keyAtRest: keyRing });
     if (identity) return { keyRing, identity };
-    throw new SwarmError("FailedPrecondition", "the node's certificate is gone: leave the swarm and join again");
+    throw new SwarmError("FailedPrecondition", "the node's certificate is missing: leave the swarm and join again");
   }
 
   #newKeyRing(): KeyRing {

@@ -73,7 +73,7 @@ function decodeMountType(from: Reader, name: string): TypeModel {
   const word = from.text(name);
   const type = parseEnum<TypeModel>(mountTypeNames, word, `invalid MountType: "${word}"`);
   if (type !== mountTypeNames.cluster) return type;
-  throw new SwarmError("Unimplemented", "cluster volumes are not built yet: use a mount of type volume or bind");
+  throw new SwarmError("Unimplemented", "cluster volumes are not supported: use a mount of type volume or bind");
 }
 
 function decodeTmpfsOptions(from: Reader, name: string): readonly string[] {

@@ -151,7 +151,7 @@ export function encodeTaskSpec(task: TaskModel | undefined): TaskSpec {
 function containerOf(task: Reader): Reader {
   const runtime = task.text("Runtime");
   if (runtime === "plugin") {
-    throw new SwarmError("Unimplemented", "plugin services are not built yet: install the plugin on each node");
+    throw new SwarmError("Unimplemented", "plugin services are not supported: install the plugin on each node");
   }
   if (runtime !== "" && runtime !== "container") throw new SwarmError("InvalidArgument", "unsupported runtime");
   const container = task.object("ContainerSpec");

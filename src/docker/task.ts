@@ -39,9 +39,9 @@ export interface ContainerStatus {
 export function strandedText(row: TaskRow): string | undefined {
   if (roleOf(row) !== "stranded") return undefined;
   if (row.outage?.isDeferred)
-    return "node went down with most others: the task may still run, and its replacement waits";
+    return "node went down together with most other nodes: the task may still be running, so its replacement is delayed";
   return row.outage?.isLost
-    ? "node is down: the task is lost until the node reports, and is not started again"
+    ? "node is down: the task's state is unknown until the node reconnects, and it is not restarted"
     : "node is down: the task is kept if the node returns before a replacement runs";
 }
 

@@ -23,7 +23,7 @@ export function parseEngineAddress(text: string): EngineAddress {
   if (text.startsWith("embedded:?")) {
     return { kind: "embedded", options: parseEmbeddedOptions(text.slice("embedded:?".length)) };
   }
-  throw invalidAddressError(text, "want unix:///path, tcp://127.0.0.1:port or embedded:");
+  throw invalidAddressError(text, "expected unix:///path, tcp://127.0.0.1:port or embedded:");
 }
 
 /** The address as a user wrote it, for messages. */
@@ -42,7 +42,7 @@ function unixAddress(text: string): EngineAddress {
 function tcpAddress(text: string): EngineAddress {
   const match = /^tcp:\/\/(\[[0-9a-fA-F:]+\]|[^:/?#[\]]+)(?::(\d{1,5}))?\/?$/.exec(text);
   const host = match?.[1];
-  if (host === undefined) throw invalidAddressError(text, "want tcp://127.0.0.1:port");
+  if (host === undefined) throw invalidAddressError(text, "expected tcp://127.0.0.1:port");
   const port = match?.[2] === undefined ? defaultPort : Number(match[2]);
   if (port < 1 || port > 65535) throw invalidAddressError(text, "the port is not between 1 and 65535");
   if (!loopback.test(host))

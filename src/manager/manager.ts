@@ -405,12 +405,12 @@ export class Manager {
     if (clusterId !== undefined && loadedId !== undefined && loadedId !== clusterId) {
       throw new SwarmError(
         "FailedPrecondition",
-        `the log belongs to swarm ${loadedId}, but this node belongs to swarm ${clusterId}`,
+        `the Raft log belongs to swarm ${loadedId}, but this node belongs to swarm ${clusterId}`,
       );
     }
     const owner = this.#directory.nodeIdOf(raftId);
     if (owner !== undefined && owner !== nodeId) {
-      throw new SwarmError("FailedPrecondition", `the log belongs to node ${owner}, but this is node ${nodeId}`);
+      throw new SwarmError("FailedPrecondition", `the Raft log belongs to node ${owner}, but this is node ${nodeId}`);
     }
   }
 

@@ -35,20 +35,20 @@ export interface CertificateState {
 
 export function certificateRemedy(fault: CertificateFault, name: string, secret = ""): string {
   const retry = `'skep site retry ${name}'`;
-  const force = `If only the swarm itself sees it wrongly, run 'skep site retry --force ${name}'.`;
+  const force = `If the site is reachable from the internet and only Skep's own check fails, run 'skep site retry --force ${name}'.`;
   switch (fault) {
     case "dns":
       return `Point the A and AAAA records of ${name} at nodes of the swarm, then run ${retry}. ${force}`;
     case "port":
       return `Open port 80 of the nodes in each firewall and router, then run ${retry}. ${force}`;
     case "refused":
-      return `Mend what the authority names, then run ${retry}. Or bring a certificate with the label skep.http.certificate.`;
+      return `Fix the error that the certificate authority reports, then run ${retry}. Or supply your own certificate with the label skep.http.certificate.`;
     case "rate-limit":
-      return "Wait: Skep orders again when the authority allows it. Or choose another authority with 'skep swarm update --acme-directory'.";
+      return "Wait: Skep retries when the rate limit resets. Or choose another certificate authority with 'skep swarm update --acme-directory'.";
     case "unreachable":
-      return `Check that the managers reach the authority, their clocks, and --acme-directory and --acme-cacert of 'skep swarm update'. Then run ${retry}.`;
+      return `Check that the managers can reach the certificate authority and that their clocks are correct, and check --acme-directory and --acme-cacert of 'skep swarm update'. Then run ${retry}.`;
     case "secret":
-      return `Store a new chain with its key: 'skep secret rotate ${secret} FILE'.`;
+      return `Store a new certificate chain with its private key: 'skep secret rotate ${secret} FILE'.`;
     default:
       return fault satisfies never;
   }

@@ -25,7 +25,7 @@ export function withAllowed(findings: readonly ChangeFinding[], allowed: readonl
   return findings.map((each) => {
     const { risk, remedies } = each;
     if (risk === undefined || remedies === undefined) return each;
-    const override = `go on with --allow ${risk}, or use --force to override all that is listed here`;
+    const override = `proceed with --allow ${risk}, or use --force to override everything listed here`;
     return { ...each, remedies: allowed.includes(risk) ? undefined : [...remedies, override] };
   });
 }

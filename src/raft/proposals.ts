@@ -38,7 +38,7 @@ export class Proposals {
     const isFirst = this.open === 0;
     if (!isFirst && (this.open >= proposalsMax || this.#openBytes + data.length > proposalBytesMax)) {
       return Promise.reject(
-        new SwarmError("ResourceExhausted", `more than ${this.open} writes are waiting for the log`),
+        new SwarmError("ResourceExhausted", `more than ${this.open} writes are waiting for the Raft log`),
       );
     }
     this.#openBytes += data.length;

@@ -77,13 +77,13 @@ export interface RaftNode {
 /** The entry was not proposed, and never will be. */
 export class NotLeaderError extends SwarmError {
   constructor() {
-    super("Unavailable", "this member does not lead");
+    super("Unavailable", "this member is not the leader");
   }
 }
 
 /** Leadership or the disk was lost while the entry was under way. The caller has to check what happened. */
 export class UnknownOutcomeError extends SwarmError {
   constructor(cause?: unknown) {
-    super("Unknown", "leadership was lost before the outcome was known: the write may yet take effect", { cause });
+    super("Unknown", "leadership was lost before the outcome was known: the write may still take effect", { cause });
   }
 }

@@ -205,7 +205,7 @@ export function requireLevel(view: View, level: number, what: string): void {
   const names = old.map(({ id, description }) => description?.hostname || id).join(", ");
   throw new SwarmError(
     "FailedPrecondition",
-    `${what} needs a newer Skep on every manager: upgrade ${names === "" ? "all managers" : names} first`,
+    `${what} needs a newer Skep version on every manager: upgrade ${names === "" ? "all managers" : names} first`,
   );
 }
 
@@ -236,7 +236,7 @@ export function levelTooLowError(cluster: Cluster | undefined, level: number, no
   if (level >= needed) return undefined;
   return new SwarmError(
     "FailedPrecondition",
-    `the swarm's data has format ${needed}, ${node} reads up to ${level}: run a newer Skep on that node`,
+    `the swarm's data has format ${needed}, but ${node} supports formats up to ${level}: upgrade Skep on that node`,
   );
 }
 
@@ -246,7 +246,7 @@ export function checkFormat(what: string, format: number): void {
   if (format <= newestLevel) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `the ${what} has format ${format}, this Skep reads up to ${newestLevel}: run a newer Skep on this node`,
+    `the ${what} has format ${format}, but this version of Skep supports formats up to ${newestLevel}: upgrade Skep on this node`,
   );
 }
 

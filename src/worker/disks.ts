@@ -190,7 +190,7 @@ export class DiskWatch {
     const error = writeError();
     const isExplained = this.#samples.some(({ space, fault }) => space.use === "skep" && fault);
     if (error !== undefined && !isExplained)
-      faults.unshift(`${diskFolderText({ use: "skep", path: disks?.dataDir ?? "" })} takes no writes (${error})`);
+      faults.unshift(`${diskFolderText({ use: "skep", path: disks?.dataDir ?? "" })} is not writable (${error})`);
     return faults.join(", and ");
   }
 

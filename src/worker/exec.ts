@@ -108,10 +108,11 @@ export class ExecRun {
     const [{ engine, awaitingClient, dialPort }, { containerId, port, attaches }] = [this.#modules, command];
     if (attaches) return engine.attach?.(command, () => awaitingClient?.get(containerId)?.(), signal);
     if (!port) return engine.exec?.(command, signal);
-    if (!dialPort) throw new SwarmError("Unimplemented", "the containers of this node's engine are out of reach");
+    if (!dialPort)
+      throw new SwarmError("Unimplemented", "the daemon cannot access the containers of this node's engine");
     const { state, endpoints = [] } = (await engine.inspect(containerId, signal)) ?? {};
     if (state?.kind !== "running" && state?.kind !== "paused")
-      throw new SwarmError("Aborted", "the container has ended");
+      throw new SwarmError("Aborted", "the container has exited");
     return dialPort(
       { containerId, pid: state.pid, port, addresses: ["127.0.0.1", ...endpoints.map(({ ip }) => ip), "::1"] },
       signal,

@@ -101,7 +101,7 @@ export class Journal {
     const { state, clock } = this.#modules;
     // The wait is counted in steps, so that a frozen daemon does not blame its disk.
     const check = (waitedMs: number): void => {
-      if (waitedMs >= stallMs) this.#refuse([...batch, ...this.#pending], `no answer for ${stallMs / 1000} s`);
+      if (waitedMs >= stallMs) this.#refuse([...batch, ...this.#pending], `no response for ${stallMs / 1000} s`);
       timer = clock.after(retryMs, () => check(waitedMs + retryMs));
     };
     let timer = clock.after(retryMs, () => check(retryMs));

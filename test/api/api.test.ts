@@ -238,7 +238,7 @@ describe("the reason why a task waits", () => {
   });
 
   test("names the node when the node is down", async () => {
-    expect(await put(TaskState.ASSIGNED, false, "nobody")).toMatchObject({ Reason: "its node nobody is gone" });
+    expect(await put(TaskState.ASSIGNED, false, "nobody")).toMatchObject({ Reason: "its node nobody was removed" });
   });
 
   test("is empty once the task runs", async () => {

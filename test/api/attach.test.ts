@@ -78,5 +78,5 @@ test.each([
 
 test("a chosen MAC address is refused", () => {
   const body = read({ MacAddress: "02:00:00:00:00:01", HostConfig: { NetworkMode: "n1" } });
-  expect(() => rewritten(body)).toThrow("leave out --mac-address");
+  expect(() => rewritten(body)).toThrow("omit --mac-address");
 });

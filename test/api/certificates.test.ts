@@ -54,7 +54,7 @@ describe(...needs(["openssl"], "certificates of sites"), () => {
         expect(await rotate(body)).toMatchObject({ status: 200 });
         expect(accountBindingOf(fixture.store)).toEqual({ id: "id", key });
       }
-      expect((await rotate(secret(key.toString("base64url")))).text).toContain("must hold KEY-ID:HMAC-KEY");
+      expect((await rotate(secret(key.toString("base64url")))).text).toContain("must contain KEY-ID:HMAC-KEY");
       expect((await fixture.ask("DELETE", "/secrets/eab")).text).toContain("--acme-eab-secret");
       await bind("");
       expect(await fixture.ask("DELETE", "/secrets/eab")).toMatchObject({ status: 204 });
@@ -64,8 +64,8 @@ describe(...needs(["openssl"], "certificates of sites"), () => {
       [{ Directory: "http://ca.test/dir" }, "Directory must be a URL"],
       [{ Directory: "https://user:word@ca.test/dir" }, "without a password"],
       [{ Email: "a@shop.test,b@shop.test" }, "Email must be one address"],
-      [{ CACert: "root.pem" }, "CACert must have only certificates"],
-      [{ CACert: authority.root.certificate + authority.root.key }, "CACert must have only certificates"],
+      [{ CACert: "root.pem" }, "CACert must contain only PEM certificates"],
+      [{ CACert: authority.root.certificate + authority.root.key }, "CACert must contain only PEM certificates"],
     ])("are checked (%#)", async (wrong, says) => {
       expect(await update({ ACME: wrong })).toMatchObject({ status: 400, text: expect.stringContaining(says) });
     });
@@ -113,12 +113,12 @@ describe(...needs(["openssl"], "certificates of sites"), () => {
     test("must be valid now", () => {
       const checkAt = (year: string) => () =>
         checkOwnCertificate(fixture.store, "tls", ["shop.test"], Date.parse(year));
-      expect(checkAt("2000")).toThrow("it is valid from");
+      expect(checkAt("2000")).toThrow("it is not valid until");
       expect(checkAt("2200")).toThrow("it expired at");
     });
 
     test("is not replaced by an order", async () => {
-      expect((await fixture.ask("POST", "/skep/v1/sites/shop.test/retry")).text).toContain("has its own certificate");
+      expect((await fixture.ask("POST", "/skep/v1/sites/shop.test/retry")).text).toContain("uses a custom certificate");
     });
   });
 });

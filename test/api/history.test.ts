@@ -66,7 +66,7 @@ describe("the history of a service", () => {
 });
 
 test("a task that was stopped for a reason shows the reason in its error field", async () => {
-  const reason = "node h3 is drained, and no replacement ran within 5m";
+  const reason = "node h3 is drained, and no replacement was running within 5m";
   await fixture.writer.update((tx) => {
     const now = { seconds: 1_700_000_000, nanos: 0 };
     const task = newTask({ id: "stopped0000000000000000001", serviceId: id, revision: 1, slot: 1, now });

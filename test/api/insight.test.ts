@@ -31,7 +31,7 @@ describe("explain", () => {
         Mode: "replicated",
         Running: 0,
         Desired: 1,
-        Waits: [{ Stage: "scheduler", Tasks: ["web.1"], Reason: "the scheduler has not got to it yet" }],
+        Waits: [{ Stage: "scheduler", Tasks: ["web.1"], Reason: "the scheduler has not processed it yet" }],
       });
     }
   });

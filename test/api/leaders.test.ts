@@ -170,7 +170,7 @@ describe("without a leader", () => {
     expect(reply).toMatchObject({ status: 500, tookMs: 3_000 });
     expect(message(reply)).toBe(
       `${noLeaderMessage}\n1 of 3 answers (h0); unreachable: h1 (10.0.0.1:2377) since 09:20:11 UTC, h2 (10.0.0.2:2377) since 09:20:12 UTC.\n` +
-        "Running containers are not stopped. Bring one of them back; if both are lost for good, run on h0: skep swarm init --force-new-cluster",
+        "Running containers are not stopped. Bring one of them back; if both are permanently lost, run on h0: skep swarm init --force-new-cluster",
     );
   });
 
@@ -189,7 +189,7 @@ describe("without a leader", () => {
     const reply = await swarm.create(1, "web");
     expect(reply.tookMs).toBeLessThanOrEqual(6_100);
     expect(message(reply)).toContain(
-      "the leader was lost before it answered: the change may or may not have happened.",
+      "the leader was lost before it responded: the change may or may not have happened.",
     );
   });
 
@@ -252,7 +252,7 @@ describe("without a leader", () => {
 
 test("a leader without a confirmed majority lets the next leader refuse a write", async () => {
   const [deposed] = swarm.nodes;
-  if (deposed) deposed.readIndex = () => Promise.reject(new SwarmError("Unavailable", "this member does not lead"));
+  if (deposed) deposed.readIndex = () => Promise.reject(new SwarmError("Unavailable", "this member is not the leader"));
   swarm.clock.after(40, () => swarm.elect(2));
   expect(await swarm.ask(0, "DELETE", "/services/web")).toMatchObject({ status: 404 });
   expect(swarm.asked.map(({ to }) => to)).toEqual([2]);
@@ -277,7 +277,8 @@ describe("a consistent read", () => {
 
   test("goes to the next leader when this one cannot be sure that it leads", async () => {
     const [deposed] = swarm.nodes;
-    if (deposed) deposed.readIndex = () => Promise.reject(new SwarmError("Unavailable", "this member does not lead"));
+    if (deposed)
+      deposed.readIndex = () => Promise.reject(new SwarmError("Unavailable", "this member is not the leader"));
     swarm.clock.after(40, () => swarm.elect(2));
     expect(await swarm.ask(0, "GET", "/services", current)).toMatchObject({ status: 200 });
     expect(swarm.asked.map(({ to }) => to)).toEqual([2]);

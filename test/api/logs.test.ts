@@ -80,7 +80,7 @@ describe("log requests", () => {
   });
 
   test.each([
-    ["failed=1&follow=1", "failed and follow exclude"],
+    ["failed=1&follow=1", "failed and follow are mutually exclusive"],
     ["grep=", "1 to 200 characters"],
     ["grep=a%0Ab", "one line"],
     [`grep=${"a".repeat(201)}`, "1 to 200 characters"],

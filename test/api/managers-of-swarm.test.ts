@@ -234,9 +234,9 @@ describe("restoring", () => {
   });
 
   test("answers an early refusal although it has not read the large file", async () => {
-    fixture.node.restore = () => Promise.reject(new SwarmError("FailedPrecondition", "this is not a backup"));
+    fixture.node.restore = () => Promise.reject(new SwarmError("FailedPrecondition", "this is not a Skep backup"));
     const reply = await fixture.ask("POST", "/skep/v1/restore", Buffer.alloc(8 * 1024 * 1024));
-    expect(reply).toMatchObject({ status: 400, json: { message: "this is not a backup" } });
+    expect(reply).toMatchObject({ status: 400, json: { message: "this is not a Skep backup" } });
     fixture.node.restore = async (_, backup) => {
       for await (const _bytes of backup) throw new SwarmError("FailedPrecondition", "damaged at byte 0");
       return "";

@@ -42,7 +42,7 @@ test("a migration does not begin on Docker's VXLAN port, with an old manager or 
   await changeCluster({ dataPathPort: 4789 });
   expect((await begin()).text).toContain("both swarms use 4789/udp");
   await changeCluster({ dataPathPort: 4791, level: 2 });
-  expect((await begin()).text).toContain("needs a newer Skep on every manager");
+  expect((await begin()).text).toContain("needs a newer Skep version on every manager");
   await changeCluster({ level: 3 });
   await describeNode(workerId, { level: 2, engine: { version: "28", labels: {}, plugins: [] } });
   expect((await begin()).text).toContain("needs a newer Skep on every node");

@@ -103,7 +103,7 @@ describe("a follower whose leader may be older", () => {
     ["/services/create", serviceBody("db", { Labels: { "skep.data": "pin" } })],
     ["/swarm/update?version=1", { DataPolicy: "pin" }],
   ])("refuses %s with a field that the leader would ignore", async (path, body) => {
-    expect((await fixture.ask("POST", path, body)).text).toContain("needs a newer Skep on every manager");
+    expect((await fixture.ask("POST", path, body)).text).toContain("needs a newer Skep version on every manager");
     expect(forwarded).toEqual([]);
   });
 });

@@ -94,7 +94,9 @@ describe.each(["secret", "config"] as const)("a %s", (kind) => {
 
   test("is refused while the stored format is 1", async () => {
     await api.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 1 }));
-    await expect(skep(`${kind} create b -`, "a")).rejects.toThrow(`a ${kind} needs a newer Skep on every manager`);
+    await expect(skep(`${kind} create b -`, "a")).rejects.toThrow(
+      `a ${kind} needs a newer Skep version on every manager`,
+    );
     expect((await api.ask("POST", "/services/create", serviceBody("plain"))).status).toBe(201);
   });
 });

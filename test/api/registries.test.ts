@@ -26,7 +26,7 @@ test.each([
   ["bad *** ***", typed],
   ["invalid registry", { ...typed, Registry: "https://u:hush@r.example" }],
   ["needs Username and Password", { Username: "u" }],
-  ["has no Username", { ...typed, Helper: "test" }],
+  ["cannot also have a Username", { ...typed, Helper: "test" }],
   ["Refresh needs a Helper", { ...typed, Refresh: 1e9 }],
   ["from 1s to 24h", { Helper: "test", Refresh: 0 }],
   ["from 1s to 24h", { Helper: "test", Refresh: 1e14 }],
@@ -37,5 +37,5 @@ test.each([
 
 test("no login is stored while a manager is too old", async () => {
   await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 1 }));
-  expect(await errorMessageFor({ ...typed, NoVerify: true })).toContain("needs a newer Skep on every manager");
+  expect(await errorMessageFor({ ...typed, NoVerify: true })).toContain("needs a newer Skep version on every manager");
 });

@@ -100,7 +100,7 @@ test("an upgraded swarm shows prefer, and takes another policy only when all man
   await update(await shown());
   const version = String((await fixture.ask("GET", "/swarm")).at("Version.Index"));
   const refused = await fixture.ask("POST", `/swarm/update?version=${version}`, { DataPolicy: "follow" });
-  expect(refused.text).toContain("--data-policy needs a newer Skep on every manager");
+  expect(refused.text).toContain("--data-policy needs a newer Skep version on every manager");
   await atLevel(3);
   await update({ DataPolicy: "follow" });
   expect(await shown()).toMatchObject({ DataPolicy: "follow" });

@@ -50,7 +50,7 @@ test.each([
   [{ DiskLimit: "80" }, "DiskLimit must be"],
   [{ NotifySecret: "missing" }, "--notify-secret: secret not found: missing"],
   [{ NotifySecret: "https://chat.test/PLANTED" }, "a secret's name, not a URL"],
-  [{ MonitorSecret: "password" }, "secret password must hold one URL"],
+  [{ MonitorSecret: "password" }, "secret password must contain one URL"],
 ])("%j is refused", async (spec, text) => {
   await createSecret("password", "PLANTED");
   const message = String((await update(spec)).at("message"));
@@ -80,9 +80,9 @@ test.each<[string, RequestListener, string | undefined]>([
   [
     "redirects",
     (_, response) => response.writeHead(302, { Location: "/other" }).end(),
-    "it answered with status 302, and Skep follows no redirect",
+    "it responded with status 302, and Skep does not follow redirects",
   ],
-  ["refuses", (request, response) => response.writeHead(404).end(request.url), "it answered with status 404"],
+  ["refuses", (request, response) => response.writeHead(404).end(request.url), "it responded with status 404"],
   ["hangs up", (_, response) => response.destroy(), "the request failed (ECONNRESET)"],
 ])("a webhook that %s gets one request", async (_, answer, reason) => {
   const seen: string[] = [];

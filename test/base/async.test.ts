@@ -29,6 +29,6 @@ test("work that ignores its signal is not awaited beyond the limit", async () =>
   const clock = new VirtualClock();
   const signals: AbortSignal[] = [];
   const waited = within(clock, 50, (signal) => new Promise(() => signals.push(signal)));
-  await expect(clock.finish(waited, 50)).rejects.toThrow("no answer within 50 ms");
+  await expect(clock.finish(waited, 50)).rejects.toThrow("timed out after 50 ms");
   expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
 });

@@ -30,8 +30,8 @@ test("a helper gets the server, and answers with a login or with none", async ()
 
 test.each([
   ["failed (3)", "echo hush; exit 3", "test"],
-  ["printed no JSON", "echo hush", "test"],
-  ["printed no JSON", "echo null", "test"],
+  ["did not print JSON", "echo hush", "test"],
+  ["did not print JSON", "echo null", "test"],
   ["printed more than", "exec yes hush", "test"],
   ["is not in PATH", "", "absent"],
   ["invalid credential helper", "", "a/b"],
@@ -44,5 +44,5 @@ test.each([
 test("a silent helper times out", async () => {
   const asked = ask("exec sleep 100");
   await clock.advance(10_000);
-  expect(await asked).toContain("did not answer within 10 s");
+  expect(await asked).toContain("did not respond within 10 s");
 });

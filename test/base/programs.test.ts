@@ -18,10 +18,10 @@ function isRunning(pid: number): boolean {
 
 test.each([
   [sh("cat; echo no >&2; exit 3"), { code: 3, stdout: "text", stderr: "no\n" }],
-  [sh("kill -SEGV $$"), { code: -1, fault: { text: "ended by SIGSEGV" } }],
+  [sh("kill -SEGV $$"), { code: -1, fault: { text: "was killed by SIGSEGV" } }],
   [["yes"], { code: -1, fault: { text: "printed more than 100 bytes" } }],
   [["/no/such/program"], { code: -1, fault: { kind: "missing" } }],
-  [["/etc/passwd"], { code: -1, fault: { text: "did not run (EACCES)" } }],
+  [["/etc/passwd"], { code: -1, fault: { text: "could not be started (EACCES)" } }],
 ])("%j ends as %j, and leaves no timer", async (command, end) => {
   let timers = 0;
   const clock = { now: () => 0, monotonic: () => 0, after: () => (timers++, { cancel: () => void timers-- }) };

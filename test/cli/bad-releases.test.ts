@@ -310,12 +310,12 @@ describe("hints", () => {
     [listening("00000000:0BB8"), "The program listens on 3000/tcp: check the target port."],
     [listening("0100007F:0050"), "The program listens only on 127.0.0.1:80/tcp: make it listen on 0.0.0.0."],
     [listening("00000000000000000000000001000000:0050"), "The program listens only on [::1]:80/tcp"],
-    [listening("0B00007F:9C40"), "The program listens on no port yet."],
-    [{ tcp: "", udp: "   0: 00000000:0050 00000000:0000 07 0\n" }, "The program listens on no port yet."],
+    [listening("0B00007F:9C40"), "The program is not listening on any port yet."],
+    [{ tcp: "", udp: "   0: 00000000:0050 00000000:0000 07 0\n" }, "The program is not listening on any port yet."],
   ])("a closed port is named until the task listens: %#", async (sockets, remedy) => {
     const { cluster, skep, deploy } = await start();
     for (const host of cluster.hosts) host.sockets = sockets;
-    const hint = `web.1 does not answer on the published target port 80/tcp. ${remedy}`;
+    const hint = `web.1 does not respond on the published target port 80/tcp. ${remedy}`;
     const created = await skep(`${create} -p 8080:80 a`);
     expect(created).toMatchObject({ exit: 0, err: expect.stringContaining(`Hint: ${hint}`) });
     expect(created.ms).toBeLessThan(6500);

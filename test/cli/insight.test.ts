@@ -285,7 +285,7 @@ describe("service plan", () => {
       ...plan,
       Changes: [],
       Unplaced: 1,
-      Warnings: ["1 new task would find no node and wait."],
+      Warnings: ["1 new task would have no suitable node and stay pending."],
       WouldHelp: ["'skep service rm old-web'"],
       ...(explanation.Waits[0] === undefined ? {} : { UnplacedWhy: { ...explanation.Waits[0], TaskCount: 1 } }),
     };
@@ -294,7 +294,7 @@ describe("service plan", () => {
       "1 task would wait: no suitable node (max replicas per node limit exceed; scheduling constraints not satisfied on 1 node).",
       "  h2      constraint ok                                         port: 8080/tcp is held by old-web.1",
       '  host3   constraint: node.labels.disk is "hdd", wanted "ssd"   port ok',
-      "WARNING: 1 new task would find no node and wait.",
+      "WARNING: 1 new task would have no suitable node and stay pending.",
       "Possible fix: 'skep service rm old-web'.",
     ]);
   });

@@ -48,7 +48,7 @@ describe("a program on a host", () => {
   });
 
   it("ends at its timeout, and when its input fails", async () => {
-    await expect(here.run(["sleep", "100"], { timeoutMs: 10 })).rejects.toThrow("sleep did not end within 0.01 s");
+    await expect(here.run(["sleep", "100"], { timeoutMs: 10 })).rejects.toThrow("sleep timed out after 0.01 s");
     const broken = (async function* () {
       yield new Uint8Array(1);
       throw new Error("unreadable");

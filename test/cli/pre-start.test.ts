@@ -126,8 +126,8 @@ test("--prune and rm remove the jobs", async () => {
 test.each([
   ["pre_start: [{user: a}]", 'needs the key "command"'],
   [steps(...Array<string>(21).fill("true")), "at most 20 steps"],
-  [`${steps("true")}, volumes: ["/srv/{{.Task.Slot}}:/d"]`, "a step cannot share"],
-  [`${steps("true")}}\n  web-pre-start-1: {image: a`, "a step and a service get the name"],
+  [`${steps("true")}, volumes: ["/srv/{{.Task.Slot}}:/d"]`, "a pre_start step cannot mount"],
+  [`${steps("true")}}\n  web-pre-start-1: {image: a`, "a pre_start step and a service are both named"],
 ])("refuses %s", async (keys, text) => {
   const { deploy } = await start();
   expect(await deploy(`image: web:1, ${keys}`)).toMatchObject({ exit: 1, err: expect.stringContaining(text) });

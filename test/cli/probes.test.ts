@@ -32,7 +32,7 @@ test.each([
   ["--probe http://db:80/", "must be http://:PORT/PATH or tcp://:PORT, without a host"],
   ["--probe tcp://:70000", "must be http://:PORT/PATH"],
   ["--probe tcp://:80/path", "must be http://:PORT/PATH"],
-  ["--probe tcp://:80 --health-cmd true", "takes the place of the healthcheck's command"],
+  ["--probe tcp://:80 --health-cmd true", "cannot be combined with a health check command"],
   ["--probe tcp://:80 --mode replicated-job", "needs the mode"],
   ["--unhealthy stay", "must be"],
 ])("refuses %s", async (flags, text) => {
@@ -98,7 +98,9 @@ test("a kept task stays through a restart of its daemon, and no view calls it he
   expect(await out("service ls")).toContain("0/1");
   expect(await out("service ps web")).toContain("Unhealthy");
   expect(cluster.tasks("web").map(taskOverview).map(liveState)).toEqual(["unhealthy"]);
-  expect(await out("service explain web")).toMatch(/0 of 1 task running[\s\S]*unhealthy, and without traffic: port 80/);
+  expect(await out("service explain web")).toMatch(
+    /0 of 1 task running[\s\S]*unhealthy and receiving no traffic: port 80/,
+  );
   expect(await skep("service scale web=1")).toMatchObject({ exit: 1 });
   answer(() => passed);
   await cluster.advance(10_000);
@@ -136,7 +138,7 @@ test("an ordinary healthcheck also keeps its task", async () => {
   await skep(`${create} --unhealthy keep --container-label skep.sim=health=bad@20s a`);
   const before = ids();
   await cluster.advance(60_000);
-  expect(await out("service ps --no-trunc web")).toContain("unhealthy: the healthcheck fails");
+  expect(await out("service ps --no-trunc web")).toContain("unhealthy: the health check is failing");
   expect(ids()).toEqual(before);
 });
 
@@ -169,7 +171,7 @@ test("probes without a result end no task, and start none", async () => {
   answer(() => unknown);
   expect(await skep("service scale web=2")).toMatchObject({ exit: 1 });
   expect(await out("service ls")).toContain("1/2");
-  expect(await out("service explain web")).toContain("and 1 more are not probed: perl is not installed");
+  expect(await out("service explain web")).toContain("and 1 more are not being probed: perl is not installed");
   answer(() => passed);
   await cluster.advance(10_000);
   expect(await out("service explain web")).toContain("2 of 2 tasks running. Nothing is waiting.");

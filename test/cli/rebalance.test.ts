@@ -26,7 +26,7 @@ test("the plan changes nothing, the command makes its moves, and a second run ha
     "TASK      FROM      TO        REASON    ORDER",
     "web.N     w1        w2        spread    start-first",
     "web.N     w1        w2        spread    start-first",
-    "db stays: its tasks stay with the data on their nodes.",
+    "db stays: its tasks are pinned to the nodes that have their data.",
     "one stays: its only task would stop first, so it needs --update-order start-first.",
     "",
   ]);
@@ -62,7 +62,7 @@ test("a named service that cannot be rebalanced now is an error, and so is an un
   expect(await skep("service rebalance -q web")).toEqual({
     exit: 1,
     out: "",
-    err: "web: not rebalanced, because not all its tasks run\n",
+    err: "web: not rebalanced, because not all of its tasks are running\n",
   });
   expect(await skep("service rebalance nothing")).toMatchObject({ exit: 1, err: expect.stringContaining("not found") });
 });
@@ -73,7 +73,7 @@ test("the swarm's default stays through other updates, and a plan names it", asy
   await skep("swarm update --task-history-limit 3");
   expect(cluster.store.cluster?.spec?.rebalance).toBe("auto");
   expect((await skep("service plan web --no-resolve-image --rebalance-after 5m")).out).toContain(
-    "steady for 5 minutes",
+    "stable for 5 minutes",
   );
 });
 

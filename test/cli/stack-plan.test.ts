@@ -123,7 +123,7 @@ const fitting: readonly (readonly [string, Stack, Stack])[] = [
 
 test.each(fitting)("a deploy goes through, and its plan places every task, if %s", async (_, before, after) => {
   const { stack, stopped } = await running(before);
-  expect((await stack("plan", after)).out).not.toMatch(/no node|no room|refused/);
+  expect((await stack("plan", after)).out).not.toMatch(/no node|no room|no capacity|refused/);
   expect(await stack("deploy", after)).toMatchObject({ exit: 0 });
   expect(stopped(after)).toEqual([]);
 });

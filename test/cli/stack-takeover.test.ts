@@ -110,10 +110,10 @@ describe("over a stack of the stock CLI", () => {
       "environment: ['A=$${B:-s3cret}']",
       "environment: ['A=${A:-${B:-s3cret}}']",
       {},
-      /\(variable A\), .* within the default/,
+      /\(variable A\), .* does not expand variables nested in a default/,
     ],
-    ["environment: [V=1.1]", "environment: {V: 1.10}", {}, /\(variable V\), .* rewrites numbers/],
-    ["command: [serve]", "command: 'serve #fff'", {}, /\(command\), .* drops all from #/],
+    ["environment: [V=1.1]", "environment: {V: 1.10}", {}, /\(variable V\), .* rewrites unquoted numbers/],
+    ["command: [serve]", "command: 'serve #fff'", {}, /\(command\), .* drops everything after #/],
     ["tty: false", "restart: no, tmpfs: /t, shm_size: 1m", {}, /\(mount \/t, restart, shm_size\), .* ignores keys/],
     ["ports: ['80:80']", "ports: ['127.0.0.1:80:80']", {}, /\(ports\), .* on all addresses/],
   ])("names the change from %s", async (stock, keys, files, warning) => {

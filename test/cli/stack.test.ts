@@ -332,6 +332,6 @@ describe("rm --volumes", () => {
     cluster.host("w2").freezeEngine();
     const { exit, err } = await skep("stack rm --volumes shop");
     expect(exit).toBe(1);
-    expect(err).toMatch(/on w1: the node is not connected\n.* on w2: .*answer/);
+    expect(err).toMatch(/on w1: the node is not connected\n.* on w2: .*timed out/);
   });
 });

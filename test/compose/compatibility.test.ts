@@ -29,7 +29,7 @@ describe("the engine's bridge", () => {
     const { spec, warnings } = await read(web(`${keys}, ports: ["8080:80"]`, rest));
     expect(spec.TaskTemplate.Networks?.map(({ Target }) => Target)).toEqual(targets);
     expect(spec.EndpointSpec?.Ports).toMatchObject([{ PublishedPort: 8080, PublishMode: "ingress" }]);
-    expect(warnings).toEqual(line("published ports cannot reach the network bridge"));
+    expect(warnings).toEqual(line("published ports cannot reach the default bridge network"));
   });
 
   test("the other services leave it too, and keep their names", async () => {
@@ -72,7 +72,7 @@ describe("names that a swarm refuses", () => {
 
   test("two networks never become one", async () => {
     await expect(read(web("networks: [a.b, a-b]", "networks: {a.b: , a-b: }"))).rejects.toThrow(
-      "another network also gets the name demo_a-b",
+      "another network is also named demo_a-b",
     );
   });
 });
@@ -94,7 +94,7 @@ describe("one port on several addresses", () => {
     web("ports: ['10.0.0.1:80:80', '10.0.0.2:80:81']"),
     web("ports: ['10.0.0.1:80:80']", "  b: {image: a, ports: ['10.0.0.2:80:80']}"),
   ])("two targets are refused with the reason: %#", async (file) => {
-    await expect(read(file)).rejects.toThrow("A swarm reserves a number on all addresses");
+    await expect(read(file)).rejects.toThrow("A swarm reserves a port number on all addresses");
   });
 });
 
@@ -122,7 +122,7 @@ describe("lines without indentation", () => {
 });
 
 describe("a command as one text", () => {
-  const comment = "dropped as a comment";
+  const comment = "ignored as a comment";
 
   test.each([
     ["serve --colour #ff0000 --port 80", ["serve", "--colour", "#ff0000", "--port", "80"], ""],
@@ -132,7 +132,7 @@ describe("a command as one text", () => {
     ["sh -c 'a && b # c' \"\"", ["sh", "-c", "a && b # c", ""], ""],
     ["serve # the default", ["serve"], comment],
     ["serve\n#--debug\n--port 80", ["serve", "--port", "80"], comment],
-    ["a && b", ["a", "&&", "b"], "no shell runs the command"],
+    ["a && b", ["a", "&&", "b"], "the command is not run in a shell"],
   ])("%j", async (text, expected, warning) => {
     const quoted = JSON.stringify(text);
     const { container, warnings } = await read(`${web(`command: ${quoted}, entrypoint: ${quoted}`)}`);
@@ -204,8 +204,10 @@ describe("warnings", () => {
   test("one line lists all cases of a kind", async () => {
     const compose = web("cpuset: '0', user: $A", "  b: {image: a, cpu_shares: 2, user: $A$B, env_file: vars}");
     expect((await read({ "compose.yaml": compose, vars: "X=$C" })).warnings).toEqual([
-      "compose.yaml:2: services.web.user: the variable A is not set, so it is empty. Likewise: B (line 3), C (vars:1)",
-      expect.stringMatching(/^compose.yaml:2: services.web.cpuset: .*\. Likewise: services.b.cpu_shares \(line 3\)$/),
+      "compose.yaml:2: services.web.user: the variable A is not set, so it defaults to an empty string. Also applies to: B (line 3), C (vars:1)",
+      expect.stringMatching(
+        /^compose.yaml:2: services.web.cpuset: .*\. Also applies to: services.b.cpu_shares \(line 3\)$/,
+      ),
     ]);
   });
 });

@@ -82,12 +82,15 @@ test.each([
   ["networks: {default: {ipv4_address: 10.0.0.5}}", "networks.default.ipv4_address: ignored: the swarm chooses"],
   ["volumes: ['/a:/a:Z']", "volumes[0]: only Z is ignored"],
   ["volumes: [{target: /a, tmpfs: {size: 1m}}]", "volumes[0].tmpfs: ignored: it has no effect"],
-  ["network_mode: host, ports: [80]", "ports: ignored: the network host maps no ports"],
+  ["network_mode: host, ports: [80]", "ports: ignored: the network host does not support port mappings"],
   ["scale: 2, deploy: {replicas: 3}", "scale: ignored: services.web.deploy.replicas applies"],
   ["depends_on: [db]", 'depends_on[0]: ignored: web starts without waiting: undefined service "db"'],
-  ["labels: [a=1, a=2]", 'labels[1]: replaces line 2, which also sets "a"'],
-  ["ports: ['0.0.0.0:80:80', '[::]:80:80']", "ports[1]: ignored: the routing mesh has no IPv6"],
-  ["hostname: a, healthcheck: {test: ping -h web}", "healthcheck.test: the name web leads only to healthy tasks. Use"],
+  ["labels: [a=1, a=2]", 'labels[1]: overrides line 2, which also sets "a"'],
+  ["ports: ['0.0.0.0:80:80', '[::]:80:80']", "ports[1]: ignored: the routing mesh does not support IPv6"],
+  [
+    "hostname: a, healthcheck: {test: ping -h web}",
+    "healthcheck.test: the name web resolves only to healthy tasks. Use",
+  ],
   ["user: $WHO", "user: the variable WHO is not set"],
 ])("%s gives a warning", async (keys, text) => {
   expect((await convert(keys)).warnings).toEqual([expect.stringContaining(`compose.yaml:2: services.web.${text}`)]);
@@ -138,14 +141,16 @@ test("a key with a dot gives a valid name, and stays the alias", async () => {
     { spec: { Name: "demo_app-test", ...task({ Networks: [{ Aliases: ["app.test"] }] }) } },
     { dependencies: [{ service: "demo_app-test" }] },
   ]);
-  await expect(convert("", "  a.b: {image: a}\n  a-b: {image: a}")).rejects.toThrow("also gets the name demo_a-b");
+  await expect(convert("", "  a.b: {image: a}\n  a-b: {image: a}")).rejects.toThrow("also named demo_a-b");
 });
 
 test("a local volume of two services gives a warning only if one of them has several tasks", async () => {
   const mounts = "volumes: [v:/v, nfs:/n]";
   const warningsWith = async (more: string) =>
     (await convert(mounts, `  b: {image: b, ${mounts}${more}}\nvolumes: {v: , nfs: {driver: nfs}}`)).warnings;
-  const warning = expect.stringContaining("volumes.v: b has several tasks, which share its data with web only on the");
+  const warning = expect.stringContaining(
+    "volumes.v: b has several tasks, which share this volume's data with web only when they run on the same node",
+  );
   expect(await warningsWith("")).toEqual([]);
   expect(await warningsWith(", scale: 2")).toEqual([warning]);
   expect(await warningsWith(", deploy: {mode: global}")).toEqual([warning]);
@@ -155,5 +160,5 @@ test("a name that redirects cannot have a route of another service", async () =>
   const labels = "skep.http: 'a.test:80', skep.http.redirect: b.test";
   const other = "  api: {image: a, deploy: {labels: {skep.http: 'b.test/api:80'}}}";
   const { stack } = await convert(`deploy: {labels: {${labels}}}`, other);
-  expect(() => checkRoutes(stack.services)).toThrow(/b\.test\S* is also a site of demo_/);
+  expect(() => checkRoutes(stack.services)).toThrow(/b\.test\S* is already routed to demo_/);
 });

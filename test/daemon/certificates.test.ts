@@ -67,7 +67,11 @@ describe(...needs(["openssl"], "the ACME client"), () => {
     [
       "a rate limit in seconds",
       (_, response) => response.writeHead(429, { "Retry-After": "7200" }).end(limited),
-      { fault: "rate-limit", message: "the authority limits orders: too many", retryAfterMs: 7_200_000 },
+      {
+        fault: "rate-limit",
+        message: "the certificate authority is rate limiting orders: too many",
+        retryAfterMs: 7_200_000,
+      },
     ],
     [
       "a date to wait for, by its own clock",

@@ -71,15 +71,18 @@ it("takes several addresses, and uses TLS on those that other machines can reach
 
 const refused: readonly [string, RegExp][] = [
   ["--host foo", /--host "foo": must be unix:\/\/\/path, tcp:\/\/address:port or fd:\/\//],
-  ["--host fd://", /no socket was handed to this process/],
-  ["--swarm-default-advertise-addr 0.0.0.0", /must be an IP address other nodes can dial, or a network interface/],
+  ["--host fd://", /no socket was passed to this process/],
+  [
+    "--swarm-default-advertise-addr 0.0.0.0",
+    /must be an IP address other nodes can connect to, or a network interface/,
+  ],
   ["--host unix://relative", /the path must be absolute/],
   [`--host unix:///${"x".repeat(120)}`, /at most 107 bytes/],
-  ["--host tcp://10.0.0.1:2375", /anyone who reaches it would control this host; add --tlsverify/],
+  ["--host tcp://10.0.0.1:2375", /anyone who can reach it would control this host; add --tlsverify/],
   ["--host tcp://0.0.0.0:2375", /add --tlsverify/],
   ["--host tcp://10.0.0.1", /must be an IP address and a port/],
   ["--host tcp://127.0.0.1:99999", /must be an IP address and a port/],
-  ["--advertise-addr 0.0.0.0", /must be an IP address other nodes can dial/],
+  ["--advertise-addr 0.0.0.0", /must be an IP address other nodes can connect to/],
   ["--host tcp://example.com:1", /must be an IP address and a port/],
   ["--metrics-addr 9323", /--metrics-addr "9323": must be an IP address and a port/],
   ["--tlsverify", /--tlsverify needs --tlscacert, --tlscert and --tlskey/],

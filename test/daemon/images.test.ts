@@ -115,7 +115,7 @@ test("a service that names a tag gets the digest, and an unknown image is refuse
   await run("tagged", "skep.internal/shop/web", follower());
   expect((await cli().client.get<Service>("/v1.47/services/tagged")).Spec.TaskTemplate.ContainerSpec?.Image).toBe(ID);
   await expect(run("unknown", "skep.internal/shop/api")).rejects.toThrow(
-    "the managers have no image skep.internal/shop/api",
+    "the managers do not store the image skep.internal/shop/api",
   );
 });
 
@@ -189,7 +189,7 @@ test("a deployer cannot use a layer of another stack by its hash, until it has u
   const create = () => intake.describe(blog, "skep.internal/blog/web", [digestOf(config)]);
   expect(await intake.missing(blog, [digestOf(base)])).toEqual([digestOf(base)]);
   await upload(config);
-  await expect(create()).rejects.toThrow(`lacks the layer or config ${digestOf(base)}`);
+  await expect(create()).rejects.toThrow(`is missing the layer or config ${digestOf(base)}`);
   await upload(base);
   expect((await create()).platforms).toEqual([{ architecture: "arm64", os: "linux" }]);
 });
@@ -208,7 +208,7 @@ test("an image that all managers have lost is refused for a new service, and a p
   const { ID } = await push(version("3"));
   for (const manager of managers) rmSync(fileOf(manager, Buffer.from("3")));
   await expect.poll(() => copiesOf(ID), { interval: 500 }).toBe(0);
-  await expect(run("late", ID)).rejects.toThrow("is on no manager's disk any more");
+  await expect(run("late", ID)).rejects.toThrow("is no longer stored on any manager");
   expect((await push(version("3"))).said).toContain("sent 1 part");
   await run("late", ID);
 });
@@ -220,7 +220,7 @@ test("a manager that is promoted later gets the images, and the only holder is n
     tx.put("image", { ...(tx.table("image").get(ID) as Image), holders: [holder.id] });
     return onlyHolderError(tx, holder);
   });
-  expect(refusal?.message).toMatch(/only manager with images of skep.internal\/shop\/web/);
+  expect(refusal?.message).toMatch(/only manager that stores the images of skep.internal\/shop\/web/);
   const late = await nodes.start();
   await late.join(leader(), "manager");
   await expect.poll(() => copiesOf(ID)).toBe(4);

@@ -15,17 +15,17 @@ describe("engine addresses", () => {
   }
 
   for (const [text, why] of [
-    ["", "want unix"],
-    ["/var/run/docker.sock", "want unix"],
+    ["", "expected unix"],
+    ["/var/run/docker.sock", "expected unix"],
     ["unix://relative.sock", "absolute path"],
     ["unix:///", "absolute path"],
     ["tcp://10.0.0.1:2375", "loopback only"],
     ["tcp://127.0.0.1.evil.example:1", "loopback only"],
     ["tcp://127.0.0.1:0", "port"],
     ["tcp://127.0.0.1:70000", "port"],
-    ["tcp://127.0.0.1:1/path", "want tcp"],
+    ["tcp://127.0.0.1:1/path", "expected tcp"],
     ["tcp://user@127.0.0.1", "loopback only"],
-    ["ssh://host", "want unix"],
+    ["ssh://host", "expected unix"],
     ["embedded:?strat=1s", "unknown key strat"],
     ["embedded:?start=1", "invalid duration"],
     ["embedded:?start=-1s", "invalid duration"],

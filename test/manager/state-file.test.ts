@@ -135,7 +135,7 @@ describe("a backup is refused", () => {
     for (let at = 0; at < bytes.length; at += 1) {
       const flipped = Buffer.from(bytes);
       flipped[at] = (flipped[at] ?? 0) ^ (1 << (at % 8));
-      await expect(read(flipped), `byte ${at}`).rejects.toThrow(/^(this is not a backup|the backup )/);
+      await expect(read(flipped), `byte ${at}`).rejects.toThrow(/^(this is not a Skep backup|the backup )/);
     }
   });
 
@@ -143,7 +143,9 @@ describe("a backup is refused", () => {
     const bytes = await backup();
     for (let length = 0; length < bytes.length; length += 1) {
       const expectedError =
-        length < 20 ? /^this is not a backup: / : /^the backup ends at byte \d+ and is incomplete: use a complete/;
+        length < 20
+          ? /^this is not a Skep backup file: /
+          : /^the backup ends at byte \d+ and is incomplete: use a complete/;
       await expect(read(bytes.subarray(0, length)), `${length} bytes`).rejects.toThrow(expectedError);
     }
   });
@@ -153,13 +155,13 @@ describe("a backup is refused", () => {
     [
       "when it is not a backup",
       () => Buffer.from("PK\u0003\u0004 a zip file\n"),
-      /^this is not a backup: create a backup with 'skep system backup'/,
+      /^this is not a Skep backup file: create a backup with 'skep system backup'/,
     ],
-    ["when it has no line end at all", () => Buffer.alloc(1 << 20), /^this is not a backup/],
+    ["when it has no line end at all", () => Buffer.alloc(1 << 20), /^this is not a Skep backup/],
     [
       "when a newer Skep wrote it, and names that version",
       (bytes) => Buffer.concat([Buffer.from("skep-backup 2 3.1.4\n"), bytes.subarray(20)]),
-      /^the backup has format 2, this Skep reads up to 1: Skep 3.1.4 or newer is needed$/,
+      /^the backup has format 2, but this version of Skep supports formats up to 1: Skep 3.1.4 or newer is needed$/,
     ],
   ];
   test.each(rows)("%s", async (_title, change, expectedError) => {

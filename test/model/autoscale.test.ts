@@ -37,14 +37,14 @@ test.each([
   ["max needs the mode replicated", specWith({ max: "2", cpu: "70%" }, { mode: "global" })],
   ["query needs the label skep.autoscale.target", specWith({ max: "2", query: "up" })],
   ["prometheus must be an http or https URL", specWith({ ...query, prometheus: "prometheus:9090" })],
-  ["max cannot scale a service whose replicas would all write volume data", specWith(query, { volume: "data" })],
+  ["max cannot scale a service whose replicas would all write to volume data", specWith(query, { volume: "data" })],
 ])("the label skep.autoscale.%s", (error, spec) => {
   expect(() => validateLabels(spec)).toThrow(`the label skep.autoscale.${error}`);
 });
 
 test("the refusal of a login in the URL does not repeat the password", () => {
   const refused = () => validateLabels(specWith({ ...query, prometheus: "http://me:hunter2@prometheus" }));
-  expect(refused).toThrow(/must not contain a login, because every client can read labels$/);
+  expect(refused).toThrow(/must not contain credentials, because every client can read labels$/);
 });
 
 test("labels that an earlier release stored never add a second writer to a volume", () => {

@@ -45,5 +45,5 @@ test.each([
   const healthcheck = { ...HealthConfig.create({ interval: { seconds } }), test: ["CMD", "true"] };
   const container = { ...(site.task?.container ?? ContainerSpec.create()), healthcheck };
   const spec = { ...site, task: { ...(site.task ?? TaskSpec.create()), container } };
-  expect(specWarnings(spec)).toEqual(warns ? [expect.stringContaining("its healthcheck needs 120s")] : []);
+  expect(specWarnings(spec)).toEqual(warns ? [expect.stringContaining("its health check needs 120s")] : []);
 });

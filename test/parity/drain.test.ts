@@ -125,7 +125,7 @@ describe("R-209 a start-first task that runs", () => {
     const pending = task("t2", 3 * minute, { state: "PENDING", nodeId: "" });
     expect(look([old, pending], { timeoutMs: 3 * minute })).toMatchObject({
       lines: ["t1 SHUTDOWN"],
-      reasons: ["node h1 is drained, and no replacement ran within 3m"],
+      reasons: ["node h1 is drained, and no replacement was running within 3m"],
     });
   });
 

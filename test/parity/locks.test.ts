@@ -215,7 +215,7 @@ describe("a backup", () => {
     changed[bytes.length >> 1] = (changed[bytes.length >> 1] ?? 0) ^ 1;
     const sealer = sealerFor("backup", right);
     await expect(read(bytes.subarray(0, -1), sealer)).rejects.toThrow(/is incomplete: use a complete copy/);
-    await expect(read(changed, sealer)).rejects.toThrow(/^the backup is damaged at byte/);
+    await expect(read(changed, sealer)).rejects.toThrow(/^the backup is corrupt at byte/);
     await expect(read(bytes, undefined)).rejects.toThrow(/is encrypted: restoring it needs its unlock key/);
     await expect(read(bytes, sealerFor("backup", wrong))).rejects.toThrow(
       /could not be unlocked: invalid key provided/,

@@ -99,7 +99,7 @@ describe("R-701, R-702 a manager is added", () => {
     [
       "it is silent",
       { nodes: [manager(1), manager(2)], learners: [2], peers: { 2: silent } },
-      { kind: "wait", raftId: 2, reason: "it does not answer" },
+      { kind: "wait", raftId: 2, reason: "it is not responding" },
     ],
     ["it has caught up", { nodes: [manager(1), manager(2)], learners: [2] }, change("ADD_VOTER", 2)],
     [
@@ -143,7 +143,7 @@ describe("R-703, R-705, R-707 a manager is removed", () => {
     [
       "too few others answer",
       { nodes: [manager(1), manager(2, demoted), manager(3)], voters: three, peers: { 3: silent } },
-      { kind: "wait", raftId: 2, reason: "without it too few managers would answer" },
+      { kind: "wait", raftId: 2, reason: "without it the swarm would lose quorum" },
     ],
     [
       "it is the silent one",

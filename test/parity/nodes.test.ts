@@ -275,9 +275,9 @@ test("R-1009 a silent engine suspends its node, makes it DOWN after 15 s, and ma
   const agent = await open("n");
   agent.say({ $case: "engine", value: { silentFor: wallTime(1_000), error: "no answer" } });
   await leader.clock.advance(13_999);
-  expect(leader.statusOf("n")).toBe("READY suspended: engine does not answer: no answer");
+  expect(leader.statusOf("n")).toBe("READY suspended: engine is not responding: no answer");
   await leader.clock.advance(1);
-  expect(leader.statusOf("n")).toBe("DOWN: engine does not answer: no answer");
+  expect(leader.statusOf("n")).toBe("DOWN: engine is not responding: no answer");
   agent.say({ $case: "engine", value: { silentFor: undefined, error: "" } });
   await leader.clock.settle();
   expect([leader.statusOf("n"), agent.over, ...states("t")]).toEqual(["READY", undefined, "RUNNING"]);

@@ -143,7 +143,7 @@ test("proposals beyond the limit are refused, and the others continue", async ()
 });
 
 test("a folder without a log is refused unless a new log is allowed", async () => {
-  await expect(aMember({ bootstrap: false }).member.start()).rejects.toThrow("there is no log in raft");
+  await expect(aMember({ bootstrap: false }).member.start()).rejects.toThrow("there is no Raft log in raft");
 });
 
 describe("snapshots", () => {
@@ -252,7 +252,9 @@ describe("snapshots", () => {
     await proposeAll(a, await a.lead(), numbered(0, 120));
     await a.member.stop();
     await disk.remove("raft/log");
-    await expect(aMember({ ...setting, disk }).member.start()).rejects.toThrow("there is a snapshot and no log");
+    await expect(aMember({ ...setting, disk }).member.start()).rejects.toThrow(
+      "there is a Raft snapshot but no Raft log",
+    );
   });
 });
 

@@ -88,7 +88,7 @@ test("a change that is not allowed now is refused with the reason", async () => 
   const swarm = aSwarm();
   await swarm.start(2);
   expect(await swarm.change(1, ConfChangeKind.REMOVE, 9)).toBe("it changes nothing");
-  await expect(swarm.get(2).proposeConfChange({ kind: 2, member: 1 }, 1)).rejects.toThrow("does not lead");
+  await expect(swarm.get(2).proposeConfChange({ kind: 2, member: 1 }, 1)).rejects.toThrow("is not the leader");
 });
 
 test.each([

@@ -10,7 +10,7 @@ import { aSwarm, numbered } from "../support/raft-swarm.js";
 test("a wiped folder is refused unless the member is the first member or is joining", async () => {
   const swarm = aSwarm();
   await swarm.start(3);
-  await expect(swarm.begin(3, { disk: new SimDisk(), join: false })).rejects.toThrow("there is no log in raft");
+  await expect(swarm.begin(3, { disk: new SimDisk(), join: false })).rejects.toThrow("there is no Raft log in raft");
 });
 
 test("a wiped member that poses as joining stops with the reason at the leader's first message, and the others continue", async () => {

@@ -64,7 +64,7 @@ describe("permissions of RPC methods", () => {
       title: "a certificate not valid yet",
       peer: peerOf(undefined, "CERT_NOT_YET_VALID"),
       access: members,
-      says: "Permission denied: the certificate is not valid yet: compare the clocks",
+      says: "Permission denied: the certificate is not valid yet: check for clock skew",
     },
     {
       title: "a certificate of another authority",

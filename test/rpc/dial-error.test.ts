@@ -33,7 +33,7 @@ describe("the cause of a failed call", () => {
       code: status.DEADLINE_EXCEEDED,
       details: "Deadline exceeded after 5.001s,LB pick: 0.002s",
       kind: "Unavailable",
-      says: "10.0.0.1:2377 did not answer in time; is port 2377/tcp open to this machine?",
+      says: "10.0.0.1:2377 did not respond in time; is port 2377/tcp open to this machine?",
     },
     {
       title: "an expired manager certificate",
@@ -47,7 +47,7 @@ describe("the cause of a failed call", () => {
       code: status.UNAVAILABLE,
       details: lastError("Error: certificate is not yet valid"),
       kind: "Unavailable",
-      says: "the certificate of the manager at 10.0.0.1:2377 is not valid yet: compare the clocks of both machines",
+      says: "the certificate of the manager at 10.0.0.1:2377 is not valid yet: check for clock skew between the hosts",
     },
     {
       title: "another swarm",
@@ -131,7 +131,7 @@ describe("an address", () => {
     "[10.0.0.1]:1",
     "a b",
   ])("%j is invalid", (text) => {
-    expect(() => remoteAddress(text)).toThrow(`invalid address ${JSON.stringify(text)}: want host or host:port`);
+    expect(() => remoteAddress(text)).toThrow(`invalid address ${JSON.stringify(text)}: expected host or host:port`);
   });
 });
 

@@ -254,7 +254,9 @@ describe("a keep-alive", () => {
     expect(given.endErrors).toEqual([]);
     await given.clock.advance(1);
     await turns(given.clock);
-    expect(endReasons(given)).toEqual(["10.0.0.1:2377 did not answer in time; is port 2377/tcp open to this machine?"]);
+    expect(endReasons(given)).toEqual([
+      "10.0.0.1:2377 did not respond in time; is port 2377/tcp open to this machine?",
+    ]);
     expect(given.clock.pending).toBe(0);
   });
 
@@ -348,7 +350,7 @@ describe("a close", () => {
 
   test.each([
     ["ended from this side", (given: Raw) => given.connection.end(), "in order"],
-    ["ended by the other side", (given: Raw) => given.raw.write(ended(0, "")), "in order"],
+    ["ended by the peer", (given: Raw) => given.raw.write(ended(0, "")), "in order"],
   ])("%s is forced if the other side never closes", async (_, end, why) => {
     const given = aConnection({ neverCloses: true, isRead: false });
     end(given);

@@ -115,7 +115,7 @@ describe("a session is for members", () => {
     {
       title: "a certificate that is not valid yet",
       who: () => swarm.node("worker-2", { issuedMs: 2 * dayMs }),
-      says: "Permission denied: the certificate is not valid yet: compare the clocks",
+      says: "Permission denied: the certificate is not valid yet: check for clock skew",
     },
     {
       title: "a certificate of our authority for another swarm",

@@ -189,7 +189,7 @@ describe.each([
     await expect(first).rejects.toThrow("gone");
     await turns(100);
     await from.links.sendSnapshot(offer({ term: 4 }), chunksOf([1, 2]), signal);
-    expect(outcomes).toEqual(["3: SwarmError: another snapshot is coming in", "4: 2"]);
+    expect(outcomes).toEqual(["3: SwarmError: another snapshot is being received", "4: 2"]);
   });
 
   test("that cannot be read here is aborted", async () => {

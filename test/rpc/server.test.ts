@@ -130,7 +130,7 @@ describe("a session", () => {
     );
     await first(session);
     stop.abort(new Error("killed"));
-    await expect.poll(() => reasons.map(String)).toEqual(["SwarmError: the other side is gone"]);
+    await expect.poll(() => reasons.map(String)).toEqual(["SwarmError: the peer disconnected"]);
     await expect(session.send(heartbeat(1))).rejects.toThrow("killed");
   });
 
@@ -242,7 +242,7 @@ describe("listening fails for an address", () => {
   test("that is in use", async () => {
     const { port } = await serve(echo);
     await expect(testServer({ identity: sourceOf(swarm.manager), port })).rejects.toThrow(
-      `cannot listen on 127.0.0.1:${port}: bind: address already in use; end the process that uses it or choose another address with --listen-addr`,
+      `cannot listen on 127.0.0.1:${port}: bind: address already in use; stop the process that uses it or choose another address with --listen-addr`,
     );
   });
 
@@ -280,7 +280,7 @@ describe("dialling", () => {
     const clock = new VirtualClock();
     const addr = await plainServer(() => {});
     const opening = openSession({ addr, credentials: worker }, { clock, signal });
-    const refused = expect(opening).rejects.toThrow(`${addr} did not answer within 10 s`);
+    const refused = expect(opening).rejects.toThrow(`${addr} did not respond within 10 s`);
     await clock.advance(10_000);
     await refused;
   });

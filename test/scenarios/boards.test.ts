@@ -143,7 +143,7 @@ test("the boards follow a preview's end and a hold", async () => {
   await skep("service update --env-add A=1 shop_web");
   expect(await states()).toContain("shop: held ");
   expect([...feed.board.services.values()].find(({ Name }) => Name === "shop_web")?.StackState).toEqual({
-    Hold: { Reason: "somebody has changed shop_web (env)" },
+    Hold: { Reason: "someone changed shop_web (env)" },
   });
   await skep("stack deploy --resolve-image=never shop", { files });
   expect(await states()).toContain("shop: ");

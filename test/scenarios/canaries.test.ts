@@ -87,7 +87,7 @@ describe("R-420 an update starts its canaries beside the old tasks and waits", (
     await web.stays("1 1 1 2");
     expect(web.containers("app:1")).toEqual(web.old);
     expect(web.status()?.message).toBe(
-      "1 canary runs: 'skep service promote web' continues the update, 'skep service rollback web' ends it",
+      "1 canary runs: 'skep service promote web' continues the update, 'skep service rollback web' cancels it",
     );
     expect(web.verdict()).toMatchObject({ State: "waiting", Reason: "canaries", Update: { Canary: { Running: 1 } } });
     const [canary] = web.containers("app:2");
@@ -159,7 +159,7 @@ describe("R-420 an update starts its canaries beside the old tasks and waits", (
     await web.deploy("app:2", "start=20s");
     await web.cluster.advance(1_000);
     expect(web.verdict()).toMatchObject({ State: "progressing" });
-    await expect(web.steer("promote")).rejects.toThrow("only 0 of 1 canaries of service web run");
+    await expect(web.steer("promote")).rejects.toThrow("only 0 of 1 canaries of service web are running");
   });
 
   test("a change that replaces no task starts no canary", async () => {
@@ -175,11 +175,14 @@ describe("R-420 an update starts its canaries beside the old tasks and waits", (
     const options = { rollback: false, registryAuthFrom: "spec", nowMs: 0 } as const;
     const planned = await plan(control, { service: "web", version: undefined, spec, options }, 1, async () => {});
     expect(planned.plan.Tasks).toMatchObject({ Replaced: 3, Added: 0 });
-    expect(planned.plan.Notes?.[0]?.Message).toContain("First 1 canary runs beside the old tasks, as canary.web.");
+    expect(planned.plan.Notes?.[0]?.Message).toContain("First 1 canary runs alongside the old tasks, as canary.web.");
     await web.deploy("app:2");
     await web.until("PAUSED", "1 1 1 2");
     const { Update, Notes } = explain(web.cluster.store, "web", web.cluster.clock.now());
-    expect(Update).toMatchObject({ Canaries: 1, Next: "the old tasks keep their spec until you decide" });
+    expect(Update).toMatchObject({
+      Canaries: 1,
+      Next: "the old tasks keep their spec until you promote the canaries or roll back",
+    });
     expect(Notes?.map(({ Reason }) => Reason)).toEqual(["started", "awaiting-promotion"]);
   });
 });
@@ -348,7 +351,7 @@ describe("a service that cannot have canaries is refused", () => {
   test.each<[Partial<SimServiceOptions>, string]>([
     [{ volume: "rows", replicas: 1 }, "would start a second task that writes to the volume rows: remove the label"],
     [{ volume: "rows-{{.Task.Slot}}" }, "writes to the volume rows-1"],
-    [{ mode: "global", hostPort: 80 }, "this global service holds the host port 80"],
+    [{ mode: "global", hostPort: 80 }, "this global service uses the host port 80"],
     [{ mode: "replicated-job" }, "needs the mode replicated or global"],
     [{ labels: { "skep.canary": "10%" } }, 'must be a whole number from 1 to 1000, not "10%"'],
     [{ labels: { "skep.canary.promote-after": "5m" } }, "needs the label skep.canary"],
@@ -428,7 +431,7 @@ describe("R-425 pause and resume", () => {
 
   test("resume does not promote canaries", async () => {
     const web = await waiting();
-    await expect(web.steer("resume")).rejects.toThrow("wait for 'skep service promote web'");
+    await expect(web.steer("resume")).rejects.toThrow("are waiting for 'skep service promote web'");
     await web.steer("pause");
     await web.steer("resume");
     await web.stays("1 1 1 2");

@@ -108,9 +108,9 @@ test("the status and explain say why the canary waits, the wait stalls, and a us
   expect(verdict()).toMatchObject({ State: "progressing", Reason: "canaries" });
   expect(explain(cluster.store, service().id, cluster.clock.now()).Update).toMatchObject({
     Message: expect.stringMatching(
-      /^1 canary runs\. The canaries wait for traffic.*maxIdleConnsPerHost=-1.*promote web/,
+      /^1 canary runs\. The canaries are waiting for traffic.*maxIdleConnsPerHost=-1.*promote web/,
     ),
-    Next: "the old tasks keep their spec until Skep sees a canary get traffic",
+    Next: "the old tasks keep their spec until Skep sees a canary receive traffic",
   });
   await cluster.advance(60_000);
   const { version } = cluster.store;
@@ -148,7 +148,7 @@ test("a task that cannot be measured does not count as idle", async () => {
   host.requests.failure = "nft: not installed";
   await web.serve(90, [10, 0, 0, 0]);
   expect(web.isPromoted()).toBe(false);
-  expect(web.note()?.message).toContain(`${host.name} does not count a task's requests (nft: not installed)`);
+  expect(web.note()?.message).toContain(`${host.name} cannot count a task's requests (nft: not installed)`);
 });
 
 test("a canary that waits for a user also says that it gets no traffic, until it gets some", async () => {

@@ -40,7 +40,7 @@ test("a task still starts on the home of its volume, and a plan names the pressu
   await fill(cluster, before.host);
   const view = cluster.store;
   expect(diskPressureWarnings(view, findService(view, "db"))).toEqual([
-    `${before.host} ranks last for new tasks, because Skep's folder /var/lib/skep is running out of space.`,
+    `${before.host} has the lowest priority for new tasks, because Skep's directory /var/lib/skep is running out of space.`,
   ]);
   await cluster.do(cluster.user.setImage("db", "app:2"));
   await cluster.advance(30_000);

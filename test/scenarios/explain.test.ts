@@ -54,7 +54,7 @@ describe("three nodes, a label, one replica each, and a port in use", () => {
     expect(text).toMatch(
       / {2}w3 .*constraint: node\.labels\.disk is "hdd", wanted "ssd" +port ok +max-replicas-per-node ok\n/,
     );
-    expect(text).toMatch(/ {2}w1 .*max-replicas-per-node: it has 1 task of the service, at most 1 may be on a node\n/);
+    expect(text).toMatch(/ {2}w1 .*max-replicas-per-node: it has 1 task of the service, and the limit is 1 per node\n/);
     expect(text).toMatch(
       /\nPossible fix: 'skep node update --label-add disk=ssd w3', or 'skep service rm old-web'\.\n$/,
     );

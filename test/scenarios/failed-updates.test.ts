@@ -275,7 +275,7 @@ describe("a site without update settings", () => {
     expect(await web.reaches("ROLLBACK_STARTED", 50_000)).toBeGreaterThan(20_000);
     host.sockets = open;
     await web.reaches("ROLLBACK_COMPLETED");
-    expect(web.service().updateStatus?.message).toContain("did not listen on 80/tcp and did no more work");
+    expect(web.service().updateStatus?.message).toContain("did not listen on 80/tcp and was idle");
 
     host.sockets = closed;
     await web.deploy({ image: "app:2", sim: "use=0.1,64m" });

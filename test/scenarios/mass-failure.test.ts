@@ -169,14 +169,16 @@ describe("R-207 while replacements are deferred", () => {
     await cluster.advance(10_000);
     const [first] = problems();
     expect(first).toMatchObject({ Kind: "most-nodes-silent", Severity: "failure" });
-    expect(first?.Message).toMatch(/^4 of 5 nodes fell silent together: w1, w2, w3, w4\./);
+    expect(first?.Message).toMatch(/^4 of 5 nodes stopped responding at the same time: w1, w2, w3, w4\./);
     expect(problems().find(({ Kind }) => Kind === "replicas-missing")).toMatchObject({
-      Message: "web: 1 of 8 tasks running, 7 on silent nodes.",
+      Message: "web: 1 of 8 tasks running, 7 on unresponsive nodes.",
       Remedies: [expect.stringContaining("--availability drain")],
     });
     expect((await skep("service ls")).out).toContain("1/8");
-    expect((await skep("service ps --no-trunc web")).out).toContain("the task may still run");
-    expect((await skep("service explain web")).out).toMatch(/waiting to be started again .*most nodes fell silent/s);
+    expect((await skep("service ps --no-trunc web")).out).toContain("the task may still be running");
+    expect((await skep("service explain web")).out).toMatch(
+      /waiting to be started again .*most nodes stopped responding/s,
+    );
   });
 
   test("a service that is scaled down keeps the task that is known to run", async () => {
@@ -220,7 +222,9 @@ describe("R-207 while replacements are deferred", () => {
     await cluster.do(cluster.user.setImage("agent", "agent:2"));
     await cluster.advance(minute);
     expect(onManager()).toBe("agent:1");
-    expect((await skep("service explain agent")).out).toContain("blocked: most nodes fell silent");
+    expect((await skep("service explain agent")).out).toContain(
+      "blocked: most nodes stopped responding at the same time",
+    );
     await (awayMs > 0 ? cluster.advance(awayMs) : heal());
     await cluster.eventually("the update reaches it", () => onManager() === "agent:2", minute);
   });
@@ -236,8 +240,10 @@ describe("R-207 while replacements are deferred", () => {
         .find(({ Kind }) => Kind === "most-nodes-silent")
         ?.Remedies.join(),
     ).toContain("drain w3");
-    expect(problems().find(({ Kind }) => Kind === "replicas-missing")?.Message).toContain("6 on silent nodes");
-    expect((await skep("service explain web")).out).toContain("blocked: most nodes fell silent");
+    expect(problems().find(({ Kind }) => Kind === "replicas-missing")?.Message).toContain("6 on unresponsive nodes");
+    expect((await skep("service explain web")).out).toContain(
+      "blocked: most nodes stopped responding at the same time",
+    );
   });
 
   test("an update ends too if the nodes stay away", async () => {

@@ -73,7 +73,7 @@ describe("a drained node", () => {
     expect(o.agents.running.size).toBe(0);
     expect(replicas(o, "web")).toEqual(["1 - PENDING", "2 - PENDING"]);
     const reasons = tasksOf(o, "web").flatMap(({ stopReason }) => stopReason ?? []);
-    expect(reasons).toEqual(Array(2).fill("node n1 is drained, and no replacement ran within 5m"));
+    expect(reasons).toEqual(Array(2).fill("node n1 is drained, and no replacement was running within 5m"));
   });
 
   test("R-209 a shorter timeout applies at once", async () => {

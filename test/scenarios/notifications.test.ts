@@ -97,7 +97,7 @@ test("a webhook that is down is a problem, silences the monitor, and later hears
   expect(posts()).toHaveLength(6);
   expect(pings()).toBe(pingsBefore);
   expect(problems().map(({ Message }) => Message)).toContain(
-    "Notifications do not reach the webhook in secret hook: it answered with status 500.",
+    "Notifications cannot be delivered to the webhook in secret hook: it responded with status 500.",
   );
   cluster.webhook.status = 200;
   await cluster.do(cluster.user.rotateSecret("hook", "https://chat.test/new"));
@@ -112,5 +112,5 @@ test("a webhook that never answers fails after a bound", async () => {
   cluster.webhook.answerMs = 60 * minuteMs;
   cluster.host("w1").powerOff();
   await cluster.advance(2 * minuteMs);
-  expect(problems().find(({ Kind }) => Kind === "notify-failing")?.Message).toContain("no answer within 10 s");
+  expect(problems().find(({ Kind }) => Kind === "notify-failing")?.Message).toContain("timed out after 10 s");
 });

@@ -112,7 +112,9 @@ test("a global service that matches no node is listed, and explain counts it for
   await run("service create --name web web");
   await run("service create -d --name agent --mode global --constraint node.role==wroker agent");
   await has("replicas-missing");
-  expect(problems()).toMatchObject([{ Message: "agent runs nowhere, because no node matches it." }]);
+  expect(problems()).toMatchObject([
+    { Message: "agent has no tasks, because no node meets its placement requirements." },
+  ]);
   expect(await skep("service explain web")).toMatchObject({
     out: "web: 1 of 1 task running. Nothing is waiting.\n",
     err: "The swarm has 1 problem elsewhere: see 'skep system status'.\n",

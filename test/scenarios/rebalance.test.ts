@@ -134,7 +134,7 @@ describe("a request", () => {
     await w.untilOver();
     expect([w.hosts(), w.row().rebalance?.error]).toEqual([
       "w1 w1 w1 w1",
-      expect.stringContaining("stay with the data"),
+      expect.stringContaining("pinned to the nodes that have their data"),
     ]);
   });
 
@@ -153,7 +153,7 @@ describe("skep.rebalance=auto", () => {
     await w.open();
     await w.cluster.advance(4_000);
     expect(w.hosts()).toBe("w1 w1 w1 w1");
-    expect(w.notes()).toEqual(["A task moves to w2 once that node has been steady for 5 seconds."]);
+    expect(w.notes()).toEqual(["A task moves to w2 once that node has been stable for 5 seconds."]);
     await w.until("web is even", () => w.hosts() === "w1 w1 w2 w2" && !w.row().rebalance?.move);
     expect([w.fewest(), w.notes()]).toEqual([4, [expect.stringMatching(/^Moved web.\d from w1 to w2.$/)]]);
   });

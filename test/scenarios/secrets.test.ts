@@ -49,7 +49,7 @@ test("explain warns of a service whose rollback undid a rotation, until the rota
   expect(notes()).toBeUndefined();
   await cluster.do(cluster.user.rollback("web"));
   await until(cluster, "a");
-  expect(notes()).toEqual([expect.stringContaining("has an old version of the secret web")]);
+  expect(notes()).toEqual([expect.stringContaining("uses an old version of the secret web")]);
   await cluster.do(cluster.user.rotateSecret("web", "b"));
   await until(cluster, "b");
   expect(notes()).toBeUndefined();

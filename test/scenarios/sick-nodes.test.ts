@@ -29,7 +29,7 @@ describe("a node that cannot store its tasks", () => {
     host.diskFault = "full";
     cluster.killContainer("web", host.name);
     await cluster.eventually("it is replaced", () => cluster.running("web").length === 2, 5_000);
-    expect(diskFaultOf(cluster.node(host.name))).toBe("Skep's folder takes no writes (ENOSPC)");
+    expect(diskFaultOf(cluster.node(host.name))).toBe("Skep's directory is not writable (ENOSPC)");
     await cluster.restartManager();
     await cluster.advance(5_000);
     await cluster.do(cluster.user.scale("web", 4));

@@ -63,7 +63,7 @@ test("every node gets the site and a hidden port that no host opens, and a freed
   expect([service().endpoint, first.kernel.tables.firewall?.ports.size]).toEqual([undefined, 0]);
   await cluster.do(cluster.user.remove("web"));
   await cluster.eventually("the proxies stop", () => hosts.every(({ proxy }) => !proxy.served?.sites.length));
-  await expect(cluster.do(cluster.user.create({ name: "db", ports: [port ?? 0] }))).rejects.toThrow("is kept for");
+  await expect(cluster.do(cluster.user.create({ name: "db", ports: [port ?? 0] }))).rejects.toThrow("is reserved for");
   await cluster.do(cluster.user.create({ name: "web", labels: route }));
   await cluster.eventually("the site is back", () => served() !== undefined);
   expect(served()?.port).not.toBe(port);
@@ -171,7 +171,7 @@ test("a canary has a port of its own, and is rolled back for its 5xx while it wa
   await serve(600, 0.01);
   expect(service().updateStatus?.state).toBe(UpdateState.PAUSED);
   await serve(120, 0.3);
-  expect(service().updateStatus?.cause).toMatch(/the canaries answered .* with 5xx, and the old tasks/);
+  expect(service().updateStatus?.cause).toMatch(/the canaries returned 5xx for .* requests, and the old tasks/);
   await cluster.eventually("the canary is gone", () => served()?.canary === undefined);
   expect(backends(canary?.port)).toEqual(backends(port));
 });
@@ -179,7 +179,7 @@ test("a canary has a port of its own, and is rolled back for its 5xx while it wa
 test("promote-after waits for enough requests", async () => {
   const { cluster, service, serve } = await withCanary({ "skep.canary.promote-after": "10s" });
   await serve(90, 0, 1);
-  expect(trafficNoteOf(service())?.message).toContain("must answer 100 requests");
+  expect(trafficNoteOf(service())?.message).toContain("must serve 100 requests");
   await serve(30, 0, 1);
   await cluster.eventually("the update ends", () => service().updateStatus?.state === UpdateState.COMPLETED);
 });

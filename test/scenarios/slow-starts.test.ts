@@ -61,7 +61,7 @@ test("an upgrade of data that works for 6 minutes behind an open side port finis
   expect(git.verdict()).toMatchObject({
     State: "failed",
     Error:
-      "git.1 has been starting for over 5 minutes, and does not listen on 3000/tcp yet, only on 22/tcp. It may be upgrading its data, so Skep lets it go on.",
+      "git.1 has been starting for over 5 minutes, and is not listening on 3000/tcp yet, only on 22/tcp. It may be migrating its data, so Skep does not interrupt it.",
   });
   git.finish();
   await git.reaches("COMPLETED");
@@ -86,7 +86,7 @@ describe.each([[[22]], [[]]])("a task that is idle, with the open ports %j", (po
     const git = await upgrading(withData, idles, ports);
     await git.goesOn(20_000);
     await git.reaches("ROLLBACK_STARTED", 6_000);
-    expect(git.message()).toContain("did not listen on 3000/tcp and did no more work for 20s");
+    expect(git.message()).toContain("did not listen on 3000/tcp and was idle for 20s");
   });
 
   test("fails after 90 s while the old task serves", async () => {

@@ -61,7 +61,7 @@ describe.each(orders)("under %s", (order) => {
     await cluster.advance(Math.max(0, -leadMs));
     if (leadMs < 0) cut("w2", "w3");
     await cluster.throughout("the old task runs", isUntouched, 20_000);
-    expect(texts()).toContainEqual(expect.stringContaining("it takes over when w2 can reach this node"));
+    expect(texts()).toContainEqual(expect.stringContaining("it replaces the old task once w2 can reach this node"));
     await until(UpdateState.PAUSED, 60_000);
     expect(texts()).toContainEqual(expect.stringContaining("does not lead from w2 to this node"));
     await cluster.throughout("the old task runs", isUntouched, 10_000);

@@ -112,7 +112,7 @@ describe("a rule about another service", () => {
     expect(explain(m.store, "db", 0).Waits[0]?.Nodes?.[0]?.Checks).toContainEqual({
       Filter: "affinity",
       Passes: false,
-      Says: "its node.labels.zone has web, whose label keeps this service away",
+      Says: "its node.labels.zone has web, whose anti-affinity excludes this service",
     });
     await stopTask("web.2");
     await m.clock.settle();
@@ -146,7 +146,7 @@ describe("a rule about another service", () => {
     await service("db", ["b1"]);
     await service("web", ["b1", "a1"], { [withLabel]: "db", [away]: "web" });
     expect(explain(m.store, "web", 0).Notes?.[0]?.Message).toBe(
-      "web.2 on a1 breaks the affinity with db. 'skep service rebalance web' moves it.",
+      "web.2 on a1 violates the affinity with db. 'skep service rebalance web' moves it.",
     );
   });
 

@@ -79,7 +79,7 @@ describe("why a node refuses a task, with figures", () => {
       { runs: { hostPorts: [80] }, asks: { hostPorts: [80] }, why: "host port: port 80/tcp is held by task holder" },
       {
         asks: { maxReplicas: 1 },
-        why: "max replicas: it has 1 task of the service, at most 1 may be on a node",
+        why: "max replicas: it has 1 task of the service, and the limit is 1 per node",
       },
       {
         asks: {
@@ -103,8 +103,8 @@ describe("why a node refuses a task, with figures", () => {
       );
     };
     expect(await why({ missing: "nft is not installed.", mtu: 1_500 })).toBe("nft is not installed");
-    expect(await why(undefined)).toBe("its Skep is too old for overlay networks");
-    expect(await why({ mtu: 1_400 })).toBe("it carries packets of 1350 bytes between nodes, the network has 1450");
+    expect(await why(undefined)).toBe("its Skep version is too old for overlay networks");
+    expect(await why({ mtu: 1_400 })).toBe("its overlay MTU is 1350 bytes, but the network needs 1450");
     expect(await why({ mtu: 1_500 })).toBeUndefined();
   });
 

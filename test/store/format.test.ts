@@ -119,7 +119,10 @@ describe("a field that is newer than the swarm's level", () => {
     ]);
     const ask = (): void => requireWritable(store, "something" as never, "--something");
     expect(ask).toThrow(
-      new SwarmError("FailedPrecondition", "--something needs a newer Skep on every manager: upgrade host-a first"),
+      new SwarmError(
+        "FailedPrecondition",
+        "--something needs a newer Skep version on every manager: upgrade host-a first",
+      ),
     );
     await write((tx) => tx.put("cluster", cluster(newestLevel)));
     expect(ask).not.toThrow();
@@ -147,7 +150,7 @@ describe("entries and snapshots", () => {
   test("of a newer format are refused with a remedy", () => {
     const data = Entry.encode({ format: newestLevel + 1, baseRevision: 8, transactions: [] }).finish();
     expect(() => aMember().store.apply({ term: 1, data })).toThrow(
-      `the log entry has format ${newestLevel + 1}, this Skep reads up to ${newestLevel}: run a newer Skep on this node`,
+      `the log entry has format ${newestLevel + 1}, but this version of Skep supports formats up to ${newestLevel}: upgrade Skep on this node`,
     );
   });
 });

@@ -40,10 +40,10 @@ function watching(written: readonly string[] = [], imageStoreSocket?: string) {
 }
 
 test.each([
-  ["/skep", { freeBytes: 0 }, "Skep's folder /skep is full"],
-  ["/docker", { freeBytes: 31 * mib }, "the engine's folder /docker is full"],
-  ["/docker", { freeInodes: 3 }, "the engine's folder /docker has no free inodes"],
-  ["/skep", { isReadOnly: true }, "Skep's folder /skep is read-only"],
+  ["/skep", { freeBytes: 0 }, "Skep's directory /skep is full"],
+  ["/docker", { freeBytes: 31 * mib }, "the engine's directory /docker is full"],
+  ["/docker", { freeInodes: 3 }, "the engine's directory /docker has no free inodes"],
+  ["/skep", { isReadOnly: true }, "Skep's directory /skep is read-only"],
   ["/docker", { totalInodes: 0, freeInodes: 0 }, ""],
   ["/skep", { totalBytes: 4 * mib, freeBytes: 2 * mib }, ""],
 ])("%s with %j has the fault %j", async (path, facts, fault) => {
@@ -71,7 +71,7 @@ test("a disk that hangs counts as unusable, and holds back no report", async () 
   const bench = await Bench.start({ state });
   await bench.assign(anAssignment());
   await bench.until(TaskState.RUNNING, "t1");
-  expect(bench.tasks.journal.error).toBe("no answer for 20 s");
+  expect(bench.tasks.journal.error).toBe("no response for 20 s");
 });
 
 test("a further disk with data is reported once, and is no fault of the node", async () => {
@@ -89,7 +89,7 @@ test("containerd's disk is the one of the images, and is reported once", async (
   const { watch, clock, faultWith } = watching(["/mnt/big"], "/big.sock");
   await faultWith("/docker", { freeBytes: 450 * mib });
   expect(await watch.measureImages()).toBe(90);
-  expect(await faultWith("/big", { freeBytes: 0 })).toBe("the engine's folder /big is full");
+  expect(await faultWith("/big", { freeBytes: 0 })).toBe("the engine's directory /big is full");
   expect(await watch.measureImages()).toBe(100);
   await clock.advance(10_000);
   expect(watch.report.disks.map(({ use }) => use)).toEqual(["skep", "engine", "images"]);

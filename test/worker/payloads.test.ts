@@ -110,7 +110,7 @@ describe.runIf(process.platform === "linux")("the folder on the host", () => {
     mkdirSync(`${root}/half.part`);
     expect([await folder.tasks(), readdirSync(root)]).toEqual([["whole"], ["whole"]]);
     chmodSync(root, 0o755);
-    await expect(folder.write("next", [file])).rejects.toThrow("is open to other users");
+    await expect(folder.write("next", [file])).rejects.toThrow("is accessible to other users");
   });
 
   test("that is missing stops only the tasks with files", async () => {

@@ -41,7 +41,7 @@ export function missingPermission(
   const needed = roleName(lowestRoleWith[permission]);
   return new SwarmError(
     "PermissionDenied",
-    `permission denied: ${request} needs the role ${needed}, and you have the role ${roleName(role)}`,
+    `permission denied: ${request} needs the role ${needed}, but you have the role ${roleName(role)}`,
     { code: `needs-role-${needed}` },
   );
 }

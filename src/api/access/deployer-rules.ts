@@ -165,7 +165,10 @@ export const backsUpVolumes: DeployerRule = {
     const body = readBody(request, "BackupRunRequest");
     const names = body.texts("Volumes");
     if (names.length === 0 || names.includes(stateId) || body.flag("Accept") || body.flag("Check"))
-      throw permissionDenied("a backup of the state, --accept and --check need the role admin", "needs-role-admin");
+      throw permissionDenied(
+        "backing up the swarm state, --accept and --check need the role admin",
+        "needs-role-admin",
+      );
     for (const name of names) deployer.requireVolumeGroup(name);
   },
 };

@@ -60,13 +60,14 @@ async function askNodes(
   const query = { names: names && [...new Set(names)].filter((name) => !isBindFolder(name)), withinMs: askMs };
   for (;;) {
     const answers = await node.leading()?.volumes?.list(query);
-    if (answers === undefined) throw new SwarmError("Unavailable", "this request needs the leader: try again");
+    if (answers === undefined)
+      throw new SwarmError("Unavailable", "this request must be handled by the swarm leader: try again");
     const missing = answers.find((each) => each.unanswered && takesTasks(each.node));
     if (missing?.unanswered === undefined) return answers;
     if (missing.unanswered.kind !== "away" || clock.monotonic() >= endMs) {
       throw new SwarmError(
         "Unavailable",
-        `a deployer's volumes are checked on each node, and ${nodeName(missing.node)} gave no list (${missing.unanswered.message}): try again, or ask an admin to drain that node`,
+        `a deployer's volumes must be validated on every node, but ${nodeName(missing.node)} did not list its volumes (${missing.unanswered.message}): try again, or ask an admin to drain that node`,
       );
     }
     await sleep(clock, retryMs, request.closed());

@@ -14,12 +14,15 @@ export function taskRights({ taskId, via }: TaskCaller, view: View | undefined):
   const task = view?.table("task").get(taskId);
   const service = task && view?.table("service").get(task.serviceId);
   if (!view || !task || !service || !isWanted(task) || !isOnNode(task))
-    throw new SwarmError("Unauthenticated", "this task is not meant to run, so its socket has no rights");
+    throw new SwarmError(
+      "Unauthenticated",
+      "this task is no longer supposed to be running, so its socket has no permissions",
+    );
   const socket = taskSpecOf(view, task).task?.socket;
   if (socket === undefined)
     throw new SwarmError(
       "Unauthenticated",
-      "this task has no socket with a role: its service needs the label skep.socket",
+      "this task has no role for API access: its service needs the label skep.socket",
     );
   return socketRights(socket, specOf(view, service));
 }

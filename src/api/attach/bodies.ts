@@ -104,7 +104,5 @@ function listedIn(body: JsonObject): JsonObject["entries"] {
 function refuseOtherMac(object: JsonObject, { mac }: ReservedAddress): void {
   const requested = new Reader(object).text("MacAddress");
   if (requested === "" || requested.toLowerCase() === mac || object.field("EndpointID")) return;
-  throw invalid(
-    "MacAddress: an overlay network derives the MAC address from the IP address, so leave out --mac-address",
-  );
+  throw invalid("MacAddress: an overlay network derives the MAC address from the IP address, so omit --mac-address");
 }

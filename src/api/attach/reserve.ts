@@ -50,7 +50,7 @@ export async function reserveAddress(
   if (!reserved) return undefined;
   try {
     const bridge = await findBridge(call, reserved.networkId);
-    if (!bridge) throw new SwarmError("Unavailable", `network ${input} has no bridge yet`);
+    if (!bridge) throw new SwarmError("Unavailable", `the bridge of network ${input} has not been created yet`);
     return { ...reserved, bridge: bridge.Name };
   } catch (error) {
     reserved.release();

@@ -141,7 +141,7 @@ async function disconnect(call: Call): Promise<HandlerResult> {
   const body = parseBodyOrEmpty(call);
   const container = containerIn(body);
   if (isTask(await engineContainer(call, container))) {
-    const stays = `containers of services stay in network ${asSwarmNetwork(bridge).Name}`;
+    const stays = `service containers cannot be disconnected from network ${asSwarmNetwork(bridge).Name}`;
     throw new SwarmError("PermissionDenied", `${stays}: use service update --network-rm`);
   }
   return send(call, `/networks/${encodeURIComponent(bridge.Name)}/disconnect`, body, container);

@@ -40,7 +40,7 @@ function decodeCommand(request: ApiRequest, size: () => TerminalSize): ExecReque
   if (request.body.length > commandBytesMax) throw invalid(`the command is larger than ${commandBytesMax} bytes`);
   const body = readBody(request, "ExecConfig");
   const [argv, env, user, dir] = [body.texts("Cmd"), body.texts("Env"), body.text("User"), body.text("WorkingDir")];
-  if (body.flag("Privileged")) throw invalid("Privileged: a command gets only the privileges of its service");
+  if (body.flag("Privileged")) throw invalid("Privileged: a command cannot have more privileges than its service");
   if (dir !== "" && !dir.startsWith("/")) throw invalid("WorkingDir must be an absolute path");
   if (user.length > userLengthMax) throw invalid(`User is longer than ${userLengthMax} characters`);
   if (env.some((entry) => entry === "" || entry.startsWith("="))) throw invalid("Env: each entry needs a name");

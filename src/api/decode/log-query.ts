@@ -36,10 +36,10 @@ export function decodeLogQuery(query: Query): LogQuery {
 
 function parseFilter(query: Query): LogFilter | undefined {
   const [until, texts, failed] = [parseUntil(query), query.all("grep"), query.flag("failed")];
-  if (texts.length > textsMax) throw invalid(`grep takes at most ${textsMax} texts`);
+  if (texts.length > textsMax) throw invalid(`grep accepts at most ${textsMax} patterns`);
   if (texts.some((text) => text === "" || text.length > textLengthMax || text.includes("\n")))
     throw invalid(`grep must be one line of 1 to ${textLengthMax} characters`);
-  if (query.looseFlag("follow") && failed) throw invalid("failed and follow exclude each other");
+  if (query.looseFlag("follow") && failed) throw invalid("failed and follow are mutually exclusive");
   if (until === "" && texts.length === 0 && !failed) return undefined;
   return { until, texts: [...texts], ignoresCase: query.flag("ignoreCase"), failed };
 }

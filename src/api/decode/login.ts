@@ -16,7 +16,8 @@ export function decodeLogin(body: Reader): LoginRequest {
   const id = loginId(body.text("Registry"));
   const [username, secret, helper] = [body.text("Username"), body.text("Password"), body.text("Helper")];
   if (helper !== "") {
-    if (username !== "" || secret !== "") throw invalid("a login with a Helper has no Username or Password");
+    if (username !== "" || secret !== "")
+      throw invalid("a login with a Helper cannot also have a Username or Password");
     return { id, username, secret, helper, refreshMs: parseRefreshMs(body) };
   }
   if (body.has("Refresh")) throw invalid("Refresh needs a Helper");

@@ -7,10 +7,10 @@ import type { Query } from "./query.js";
 
 export function decodeSnapshotChoice(query: Query): SnapshotChoice {
   const [id, at] = [query.get("snapshot"), query.get("at")];
-  if (id !== "" && at !== "") throw invalid("snapshot and at exclude each other");
+  if (id !== "" && at !== "") throw invalid("snapshot and at are mutually exclusive");
   if (id !== "" && !/^[0-9a-f]{4,64}$/.test(id))
     throw invalid(`invalid snapshot ${JSON.stringify(printable(id))}: use an id that 'skep backup snapshots' lists`);
   if (at !== "" && !/^\d{1,12}(\.\d{1,9})?$/.test(at))
-    throw invalid(`invalid at ${JSON.stringify(printable(at))}: use seconds since 1970`);
+    throw invalid(`invalid at ${JSON.stringify(printable(at))}: use a Unix timestamp in seconds`);
   return { ...(id !== "" && { id }), ...(at !== "" && { atMs: Math.round(Number(at) * 1_000) }) };
 }

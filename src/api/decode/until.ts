@@ -26,6 +26,6 @@ function parseUntil(text: string, nowMs: number): number {
   const timeMs = timePattern.test(text) ? Date.parse(text) : Number.NaN;
   if (!Number.isNaN(timeMs)) return timeMs;
   throw invalid(
-    `invalid until filter "${printable(text)}": want a time, seconds since 1970, or how long ago, for example 24h`,
+    `invalid until filter "${printable(text)}": expected a date, a Unix timestamp, or a duration such as 24h`,
   );
 }

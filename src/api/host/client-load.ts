@@ -33,7 +33,9 @@ export class ClientLoad {
     const bytes = bodyBytes(message) > streamedBytes && isStreamed() ? streamedBytes : bodyBytes(message);
     if ((this.#requests.get(socket) ?? 0) >= pipelinedMax) return "pipelined";
     if ((this.#bytes.get(id) ?? 0) + bytes > credentialBytesMax)
-      return { refusal: `this credential has ${credentialBytesMax} bytes in open requests: wait until one has ended` };
+      return {
+        refusal: `this credential has reached its limit of ${credentialBytesMax} bytes of in-flight requests: wait for one to finish`,
+      };
     const add = (sign: 1 | -1): void => {
       this.#requests.set(socket, (this.#requests.get(socket) ?? 0) + sign);
       const total = (this.#bytes.get(id) ?? 0) + sign * bytes;

@@ -14,7 +14,7 @@ export async function answerFromHandler(
   { path, query }: Target,
 ): Promise<void> {
   const disconnected = new AbortController();
-  response.once("close", () => disconnected.abort(new Error("the client has gone")));
+  response.once("close", () => disconnected.abort(new Error("the client disconnected")));
   // The engine does not need the body, but it must be read before the answer can be sent.
   message.resume();
   const answer = await engineHttp(engine)

@@ -45,7 +45,7 @@ async function takeOver(serverFor: ServerFor, { fd, tls }: ListenAddress & { rea
   if (host !== undefined && tls === undefined && host !== "::1" && !host.startsWith("127.")) {
     plain.close();
     throw invalid(
-      `the socket that was handed over listens on ${host}: anyone who reaches it would control this host; use a unix socket, or --tlsverify`,
+      `the inherited socket listens on ${host}: anyone who can reach it would control this host; use a unix socket, or --tlsverify`,
     );
   }
   if (host !== undefined && tls !== undefined) await waitUntilListening(serverFor(tls), plain);

@@ -11,7 +11,7 @@ import { type ApiRequest, type Caller, requestBytesMax } from "../index.js";
 export class BodyTooLarge extends Error {
   override readonly name = "BodyTooLarge";
   constructor() {
-    super(`the request's body is larger than ${requestBytesMax} bytes`);
+    super(`the request body is larger than ${requestBytesMax} bytes`);
   }
 }
 
@@ -21,7 +21,7 @@ export const bodyTimeoutMs = 5 * 60_000;
 export class BodyTimeout extends Error {
   override readonly name = "BodyTooLate";
   constructor(limitMs: number) {
-    super(`the request's body did not arrive within ${limitMs / 1000} s`);
+    super(`the request body did not arrive within ${limitMs / 1000} s`);
   }
 }
 
@@ -98,7 +98,7 @@ const readRequestId = "read";
 function closeSignal(message: IncomingMessage, response: ServerResponse): AbortSignal {
   const controller = new AbortController();
   onClosed(message, response, () => {
-    if (!response.writableFinished) controller.abort(new Error("the client has gone"));
+    if (!response.writableFinished) controller.abort(new Error("the client disconnected"));
   });
   return controller.signal;
 }

@@ -295,7 +295,7 @@ class RequestDispatcher {
     const refusal = this.#api.admit({ ...destination, route }, askedIn(message, target));
     if (refusal) return void respond(lastResponse(message, socket), refusal, {}).catch(() => socket.destroy());
     if (connection === undefined) {
-      socket.end(rawErrorResponse("the embedded engine has no terminals", "501 Not Implemented"));
+      socket.end(rawErrorResponse("the embedded engine does not support TTYs", "501 Not Implemented"));
       return;
     }
     const url = engineUrl(this.#api.enginePath(target.path), target.query);

@@ -33,7 +33,7 @@ export async function readEngine(
     return { status: 200, headers: jsonHeaders, body: { kind: "stream", stream: answer.body } };
   const { status, text } = await withText(answer);
   if (status !== 200 || redact === "nothing")
-    return errorResponse(status < 400 ? 502 : status, errorMessageIn(text) ?? `the engine answered ${status}`);
+    return errorResponse(status < 400 ? 502 : status, errorMessageIn(text) ?? `the engine returned status ${status}`);
   const named = describesContainers("GET", path) ? await withSwarmNetworks(text, call.shared.aliases) : text;
   return jsonText(printJson(redact(parseJson(named))));
 }

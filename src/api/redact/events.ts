@@ -18,7 +18,7 @@ export function publicEventQuery(query: Query): string {
   if (filters["event"]?.some((action) => action.includes(":") && !isHealth(action))) {
     throw new SwarmError(
       "PermissionDenied",
-      "permission denied: a filter on the command of an event needs the role admin: use event=exec_start",
+      "permission denied: filtering on the command of an event needs the role admin: use event=exec_start",
       { code: "needs-role-admin" },
     );
   }

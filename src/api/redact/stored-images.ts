@@ -51,7 +51,6 @@ export function refuseImageIdFilters(path: string, query: Query): void {
     return keys.flatMap((key) => filters[key] ?? []);
   });
   if (!values.some((value) => /^(?:sha256:[0-9a-f]{0,63}|[0-9a-f]{1,63})$/.test(value))) return;
-  const text =
-    "permission denied: a filter on a part of an image's id needs the role admin: use the image's name and tag";
+  const text = "permission denied: filtering on a partial image ID needs the role admin: use the image's name and tag";
   throw new SwarmError("PermissionDenied", text, { code: "needs-role-admin" });
 }

@@ -48,7 +48,7 @@ export function untilRightsChange(caller: TaskCaller, closed: AbortSignal, modul
   const before = rightsOrNone(caller, modules);
   const check = (): void => {
     if (deepEqual(rightsOrNone(caller, modules), before)) timer = modules.clock.after(recheckMs, check);
-    else ended.abort(new SwarmError("Unauthenticated", "the rights of this task have changed"));
+    else ended.abort(new SwarmError("Unauthenticated", "the permissions of this task have changed"));
   };
   let timer = modules.clock.after(recheckMs, check);
   onAbort(ended.signal, () => timer.cancel());

@@ -99,7 +99,7 @@ function managerAddresses({ control, request, shared }: LeaderCall): readonly st
 }
 
 function parseAddresses(texts: readonly string[], defaultPort: number): readonly { host: string; port: number }[] {
-  if (texts.length > addressesMax) throw invalid(`a credential has at most ${addressesMax} Addresses`);
+  if (texts.length > addressesMax) throw invalid(`a credential can have at most ${addressesMax} Addresses`);
   return texts.map((text) => {
     const address = splitHostPort(text, defaultPort);
     if (!address?.port) throw invalid(`the address ${goQuote(text)} must have the form HOST or HOST:PORT`);

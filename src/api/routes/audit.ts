@@ -65,7 +65,7 @@ function readCount(query: Query, name: string): number | undefined {
   const text = query.get(name);
   if (text === "") return undefined;
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw invalid(`invalid value for ${name}: ${printable(text)}: use a number from 0`);
+  throw invalid(`invalid value for ${name}: ${printable(text)}: use a non-negative number`);
 }
 
 /** Yields records. Following ends when this manager no longer leads. A manager without a leader sends one batch. */

@@ -22,7 +22,10 @@ const storedDistributionRoute = atLeader(
   ({ control, query }) => {
     const image = findImage(control.view, query.get("name"));
     if (image) return jsonText(JSON.stringify(encodeDistribution(image)));
-    throw new SwarmError("NotFound", `the managers have no image ${goQuote(truncate(query.get("name"), 200))}`);
+    throw new SwarmError(
+      "NotFound",
+      `the managers do not store the image ${goQuote(truncate(query.get("name"), 200))}`,
+    );
   },
 );
 
@@ -48,7 +51,7 @@ async function inspect(call: Call): Promise<HandlerResult> {
   });
   const { status, text } = await withText(answer);
   if (status === 200) return jsonText(text.trimEnd());
-  return errorResponse(status < 400 ? 502 : status, errorMessageIn(text) ?? `the engine answered ${status}`);
+  return errorResponse(status < 400 ? 502 : status, errorMessageIn(text) ?? `the engine returned status ${status}`);
 }
 
 /** Looks up a stored image. The leader answers, because a tag may just have moved. */

@@ -127,16 +127,16 @@ function uploaderOf({ query, rights }: LeaderCall): Uploader {
 }
 
 function uploadOf({ id, query }: LeaderCall): BlobUpload {
-  if (!/^[\w-]{1,64}$/.test(id)) throw invalid("invalid id of the upload: use at most 64 letters, digits, _ and -");
+  if (!/^[\w-]{1,64}$/.test(id)) throw invalid("invalid upload ID: use at most 64 letters, digits, _ and -");
   const [digest = ""] = checkedDigests("digest", [query.get("digest")], 1);
   const size = query.get("size") || String(layerBytesMax);
   if (!/^\d{1,15}$/.test(size) || Number(size) > layerBytesMax)
-    throw invalid(`invalid size ${printable(size)}: a layer has at most ${layerBytesMax} bytes`);
+    throw invalid(`invalid size ${printable(size)}: a layer can have at most ${layerBytesMax} bytes`);
   return { id, digest, bytesMax: Number(size) };
 }
 
 function checkedDigests(field: string, digests: readonly string[], max: number): readonly string[] {
-  if (digests.length === 0 || digests.length > max) throw invalid(`invalid ${field}: give 1 to ${max} digests`);
+  if (digests.length === 0 || digests.length > max) throw invalid(`invalid ${field}: specify 1 to ${max} digests`);
   if (!digests.every(isDigest)) throw invalid(`invalid ${field}: a digest is sha256: and 64 hexadecimal digits`);
   return digests;
 }

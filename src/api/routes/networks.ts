@@ -122,7 +122,10 @@ async function create(call: Call): Promise<HandlerResult> {
     // The engine does not know all networks of the swarm.
     if (swarmNetwork(call, name)?.name === name) throw nameConflictError(name);
     if (!hasPermission(call.rights, "admin"))
-      throw permissionDenied("a network of one host needs the role admin: use the driver overlay", "needs-role-admin");
+      throw permissionDenied(
+        "creating a local network needs the role admin: use the overlay driver",
+        "needs-role-admin",
+      );
     const mayBeGlobal = !configOnly && isInSwarm(call) && (await mayBeLegacyPlugin(call, driver));
     return mayBeGlobal ? createUnlessGlobal(call, driver) : passToEngine;
   }

@@ -27,7 +27,7 @@ async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
     if (specOf(view, service).annotations?.labels[stackLabel] !== stack) continue;
     throw new SwarmError(
       "FailedPrecondition",
-      `stack ${stack} keeps its volumes: remove its service ${service.name} first`,
+      `cannot remove the volumes of stack ${stack}: remove its service ${service.name} first`,
     );
   }
   await refuseVolumesInUse(call);

@@ -44,7 +44,7 @@ async function restore(call: Call): Promise<ApiResponse> {
   const { node } = call.shared.modules;
   requireNoSwarm(call);
   const { upload } = call.request;
-  if (upload === undefined) throw invalid("no backup was sent");
+  if (upload === undefined) throw invalid("the request contains no backup file");
   return jsonText(JSON.stringify(await node.restore(restoreOptions(call), upload)));
 }
 

@@ -106,7 +106,7 @@ function warnings(
   const all: string[] = [];
   const engines: unknown = engine?.["Warnings"];
   if (Array.isArray(engines)) all.push(...engines.map(String));
-  if (engine === undefined) all.push(`WARNING: the engine at ${shared.modules.engine.address} does not answer`);
+  if (engine === undefined) all.push(`WARNING: the engine at ${shared.modules.engine.address} is not responding`);
   all.push(...(swarm.Warnings ?? []));
   return all.length === 0 ? null : all;
 }

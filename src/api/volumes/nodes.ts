@@ -65,7 +65,7 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
 
 function nodeWarning({ node, unanswered }: NodeCopies): readonly string[] {
   return unanswered
-    ? [`the volumes of ${node.description?.hostname || node.id} are unknown: ${unanswered.message}`]
+    ? [`cannot list the volumes on ${node.description?.hostname || node.id}: ${unanswered.message}`]
     : [];
 }
 
@@ -86,10 +86,13 @@ export async function removeCopies(call: LeaderCall, copies: readonly SwarmVolum
     Removed: removed,
     Warnings: folders
       .filter(({ Presence }) => Presence !== "missing")
-      .map(({ Name, Node }) => `the folder ${Name} stays on ${Node.Hostname}: Skep deletes no bind folder`),
+      .map(
+        ({ Name, Node }) =>
+          `the directory ${Name} was kept on ${Node.Hostname}: Skep never deletes the source of a bind mount`,
+      ),
     Errors: [
       ...outcomes.flatMap(({ Errors }) => Errors),
-      ...silent.map(({ Name, Node }) => `${Node.Hostname}: remove ${Name}: the node does not answer`),
+      ...silent.map(({ Name, Node }) => `${Node.Hostname}: remove ${Name}: the node is not responding`),
     ],
   };
 }

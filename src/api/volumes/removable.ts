@@ -35,14 +35,20 @@ export function copiesToRemove(
   const home = copies.find(({ Role }) => Role === "home");
   if (home && !isReachable(home) && !isBindFolder(name)) {
     const { Hostname } = home.Node;
-    throw refuse(`its home ${Hostname} does not answer. If that node is lost for good, run 'skep node rm ${Hostname}'`);
+    throw refuse(
+      `its home node ${Hostname} is not responding. If that node is permanently lost, run 'skep node rm ${Hostname}'`,
+    );
   }
   const risk = volume.Home && !home && !force && copies.some(isOlderCopy) ? homeProblem(volume) : undefined;
-  if (!force && copies.some((copy) => isUnexamined(volume, copy))) throw refuse(`${unexamined}. --force removes it`);
+  if (!force && copies.some((copy) => isUnexamined(volume, copy)))
+    throw refuse(`${unexamined}. Use --force to remove it anyway`);
   if (volume.Warning && !home && !force && copies.some(isOlderCopy))
-    throw refuse(`${volume.Warning.Message}. 'skep volume dismiss ${volume.Name}' accepts that, or --force removes it`);
-  if (!home && !force && copies.some((copy) => isSplit(volume, copy))) throw refuse(`${splitText}. --force removes it`);
-  if (risk) throw refuse(`${risk}, so this may be the last copy. --force removes it`);
+    throw refuse(
+      `${volume.Warning.Message}. Run 'skep volume dismiss ${volume.Name}' to dismiss this warning, or use --force to remove the volume anyway`,
+    );
+  if (!home && !force && copies.some((copy) => isSplit(volume, copy)))
+    throw refuse(`${splitText}. Use --force to remove it anyway`);
+  if (risk) throw refuse(`${risk}, so this may be the last copy. Use --force to remove it anyway`);
   return copies;
 }
 
@@ -63,7 +69,7 @@ export function copiesToPrune(volume: SwarmVolume, all: boolean): PruneResult {
   return {
     copies: judged.filter(({ reason }) => reason === undefined).map(({ copy }) => copy),
     kept: judged.flatMap(({ copy, reason }) =>
-      reason ? `${copy.Name} on ${copy.Node.Hostname} stays: ${reason}` : [],
+      reason ? `${copy.Name} on ${copy.Node.Hostname} was not removed: ${reason}` : [],
     ),
   };
 }
@@ -74,33 +80,34 @@ function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | unde
   if (problem !== undefined || !isOlderCopy(copy)) return problem;
   if (isUnexamined(volume, copy)) return unexamined;
   if (isSplit(volume, copy) && copy.Usage?.Files !== 0)
-    return `${splitText}. 'skep volume dismiss ${volume.Name}' gives them up`;
-  if (volume.Warning) return `a task started without its data, and 'skep volume dismiss ${volume.Name}' accepts that`;
+    return `${splitText}. Run 'skep volume dismiss ${volume.Name}' to discard them`;
+  if (volume.Warning)
+    return `a task started without its data; run 'skep volume dismiss ${volume.Name}' to dismiss this warning`;
   const [own, home] = [copy.Usage, volume.Copies[0]?.Usage];
   if (own?.LastWrite === undefined || home === undefined) return undefined;
-  if (home.LastWrite === undefined) return "the home's copy is empty";
+  if (home.LastWrite === undefined) return "the copy on the home node is empty";
   return Date.parse(own.LastWrite) - Date.parse(home.LastWrite) >= mtimeToleranceMs
-    ? "it was written after the home's copy"
+    ? "it was written after the copy on the home node"
     : undefined;
 }
 
 /** Undefined: the home has just reported its copy. */
 function homeProblem({ Home, Loss, Copies }: SwarmVolume): string | undefined {
-  if (Home === undefined) return "the volume has no home";
-  if (Loss === "replaced") return `its home ${Home.Hostname} has another volume of that name`;
+  if (Home === undefined) return "the volume has no home node";
+  if (Loss === "replaced") return `its home node ${Home.Hostname} has a different volume with the same name`;
   const presence = Copies.find(({ Role }) => Role === "home")?.Presence;
   if (presence === "present") return undefined;
-  if (Home.State === "removed") return "its home was removed from the swarm";
-  return `its home ${Home.Hostname} ${presence === "missing" ? "has no such volume" : "does not answer"}`;
+  if (Home.State === "removed") return "its home node was removed from the swarm";
+  return `its home node ${Home.Hostname} ${presence === "missing" ? "has no such volume" : "is not responding"}`;
 }
 
-const unexamined = "its node was given up, and may have written since";
+const unexamined = "its node was abandoned as lost, and may have written newer data since then";
 
 function isUnexamined({ Abandoned = [] }: SwarmVolume, { Node }: SwarmVolumeCopy): boolean {
   return Abandoned.some(({ ID }) => ID === Node.ID);
 }
 
-const splitText = "a replica wrote this copy, so it may have files that the home lacks";
+const splitText = "a replica wrote to this copy, so it may have files that are missing on the home node";
 
 function isSplit({ Split = [] }: SwarmVolume, { Node }: SwarmVolumeCopy): boolean {
   return Split.some(({ ID }) => ID === Node.ID);

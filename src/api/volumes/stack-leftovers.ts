@@ -29,7 +29,7 @@ export function leftoversOf(
       // A volume that the file names in full may be older than the stack, and serve others.
       const isMadeForIt = Name.startsWith(`${stack}_`) && stackIn(Labels) === undefined;
       if (isMadeForIt || Presence !== "present") return { copy };
-      const warning = `${copy.Name} on ${copy.Node.Hostname} stays, because the stack may not have created it. 'skep volume rm ${shellQuote(copy.Name)}' removes it`;
+      const warning = `${copy.Name} on ${copy.Node.Hostname} was not removed, because the stack may not have created it. 'skep volume rm ${shellQuote(copy.Name)}' removes it`;
       return { copy, warning };
     }),
   );

@@ -25,7 +25,7 @@ export function credentialHelpers(clock: Clock): AskCredentialHelper {
     const program = `docker-credential-${helper}`;
     const options = { input: server, timeoutMs: helperTimeoutMs, outputBytesMax: answerBytesMax, clock, signal };
     const { code, stdout: output, fault } = await runProgram([program, "get"], options);
-    if (fault?.kind === "slow") throw helperError(program, `did not answer within ${helperTimeoutMs / 1000} s`);
+    if (fault?.kind === "slow") throw helperError(program, `did not respond within ${helperTimeoutMs / 1000} s`);
     if (fault) throw helperError(program, fault.kind === "missing" ? "is not in PATH" : fault.text);
     if (code === 0) return parseCredentials(output, program);
     if (output.trim() === notFoundOutput) return undefined;
@@ -36,7 +36,7 @@ export function credentialHelpers(clock: Clock): AskCredentialHelper {
 function parseCredentials(output: string, program: string): RegistryCredentials | undefined {
   const { username = "", secret } = parseGoFields(output) ?? {};
   if (typeof username !== "string" || typeof secret !== "string")
-    throw helperError(program, "printed no JSON with Username and Secret");
+    throw helperError(program, "did not print JSON with Username and Secret");
   return secret === "" ? undefined : { username, secret };
 }
 

@@ -40,12 +40,12 @@ export async function runProgram(
   const fail = (kind: NonNullable<ProgramEnd["fault"]>["kind"], text: string) =>
     resolve({ code: -1, fault: { kind, text } });
   child.on("error", ({ code }: NodeJS.ErrnoException) =>
-    code === "ENOENT" ? fail("missing", "not installed") : fail("broken", `did not run (${code})`),
+    code === "ENOENT" ? fail("missing", "not installed") : fail("broken", `could not be started (${code})`),
   );
   // Without a free file descriptor, the child has no streams.
   if (child.pid === undefined) return { ...(await promise), stdout: "", stderr: "" };
-  child.on("close", (code, name) => (code === null ? fail("killed", `ended by ${name}`) : resolve({ code })));
-  const timer = clock.after(timeoutMs, () => fail("slow", `did not end within ${timeoutMs / 1000} s`));
+  child.on("close", (code, name) => (code === null ? fail("killed", `was killed by ${name}`) : resolve({ code })));
+  const timer = clock.after(timeoutMs, () => fail("slow", `timed out after ${timeoutMs / 1000} s`));
   const forget = signal && onAbort(signal, reject);
   const [stdout, stderr] = [collect(child.stdout), collect(child.stderr)];
   // A program may end before it has read its input. Its exit code then tells what happened.

@@ -115,5 +115,5 @@ function secretOf(key: string, definition: Tree | undefined, { reading }: Scope)
   if (value !== undefined) return { value };
   return variable
     ? `the variable ${variable} of the secret ${quoted(key)} is not set`
-    : `a build cannot read the secret ${quoted(key)} from the swarm. Give it a file or a variable.`;
+    : `a build cannot read the external secret ${quoted(key)}. Define it with "file" or "environment".`;
 }

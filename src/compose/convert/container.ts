@@ -88,7 +88,7 @@ function convertHostname(key: string, service: Value): string | undefined {
   const own = [key, service.at("container_name").text].find((name) => name && name !== given && called?.includes(name));
   if (own === undefined) return given;
   test.warn(
-    `the name ${own} leads only to healthy tasks${given ? ". Use localhost" : ", so it becomes the hostname"}`,
+    `the name ${own} resolves only to healthy tasks${given ? ". Use localhost" : ", so it is set as the container's hostname to let the health check reach it"}`,
     given ? "unreachable own name" : "own name as hostname",
   );
   return given ?? own;
@@ -101,7 +101,7 @@ const hostInCommand = /(?<=:\/\/| -[hz] | --host[ =])[\w.-]+|(?<=[ =@"'])[\w.-]+
 function convertCommand(service: Value): Pick<ContainerSpec, "Command" | "Args"> {
   const [entrypoint, command] = [service.at("entrypoint").texts, service.at("command").texts];
   if (command?.length === 0 && !entrypoint)
-    service.at("command").ignore("the command of the image applies. Set entrypoint to drop it");
+    service.at("command").ignore("the image's default command is used. Set entrypoint to clear it");
   return definedFields({ Command: entrypoint?.length === 0 ? [""] : entrypoint, Args: command });
 }
 

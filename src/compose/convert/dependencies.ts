@@ -23,7 +23,7 @@ export const stackServicesMax = 1_000;
 export function startOrder(scope: Scope): ReadonlyMap<string, readonly Dependency[]> {
   const services = new Map(scope.root.at("services").entries);
   if (services.size > stackServicesMax)
-    scope.root.at("services").refuse(`a stack has at most ${stackServicesMax} services`);
+    scope.root.at("services").refuse(`a stack can have at most ${stackServicesMax} services`);
   const order = new Map<string, readonly Dependency[]>();
   const visit = (key: string, path: readonly string[]): void => {
     if (order.has(key)) return;
@@ -68,6 +68,6 @@ function cycleText(key: string, chain: readonly string[]): string | undefined {
 }
 
 function missingServiceText(key: string, known: readonly string[], { inactive }: Scope): string {
-  if (inactive.includes(key)) return `the profile of ${key} is off. Switch it on with --profile.`;
+  if (inactive.includes(key)) return `the profile of ${key} is not enabled. Enable it with --profile.`;
   return `undefined service ${quoted(key)}.${suggestion(key, known)}`;
 }

@@ -47,7 +47,7 @@ function convertDeviceRequest(request: Value, implied: readonly string[]): Devic
 
 function convertNamespace(mode: Value): string | undefined {
   return /^(service|container):/.test(mode.text ?? "")
-    ? mode.ignore("each task has a namespace of its own")
+    ? mode.ignore("tasks cannot share this namespace with another container")
     : mode.text;
 }
 

@@ -21,7 +21,7 @@ export function warnOfLocalData(services: ReadonlyMap<string, { readonly spec: S
     const other = keys.find((key) => key !== spread);
     if (spread && other)
       volume.warn(
-        `${spread} has several tasks, which share its data with ${other} only on the same node. Give it the label ${dataWriters.name}=replicas`,
+        `${spread} has several tasks, which share this volume's data with ${other} only when they run on the same node. Give the service the label ${dataWriters.name}=replicas`,
         "shared volume",
       );
   }

@@ -11,7 +11,7 @@ export function convertMounts(service: Value, scope: Scope): readonly Mount[] {
   const targets = new Set(own.map(({ Target }) => Target));
   const temporary = service.at("tmpfs").items.flatMap((line) => {
     const mount = convertTmpfs(line);
-    return (targets.has(mount.Target) ? line.ignore("volumes has a mount at this path") : mount) ?? [];
+    return (targets.has(mount.Target) ? line.ignore("volumes already has a mount at this path") : mount) ?? [];
   });
   const all = [...volumesFromMounts(service, scope, new Set([service])), ...own, ...temporary];
   return [...new Map(all.map((mount) => [mount.Target, mount])).values()];
@@ -49,7 +49,7 @@ function warnOfOptions(mount: Value, type: MountType): void {
   const selinux = bind.at("selinux");
   const advice = "it is mounted without a new SELinux label. If SELinux denies access, label the files with chcon";
   selinux.warn(`only ${selinux.text} is ignored: ${advice}`, "selinux");
-  if (type !== "bind") bind.at("propagation").warn("only the propagation is ignored: it applies to bind mounts");
+  if (type !== "bind") bind.at("propagation").warn("only the propagation is ignored: it applies only to bind mounts");
   if (type !== "volume") volume.at("nocopy").accept();
 }
 
@@ -77,7 +77,8 @@ function convertVolume(mount: Value, scope: Scope): Partial<Mount> {
     Labels: given.at("labels").record,
   });
   if (key === undefined) return definedFields({ VolumeOptions: own });
-  if (key.includes("/")) mount.refuse(`undefined volume ${quoted(key)}. For a folder write ${quoted(`./${key}`)}.`);
+  if (key.includes("/"))
+    mount.refuse(`undefined volume ${quoted(key)}. To bind mount a directory, write ${quoted(`./${key}`)}.`);
   const volume = scope.root.definition("volume", key, mount);
   if (isExternal(volume)) return { Source: resourceName(volume), VolumeOptions: { ...own } };
   const driver = definedFieldsIfAny({ Name: volume.at("driver").text, Options: volume.at("driver_opts").record });
@@ -99,12 +100,13 @@ function convertTmpfs(line: Value): Mount {
 function volumesFromMounts(service: Value, scope: Scope, seen: Set<Value>): readonly Mount[] {
   return service.at("volumes_from").items.flatMap((line) => {
     const [key = "", access] = (line.text ?? "").split(":");
-    if (key === "container") return line.ignore("a task cannot use the mounts of a container. Name its volumes") ?? [];
+    if (key === "container")
+      return line.ignore("a task cannot use the mounts of another container. List the volumes explicitly") ?? [];
     const sourceService = scope.root.definition("service", key, line);
     if (seen.has(sourceService)) return [];
     checkDepth(line.place, seen.add(sourceService).size);
     line.warn(
-      `the service gets the named volumes and bind mounts of ${key}. Tasks share their data only on one node`,
+      `the service gets the named volumes and bind mounts of ${key}. Tasks share their data only when they run on the same node`,
       "volumes_from",
     );
     const inherited = [

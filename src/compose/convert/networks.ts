@@ -27,14 +27,14 @@ export function convertNetworks(scope: Scope): readonly StackNetwork[] {
       continue;
     }
     if ((givenNames.get(name) ?? given) !== given)
-      network.refuse(`another network also gets the name ${name}. Rename one of the two.`);
+      network.refuse(`another network is also named ${name}. Rename one of the two.`);
     givenNames.set(name, given);
     if (name !== given && given !== `${scope.name}_${key}`)
-      network.warn(`a swarm does not allow this name, so the network is named ${name}`, {
+      network.warn(`this name is not valid in a swarm, so the network is named ${name}`, {
         kind: "renamed",
         subject: name,
       });
-    if (networks.has(name)) network.ignore(`an earlier entry defines the network ${name}`, "network twice");
+    if (networks.has(name)) network.ignore(`an earlier entry already defines the network ${name}`, "network twice");
     else
       networks.set(
         name,
@@ -63,7 +63,7 @@ function networkRequest(network: Value, scope: Scope): NetworkCreateRequest {
     Name: networkNameOf(network),
     Driver: isBridge ? "overlay" : (driver.text ?? "overlay"),
     Scope: "swarm",
-    Options: isBridge ? options.ignore("an overlay network has no options of a bridge") : options.record,
+    Options: isBridge ? options.ignore("bridge driver options do not apply to an overlay network") : options.record,
     Labels: stackLabels(network, scope),
     Internal: network.at("internal").flag,
     Attachable: network.at("attachable").flag,
@@ -120,7 +120,7 @@ export function convertAttachments(
   const others = attachments.filter(({ Target }) => Target !== "bridge");
   if (!joining.leavesBridge || others.length === attachments.length) return attachments;
   const cause = owner.at("networks").exists ? owner.at("networks") : owner.at("network_mode");
-  const reason = "published ports cannot reach the network bridge, so the service";
+  const reason = "published ports cannot reach the default bridge network, so the service";
   const remedy = "To stay on the bridge, publish with mode: host";
   const fallback = scope.root.at("networks").at("default");
   if (others.length > 0 || engineNetworks.includes(resourceName(fallback))) {
@@ -139,9 +139,9 @@ function requestedAttachments(
 ): readonly NetworkAttachmentConfig[] {
   const mode = owner.at("network_mode");
   const joined = owner.at("networks").entries;
-  if (joined.length > 0) mode.ignore("the service joins its networks");
+  if (joined.length > 0) mode.ignore("the key networks takes precedence");
   else if (/^(service|container):/.test(mode.text ?? ""))
-    mode.ignore("a task cannot share the network of a container. It gets the bridge of its node");
+    mode.ignore("a task cannot share the network of another container. It uses the default bridge network of its node");
   else return [{ Target: isBridgeMode(mode.text) ? "bridge" : dnsLabel(mode.text ?? "") }];
   const attachments = joined.map(([key, options]) => {
     const network = scope.root.definition("network", key, options);
@@ -159,7 +159,7 @@ function networkModePeer(service: Value, { root }: Scope): Value | undefined {
   const key = sharedWith(mode.text);
   if (key === undefined || child(service.tree, "networks")) return undefined;
   mode.warn(
-    `tasks cannot share an interface. The service joins the networks of ${key}, but localhost and the routes of ${key} are not shared`,
+    `tasks cannot share a network namespace. The service joins the networks of ${key}, but localhost and the routes of ${key} are not shared`,
     "shared network",
   );
   return root.definition("service", key, mode);

@@ -62,7 +62,7 @@ export async function convertPayloads(kind: PayloadKind, scope: Scope): Promise<
       continue;
     }
     if (payloads.get(head.name)?.spec)
-      payload.refuse(`an earlier ${kind} has the name ${head.name}. Rename one of the two.`);
+      payload.refuse(`another ${kind} is already named ${head.name}. Rename one of the two.`);
     const spec = await payloadSpec(payload, scope);
     if (spec !== undefined) payloads.set(head.name, { ...head, spec });
   }

@@ -36,7 +36,7 @@ function portConfigs(port: Value, HostIP: string, context: Context): readonly Po
   const { tree } = port;
   port.accept();
   const { first = 0, length = 1 } = portRange(textAt(tree, "published") ?? "") ?? {};
-  if (length > 1) port.warn("every port of the range leads to the target, not only the first free port");
+  if (length > 1) port.warn("every port in the range is forwarded to the target port, not only the first free port");
   const Name = textAt(tree, "name");
   return rangeOffsets(length, context).map((at) => ({
     ...(Name && { Name }),
@@ -61,10 +61,10 @@ function withUsableAddresses(given: readonly Published[]): readonly Published[] 
     if (config.PublishedPort !== 0 && wider !== undefined && wider !== config.HostIP) return [];
     if (config.PublishMode === "host" || !isIpv6(config)) return [each];
     if (ipv4.has(routeOf(config))) {
-      port.warn("ignored: the routing mesh has no IPv6. The port is open for IPv4");
+      port.warn("ignored: the routing mesh does not support IPv6. The port is published on IPv4 only");
       return [];
     }
-    port.warn("the routing mesh has no IPv6 addresses, so the port is open only on the node of each task");
+    port.warn("the routing mesh does not support IPv6, so the port is published only on the nodes that run a task");
     return [{ ...each, config: { ...config, PublishMode: "host" as const } }];
   });
 }
@@ -84,7 +84,7 @@ function reservePort(each: Published, taken: TakenPorts): void {
   const isElsewhere = config.HostIP && holder.config.HostIP && config.HostIP !== holder.config.HostIP;
   if (isElsewhere && holder.service === service && holder.config.TargetPort === config.TargetPort) return;
   const remedy = isElsewhere
-    ? "A swarm reserves a number on all addresses, for one target of one service. Use another number, or mode: host."
+    ? "A swarm reserves a port number on all addresses, for one target port of one service. Use another port, or mode: host."
     : "Choose another port.";
-  port.refuse(`port ${key} is published already, at ${placeText(holder.port.place)}. ${remedy}`);
+  port.refuse(`port ${key} is already published at ${placeText(holder.port.place)}. ${remedy}`);
 }

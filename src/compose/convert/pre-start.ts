@@ -23,7 +23,7 @@ export function withPreStart(key: string, owner: StackService, scope: Scope): re
   const service = scope.root.at("services").at(key);
   const steps = service.at("pre_start").items;
   if (steps.length === 0) return [owner];
-  if (steps.length > stepsMax) service.at("pre_start").refuse(`a service has at most ${stepsMax} steps`);
+  if (steps.length > stepsMax) service.at("pre_start").refuse(`a service can have at most ${stepsMax} steps`);
   checkMounts(service.at("pre_start"), owner.spec);
   // A step that a deploy skips does not wait for the step before it. So each job depends on all earlier ones.
   const earlier: Dependency[] = [];
@@ -45,7 +45,7 @@ function checkMounts(steps: Value, spec: ServiceSpec): void {
   const template = mounts.find(({ Source }) => Source?.includes("{{"));
   if (template) {
     steps.refuse(
-      `a step cannot share ${template.Source}, because each task fills in that name. Put the step into the entrypoint.`,
+      `a pre_start step cannot mount ${template.Source}, because that name is a per-task template. Move the step into the entrypoint.`,
     );
   }
   const written = mounts.find(({ Type, ReadOnly, VolumeOptions }) => {
@@ -55,7 +55,7 @@ function checkMounts(steps: Value, spec: ServiceSpec): void {
   const spreads = (Mode.Replicated?.Replicas ?? 1) > 1 && !asksToStayTogether(spec);
   if (written?.Source && (Mode.Global || spreads))
     steps.warn(
-      `the steps run on one node, and tasks on other nodes have their own volume ${written.Source}`,
+      `pre_start steps run on only one node, but tasks on other nodes have their own volume ${written.Source}`,
       "one node",
     );
 }

@@ -20,7 +20,8 @@ export function convertPullPolicy(service: Value): PullPolicy | undefined {
   const word = value.text ?? "";
   if (word === "always" || word === "never") return { kind: word };
   if (word === "missing" || word === "if_not_present") return { kind: "missing" };
-  if (word === "build") return child(service.tree, "build") ? undefined : value.ignore("the service has no build");
+  if (word === "build")
+    return child(service.tree, "build") ? undefined : value.ignore("the service has no build section");
   const refreshMs = intervalMs(intervals.get(word) ?? word);
   if (refreshMs !== undefined) return { kind: "missing", refreshMs };
   return word === ""

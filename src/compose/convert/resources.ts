@@ -41,7 +41,9 @@ function cpuQuota(service: Value): number | undefined {
 function convertSwap(limit: Value, memory: number | undefined): number | undefined {
   const total = limit.bytes;
   if (!total) return undefined;
-  if (!memory) return limit.ignore("without a limit of memory, swap is not limited");
+  if (!memory) return limit.ignore("without a memory limit, swap is not limited");
   if (total === -1) return total;
-  return total >= memory ? total - memory : limit.refuse("must be at least the limit of memory, which it includes");
+  return total >= memory
+    ? total - memory
+    : limit.refuse("must be at least the memory limit, because it is the total of memory and swap");
 }

@@ -23,11 +23,11 @@ export function stackLabels(object: Value, { name }: Scope): Labels {
 
 /** The name of a network, volume, secret or config as the file gives it. */
 export function resourceName(object: Value): string {
-  return object.at("name").text ?? object.at("name").refuse("must be a name, not empty");
+  return object.at("name").text ?? object.at("name").refuse("must be a non-empty name");
 }
 
 export function isExternal(object: Value): boolean {
   if (object.at("external").flag !== true) return false;
-  object.ignoreRest(`${resourceName(object)} is external, and is used as it is`, "external");
+  object.ignoreRest(`${resourceName(object)} is external, so its existing configuration is used`, "external");
   return true;
 }

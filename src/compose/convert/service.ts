@@ -84,7 +84,7 @@ export async function convertService(key: string, role: Role, scope: Scope): Pro
     EndpointSpec: definedFields({
       Mode: deploy.at("endpoint_mode").word<"vip" | "dnsrr">(),
       Ports: portless
-        ? service.at("ports").ignore(`the network ${portless.Target} maps no ports`, "no ports")
+        ? service.at("ports").ignore(`the network ${portless.Target} does not support port mappings`, "no ports")
         : convertPorts(service, role.takenPorts, scope),
     }),
   };

@@ -89,10 +89,12 @@ function withSteps(services: ReadonlyMap<string, StackService>, scope: Scope): r
     const expanded = withPreStart(key, service, scope);
     const clash = expanded.find(({ name, precedes }) => precedes && names.has(name));
     const steps = scope.root.at("services").at(key).at("pre_start");
-    return clash ? steps.refuse(`a step and a service get the name ${clash.name}. Rename the service.`) : expanded;
+    return clash
+      ? steps.refuse(`a pre_start step and a service are both named ${clash.name}. Rename the service.`)
+      : expanded;
   });
   if (all.length > stackServicesMax)
-    scope.root.at("services").refuse(`a stack has at most ${stackServicesMax} services and steps`);
+    scope.root.at("services").refuse(`a stack can have at most ${stackServicesMax} services and steps`);
   return all;
 }
 
@@ -108,13 +110,13 @@ async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackS
   for (const [key, dependencies] of order) {
     const service = scope.root.at("services").at(key);
     if (child(service.tree, "provider") && !child(service.tree, "image")) {
-      service.ignore("Skep calls no provider. Create the resource before the stack");
+      service.ignore("provider services are not supported. Create the resource before you deploy the stack");
       continue;
     }
     const name = serviceNameOf(key, scope);
     // A swarm ignores the case of names.
     if (takenNames.has(name.toLowerCase()))
-      service.refuse(`another service also gets the name ${name}. Rename one of the two.`);
+      service.refuse(`another service is also named ${name}. Rename one of the two.`);
     takenNames.add(name.toLowerCase());
     const role = { names: [...(names.get(key) ?? [])], mustComplete: jobs.has(name), takenPorts, leavesBridge };
     services.set(key, {

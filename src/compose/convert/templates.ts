@@ -25,7 +25,7 @@ export function checkTemplates(service: Tree | undefined, { name, labels, volume
       continue;
     refuse(
       tree.place,
-      'in a swarm {{ starts a template such as {{.Task.Slot}}, and this template is not valid. Write {{"{{"}} for plain braces.',
+      'in a swarm {{ starts a template such as {{.Task.Slot}}, and this template is not valid. Write {{"{{"}} for literal braces.',
     );
   }
 }

@@ -123,7 +123,7 @@ export class Value {
 
   warnOfUnread(): void {
     if (this.#isSettled) return;
-    this.ignoreRest("it has no effect with the keys beside it");
+    this.ignoreRest("it has no effect in combination with the other keys here");
     for (const value of this.#read.values()) value.warnOfUnread();
   }
 

@@ -62,7 +62,7 @@ function untilQuote(first: string, quote: string, lines: Lines, place: Place): s
     for (let at = 0; at < line.length; at += line[at] === "\\" ? 2 : 1) {
       if (line[at] !== quote) continue;
       if (/^\s*(#|$)/.test(line.slice(at + 1))) return before + line.slice(0, at);
-      refuse(place, `text follows the closing quote. Write \\${quote} for a quote within the value.`);
+      refuse(place, `unexpected text after the closing quote. Write \\${quote} for a quote within the value.`);
     }
     before += `${line}\n`;
   }

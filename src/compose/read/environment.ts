@@ -75,7 +75,7 @@ function warnOfOtherValues(
       chosen.text === scalarText(value)
     )
       continue;
-    const remedy = `--env-file only fills \${…} in the Compose file. Name ${chosen.place.file} under env_file too`;
+    const remedy = `--env-file only interpolates \${…} in the Compose file. List ${chosen.place.file} under env_file too`;
     const message = `the containers get this value through env_file, and not the value in ${chosen.place.file}. ${remedy}`;
     warnings.add(value.place, message, { kind: "two env files", subject: name });
   }

@@ -33,7 +33,7 @@ export function interpolate(text: string, place: Place, variables: Variables, de
     if (isText)
       variables.warnings.add(
         place,
-        "a $NAME in the default is not set, so it stays as text. Write $$ for a dollar sign",
+        "a $NAME in the default value is not set, so it is kept as literal text. Write $$ for a dollar sign",
       );
     const value = isText ? match[0] : match[1] === "$" ? "$" : evaluate(expression, place, variables, depth);
     variables.budget.spend(place, value.length);
@@ -63,7 +63,7 @@ function evaluate(expression: string, place: Place, variables: Variables, depth:
   if (isSet) return value;
   if (operator === "-") return operand();
   if (operator === "?") refuse(place, `required variable ${name} is missing a value${rest && `: ${operand()}`}`);
-  variables.warnings.add(place, `the variable ${name} is not set, so it is empty`, {
+  variables.warnings.add(place, `the variable ${name} is not set, so it defaults to an empty string`, {
     kind: "unset variable",
     subject: name,
   });

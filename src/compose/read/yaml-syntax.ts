@@ -55,7 +55,7 @@ function parse(text: string, file: string): Parsed {
   }
 }
 
-const indentation = "Check the indentation: keys of one level start in the same column.";
+const indentation = "Check the indentation: keys at the same level must start in the same column.";
 
 const hints: Partial<Record<YAMLError["code"], string>> = {
   TAB_AS_INDENT: "Indent with spaces.",
@@ -72,8 +72,8 @@ function explain({ code, message }: YAMLError): string {
 }
 
 function pasteErrorHint(line: string): string | undefined {
-  if (line.startsWith("```")) return "``` belongs to Markdown. Delete the line.";
+  if (line.startsWith("```")) return "``` is a Markdown code fence. Delete the line.";
   return /^ *\u00a0|[:-]\u00a0/.test(line)
-    ? "the line has a no-break space. Type it again with plain spaces."
+    ? "the line has a non-breaking space. Retype it with plain spaces."
     : undefined;
 }

@@ -34,7 +34,7 @@ class TreeBuilder {
       if (anchored !== undefined) return { ...this.#copy(anchored, place.key, depth), place };
       refuse(
         place,
-        `no anchor ${quoted(`&${node.source}`)} comes before this line. Put a text that starts with * in quotes.`,
+        `no anchor ${quoted(`&${node.source}`)} is defined before this line. Put a string that starts with * in quotes.`,
       );
     }
     const tree = { ...this.#content(node, place, depth + 1), tag: tagOf(node.tag, place) };
@@ -59,11 +59,11 @@ class TreeBuilder {
     for (const pair of node.items) {
       const at = this.#at(pair.key, place, place.key);
       const key = scalarText(this.build(pair.key, at, depth));
-      if (key === undefined) refuse(at, "a key must be a text. Put a value that starts with { in quotes.");
+      if (key === undefined) refuse(at, "a key must be a string. Put a value that starts with { in quotes.");
       const value = this.build(pair.value, { ...at, key: childKey(place.key, key) }, depth);
       const duplicate = own.get(key);
       if (duplicate !== undefined)
-        refuse(value.place, `duplicate key: line ${duplicate.place.line} has it already. Keep one of the two.`);
+        refuse(value.place, `duplicate key: line ${duplicate.place.line} already defines it. Keep one of the two.`);
       if (key === "<<" && isScalar(pair.key) && pair.key.type === "PLAIN")
         this.#inherit(inherited, value, place.key, depth);
       else own.set(key, value);
@@ -101,5 +101,5 @@ const childKey = (parent: string, key: string): string => (parent === "" ? key :
 function tagOf(tag: string | undefined, place: Place): Tree["tag"] {
   if (tag === undefined || tag === "!reset" || tag === "!override") return tag;
   if (/^tag:yaml\.org,2002:(str|int|float|bool|null|seq|map|merge|timestamp)$/.test(tag)) return undefined;
-  return refuse(place, "unknown tag: only !reset and !override exist. Put a text that starts with ! in quotes.");
+  return refuse(place, "unknown tag: only !reset and !override exist. Put a string that starts with ! in quotes.");
 }

@@ -32,12 +32,15 @@ function splitWords(line: string, place: Place, { warnings }: Context): readonly
     } else if (character === "#" && word === undefined && isComment(line, at, isLineStart)) {
       warnings.add(
         place,
-        "the text from # to the end of its line is dropped as a comment. Put a # in quotes to keep it",
+        "the text from # to the end of its line is ignored as a comment. Put a # in quotes to keep it",
       );
       at = line.includes("\n", at) ? line.indexOf("\n", at) : line.length;
     } else {
       if (";&|<>".includes(character))
-        warnings.add(place, "no shell runs the command, so ; & | < and > are plain text. For a shell write sh -c '…'");
+        warnings.add(
+          place,
+          "the command is not run in a shell, so ; & | < and > are passed literally. To use a shell, write sh -c '…'",
+        );
       const { text, end } = partAt(line, at);
       [word, at, isLineStart] = [(word ?? "") + text, end, false];
     }

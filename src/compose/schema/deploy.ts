@@ -14,7 +14,7 @@ export const deviceRequests = setOf(
 );
 
 const rollout = sometimesIgnored(
-  "a job has no rolling update, it runs again after a change",
+  "jobs do not use rolling updates: a job runs again after a change",
   struct({
     parallelism: count,
     delay: duration,

@@ -54,7 +54,7 @@ function shortMount(typed: string, place: Place, { warnings }: Context): Plain {
   const parts = typed.split(/:(?!\\)/);
   const [source, target, listed] = parts;
   if (parts.length > 3 || parts.includes(""))
-    refuse(place, `must be [SOURCE:]TARGET[:OPTIONS], as data:/data:ro, not ${quoted(typed)}`);
+    refuse(place, `must be [SOURCE:]TARGET[:OPTIONS], such as data:/data:ro, not ${quoted(typed)}`);
   if (target === undefined) return { type: "volume", target: source };
   const options = listed?.split(",") ?? [];
   for (const option of options.filter((each) => !shortOptions.includes(each))) {

@@ -14,7 +14,7 @@ const longPort = struct(
     mode: oneOf("ingress", "host"),
     host_ip: address,
     target: integer(1, portMax),
-    published: single(`a port up to ${portMax} or a range, as 8080 or 8080-8082`, (typed) => {
+    published: single(`a port up to ${portMax} or a range, such as 8080 or 8080-8082`, (typed) => {
       const range = portRange(typed || "0");
       return range && (range.length === 1 ? range.first : typed);
     }),
@@ -25,7 +25,7 @@ const longPort = struct(
 );
 
 const port: Shape = {
-  outline: { ...longPort.outline, values: "a mapping, or a short text" },
+  outline: { ...longPort.outline, values: "a mapping, or a string in the short syntax" },
   expand: (tree, context) => {
     const { first, length } = toPortRun(tree);
     context.budget.spend(tree.place, 0, (length + publishedPort(first)) * valuesPerPort);
@@ -90,7 +90,7 @@ function shortPorts(tree: Tree): PortRun {
   const published = parts.published || undefined;
   const outer = portRange(published ?? "0");
   if (targets === undefined || outer === undefined) {
-    refuseValue(tree, `[[IP:]PUBLISHED:]TARGET[/PROTOCOL] with ports up to ${portMax}, as "8080:80"`);
+    refuseValue(tree, `[[IP:]PUBLISHED:]TARGET[/PROTOCOL] with ports up to ${portMax}, such as "8080:80"`);
   }
   const isPaired = published !== undefined && targets.length > 1;
   if (isPaired && outer.length !== targets.length) refuseValue(tree, "two ranges of the same length");

@@ -43,7 +43,7 @@ export const project = struct({
   volumes: section(resource(driver)),
   secrets: section(resource({ ...content, ...driver })),
   configs: section(resource(content)),
-  models: ignored("Skep starts no models. Run the model's server as a service"),
+  models: ignored("models are not supported. Run the model server as a service"),
 });
 
 /** Checks the sources of payloads. Each secret and config has one source. Only the merged file shows that. */

@@ -48,7 +48,7 @@ const extraHost: Shape = {
   expand: (tree, { warnings }) => {
     const [name, listed = ""] = requireText(tree).split(/[=:](.*)/s);
     if (listed === "") {
-      warnings.add(tree.place, "ignored: the name has no address. Write NAME=IP");
+      warnings.add(tree.place, "ignored: the hostname has no IP address. Write NAME=IP");
       return list(tree.place, []);
     }
     const ips = listed.split(",").map((ip) => ip.trim().replace(/^\[(.*)\]$/, "$1"));
@@ -126,7 +126,7 @@ const attachment = struct({
   driver_opts: pairs,
   ipv4_address: chosenAddress,
   ipv6_address: chosenAddress,
-  link_local_ips: ignored("tasks get no further addresses", texts),
+  link_local_ips: ignored("tasks cannot have additional addresses", texts),
   mac_address: chosenMac,
   interface_name: chosenInterface,
   priority: chosenInterface,
@@ -147,7 +147,7 @@ const restart = single("one of no, always, unless-stopped, on-failure, on-failur
 const cpuTuning = ignored("tasks share all CPUs of a node. Set cpus, or deploy.resources.reservations.cpus");
 const engineDefault = ignored("the default of each node's engine applies");
 const hooks = (advice: string): Shape =>
-  ignored(`the command does not run. ${advice}`, setOf(struct({}, { isOpen: true })));
+  ignored(`this hook is not supported. ${advice}`, setOf(struct({}, { isOpen: true })));
 
 /** The same step may come twice. */
 const preStart = setOf(
@@ -167,9 +167,9 @@ const preStart = setOf(
 );
 
 export const service = struct({
-  annotations: ignored("containers get no annotations. Use labels", pairs),
+  annotations: ignored("annotations are not supported. Use labels", pairs),
   attach: silentlyIgnored(flag),
-  blkio_config: ignored("disk access is not limited"),
+  blkio_config: ignored("block I/O limits are not supported"),
   build: buildShape(extraHosts),
   cap_add: texts,
   cap_drop: texts,
@@ -181,7 +181,7 @@ export const service = struct({
   container_name: text,
   cpu_count: cpuTuning,
   cpu_percent: cpuTuning,
-  cpu_period: sometimesIgnored("it counts only with cpu_quota, and without cpus", count),
+  cpu_period: sometimesIgnored("it takes effect only with cpu_quota, and without cpus", count),
   cpu_quota: sometimesIgnored("cpus applies", integer(-1)),
   cpu_rt_period: cpuTuning,
   cpu_rt_runtime: cpuTuning,
@@ -197,13 +197,13 @@ export const service = struct({
   dns: setOf(address),
   dns_opt: texts,
   dns_search: texts,
-  domainname: ignored("containers get no domain name. Put the full name into hostname"),
+  domainname: ignored("domainname is not supported. Put the fully qualified name in hostname"),
   entrypoint: command,
   env_file: envFiles,
   environment: pairs,
   expose: silentlyIgnored(texts),
   extends: orText(struct({ service: text, file: path }, { required: ["service"] }), (name) => ({ service: name })),
-  external_links: ignored("other services are found by their own names on a shared network", texts),
+  external_links: ignored("other services are reachable by their service names on a shared network", texts),
   extra_hosts: extraHosts,
   gpus: orText(deviceRequests, (typed) => [{ count: typed }]),
   group_add: texts,
@@ -223,7 +223,7 @@ export const service = struct({
   mem_swappiness: integer(-1, 100),
   memswap_limit: bytesOrUnlimited,
   models: ignored(
-    "Skep starts no models. Run the model's server as a service",
+    "models are not supported. Run the model server as a service",
     namesWith(struct({}, { isOpen: true })),
   ),
   network_mode: text,
@@ -239,9 +239,9 @@ export const service = struct({
   pre_stop: hooks("Handle the stop signal in the container"),
   privileged: flag,
   profiles: texts,
-  provider: ignored("Skep calls no providers. Create the resource before the stack"),
+  provider: ignored("provider services are not supported. Create the resource before you deploy the stack"),
   pull_policy: single("one of always, missing, never, build, daily, weekly, every_12h", (word) => word),
-  pull_refresh_after: ignored("--resolve-image decides when a tag is looked up"),
+  pull_refresh_after: ignored("--resolve-image controls when a tag is resolved"),
   read_only: flag,
   restart,
   runtime: ignored("the default runtime of each node's engine applies. For GPUs use gpus"),
@@ -259,7 +259,7 @@ export const service = struct({
   ulimits: mapOf(
     atomic(orText(struct({ soft: integer(-1), hard: integer(-1) }), (both) => ({ soft: both, hard: both }))),
   ),
-  use_api_socket: ignored("the container gets no socket. Mount the socket under volumes", flag),
+  use_api_socket: ignored("the API socket is not mounted automatically. Mount the socket under volumes", flag),
   user: text,
   userns_mode: engineDefault,
   uts: ignored('each task has its own host name. hostname: "{{.Node.Hostname}}" gives it the name of the node'),

@@ -114,8 +114,8 @@ export function struct(fields: Readonly<Record<string, Shape>>, { required = [],
 
 function unknownKey(key: string, known: readonly string[]): string {
   if (/[\u00a0\u200b\ufeff]/.test(key))
-    return "unknown key. It has an invisible character: type the line again with plain spaces.";
-  return `unknown key.${suggestion(key, known) || ' Check its indentation. Keys of your own start with "x-".'}`;
+    return "unknown key. It has an invisible character: retype the line with plain spaces.";
+  return `unknown key.${suggestion(key, known) || ' Check its indentation. Extension keys must start with "x-".'}`;
 }
 
 /** A mapping whose keys the user chooses. */
@@ -174,7 +174,7 @@ export function setOf(shape: Shape, identity?: (item: Tree) => string | undefine
 export function setLast(values: Map<string, Tree>, key: string, value: Tree, { warnings }: Context): void {
   const earlier = values.get(key);
   if (earlier !== undefined && JSON.stringify(toPlain(earlier)) !== JSON.stringify(toPlain(value))) {
-    warnings.add(value.place, `replaces line ${earlier.place.line}, which also sets ${quoted(key)}`, {
+    warnings.add(value.place, `overrides line ${earlier.place.line}, which also sets ${quoted(key)}`, {
       kind: "set twice",
       subject: value.place.key,
     });
@@ -189,7 +189,7 @@ export function preprocessed(shape: Shape, prepare: Shape["expand"]): Shape {
 
 /** Accepts a text as the short form of the shape. */
 export function orText(shape: Shape, longForm: (text: string, place: Place, context: Context) => Plain): Shape {
-  const values = `${shape.outline?.values}, or a short text`;
+  const values = `${shape.outline?.values}, or a string in the short syntax`;
   return preprocessed(accepting(values, shape), (tree, context) => {
     const text = scalarText(tree);
     return text === undefined ? tree : toTree(tree.place, longForm(text, tree.place, context));

@@ -18,7 +18,7 @@ export function single(wanted: string, read: (text: string) => Scalar["value"] |
 }
 
 export function requireText(tree: Tree): string {
-  if (tree.kind === "mapping") refuse(tree.place, 'must be a text, not a mapping. Put a text with ": " in quotes.');
+  if (tree.kind === "mapping") refuse(tree.place, 'must be a string, not a mapping. Put a string with ": " in quotes.');
   return scalarText(tree) ?? refuseValue(tree, "a text");
 }
 
@@ -73,24 +73,24 @@ const inHours = (typed: string): string =>
 const withoutExponent = (typed: string): string => (/^[\d.]+e\+?\d+$/i.test(typed) ? String(Number(typed)) : typed);
 const inNanos = (typed: string): string => typed.replace(/^(\d*\.\d{9})\d+$/, "$1");
 
-export const duration = quantity("a duration with a unit, as 30s or 1m30s", parseDuration, inHours);
-export const bytes = quantity("a size, as 512m or 2g", parseBytes, withoutExponent);
-export const bytesOrUnlimited = quantity("a size, as 2g, or -1", (size) => (size === "-1" ? 0 : parseBytes(size)));
-export const cpus = quantity("a number of CPUs, as 0.5", parseNanoCpus, inNanos);
+export const duration = quantity("a duration with a unit, such as 30s or 1m30s", parseDuration, inHours);
+export const bytes = quantity("a size, such as 512m or 2g", parseBytes, withoutExponent);
+export const bytesOrUnlimited = quantity("a size, such as 2g, or -1", (size) => (size === "-1" ? 0 : parseBytes(size)));
+export const cpus = quantity("a number of CPUs, such as 0.5", parseNanoCpus, inNanos);
 
 /**
  * Permission bits, as an octal text. A bare number is decimal in YAML, and `docker stack config` prints modes that way.
  * But a bare 644 makes sense only as octal.
  */
 export const fileMode: Shape = {
-  outline: { values: "an octal file mode, as 0440" },
+  outline: { values: "an octal file mode, such as 0440" },
   expand: (tree, { warnings }) => {
     const typed = scalarText(tree) ?? "";
     const octal = /^(?:0o?)?([0-7]{1,4})$/.exec(typed)?.[1];
     const isBare = tree.kind === "scalar" && tree.isUnquoted === true;
     const fitsDecimal = /^[1-9]\d*$/.test(typed) && (Number(typed) <= 0o777 || Number(typed) === 0o1777);
     if (octal !== undefined && !(isBare && fitsDecimal)) return scalar(tree.place, `0${octal}`);
-    if (!fitsDecimal) refuseValue(tree, "an octal file mode, as 0440");
+    if (!fitsDecimal) refuseValue(tree, "an octal file mode, such as 0440");
     const mode = `0${Number(typed).toString(8)}`;
     if (octal !== undefined)
       warnings.add(tree.place, `${typed} is decimal and means ${mode}. Write 0${typed} for octal.`, {
@@ -107,8 +107,8 @@ export const path: Shape = {
 };
 
 function absolute(typed: string, place: Place, { folder, lookup }: Context): string {
-  if (typed === "") refuse(place, "must be a path, not empty");
-  if (/^(\w+:\/\/|git@)/.test(typed)) refuse(place, "must be a path. Download a remote file first.");
+  if (typed === "") refuse(place, "must be a non-empty path");
+  if (/^(\w+:\/\/|git@)/.test(typed)) refuse(place, "must be a local path. Download the remote file first.");
   if (/^(\/|\\\\|[a-zA-Z]:[/\\]|\{\{)/.test(typed)) return typed;
   if (!/^~(\/|$)/.test(typed)) return resolvePath(folder, /^\.\.?\\/.test(typed) ? typed.replaceAll("\\", "/") : typed);
   return resolvePath(lookup("HOME") ?? refuse(place, "~ needs the variable HOME"), `.${typed.slice(1)}`);
@@ -116,11 +116,11 @@ function absolute(typed: string, place: Place, { folder, lookup }: Context): str
 
 /** A list in which order and repeats matter. */
 export const words: Shape = {
-  outline: { values: "a list of words" },
+  outline: { values: "a list of strings" },
   expand: (tree, context) =>
     tree.kind === "list"
       ? mapChildren(tree, (word) => text.expand(word, context))
-      : refuseValue(tree, "a text or a list"),
+      : refuseValue(tree, "a string or a list"),
 };
 
 const textOrNull: Shape = {
@@ -138,7 +138,7 @@ export const pairs = preprocessed(
     if (tree.kind !== "list") return tree;
     const entries = new Map<string, Tree>();
     for (const item of tree.items.filter((each) => scalarText(each) !== "")) {
-      if (item.kind === "mapping") refuse(item.place, 'must be NAME=value. Put a text with ": " in quotes.');
+      if (item.kind === "mapping") refuse(item.place, 'must be NAME=value. Put a string with ": " in quotes.');
       const [key = "", value = null] = requireText(item).split(/=(.*)/s);
       if (key === "") refuse(item.place, "must be NAME=value, but the name is empty");
       setLast(entries, key, { ...scalar(item.place, value), tag: item.tag }, context);

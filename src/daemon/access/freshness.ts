@@ -10,7 +10,8 @@ const confirmedForMs = 1_000;
 /** @limit Access: time without a leader before a manager rejects credentials and closes their connections */
 const cutOffMs = 5_000;
 
-export const cutOffText = "this manager cannot check credentials, because it reaches no leader: try another manager";
+export const cutOffText =
+  "this manager cannot verify credentials, because it cannot reach a leader: try another manager";
 
 export interface FreshnessModules {
   readonly clock: Clock;

@@ -10,7 +10,7 @@ export const refusals = {
   unknown: {
     status: 401,
     words: "unknown certificate",
-    text: "this port needs a credential of this swarm: an admin makes one with 'skep access create'",
+    text: "this port requires a credential for this swarm: an admin can create one with 'skep access create'",
   },
   revoked: {
     status: 401,
@@ -25,7 +25,7 @@ export const refusals = {
   crowded: {
     status: 429,
     words: "too many connections",
-    text: "this manager has too many connections with credentials: close some, or try another manager",
+    text: "this manager has too many authenticated connections: close some, or try another manager",
   },
   leaderless: { status: 503, words: "no leader", text: cutOffText },
 } as const;

@@ -17,7 +17,7 @@ export async function clearSocketPath(path: string): Promise<void> {
   if (!found.isSocket())
     throw new SwarmError("FailedPrecondition", `--host unix://${path}: the file exists and is not a socket`);
   if (await isServed(path)) {
-    throw new SwarmError("FailedPrecondition", `--host unix://${path}: another process serves this socket`);
+    throw new SwarmError("FailedPrecondition", `--host unix://${path}: another process is listening on this socket`);
   }
   await rm(path, { force: true });
 }

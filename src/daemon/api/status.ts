@@ -67,7 +67,9 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
     Warnings: [
       ...warnings(modules, engine.Error),
       ...(view ? migrationWarnings(view, member?.membership.nodeId) : []),
-      ...(member?.tooOldManagers ? [`This node sends no requests to its leader: ${member.tooOldManagers}.`] : []),
+      ...(member?.tooOldManagers
+        ? [`This node does not forward requests to the leader: ${member.tooOldManagers}.`]
+        : []),
       ...(view ? tooOldNodesIn(view) : []),
       ...workerWarnings,
       ...(data?.warnings ?? []),
@@ -153,11 +155,11 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
           `The swarm has had no leader for ${Math.floor(quorum.noLeaderForMs / 1000)} s: the data shown may be stale and changes are refused, but running containers are not stopped.`,
         ]
       : []),
-    ...(local.local === "error" ? [`This node cannot take part in its swarm: ${local.error}`] : []),
+    ...(local.local === "error" ? [`This node cannot participate in its swarm: ${local.error}`] : []),
     ...(member()?.supervisor.failure !== undefined
-      ? [`The manager on this node is broken, but its worker is still running: ${member()?.supervisor.failure}`]
+      ? [`The manager on this node has failed, but its worker is still running: ${member()?.supervisor.failure}`]
       : []),
-    ...(engineError !== undefined ? [`The engine at ${engineAddress} does not answer: ${engineError}`] : []),
+    ...(engineError !== undefined ? [`The engine at ${engineAddress} is not responding: ${engineError}`] : []),
   ];
 }
 

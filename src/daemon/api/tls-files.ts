@@ -22,7 +22,7 @@ function checkCertificates(text: string): void {
     try {
       new X509Certificate(block);
     } catch (cause) {
-      throw new Error(`certificate ${at + 1} is damaged`, { cause });
+      throw new Error(`certificate ${at + 1} is corrupt`, { cause });
     }
   }
 }

@@ -20,14 +20,14 @@ export function noSessionText(summary: TaskSummary | undefined): string {
 export function withoutManagers(managers: readonly string[], network: readonly string[]): readonly string[] {
   const hosts = managers.map(hostOf);
   const mayBeDown = network.some((text) => hosts.includes(lostPeerIn(text) ?? ""));
-  const check = `Check that a manager runs at ${managers.join(", ")}, and that this node can reach it.`;
+  const check = `Check that a manager is running at ${managers.join(", ")}, and that this node can reach it.`;
   const recovery =
-    "If every manager is lost for good, run 'skep swarm leave --force' here, which keeps the volumes, and 'skep system restore' with a backup.";
+    "If every manager is permanently lost, run 'skep swarm leave --force' here, which keeps the volumes, and 'skep system restore' with a backup.";
   return [`${check} ${recovery}`, ...(mayBeDown ? [] : network)];
 }
 
 function taskStatusText(summary: TaskSummary | undefined): string {
-  if (summary === undefined) return "Its engine does not say which containers run.";
+  if (summary === undefined) return "Its engine does not report which containers are running.";
   const { running, notRunning } = summary;
   if (notRunning.length === 0) return running === 0 ? "It runs no tasks." : "Its containers keep running.";
   const reasons = formatNames(notRunning.map(({ name, reason }) => `${name} ${reason}`));
@@ -40,7 +40,7 @@ export function leftoverWarnings(leftovers: readonly Leftover[]): readonly strin
     const names = formatNames(leftovers.filter((each) => each.nodeId === nodeId).map(({ name }) => name));
     return nodeId === undefined
       ? `This engine runs containers of another swarm: ${names}. Unless another Skep daemon uses the engine, stop them with 'docker stop'.`
-      : `This engine runs containers of node ${nodeId}, which is not ready: ${names}. If that node is gone for good, run on a manager: skep node rm --force ${nodeId}`;
+      : `This engine runs containers of node ${nodeId}, which is not ready: ${names}. If that node is permanently gone, run on a manager: skep node rm --force ${nodeId}`;
   });
 }
 

@@ -114,7 +114,7 @@ export class Connector {
     // This node may be elected while it dials. No other manager can accept it then, and a frozen one never refuses.
     const dialling = new AbortController();
     const checkOwnLeadership = (): void => {
-      if (local()) dialling.abort(new SwarmError("Unavailable", "this node's own manager leads now"));
+      if (local()) dialling.abort(new SwarmError("Unavailable", "this node's own manager is now the leader"));
       else next = clock.after(hedgeDelayMs, checkOwnLeadership);
     };
     let next = clock.after(hedgeDelayMs, checkOwnLeadership);
@@ -219,7 +219,7 @@ export class Connector {
 function noLeaderError(): SessionRefused {
   return new SessionRefused({
     kind: RefusalKind.NOT_LEADER,
-    message: "no manager knows who leads the swarm",
+    message: "no manager knows the current leader",
     leaderAddr: "",
   });
 }

@@ -191,6 +191,6 @@ class HedgedDialer<Opened extends Closable> {
     this.#hold?.cancel();
     this.#hedgeTimer?.cancel();
     for (const [addr, dial] of this.#inFlight)
-      if (addr !== winner) dial.abort(new Error("another manager answered first"));
+      if (addr !== winner) dial.abort(new Error("another manager responded first"));
   }
 }

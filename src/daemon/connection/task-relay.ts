@@ -27,7 +27,7 @@ export class TaskRelay {
   /** Asks each manager at most once. All tries have the same id, so a write happens once. */
   async send(taskId: string, request: ForwardedRequest): Promise<ApiResponse> {
     const asked = new Set<string>();
-    let reason = "this node knows no manager";
+    let reason = "this node does not know the address of any manager";
     for (let addr = this.#next(asked); addr !== undefined; addr = this.#next(asked)) {
       asked.add(addr);
       try {
@@ -40,7 +40,7 @@ export class TaskRelay {
       }
     }
     const outcome = request.method === "GET" ? "" : ". The change may or may not have happened";
-    throw new SwarmError("Unavailable", `no manager of the swarm answers: ${reason}${outcome}`);
+    throw new SwarmError("Unavailable", `no manager of the swarm is responding: ${reason}${outcome}`);
   }
 
   close(): void {
@@ -62,7 +62,7 @@ export class TaskRelay {
     const check = (): void => {
       const { leader } = known();
       const hasMoved = leader !== undefined && leader !== leaderBefore && leader !== addr;
-      if (hasMoved || clock.monotonic() >= endMs) call.abort(new SwarmError("Unavailable", `${addr} did not answer`));
+      if (hasMoved || clock.monotonic() >= endMs) call.abort(new SwarmError("Unavailable", `${addr} did not respond`));
       else timer = clock.after(pollMs, check);
     };
     let timer = clock.after(pollMs, check);

@@ -51,7 +51,9 @@ async function pollOtherManagers(
     await sleep(clock, pollIntervalMs + spreadMs, signal);
     void leaderAt(others[at % others.length] ?? "", signal).then((leaderAddr) => {
       if (signal.aborted || leaderAddr === "" || leaderAddr === addr) return;
-      end(new SessionRefused({ kind: RefusalKind.NOT_LEADER, message: "another manager leads now", leaderAddr }));
+      end(
+        new SessionRefused({ kind: RefusalKind.NOT_LEADER, message: "another manager is now the leader", leaderAddr }),
+      );
     });
   }
 }

@@ -88,6 +88,6 @@ function requireFile(text: string | undefined, name: keyof typeof paths): string
   if (text !== undefined) return text;
   throw new SwarmError(
     "FailedPrecondition",
-    `the data folder has no ${paths[name]}: restore it from a backup, or leave the swarm and join again`,
+    `the data directory has no ${paths[name]}: restore it from a backup, or leave the swarm and join again`,
   );
 }

@@ -22,7 +22,7 @@ const renewalTimeoutMs = 60_000;
 const selfRenewAfterFailures = 3;
 
 const clockSkewMessage =
-  "the new certificate is not valid at this machine's time: compare this machine's clock with the managers'";
+  "the new certificate is not valid according to this host's clock: check for clock skew between this host and the managers";
 
 export class NodeIdentity implements CredentialSource {
   /** All credentials of this node share this map. connection/detours.ts fills it. */

@@ -94,7 +94,7 @@ function checkDigest(addr: string, token: ParsedToken, digest: string): void {
   if (digest === token.digest) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `remote CA does not match fingerprint: ${addr} belongs to another swarm. Its certificate authority is ${abbreviateDigest(digest)}, the token was made for ${abbreviateDigest(token.digest)}.\nGet the right token there with 'skep swarm join-token worker'.`,
+    `remote CA does not match fingerprint: ${addr} belongs to another swarm. Its certificate authority is ${abbreviateDigest(digest)}, the token was issued for ${abbreviateDigest(token.digest)}.\nGet the right token there with 'skep swarm join-token worker'.`,
   );
 }
 
@@ -107,7 +107,7 @@ function parseAddresses(remoteAddrs: readonly string[]): readonly string[] {
     throw new SwarmError("InvalidArgument", "at least 1 RemoteAddr is required to join");
   }
   if (remoteAddrs.length > addressesMax) {
-    throw new SwarmError("InvalidArgument", `at most ${addressesMax} addresses of managers can be given`);
+    throw new SwarmError("InvalidArgument", `at most ${addressesMax} manager addresses can be given`);
   }
   return remoteAddrs.map(remoteAddress);
 }

@@ -28,14 +28,14 @@ export class ManagerSource {
 
   /** Reads an image's manifests. The index is the one that the id was derived from. */
   async manifests(imageId: string, signal: AbortSignal): Promise<ImageManifests> {
-    const tooLong = (): SwarmError => new SwarmError("Unknown", "the manifests are too long");
+    const tooLong = (): SwarmError => new SwarmError("Unknown", "the manifests are too large");
     const reasons: string[] = [];
     for (const addr of this.#inOrder()) {
       try {
         const answer = this.#managers.ask(addr, { request: { $case: "manifests", value: imageId } }, signal);
         const found = ImageManifests.decode(await readAll(answer, manifestsBytesMax, tooLong));
         if (!imageId.endsWith(`@${digestOf(imageHashInput(found.manifests[0] ?? ""))}`))
-          throw new SwarmError("Unknown", "the manager has sent another image");
+          throw new SwarmError("Unknown", "the manager sent a different image");
         this.#failing.delete(addr);
         return found;
       } catch (error) {
@@ -111,5 +111,8 @@ async function* skipping(bytes: number, chunks: Bytes): Bytes {
 
 function unavailable(imageId: string, reasons: readonly string[]): SwarmError {
   const name = imageId.split("@", 1)[0];
-  return new SwarmError("NotFound", `no manager delivers the image ${name} (${reasons.join("; ") || "none is known"})`);
+  return new SwarmError(
+    "NotFound",
+    `cannot pull the image ${name} from any manager (${reasons.join("; ") || "none is known"})`,
+  );
 }

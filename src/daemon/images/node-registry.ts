@@ -76,7 +76,7 @@ export class NodeRegistry {
         return server.unref();
       } catch (error) {
         this.#listening = undefined;
-        const why = `it needs the port ${this.#port} of ${nodeRegistry.host} for that: ${messageOf(error)}`;
+        const why = `its local registry cannot listen on port ${this.#port} of ${nodeRegistry.host}: ${messageOf(error)}`;
         throw new SwarmError("FailedPrecondition", `this node cannot pull stored images, because ${why}`);
       }
     })();

@@ -51,7 +51,7 @@ export function decodeKeyFile(path: string, bytes: Uint8Array): StoredKeys {
   if (typeof json.format === "number" && json.format > format) {
     throw keyFileError(
       path,
-      `has format ${json.format}, this Skep reads up to ${format}: run a newer Skep on this node`,
+      `has format ${json.format}, but this version of Skep supports formats up to ${format}: upgrade Skep on this node`,
     );
   }
   if (json.sealed !== undefined) return { kind: "sealed", sealed: fromBase64(json.sealed) };
@@ -80,7 +80,7 @@ function parseJson(path: string, bytes: Uint8Array): unknown {
 }
 
 function damagedFileError(path: string): SwarmError {
-  return keyFileError(path, "is damaged: restore it from a backup, or leave the swarm and join again");
+  return keyFileError(path, "is corrupt: restore it from a backup, or leave the swarm and join again");
 }
 
 function keyFileError(path: string, why: string): SwarmError {

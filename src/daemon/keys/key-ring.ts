@@ -40,7 +40,7 @@ export class KeyRing implements KeyAtRest {
   /** The manager's keys. Without them its log cannot be read. */
   get managerKeys(): NodeKeys {
     if (this.#keys) return this.#keys;
-    throw new SwarmError("FailedPrecondition", `${keyFilePath} is gone: restore it from a backup`);
+    throw new SwarmError("FailedPrecondition", `${keyFilePath} is missing: restore it from a backup`);
   }
 
   /**

@@ -17,7 +17,7 @@ export function decryptedPem(pem: string, passphrase: string): string {
   try {
     return createPrivateKey({ key: pem, passphrase }).export({ type: "pkcs8", format: "pem" }).toString();
   } catch {
-    throw new SwarmError("FailedPrecondition", "the node's key cannot be opened: leave the swarm and join again");
+    throw new SwarmError("FailedPrecondition", "the node's key cannot be decrypted: leave the swarm and join again");
   }
 }
 

@@ -379,7 +379,7 @@ export class ManagerRuntime {
         signal.throwIfAborted();
         const shouldTryNext = callSignal.aborted || (error instanceof SwarmError && error.kind === "Unavailable");
         if (!shouldTryNext) throw error;
-        last = callSignal.aborted ? new SwarmError("Unavailable", `${addr} did not answer in time`) : error;
+        last = callSignal.aborted ? new SwarmError("Unavailable", `${addr} did not respond in time`) : error;
       }
     }
     throw last;

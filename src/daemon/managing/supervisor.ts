@@ -240,7 +240,7 @@ export class ManagerSupervisor {
     const outside = this.outsideHost();
     if (outside !== undefined) return joinAddress(outside, splitAddress(listenAddr).port);
     const [manager] = this.#modules.managers();
-    if (manager === undefined) throw new SwarmError("FailedPrecondition", "no address to advertise is known");
+    if (manager === undefined) throw new SwarmError("FailedPrecondition", "no advertise address is known");
     const bounded = AbortSignal.any([signal, AbortSignal.timeout(addressTimeoutMs)]);
     return joinAddress(
       await addressTowards(this.#modules.identity.detours.get(manager) ?? manager, bounded),

@@ -156,7 +156,7 @@ export class Reader {
     const number = Number(expectBigInt(value, this.#at(name), type, min, max));
     if (Number.isSafeInteger(number)) return number;
     throw invalidJson(
-      `json: field ${this.#at(name)}: ${(value as JsonNumber).text} is beyond ${Number.MAX_SAFE_INTEGER}`,
+      `json: field ${this.#at(name)}: ${(value as JsonNumber).text} exceeds ${Number.MAX_SAFE_INTEGER}`,
     );
   }
 

@@ -40,7 +40,7 @@ function lostHome(record: Facts, nowMs: number | undefined, hasSnapshot: boolean
   const { Name, Home, Loss, Services } = record;
   if (Home === undefined || (Home.State === "ready" && !Loss) || Services.length === 0) return undefined;
   const [state, ...first] = lossOf(record, Home);
-  const forget = `'skep volume forget ${shellQuote(Name)}' to start empty`;
+  const forget = `'skep volume forget ${shellQuote(Name)}' to start with an empty volume`;
   const isAway = Home.State === "down" && !record.Rejoined;
   return {
     Kind: "lost home",
@@ -49,20 +49,20 @@ function lostHome(record: Facts, nowMs: number | undefined, hasSnapshot: boolean
       ...first,
       ...(hasSnapshot ? [`'skep backup restore ${shellQuote(Name)}' to restore its latest backup`] : []),
       ...(isBindFolder(Name) ? [] : restores(record, Home, nowMs)),
-      isAway ? `${forget} if ${Home.Hostname} is lost for good` : forget,
+      isAway ? `${forget} if ${Home.Hostname} is permanently lost` : forget,
     ],
   };
 }
 
 /** The state of the data, and the remedies that lose none of it. */
 function lossOf({ Name, Loss, Rejoined }: Facts, { Hostname, State }: VolumeNode): readonly [string, ...string[]] {
-  const putBack = isBindFolder(Name) ? [`put the folder back on ${Hostname}`] : [];
-  if (Rejoined) return [`was on ${Hostname}, which has joined again without it`, ...putBack];
+  const putBack = isBindFolder(Name) ? [`put the directory back on ${Hostname}`] : [];
+  if (Rejoined) return [`was on ${Hostname}, which has rejoined without it`, ...putBack];
   if (State === "down") return [`is on ${Hostname}, which is down`, `bring ${Hostname} back`];
-  if (State === "removed") return [`is on ${Hostname}, which has left the swarm`, `join ${Hostname} again`];
+  if (State === "removed") return [`is on ${Hostname}, which has left the swarm`, `rejoin ${Hostname} to the swarm`];
   if (Loss === "missing") return [`is missing on ${Hostname}`, ...putBack];
   const accept = `'skep volume dismiss ${shellQuote(Name)}' if you have put the data there yourself`;
-  return [`was replaced on ${Hostname} by another of that name`, accept];
+  return [`was replaced on ${Hostname} by a different one with the same name`, accept];
 }
 
 const staleShownMax = 3;
@@ -84,14 +84,14 @@ const leftBehind: ProblemCheck = ({ Name, Warning }) =>
     Message: `${Warning.Message}.`,
     WouldHelp: [
       `'skep volume inspect ${shellQuote(Name)}' to compare the copies`,
-      `'skep volume dismiss ${shellQuote(Name)}' to accept it`,
+      `'skep volume dismiss ${shellQuote(Name)}' to dismiss this problem`,
     ],
   };
 
 const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
   if (Failure === undefined) return undefined;
   const { To, Count, Message, Requested } = Failure;
-  const what = To ? `The move of ${dataName(Name)} to ${To.Hostname} failed` : `The ${dataName(Name)} cannot move`;
+  const what = To ? `The move of ${dataName(Name)} to ${To.Hostname} failed` : `The ${dataName(Name)} cannot be moved`;
   const stays = Home ? ` The data stays on ${Home.Hostname}.` : "";
   return {
     Kind: "failed move",
@@ -99,12 +99,12 @@ const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
     WouldHelp: Requested
       ? [
           `'skep volume move ${shellQuote(Name)} NODE' to try again`,
-          `'skep volume dismiss ${shellQuote(Name)}' to accept it`,
+          `'skep volume dismiss ${shellQuote(Name)}' to dismiss this problem`,
         ]
       : [
           isBindFolder(Name)
-            ? `${convertCommand(Name)} to make it a volume, which Skep then moves`
-            : "remove the cause, and Skep tries again",
+            ? `${convertCommand(Name)} to convert it to a named volume, which Skep can move`
+            : "fix the cause, and Skep retries automatically",
           "undo the drain or the constraint",
         ],
   };

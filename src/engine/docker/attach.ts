@@ -35,7 +35,7 @@ export async function attach(
   await starting;
   const { Running, Pid } = await state();
   // The engine would wait for the next start.
-  if (!starting && !Running) throw new SwarmError("FailedPrecondition", "the command does not run");
+  if (!starting && !Running) throw new SwarmError("FailedPrecondition", "the command is not running");
   readRestAfterExit(socket, Number(Pid), calls);
   const streams = streamsOf(connection, config);
   let guard: Promise<() => void> | undefined;

@@ -404,7 +404,7 @@ export class DockerEngine implements Engine {
     const what = "events of networks";
     for await (const value of jsonValues(this.#stream("GET", "/events", { what, signal, query })))
       yield networkIdOfEvent(value);
-    throw unreachable(this.#address, new Error("it ended the stream of events"));
+    throw unreachable(this.#address, new Error("it closed the event stream"));
   }
 
   async attached(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]> {
@@ -460,14 +460,14 @@ export class DockerEngine implements Engine {
     } finally {
       this.#logDefaults = undefined;
     }
-    throw unreachable(this.#address, new Error("it ended the stream of events"));
+    throw unreachable(this.#address, new Error("it closed the event stream"));
   }
 
   async #listAll(to: string, what: string, signal: AbortSignal): Promise<readonly unknown[]> {
     const answer = await this.#send("GET", to, { what, signal, query: { all: "1" }, boundMs: bounds.workMs });
     const list = tryParseJson(answer.body);
     // An empty list would mean that nothing was there before a pull, or that no image is in use.
-    if (!Array.isArray(list)) throw new SwarmError("Unknown", `${what}: the engine's answer is no list`);
+    if (!Array.isArray(list)) throw new SwarmError("Unknown", `${what}: the engine's response is not a list`);
     return list;
   }
 

@@ -30,7 +30,7 @@ export function statusError(status: number, body: string, what: string): SwarmEr
 
 function errorMessageFromBody(status: number, body: string, what: string): string {
   const message = text(object(tryParseJson(body))["message"]).trim();
-  return message || body.trim().slice(0, 500) || `${what}: the engine answered ${status}`;
+  return message || body.trim().slice(0, 500) || `${what}: the engine returned status ${status}`;
 }
 
 /** The connection failed or broke. */
@@ -42,19 +42,19 @@ export function unreachable(address: SocketAddress, error: unknown): SwarmError 
       ? `Cannot connect to the Docker daemon at ${where}. Is the docker daemon running?`
       : code === "EACCES"
         ? `permission denied while trying to connect to the Docker daemon socket at ${where}`
-        : `the connection to the Docker daemon at ${where} broke: ${messageOf(error)}`;
+        : `the connection to the Docker daemon at ${where} was lost: ${messageOf(error)}`;
   return new SwarmError("Unavailable", message, { cause: error });
 }
 
 /** The error for an engine that accepted the connection and does not answer. */
 export function noResponseError(address: SocketAddress, what: string, waitedMs: number): SwarmError {
   const where = engineAddressText(address);
-  return new SwarmError("Unavailable", `the Docker daemon at ${where} did not answer in ${waitedMs} ms (${what})`);
+  return new SwarmError("Unavailable", `the Docker daemon at ${where} did not respond in ${waitedMs} ms (${what})`);
 }
 
 /** The error for a call that does not end, although the engine works. */
 export function deadlineError(what: string, boundMs: number): SwarmError {
-  return new SwarmError("DeadlineExceeded", `${what}: the engine did not finish it in ${boundMs / 1000} s`);
+  return new SwarmError("DeadlineExceeded", `${what}: the engine timed out after ${boundMs / 1000} s`);
 }
 
 /**

@@ -71,7 +71,7 @@ async function waitForExitCode(id: string, calls: ExecCalls, call: Call): Promis
   while (clock.monotonic() < untilMs) {
     const { body } = await calls.send("GET", path`/exec/${id}/json`, call).catch((error: unknown) => {
       const isGone = error instanceof SwarmError && error.kind === "NotFound";
-      throw isGone ? new SwarmError("Aborted", "the task's container has ended") : error;
+      throw isGone ? new SwarmError("Aborted", "the task's container has exited") : error;
     });
     const { Running, ExitCode } = object(tryParseJson(body));
     if (Running === false && typeof ExitCode === "number") return ExitCode;

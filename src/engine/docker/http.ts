@@ -206,7 +206,7 @@ function queryText(query: Query | undefined): string {
 }
 
 async function readText(response: IncomingMessage): Promise<string> {
-  const tooLarge = () => new SwarmError("Unknown", `the engine's answer exceeds ${answerBytesMax} bytes`);
+  const tooLarge = () => new SwarmError("Unknown", `the engine's response exceeds ${answerBytesMax} bytes`);
   return (await readAll(response, answerBytesMax, tooLarge)).toString("utf8");
 }
 

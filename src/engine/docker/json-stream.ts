@@ -25,5 +25,5 @@ function parseLine(line: string): unknown {
 }
 
 function brokenStreamError(why: string): SwarmError {
-  return new SwarmError("Unavailable", `the engine's stream is broken: ${why}`);
+  return new SwarmError("Unavailable", `the engine's stream is malformed: ${why}`);
 }

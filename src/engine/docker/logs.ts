@@ -72,7 +72,7 @@ export async function* frames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator
 
 function checkHeader(kind: number, length: number): void {
   if (kind <= errorStream && length <= logLineBytesMax) return;
-  throw new SwarmError("Unavailable", "the engine's log stream is broken: a frame header is missing");
+  throw new SwarmError("Unavailable", "the engine's log stream is malformed: a frame header is missing");
 }
 
 /** The incomplete line of a stream. */

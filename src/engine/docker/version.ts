@@ -8,7 +8,7 @@ export function negotiateApiVersion(engines: string): string {
   if (!/^\d+\.\d+$/.test(engines) || compareVersions(engines, apiVersionMin) < 0) {
     throw new SwarmError(
       "FailedPrecondition",
-      `the Docker Engine speaks API version ${engines || "(none)"}; Skep needs ${apiVersionMin} (Engine 20.10) or newer`,
+      `the Docker Engine supports API version ${engines || "(none)"}; Skep needs ${apiVersionMin} (Engine 20.10) or newer`,
     );
   }
   return compareVersions(engines, apiVersionMax) < 0 ? engines : apiVersionMax;

@@ -4,5 +4,8 @@ import { plainDurationMs, SwarmError } from "../../base/index.js";
 export function parseDurationMs(text: string): number {
   const ms = text === "0" ? 0 : plainDurationMs(text);
   if (ms !== undefined) return ms;
-  throw new SwarmError("InvalidArgument", `invalid duration ${JSON.stringify(text)}: want a number and ms, s, m or h`);
+  throw new SwarmError(
+    "InvalidArgument",
+    `invalid duration ${JSON.stringify(text)}: expected a number and ms, s, m or h`,
+  );
 }

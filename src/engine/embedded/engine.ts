@@ -387,7 +387,7 @@ export class EmbeddedEngine implements Engine {
   #maybeDropResponse(): void {
     if (this.#responsesToDrop === 0) return;
     this.#responsesToDrop -= 1;
-    throw new SwarmError("Unavailable", "the connection to the embedded engine broke before its answer");
+    throw new SwarmError("Unavailable", "the connection to the embedded engine was lost before it responded");
   }
 
   #hexId(): string {

@@ -158,7 +158,7 @@ function streamEvents({ engine, query, signal }: RouteContext): EmbeddedResponse
   const sinceMs = since === null ? undefined : Number(since) * 1000;
   const untilMs = until === null ? Number.POSITIVE_INFINITY : Number(until) * 1000;
   if (Number.isNaN(sinceMs ?? 0) || Number.isNaN(untilMs)) {
-    throw new SwarmError("InvalidArgument", "since and until must be seconds since 1970");
+    throw new SwarmError("InvalidArgument", "since and until must be Unix timestamps");
   }
   return respond(200, eventBytes(engine, sinceMs, untilMs, matches, signal));
 }

@@ -65,7 +65,7 @@ export class EngineProcess {
     this.#throwIfCrashed(generation);
     if (this.#mode !== "frozen") return;
     const answered = await this.#wait<boolean>(generation, (resolve) => this.#onThaw(resolve), signal);
-    if (!answered) throw new SwarmError("Unavailable", `the embedded engine did not answer in ${this.#answerMs()} ms`);
+    if (!answered) throw new SwarmError("Unavailable", `the embedded engine did not respond in ${this.#answerMs()} ms`);
   }
 
   #onThaw(resolve: (answered: boolean) => void): () => void {

@@ -66,7 +66,7 @@ function attachmentError({ subnetErrors }: ReconcileContext, network: Network, n
   if (subnetErrors.has(id)) return new SwarmError("FailedPrecondition", `network ${name} ${subnetErrors.get(id)}`);
   const lack = networkUnsupportedReason(node, network);
   if (lack === "") return undefined;
-  return new SwarmError("FailedPrecondition", `this node cannot take part in network ${name}: ${lack}`);
+  return new SwarmError("FailedPrecondition", `this node cannot join network ${name}: ${lack}`);
 }
 
 interface Request {
@@ -95,8 +95,8 @@ function requestedAddress(view: View, network: Network, spec: AttachmentSpec): s
   const ip = spec.ip || behind || "";
   if (spec.ip6 !== "" && behind !== ip) {
     const rule = allocation.subnet6
-      ? `a container must have the same host number in ${allocation.subnet6} and in ${allocation.subnet}`
-      : `network ${name} has no IPv6`;
+      ? `a container's addresses must have the same host part in ${allocation.subnet6} and in ${allocation.subnet}`
+      : `network ${name} does not have IPv6 enabled`;
     return new SwarmError("InvalidArgument", `invalid address ${spec.ip6}: ${rule}`);
   }
   const address = parseIpv4(ip) ?? 0;

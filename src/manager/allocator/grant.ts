@@ -50,7 +50,8 @@ function grantIn(targets: readonly string[], context: GrantContext): Grant {
     networkIds.add(network.id);
     if (network.spec === undefined) continue;
     const { id, name, allocation } = network;
-    if (allocation === undefined) return waiting(id, `network ${name} ${context.reasonOf(network) ?? "is being made"}`);
+    if (allocation === undefined)
+      return waiting(id, `network ${name} ${context.reasonOf(network) ?? "is being created"}`);
     const ip = context.address(network);
     if (ip === undefined) return waiting(id, `network ${name} has no free address (${allocation.subnet})`);
     addresses.push({ network, ip });

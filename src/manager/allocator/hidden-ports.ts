@@ -37,7 +37,9 @@ export function giveHiddenPorts(
   const ports = wanted.filter(({ port }) => port > 0);
   if (ingress && given !== (ingress.hiddenPortsGiven ?? 0)) tx.put("network", { ...ingress, hiddenPortsGiven: given });
   if (!deepEqual(ports, had)) tx.put("service", { ...service, hidden: ports.length > 0 ? { ports } : undefined });
-  return ingress && ports.length < wanted.length ? `all ${hiddenPortCount} ports for sites are in use` : undefined;
+  return ingress && ports.length < wanted.length
+    ? `all ${hiddenPortCount} internal ports reserved for sites are in use`
+    : undefined;
 }
 
 /**

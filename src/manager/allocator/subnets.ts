@@ -61,13 +61,16 @@ export function allocationOf(network: Network, context: SubnetContext): Allocate
     : freeSubnet(taken, context, network.spec?.ingress ? ingressSubnet : defaultSubnet);
   if (subnet === undefined) {
     const pools = poolsOf(context).join(", ");
-    return unallocated(`has no subnet: networks and the nodes' routes use up the address pool ${pools}`);
+    return unallocated(`has no subnet: other networks and the nodes' routes have exhausted the address pool ${pools}`);
   }
   const holder = taken.find((other) => subnetsOverlap(other, subnet));
   if (holder)
-    return unallocated(`waits for the subnet ${subnetText(subnet)}: containers are left in network ${holder.name}`);
+    return unallocated(
+      `is waiting for the subnet ${subnetText(subnet)}: containers are still attached to network ${holder.name}`,
+    );
   const vni = vniOf(network, context.networks);
-  if (vni === undefined) return unallocated("waits for its vxlan id: containers are left in the network that had it");
+  if (vni === undefined)
+    return unallocated("is waiting for its vxlan id: containers are still attached to the network that had it");
   const gateway = asked?.gateway || ipv4Text(subnet.first + 1);
   return withIpv6(network, context, { vni, subnet: subnetText(subnet), gateway, mtu: mtuOf(network, context) });
 }
@@ -76,10 +79,11 @@ function withIpv6({ id, spec }: Network, { networks }: SubnetContext, allocation
   const subnet6 = subnet6Of(id, spec);
   if (subnet6 === undefined) return { kind: "given", allocation };
   const holder = networks.find((other) => subnets6Overlap(other.allocation?.subnet6 ?? "", subnet6));
-  if (holder) return unallocated(`waits for the subnet ${subnet6}: containers are left in network ${holder.name}`);
+  if (holder)
+    return unallocated(`is waiting for the subnet ${subnet6}: containers are still attached to network ${holder.name}`);
   const { mtu } = allocation;
   if (mtu < ipv6MtuMin)
-    return unallocated(`needs packets of ${ipv6MtuMin} bytes for IPv6, and a node carries only ${mtu}`);
+    return unallocated(`needs an MTU of ${ipv6MtuMin} bytes for IPv6, but one node supports only ${mtu}`);
   return { kind: "given", allocation: { ...allocation, subnet6 } };
 }
 

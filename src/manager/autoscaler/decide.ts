@@ -53,12 +53,12 @@ export interface Decision {
 export function decide(policy: Autoscaling, before: History | undefined, seen: Observation): Decision {
   const { nowMs, replicas, load } = seen;
   if (seen.hasDeferredTasks) {
-    const note = noteOf("waiting", "nodes-silent", "Autoscaling holds still, because most nodes fell silent.");
+    const note = noteOf("waiting", "nodes-silent", "Autoscaling is paused, because most nodes stopped responding.");
     return { replicas, note, history: { sinceMs: nowMs, peaks: [] } };
   }
   const isOverloaded = load !== undefined && load.needed > replicas * (1 + autoscaleTolerance);
   if (seen.update !== "none") {
-    const note = noteOf("waiting", "updating", "No replica is removed until the update has ended.");
+    const note = noteOf("waiting", "updating", "Scaling down is paused until the update finishes.");
     const step = isOverloaded ? scaleUp(policy, seen, load) : {};
     return { replicas, note, history: { sinceMs: nowMs, peaks: [] }, ...step };
   }
@@ -82,11 +82,11 @@ function scaleUp({ max }: Autoscaling, { replicas, room, update }: Observation, 
   }
   if (update === "failed") {
     const message =
-      "The load is high, but new replicas would get the spec whose update failed. Roll back, or update again.";
+      "The load is high, but new replicas would use the spec of the failed update. Roll back, or update again.";
     return { note: noteOf("warning", "update-failed", message) };
   }
   if (room === 0)
-    return { note: noteOf("warning", "no-room", "The load is high, but no node has room for more replicas.") };
+    return { note: noteOf("warning", "no-room", "The load is high, but no node has capacity for more replicas.") };
   const next = Math.min(max, Math.ceil(load.needed), replicas + Math.min(room, Math.max(replicas, smallestStepMax)));
   const why = `${load.signal} is at ${percent(load.needed / replicas)} of its target`;
   return {
@@ -107,17 +107,18 @@ function scaleDown(policy: Autoscaling, { nowMs, replicas }: Observation, histor
 
 function missingSamples(seen: Observation, history: History): Note | undefined {
   const { nowMs, load, queryFailure } = seen;
-  if (queryFailure !== undefined) return noteOf("warning", "query-failed", `The query has no result: ${queryFailure}.`);
+  if (queryFailure !== undefined)
+    return noteOf("warning", "query-failed", `The query returned no usable result: ${queryFailure}.`);
   if (load?.isComplete || nowMs - history.sinceMs < firstSamplesMs) return undefined;
   if (seen.isWarmingUp)
     return noteOf(
       "waiting",
       "warming-up",
-      "The samples of young tasks do not count before skep.autoscale.warm-up is over.",
+      "Metrics from new tasks are ignored until skep.autoscale.warm-up has elapsed.",
     );
   return load === undefined
-    ? noteOf("waiting", "no-samples", "Autoscaling holds still, because no running task has a fresh sample.")
-    : noteOf("waiting", "few-samples", "No replica is removed while a task does not run or has no fresh sample.");
+    ? noteOf("waiting", "no-samples", "Autoscaling is paused, because no running task has recent metrics.")
+    : noteOf("waiting", "few-samples", "Scaling down is paused while a task is not running or has no recent metrics.");
 }
 
 function noteOf(kind: Note["kind"], reason: string, message: string): Note {

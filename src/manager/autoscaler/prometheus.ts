@@ -69,20 +69,20 @@ export function resultIn({ status, body }: Awaited<ReturnType<HttpGet>>): QueryR
   const answer = tryParseJson(body);
   const { data, error, errorType } = isRecord(answer) ? answer : ({} as Readonly<Record<string, unknown>>);
   if (typeof errorType === "string" && typeof error === "string") {
-    return { failure: `Prometheus says ${JSON.stringify(truncate(error, failureLengthMax))}` };
+    return { failure: `Prometheus returned ${JSON.stringify(truncate(error, failureLengthMax))}` };
   }
   if (status !== 200 || !isRecord(data) || !Array.isArray(data["result"])) {
-    return { failure: `the answer with status ${status} is not that of Prometheus` };
+    return { failure: `the response with status ${status} is not a Prometheus response` };
   }
   const { resultType, result } = data;
   if (resultType === "scalar") return numberIn(result);
-  if (resultType !== "vector") return { failure: "it must give one number, not a range or a text" };
+  if (resultType !== "vector") return { failure: "it must return a single number, not a range or a string" };
   if (result.length === 0) return { failure: "it matches no series; add `or vector(0)` if that means no load" };
-  if (result.length > 1) return { failure: "it gives several series; add them up with sum()" };
+  if (result.length > 1) return { failure: "it returns multiple series; aggregate them with sum()" };
   return numberIn(isRecord(result[0]) ? result[0]["value"] : undefined);
 }
 
 function numberIn(sample: unknown): QueryResult {
   const value = Array.isArray(sample) && typeof sample[1] === "string" ? Number.parseFloat(sample[1]) : Number.NaN;
-  return Number.isFinite(value) && value >= 0 ? { value } : { failure: "it must give a finite number of 0 or more" };
+  return Number.isFinite(value) && value >= 0 ? { value } : { failure: "it must return a finite number of 0 or more" };
 }

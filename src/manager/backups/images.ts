@@ -90,7 +90,7 @@ async function restoreAll(
     try {
       const snapshot = (await imageSnapshots(target, signal))?.find((each) => each.id === id);
       if (snapshot === undefined)
-        throw new SwarmError("NotFound", `the target has no snapshot ${id.slice(0, 8)} of images`);
+        throw new SwarmError("NotFound", `the backup target has no image snapshot ${id.slice(0, 8)}`);
       await imageFiles?.blobs.adopt(digestsOf(images), snapshot.bytes, (folder) =>
         target.restic.restoreFolder(target.images, id, folder, { signal }),
       );

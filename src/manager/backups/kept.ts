@@ -54,7 +54,7 @@ export class KeptBackups {
     return archives.follow(async ({ signal }) => {
       for (const endMs = clock.monotonic() + busyMs; runs.progressOf(id); await sleep(clock, pollMs, signal))
         if (clock.monotonic() >= endMs)
-          throw new SwarmError("FailedPrecondition", `a backup or a check of ${dataName(id)} is under way`);
+          throw new SwarmError("FailedPrecondition", `a backup or a check of ${dataName(id)} is in progress`);
       return locks.during([id], () => this.#forget(id, generations, signal));
     }, client);
   }
@@ -64,14 +64,15 @@ export class KeptBackups {
     const target = this.#target();
     // A restored swarm has the original's claim, and an older idea of its volumes.
     if (target.settings.isSuspended)
-      throw new SwarmError("FailedPrecondition", "the backups are suspended: 'skep backup init' resumes them");
+      throw new SwarmError("FailedPrecondition", "backups are suspended: 'skep backup init' resumes them");
     await target.requireClaim(signal);
     const snapshots = await snapshotsOf(target, id, signal);
     const chosen = keptGenerations(store, id, snapshots).filter(({ Generation }) => generations.includes(Generation));
     for (const number of generations) {
       const found = chosen.find(({ Generation }) => Generation === number);
       const why = found ? found.Needed : "'skep backup kept' does not list it";
-      if (why) throw new SwarmError("FailedPrecondition", `generation ${number} of ${dataName(id)} stays: ${why}`);
+      if (why)
+        throw new SwarmError("FailedPrecondition", `generation ${number} of ${dataName(id)} cannot be deleted: ${why}`);
     }
     const ids = snapshots.filter(({ generation }) => generations.includes(generation)).map((each) => each.id);
     await target.restic.forget(target.repositoryOf(id), ids, signal);
@@ -100,8 +101,9 @@ function keptGenerations(view: View, id: string, snapshots: readonly BackupSnaps
     const last = own.at(-1);
     if (last === undefined || (isPresent && Generation === record.generation)) return [];
     const damage =
-      (record.check?.failure || record.check?.restoreTest?.failure) && "the newer backups failed their check";
-    const Needed = Generation === latestSnapshot(snapshots)?.generation ? "it has the volume's latest backup" : damage;
+      (record.check?.failure || record.check?.restoreTest?.failure) && "the newer backups failed their integrity check";
+    const Needed =
+      Generation === latestSnapshot(snapshots)?.generation ? "it contains the volume's latest backup" : damage;
     const facts = { Name: id, Generation, Snapshots: own.length, Last: encodeSnapshot(last), Removed: !isPresent };
     return { ...facts, ...(isPresent && Needed && { Needed }) };
   });

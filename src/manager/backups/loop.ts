@@ -70,7 +70,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
   }
 
   async setUp(request: SetupRequest, onStep: (step: SetupStep) => void, signal: AbortSignal): Promise<void> {
-    if (this.#isSettingUp) throw new SwarmError("FailedPrecondition", "another 'skep backup init' is under way");
+    if (this.#isSettingUp) throw new SwarmError("FailedPrecondition", "another 'skep backup init' is in progress");
     this.#isSettingUp = true;
     await setUp(request, onStep, this.modules, signal).finally(() => {
       this.#isSettingUp = false;
@@ -158,7 +158,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
 
   #refuse(tx: Transaction, plans: readonly BackupPlan[]): void {
     for (const { record, obstacle } of plans.filter((plan) => hasOpenRequest(plan.record)))
-      recordFailure(tx, record, `it cannot be saved, because ${obstacle?.text}`, this.modules.clock.now());
+      recordFailure(tx, record, `it cannot be backed up, because ${obstacle?.text}`, this.modules.clock.now());
   }
 
   async #run(job: Job, signal: AbortSignal, leadership: AbortSignal): Promise<void> {
@@ -184,7 +184,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
 function requireActive(settings: BackupSettings | undefined): void {
   if (settings?.isSuspended === false) return;
   const text = settings
-    ? "the backups are suspended: 'skep backup init' resumes them"
+    ? "backups are suspended: 'skep backup init' resumes them"
     : "the swarm has no backup target: 'skep backup init' sets one";
   throw new SwarmError("FailedPrecondition", text);
 }

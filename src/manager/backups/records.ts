@@ -96,7 +96,7 @@ export function requestedPlans(view: View, volumes: readonly string[]): BackupPl
   return [...new Set(volumes)].map((name) => {
     const plan = plans.find(({ id }) => id === name);
     if (plan && plan.obstacle?.kind !== "nothing") return plan;
-    const text = `volume ${truncate(name, 200)} cannot be backed up, because ${plan?.obstacle?.text ?? "it has no home"}`;
+    const text = `volume ${truncate(name, 200)} cannot be backed up, because ${plan?.obstacle?.text ?? "it has no home node"}`;
     throw new SwarmError(plan ? "FailedPrecondition" : "NotFound", `${text}: 'skep backup ls' lists the volumes`);
   });
 }

@@ -20,7 +20,7 @@ export async function testRestore(
   const error = await errorOf(context, async () => {
     const snapshots = await target.restic.snapshots(target.repositoryOf(id), signal);
     const snapshot = latestSnapshot(snapshots) ?? snapshots.at(-1);
-    if (snapshot === undefined) throw new SwarmError("NotFound", "the target has no snapshot");
+    if (snapshot === undefined) throw new SwarmError("NotFound", "the backup target has no snapshot");
     await (snapshot.kind === "files" ? restoreFiles : readStream)(id, snapshot, context);
   });
   const [passedAt, reason] = [before?.passedAt, textOf(error)];
@@ -40,10 +40,10 @@ export async function testRestore(
 async function restoreFiles(id: string, snapshot: BackupSnapshot, context: RunContext): Promise<void> {
   const { store, jobs, random, target, signal, progress } = context;
   const { row, record, obstacle } = backupPlansOf(store).find((plan) => plan.id === id) ?? {};
-  if (row === undefined || obstacle) throw new SwarmError("Unavailable", obstacle?.text ?? "it has no home");
+  if (row === undefined || obstacle) throw new SwarmError("Unavailable", obstacle?.text ?? "it has no home node");
   // @compat 0.4
   if (!jobs.can(row.home, "testRestores"))
-    throw new SwarmError("Unavailable", `its home ${jobs.nameOf(row.home)} runs an older Skep`);
+    throw new SwarmError("Unavailable", `its home node ${jobs.nameOf(row.home)} runs an older Skep version`);
   const order: Order = {
     step: TransferStep.TEST_RESTORE,
     volume: id,
@@ -69,5 +69,5 @@ async function readStream(
     progress("testing", length, snapshot.bytes);
   }
   if (length !== snapshot.bytes)
-    throw new SwarmError("FailedPrecondition", `${length} of ${snapshot.bytes} bytes came back`);
+    throw new SwarmError("FailedPrecondition", `${length} of ${snapshot.bytes} bytes were restored`);
 }

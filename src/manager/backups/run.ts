@@ -67,7 +67,11 @@ export async function saveState({ record }: BackupPlan, context: RunContext): Pr
   const imageError = await errorOf(context, () => saveImages(target, facts.generation, context, signal));
   const bytes = await context.saveState();
   const saved = await target.restic.saveStream(target.repositoryOf(stateId), bytes, facts, { signal });
-  if (imageError) throw new SwarmError("Unknown", `the state is saved, but its images are not: ${imageError.message}`);
+  if (imageError)
+    throw new SwarmError(
+      "Unknown",
+      `the swarm state was backed up, but the stored images were not: ${imageError.message}`,
+    );
   return { id: saved.id, at: wallTime(facts.timeMs), bytes: saved.bytes, isEmpty: false, pauseMs: 0, isDump: false };
 }
 

@@ -30,7 +30,7 @@ export async function probeBackupTarget(
   signal: AbortSignal,
 ): Promise<Found> {
   const { store, random } = modules;
-  refuseInDrill(store, "makes no backups");
+  refuseInDrill(store, "does not make backups");
   requireWritable(store, "cluster.backups", "backup init");
   if (usesInstanceRole(request.target.env)) requireLevel(store, 5, "AWS_INSTANCE_ROLE");
   const stored = store.cluster?.backups;
@@ -65,11 +65,12 @@ export async function setUp(
   const stored = store.cluster?.backups;
   const { use, newestClaim, isOwn = false } = await probeBackupTarget(request, modules, signal);
   const key = request.recoveryKey ?? stored?.recoveryKey;
-  if (key === undefined || use === "locked") throw new SwarmError("InvalidArgument", "the target needs a recovery key");
+  if (key === undefined || use === "locked")
+    throw new SwarmError("InvalidArgument", "the backup target requires a recovery key");
   if (use === "taken" && !request.takesOver)
     throw new SwarmError(
       "FailedPrecondition",
-      "another swarm may use the target: confirm that this swarm takes it over",
+      "another swarm may be using the backup target: confirm that this swarm should take it over",
     );
   const claim = isOwn && stored ? stored.claim : newId(random);
   const target = new Target(settingsOf(request, key, claim), modules);
@@ -79,7 +80,8 @@ export async function setUp(
   onStep("writing");
   const id = await target.claim((newestClaim?.generation ?? 0) + 1, signal);
   onStep("reading");
-  const damaged = () => new SwarmError("Aborted", "the target gave other bytes back than it got");
+  const damaged = () =>
+    new SwarmError("Aborted", "the data read back from the backup target differs from the data written");
   const bytes = await readAll(target.restic.readStream(target.claims, id, signal), 1_000, damaged);
   if (Buffer.from(bytes).toString().trim() !== claim) throw damaged();
   signal.throwIfAborted();

@@ -78,8 +78,12 @@ export class Target {
     const newest = await this.newestClaim(signal);
     if (newest?.writer === this.settings.claim) return;
     if (newest)
-      throw new Displaced("FailedPrecondition", `another swarm has taken the target over, on ${newest.hostname}`);
-    const text = "the target has lost its repositories, or is not mounted: 'skep backup init' makes new repositories";
+      throw new Displaced(
+        "FailedPrecondition",
+        `another swarm has taken over the backup target, on ${newest.hostname}`,
+      );
+    const text =
+      "the backup target has lost its repositories, or is not mounted: 'skep backup init' creates new repositories";
     throw new SwarmError("FailedPrecondition", text);
   }
 

@@ -37,8 +37,9 @@ const taskWaitMs = 120_000;
 const pollMs = 500;
 
 const pauseRemedy =
-  "On a busy host, a later try may pass. If each try fails, save a dump with the label skep.backup.dump, or keep the engine's data on XFS, which clones files.";
-const roomRemedy = "The disk has no room for a copy: free some space, or save a dump with the label skep.backup.dump.";
+  "On a busy host, a retry may succeed. If every attempt fails, back up a dump with the label skep.backup.dump, or keep the engine's data on XFS, which supports reflink copies.";
+const roomRemedy =
+  "The disk has too little free space for a staging copy: free some space, or back up a dump with the label skep.backup.dump.";
 
 /** Each volume gets one outcome, unless it only came along with volumes that all failed. */
 export type Report = (plan: BackupPlan, outcome: Outcome) => Promise<void>;
@@ -167,7 +168,7 @@ export class VolumeRun {
       sum.files += size?.files ?? 0;
       if (room === "tight") copier.checkFreeSpace({ volume, to: this.#home, isSnapshot: true }, sum, staging);
       else if (staging.free && !hasSpareRoom(sum, staging.free))
-        throw new SwarmError("ResourceExhausted", "a copy would leave the tasks too little room");
+        throw new SwarmError("ResourceExhausted", "a staging copy would leave too little disk space for the tasks");
     }
   }
 
@@ -204,7 +205,7 @@ export class VolumeRun {
   }
 
   async #publish(member: Member, draft: Draft | undefined, pauseMs: number): Promise<LastSnapshot> {
-    if (draft?.tree === undefined) throw new SwarmError("Internal", "the node named no draft");
+    if (draft?.tree === undefined) throw new SwarmError("Internal", "the node did not report a draft snapshot");
     await this.#requireSameSource(member);
     return this.#uploadFiles(member, { bytes: draft.tree.diskBytes, files: draft.tree.files }, pauseMs, draft);
   }
@@ -313,9 +314,13 @@ export class VolumeRun {
     const row = store.table("volume").get(id);
     if (row?.home !== this.#home) throw new SwarmError("Aborted", `volume ${id} was moved during its backup`);
     const known = row.copy?.mark;
-    if (known && !copy.mark) throw new SwarmError("FailedPrecondition", `${home} cannot read the mark of volume ${id}`);
+    if (known && !copy.mark)
+      throw new SwarmError("FailedPrecondition", `${home} cannot read the identity marker of volume ${id}`);
     if (known && copy.mark !== known && !mayStartEmpty(row))
-      throw new SwarmError("FailedPrecondition", `volume ${id} was replaced on ${home} by another of that name`);
+      throw new SwarmError(
+        "FailedPrecondition",
+        `volume ${id} was replaced on ${home} by a different one with the same name`,
+      );
     return { nodeId: this.#home, mark: copy.mark ?? "" };
   }
 
@@ -329,7 +334,10 @@ export class VolumeRun {
       if (task === "idle" || plan.dump === undefined) return undefined;
       if (task !== "starting") return { taskId: task.id, argv: withPipefail(plan.dump) };
       if (clock.monotonic() >= endMs)
-        throw new SwarmError("FailedPrecondition", `service ${plan.service?.name} has no running task for the dump`);
+        throw new SwarmError(
+          "FailedPrecondition",
+          `service ${plan.service?.name} has no running task in which to run the dump command`,
+        );
     }
   }
 
@@ -345,7 +353,7 @@ function lacksRoom(error: unknown): boolean {
 }
 
 function savedOf({ saved, timeMs }: Upload): Pick<LastSnapshot, "id" | "at" | "bytes"> {
-  if (!saved?.id) throw new SwarmError("Internal", "the node named no snapshot");
+  if (!saved?.id) throw new SwarmError("Internal", "the node did not report a snapshot");
   return { id: saved.id, at: wallTime(timeMs), bytes: saved.bytes };
 }
 

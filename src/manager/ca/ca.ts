@@ -238,13 +238,9 @@ function newNode(id: string, role: NodeRole, { hostname, availability }: JoinInf
 
 /** The error for a change of leader. Asking again is safe: at worst a node row without a certificate is left. */
 function leadershipLost(cause: unknown): SwarmError {
-  return new SwarmError(
-    "Unavailable",
-    "the swarm changed its leader while the certificate was being issued; try again",
-    {
-      cause,
-    },
-  );
+  return new SwarmError("Unavailable", "the swarm leader changed while the certificate was being issued; try again", {
+    cause,
+  });
 }
 
 function rootOf(view: View): RootCa {

@@ -29,10 +29,10 @@ export async function issueWithoutLeader(
 ): Promise<IssueResponse> {
   const { cluster } = store;
   const root = cluster?.rootCa;
-  if (cluster === undefined || root === undefined) throw renewalError("its log has no swarm yet");
+  if (cluster === undefined || root === undefined) throw renewalError("its Raft log contains no swarm state yet");
   const presented = pki.inspect(certificate, trustedRoots(root));
   if (presented.clusterId !== cluster.id || presented.nodeId !== nodeId)
-    throw renewalError("its certificate is another node's");
+    throw renewalError("its certificate belongs to another node");
   if (cluster.removedNodes.some((removed) => removed.nodeId === nodeId))
     throw renewalError("it was removed from swarm");
   if (store.table("node").get(nodeId)?.role !== NodeRole.MANAGER)

@@ -92,9 +92,15 @@ function checkNextRoot(next: string, rootCa: RootCa, pki: Pki): void {
   const others = certificatesIn(trustedRoots(rootCa)).filter((root) => root !== next);
   const { publicKey } = pki.issuerOf(next);
   if (others.some((root) => deepEqual(pki.issuerOf(root).publicKey, publicKey))) {
-    throw rpcError("InvalidArgument", "Cannot update to a cert with an identical key: make a new key for the new root");
+    throw rpcError(
+      "InvalidArgument",
+      "Cannot update to a cert with an identical key: generate a new key for the new root",
+    );
   }
   if (others.length >= trustedRootsMax) {
-    throw rpcError("FailedPrecondition", `nodes trust ${trustedRootsMax} roots already: let the rotation end first`);
+    throw rpcError(
+      "FailedPrecondition",
+      `nodes already trust ${trustedRootsMax} root certificates: wait for the current rotation to finish`,
+    );
   }
 }

@@ -42,6 +42,8 @@ async function signAndConnect(authority: Authority, modules: VerifyModules): Pro
   const profile = nodeProfile({ ...manager, nowMs: clock.now(), expiryMs: nodeExpiryMinMs });
   const { certificate } = await new Signer(modules).sign(authority, csr, profile);
   await pki.tryHandshake(authority.roots, { certificate, key }).catch((error: unknown) => {
-    throw new Error(`TLS refuses its certificates (${messageOf(error)}). Nodes need "server auth" and "client auth"`);
+    throw new Error(
+      `its certificates fail the TLS handshake (${messageOf(error)}). Nodes need "server auth" and "client auth"`,
+    );
   });
 }

@@ -27,7 +27,7 @@ export async function checkName(acme: Acme, facts: CheckFacts, signal: AbortSign
   if (cached === undefined) return undefined;
   const faultAt = async (addresses: readonly string[]) =>
     addresses.length === 0
-      ? seen("dns", `DNS has no address for ${facts.name}`)
+      ? seen("dns", `DNS has no A or AAAA record for ${facts.name}`)
       : faultIn(await sight(acme, addresses, facts, signal), facts);
   const fault = await faultAt(cached);
   if (fault === undefined) return undefined;
@@ -43,12 +43,12 @@ export async function checkName(acme: Acme, facts: CheckFacts, signal: AbortSign
 function faultIn(sightings: readonly Sighting[], { name, nodeAddresses }: CheckFacts): Fault | undefined {
   const foreign = addressesWith(sightings, "other");
   if (foreign.length > 0) {
-    const fault = seen("dns", `${name} points at ${listSome(foreign, 3)}, where another server answers`);
+    const fault = seen("dns", `${name} resolves to ${listSome(foreign, 3)}, where a server outside the swarm responds`);
     return foreign.every(isIpv6) ? { ...fault, advice: recordAdvice(name, foreign) } : fault;
   }
   const closed = addressesWith(sightings, "silent").filter((address) => nodeAddresses.has(address));
   const isClosed = closed.length > 0 && closed.length === sightings.length;
-  return isClosed ? seen("port", `port 80 does not answer at ${listSome(closed, 3)}`) : undefined;
+  return isClosed ? seen("port", `port 80 does not respond at ${listSome(closed, 3)}`) : undefined;
 }
 
 /** Adds the likely cause to a challenge that has failed at the authority. */
@@ -65,11 +65,11 @@ export async function withCause(acme: Acme, fault: Fault, facts: CheckFacts, sig
 }
 
 function recordAdvice(name: string, addresses: readonly string[]): string {
-  return `Delete the AAAA record ${listSome(addresses, 3)} of ${name}, or let it reach port 80 of a node: the authority tries IPv6 first.`;
+  return `Delete the AAAA record ${listSome(addresses, 3)} of ${name}, or make it reach port 80 of a node: the certificate authority tries IPv6 first.`;
 }
 
 function redirectAdvice(name: string, addresses: readonly string[]): string {
-  return `The server at ${listSome(addresses, 3)} redirects the challenge. If it is your CDN, let it accept a self-signed certificate until the first certificate is there (Cloudflare: the mode Full, without strict). Otherwise point ${name} at nodes of the swarm.`;
+  return `The server at ${listSome(addresses, 3)} redirects the ACME challenge. If it is your CDN, let it accept a self-signed certificate until the first certificate is issued (Cloudflare: SSL mode Full, not Full (strict)). Otherwise point ${name} at nodes of the swarm.`;
 }
 
 /** Asks each address. A local address proves nothing, because it may come from the leader's /etc/hosts. */
@@ -100,7 +100,10 @@ export function directoryFault(name: string, directory: string): Fault | undefin
   if (directory === "")
     return seen("unreachable", "SKEP_ACME_DIRECTORY is empty on the leader, and the swarm has no --acme-directory");
   if (directory !== letsEncryptDirectory || (name.includes(".") && !reservedName.test(name))) return undefined;
-  return seen("refused", `Let's Encrypt certifies only names of the public DNS, and ${name} is reserved or private`);
+  return seen(
+    "refused",
+    `Let's Encrypt issues certificates only for public DNS names, and ${name} is reserved or private`,
+  );
 }
 
 const reservedName = /(^|\.)(example\.(com|net|org)|arpa|corp|example|home|internal|invalid|lan|local|localhost|test)$/;

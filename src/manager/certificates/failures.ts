@@ -31,26 +31,40 @@ const detailLengthMax = 1_000;
 
 export function faultOf(error: unknown): Fault {
   if (error instanceof AuthorityError) return faultOfProblem(error.problem);
-  const message = `the authority gives no usable answer: ${plain(messageOf(error))}`;
+  const message = `the certificate authority returned no valid response: ${plain(messageOf(error))}`;
   return { fault: "unreachable", message, keepsOrder: true };
 }
 
 function faultOfProblem({ type, detail, status, retryAfterMs }: AuthorityProblem): Fault {
   const says = plain(detail || type || `status ${status}`);
   if (type === "rateLimited" || status === 429)
-    return { fault: "rate-limit", message: `the authority limits orders: ${says}`, keepsOrder: true, retryAfterMs };
+    return {
+      fault: "rate-limit",
+      message: `the certificate authority is rate limiting orders: ${says}`,
+      keepsOrder: true,
+      retryAfterMs,
+    };
   if (status !== undefined && status >= 500)
-    return { fault: "unreachable", message: `the authority has a fault: ${says}`, keepsOrder: true, retryAfterMs };
+    return {
+      fault: "unreachable",
+      message: `the certificate authority reported a server error: ${says}`,
+      keepsOrder: true,
+      retryAfterMs,
+    };
   if (status === undefined && type === "connection")
-    return { fault: "port", message: `the authority cannot reach port 80: ${says}` };
+    return { fault: "port", message: `the certificate authority cannot reach port 80: ${says}` };
   if (status === undefined && ["dns", "unauthorized", "incorrectResponse", "tls"].includes(type))
-    return { fault: "dns", message: `the authority does not find the swarm under the name: ${says}` };
-  const refusal: Fault = { fault: "refused", message: `the authority refuses: ${says}`, retryAfterMs };
+    return { fault: "dns", message: `the certificate authority did not reach this swarm at the domain name: ${says}` };
+  const refusal: Fault = {
+    fault: "refused",
+    message: `the certificate authority rejected the order: ${says}`,
+    retryAfterMs,
+  };
   return type === "externalAccountRequired" ? { ...refusal, advice: bindingAdvice } : refusal;
 }
 
 const bindingAdvice =
-  "Store the authority's KEY-ID:HMAC-KEY in a secret, and set --acme-eab-secret and --acme-email with 'skep swarm update'.";
+  "Store the certificate authority's KEY-ID:HMAC-KEY in a secret, and set --acme-eab-secret and --acme-email with 'skep swarm update'.";
 
 /** Cleans and shortens a text. An authority's text may quote a foreign page, and ends up in terminals. */
 function plain(text: string): string {

@@ -90,8 +90,10 @@ export class Pacing {
       return outcome;
     }
     this.#paces.delete(name);
-    if (outcome.kind === "waiting") return unanswered("the authority did not finish the order in time");
-    return outcome.kind === "gone" && pace.isOwnOrder ? unanswered("the authority has lost the order") : outcome;
+    if (outcome.kind === "waiting") return unanswered("the certificate authority did not finish the order in time");
+    return outcome.kind === "gone" && pace.isOwnOrder
+      ? unanswered("the certificate authority has lost the order")
+      : outcome;
   }
 
   noteLostWrite(name: string): void {

@@ -83,7 +83,7 @@ export async function advanceOrder(
   if (typeof issued !== "string") return { kind: "issued", issued };
   return {
     kind: "failed",
-    fault: { fault: "refused", message: `the authority sent a useless certificate: ${issued}` },
+    fault: { fault: "refused", message: `the certificate authority sent an unusable certificate: ${issued}` },
   };
 }
 
@@ -91,7 +91,7 @@ export async function advanceOrder(
 function acceptChain(name: string, bundle: NamedBundle, directory: string, nowMs: number): IssuedCertificate | string {
   const { chain, key, notBeforeMs, notAfterMs } = bundle;
   if (!coversName(bundle, name)) return `it does not cover ${name}`;
-  if (notAfterMs - nowMs < certificateLifeMinMs) return `it ends at ${new Date(notAfterMs).toISOString()}`;
+  if (notAfterMs - nowMs < certificateLifeMinMs) return `it expires at ${new Date(notAfterMs).toISOString()}`;
   const renewAt = wallTime(Math.floor(renewalTimeMs(notAfterMs, nowMs)));
   return { chain, key, notBefore: wallTime(notBeforeMs), notAfter: wallTime(notAfterMs), renewAt, directory };
 }

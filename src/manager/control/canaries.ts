@@ -47,7 +47,7 @@ export function withRollout(tx: Transaction, before: Service, after: Service): S
   if (obstacle)
     throw rpcError(
       "InvalidArgument",
-      `canaries cannot try this update, because ${obstacle}: make this change in an update without the label ${canaryCount.name}`,
+      `canaries cannot test this update, because ${obstacle}: make this change in an update without the label ${canaryCount.name}`,
     );
   if (status?.canary === undefined || changesTasks(tx, before, after))
     return withoutNote({ ...kept, updateStatus: canariesStarting }, "canary");
@@ -138,7 +138,7 @@ function requireSameTraffic(view: View, stable: ServiceSpec, spec: ServiceSpec):
   if (change === undefined) return;
   throw rpcError(
     "InvalidArgument",
-    `canaries cannot try an update that ${change}, because that takes effect for the old tasks at once: make this change in an update without the label ${canaryCount.name}`,
+    `canaries cannot test an update that ${change}, because that also affects the old tasks immediately: make this change in an update without the label ${canaryCount.name}`,
   );
 }
 

@@ -12,7 +12,7 @@ export function checkTaskCapacity(view: View, asked: ServiceSpec, current?: Serv
   if (more <= 0 || size + more <= tasksMax) return;
   throw rpcError(
     "FailedPrecondition",
-    `the service asks for ${more} more tasks, the swarm has ${size} including task history, and the limit is ${tasksMax}`,
+    `the service needs ${more} more tasks, but the swarm already has ${size} including task history, and the limit is ${tasksMax}`,
   );
 }
 

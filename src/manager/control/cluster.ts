@@ -50,7 +50,7 @@ export class ClusterControl {
 
   async endDrill(requestId: string): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
-      if (!tx.cluster?.isDrill) throw new SwarmError("FailedPrecondition", "this swarm is not a drill");
+      if (!tx.cluster?.isDrill) throw new SwarmError("FailedPrecondition", "this swarm is not a recovery drill");
       tx.put("cluster", { ...tx.cluster, isDrill: undefined });
       return "";
     });

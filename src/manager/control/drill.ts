@@ -6,6 +6,6 @@ import type { View } from "../../store/index.js";
 /** Refuses a request that would reach the world outside. `effect` follows "so it". */
 export function refuseInDrill({ cluster }: View, effect: string): void {
   if (!cluster?.isDrill) return;
-  const remedy = "if the original is gone, run 'skep system end-drill'";
-  throw new SwarmError("FailedPrecondition", `this swarm is a drill, so it ${effect}: ${remedy}`);
+  const remedy = "if the original swarm is gone, run 'skep system end-drill'";
+  throw new SwarmError("FailedPrecondition", `this swarm is a recovery drill, so it ${effect}: ${remedy}`);
 }

@@ -63,7 +63,7 @@ export class Images {
 export function requireRoomForImage(view: View, id = ""): void {
   requireWritable(view, "image", "storing an image");
   if (view.table("image").size < imagesMax || view.table("image").get(id)) return;
-  const text = `the managers store ${imagesMax} images already: remove the unused ones with 'skep image prune'`;
+  const text = `the managers already store the maximum of ${imagesMax} images: remove the unused ones with 'skep image prune'`;
   throw new SwarmError("FailedPrecondition", text);
 }
 
@@ -95,8 +95,8 @@ export function withStoredImage(view: View, spec: ServiceSpec, current?: Service
   if (!isStoredImage(name)) return spec;
   const image = findImage(view, name);
   if (image === undefined) {
-    const remedy = "deploy its stack from the folder with the sources, or run 'skep image push'";
-    throw rpcError("NotFound", `the managers have no image ${truncate(name, 300)}: ${remedy}`);
+    const remedy = "deploy its stack from the project directory, or run 'skep image push'";
+    throw rpcError("NotFound", `the managers do not store the image ${truncate(name, 300)}: ${remedy}`);
   }
   if (image.id !== imageIdOf(current)) requirePullable(image);
   const pinned = storedImageId(name) ? name : `${name}@${image.id.split("@")[1]}`;
@@ -113,7 +113,9 @@ export function checkRollbackImage(view: View, spec: ServiceSpec, current: Servi
 
 function requirePullable({ id, isReady, holders }: Image): void {
   if (isReady && holders.length > 0) return;
-  const fault = isReady ? "is on no manager's disk any more" : "has not reached a majority of the managers";
+  const fault = isReady
+    ? "is no longer stored on any manager"
+    : "has not been replicated to a majority of the managers";
   throw rpcError("FailedPrecondition", `the image ${id} ${fault}: build or push it again`);
 }
 
@@ -128,6 +130,6 @@ export function onlyHolderError(view: View, node: Node): SwarmError | undefined 
   const names = [...new Set(lost.map((id) => id.split("@", 1)[0] ?? ""))];
   return rpcError(
     "FailedPrecondition",
-    `${nodeName(node)} is the only manager with images of ${listSome(names, 3)}: wait until 'skep image ls' shows a second copy`,
+    `${nodeName(node)} is the only manager that stores the images of ${listSome(names, 3)}: wait until 'skep image ls' shows a second copy`,
   );
 }

@@ -34,11 +34,15 @@ export class Jobs {
   /** Starts a run, also while the schedule is paused. Returns the run's number. */
   async run(requestId: string, input: string, { replaces = false } = {}): Promise<number> {
     const number = await this.#change(requestId, input, (job, inputs) => {
-      if (isStaged(job)) throw rpcError("FailedPrecondition", `${job.name} is held until its move has started`);
+      if (isStaged(job))
+        throw rpcError(
+          "FailedPrecondition",
+          `${job.name} is on hold until its migration from Docker Swarm has started`,
+        );
       if (isStopped(job)) throw rpcError("FailedPrecondition", stoppedText(specOf(this.#modules.store, job)));
       const running = runIn(job, "running");
       if (running !== undefined && !replaces) {
-        const state = isLostRun(running) ? "is lost, and may still work" : "has not ended";
+        const state = isLostRun(running) ? "is lost, and may still be running" : "has not finished";
         throw rpcError("AlreadyExists", `run ${running.number} of ${job.name} ${state}: wait, or use --replace`);
       }
       const ended = endRun(job, { state: "replaced", message: "a user started another run" }, inputs);

@@ -36,7 +36,7 @@ export class Maintenance {
       const { name, claims, shadowed } = findSite(tx, input);
       const target = claims[0]?.redirectTo;
       if (isOn && target)
-        throw new SwarmError("FailedPrecondition", `${name} only redirects: name the site of ${target}`);
+        throw new SwarmError("FailedPrecondition", `${name} is only a redirect: specify its target, ${target}`);
       for (const { service } of [...claims, ...shadowed]) {
         deployerOf(tx)?.requireService(service);
         if (isProtectedByLabels(tx)) markService(tx, service, name, isOn);

@@ -30,7 +30,7 @@ export function specOfRun(view: View, service: Service, jobId: string, command: 
   requireWritable(view, "service.oneOffOf", "service run");
   if (isStaged(service)) throw new SwarmError("FailedPrecondition", stagedWarning(service.name));
   if ([...view.table("service").all()].filter(({ oneOffOf }) => oneOffOf).length >= oneOffsMax)
-    throw new SwarmError("ResourceExhausted", `${oneOffsMax} runs are under way: try again later`);
+    throw new SwarmError("ResourceExhausted", `${oneOffsMax} runs are in progress: try again later`);
   const spec = runSpecOf(view, service);
   const nodeId = nodeWithMounts(view, service, spec);
   return oneOffSpec(spec, command, { jobId, serviceId: service.id, nodeId, busyData: busyData(view) });

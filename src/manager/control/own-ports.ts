@@ -16,18 +16,18 @@ export function checkOwnPorts(view: View, serviceId: string, spec: ServiceSpec):
   for (const port of spec.endpoint?.ports ?? []) {
     const use = useOf(view, port);
     if (use === undefined || stored.some((each) => portKey(each) === portKey(port) && useOf(view, each))) continue;
-    throw rpcError("InvalidArgument", `port '${port.publishedPort}' is kept for ${use}: publish another port`);
+    throw rpcError("InvalidArgument", `port '${port.publishedPort}' is reserved for ${use}: publish another port`);
   }
 }
 
 function useOf(view: View, { protocol, publishMode, publishedPort: port, hostIp }: PortConfig): string | undefined {
   const isOnHost = publishMode === PublishMode.HOST;
-  if (port === nameServerPort && isOnHost && !hostIp) return "the name server of each node";
+  if (port === nameServerPort && isOnHost && !hostIp) return "the DNS server of each node";
   const vxlan = view.cluster?.dataPathPort || defaultDataPathPort;
   // WireGuard uses the port after VXLAN's.
   if (protocol === PortProtocol.UDP && (port === vxlan || port === vxlan + 1)) return "overlay networks";
   if (protocol !== PortProtocol.TCP) return undefined;
-  if (port === nodeRegistry.port) return "the pulls of stored images";
+  if (port === nodeRegistry.port) return "pulling stored images";
   // A worker has the managers' port free.
   if (isOnHost) return undefined;
   const isInUse = [...view.table("node").all()].some(({ manager }) => manager?.addr.endsWith(`:${port}`));

@@ -29,7 +29,7 @@ export function realNetworkWarning(view: View, network: Network | undefined): st
       const route = seen.has(text) ? undefined : parseCidr(text);
       seen.add(text);
       if (route && route.prefix > widePrefix && subnets.some((each) => startsIn(each, route) || startsIn(route, each)))
-        return `The network ${name} overlaps ${text}, a real network of ${nodeName(node)}. Packets for those hosts may go to containers instead. Create ${name} again with another subnet.`;
+        return `The network ${name} overlaps ${text}, a host network of ${nodeName(node)}. Packets for those hosts may be routed to containers instead. Recreate ${name} with another subnet.`;
     }
   }
   return undefined;

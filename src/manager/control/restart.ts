@@ -34,7 +34,7 @@ function refusalOf(view: View, service: Service): string | undefined {
     return `service ${name} is a job: 'skep ${isScheduled(service) ? "job run" : "service update --force"} ${name}' runs it again`;
   if (!hasOpenChange(view, service)) return undefined;
   const back = canRollBack(view, service) ? `, or use 'skep service rollback ${name}'` : "";
-  return `service ${name} has an unfinished update, which a restart would bring to all tasks: finish it${back}`;
+  return `service ${name} has an unfinished update, which a restart would roll out to all tasks: finish it${back}`;
 }
 
 /** Whether an update still keeps tasks of the spec before it. An earlier restart does not count. */

@@ -61,7 +61,7 @@ function promoted(view: View, service: Service, nowMs: number): Service {
   const wanted = Math.max(status.canary.wanted, canaries.length, status.startedAt ? 0 : 1);
   if (running >= wanted) return withCanariesPromoted(service, "by a user", nowMs);
   throw refusal(
-    `only ${running} of ${wanted} canaries of service ${name} run: wait for them, or see 'skep service explain ${name}'`,
+    `only ${running} of ${wanted} canaries of service ${name} are running: wait for them, or see 'skep service explain ${name}'`,
   );
 }
 
@@ -97,7 +97,7 @@ function resumed(_: View, service: Service, nowMs: number): Service {
   if (updateStatus === undefined || !isPaused(updateStatus)) throw refusal(`service ${name} has no paused update`);
   const { isPausedByUser, ...status } = updateStatus;
   if (status.canary && !isPausedByUser)
-    throw refusal(`the canaries of service ${name} wait for 'skep service promote ${name}'`);
+    throw refusal(`the canaries of service ${name} are waiting for 'skep service promote ${name}'`);
   const [state, message] =
     status.state === UpdateState.ROLLBACK_PAUSED
       ? [UpdateState.ROLLBACK_STARTED, "rollback resumed"]

@@ -108,7 +108,7 @@ export class Services {
       const removedIds = [...new Set(removals.map((input) => findService(draft, input).id))];
       for (const id of removedIds) removeService(this.#modules.writes.guard(draft), findService(draft, id));
       const ids = changes.map((request) => this.#tryOn(draft, request));
-      if (new Set(ids).size < ids.length) throw rpcError("InvalidArgument", "Services: a service is named twice");
+      if (new Set(ids).size < ids.length) throw rpcError("InvalidArgument", "Services: a service is listed twice");
       return { draft, ids, removedIds };
     });
   }

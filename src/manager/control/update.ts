@@ -69,7 +69,10 @@ export function updateService(
   if (service === undefined) throw new SwarmError("NotFound", `service ${id} not found`);
   const current = heldSpecOf(tx, service);
   if (service.oneOffOf)
-    throw new SwarmError("FailedPrecondition", `service ${service.name} belongs to a 'service run', and cannot change`);
+    throw new SwarmError(
+      "FailedPrecondition",
+      `service ${service.name} belongs to a 'service run', and cannot be updated`,
+    );
   checkImmutableFields(current, asked);
   checkVersion(service, version);
   if (options.rollback) return rollBack(tx, withOverlap(tx, service, options.data), wallTime(options.nowMs));

@@ -46,19 +46,19 @@ export class Webhooks {
   async call(kind: WebhookKind, json: string | undefined, signal: AbortSignal): Promise<string | undefined> {
     const { clock, callWebhook } = this.#modules;
     const url = this.urlOf(kind);
-    if (url === undefined) return "its secret holds no URL";
+    if (url === undefined) return "its secret does not contain a URL";
     if (callWebhook === undefined) return "this manager cannot send requests";
     try {
       const status = await within(clock, answerMs, (bounded) => callWebhook(url, json, bounded), signal);
       if (status >= 200 && status < 300) return undefined;
-      return `it answered with status ${status}${status >= 300 && status < 400 ? ", and Skep follows no redirect" : ""}`;
+      return `it responded with status ${status}${status >= 300 && status < 400 ? ", and Skep does not follow redirects" : ""}`;
     } catch (error) {
       signal.throwIfAborted();
-      if (isKind(error, "DeadlineExceeded")) return `it gave no answer within ${answerMs / 1000} s`;
+      if (isKind(error, "DeadlineExceeded")) return `the request timed out after ${answerMs / 1000} s`;
       // The message of a network error may name the host.
       const code = isRecord(error) ? String(error["code"]) : "";
       if (unknownIssuerCodes.test(code))
-        return `the request failed (${code}): name its CA in NODE_EXTRA_CA_CERTS on every manager`;
+        return `the request failed (${code}): add its CA certificate to NODE_EXTRA_CA_CERTS on every manager`;
       return `the request failed${/^[A-Z][A-Z0-9_]{2,60}$/.test(code) ? ` (${code})` : ""}`;
     }
   }
@@ -66,11 +66,11 @@ export class Webhooks {
   /** Sends a sample to each webhook, and returns their kinds. Rejects if one of them fails. */
   async test(signal: AbortSignal): Promise<readonly WebhookKind[]> {
     const { store, clock } = this.#modules;
-    refuseInDrill(store, "calls no webhook");
+    refuseInDrill(store, "does not call webhooks");
     const kinds = webhookKinds.filter((kind) => webhookSecretOf(store.cluster?.spec, kind));
     if (kinds.length === 0)
       throw rpcError("FailedPrecondition", "the swarm has no webhook: run 'skep swarm update --notify-secret NAME'");
-    const message = "This is a sample of 'skep notify test'. Nothing is wrong.";
+    const message = "This is a test message from 'skep notify test'. Nothing is wrong.";
     const sample = {
       id: "test",
       kind: "test",
@@ -111,7 +111,7 @@ export function checkWebhookSecrets(view: View, spec: ClusterSpec | undefined, o
     if (webhookUrlIn(data) !== undefined) continue;
     throw rpcError(
       "InvalidArgument",
-      `--${kind}-secret: secret ${name} must hold one URL that begins with https:// or http://`,
+      `--${kind}-secret: secret ${name} must contain one URL that begins with https:// or http://`,
     );
   }
 }

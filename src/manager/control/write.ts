@@ -122,7 +122,7 @@ function outcomeText({ message, cause }: UnknownOutcome): string {
 
 const diskTexts: Readonly<Record<string, string>> = {
   ENOSPC: "this manager's disk is full (ENOSPC)",
-  EDQUOT: "this manager's disk quota is used up (EDQUOT)",
+  EDQUOT: "this manager's disk quota is exceeded (EDQUOT)",
   EROFS: "this manager's disk is read-only (EROFS)",
 };
 

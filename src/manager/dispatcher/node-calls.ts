@@ -64,7 +64,7 @@ export class NodeCalls implements NodeCaller {
     const { clock, sessionOf } = this.#modules;
     if (!repeat && sessionOf(node.id) === undefined) return notConnected;
     if (!agentCan(node, nodeRequests[$case].feature))
-      return { kind: "old", message: "its Skep is too old: upgrade that node" };
+      return { kind: "old", message: "its Skep version is too old: upgrade that node" };
     const identified: object = "jobId" in value ? value : { ...value, number: ++this.#number };
     const request = { $case, value: identified } as NodeRequest;
     const call: Call = {
@@ -102,7 +102,7 @@ export class NodeCalls implements NodeCaller {
   /** leading → not leading. A repeated call ends with its caller's signal. */
   close(): void {
     for (const call of this.#calls.values()) {
-      if (!call.repeat) settle(call, { kind: "silent", message: "the leader changed before the node answered" });
+      if (!call.repeat) settle(call, { kind: "silent", message: "the leader changed before the node responded" });
     }
   }
 
@@ -113,7 +113,7 @@ export class NodeCalls implements NodeCaller {
     for (;;) {
       await call.settled.waitAtMost(clock, sessionCheckMs, call.signal);
       if (call.outcome) return call.outcome;
-      if (session.isOver) return { kind: "away", message: "the node lost its connection before it answered" };
+      if (session.isOver) return { kind: "away", message: "the node lost its connection before it responded" };
       if (clock.monotonic() >= call.untilMs) return late(call);
     }
   }
@@ -122,7 +122,7 @@ export class NodeCalls implements NodeCaller {
     const { clock } = this.#modules;
     while (call.outcome === undefined) {
       if (call.unanswered++ * everyMs >= silenceMaxMs)
-        return { kind: "away", message: `did not answer for ${silenceMaxMs / 1000} s` };
+        return { kind: "away", message: `did not respond for ${silenceMaxMs / 1000} s` };
       if (clock.monotonic() >= call.untilMs) return late(call);
       this.send(call.nodeId, call.request);
       await call.settled.waitAtMost(clock, everyMs, call.signal);
@@ -142,5 +142,5 @@ function settle(call: Call, outcome: Outcome): void {
 }
 
 function late({ withinMs }: Call): Unanswered {
-  return { kind: "silent", message: `no answer in ${withinMs / 1000} s` };
+  return { kind: "silent", message: `timed out after ${withinMs / 1000} s` };
 }

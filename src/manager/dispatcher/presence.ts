@@ -174,7 +174,7 @@ export function verdictOf(presence: Presence, nowMs: number): NodeVerdict | unde
 }
 
 function engineVerdict({ downAtMs, error }: EngineOutage, nowMs: number): NodeVerdict {
-  const message = `engine does not answer: ${error}`;
+  const message = `engine is not responding: ${error}`;
   if (nowMs >= downAtMs) return { state: NodeState.DOWN, message, suspended: false };
   return { ...ready(message), suspended: true };
 }

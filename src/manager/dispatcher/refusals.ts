@@ -60,7 +60,7 @@ export const notLeading = refusal(RefusalKind.NOT_LEADER, "this manager does not
 function protocolRefusal(format: number): Refusal | undefined {
   if (format === protocolFormat) return undefined;
   const [whose, age] = format > protocolFormat ? ["manager", "newer"] : ["node", "older"];
-  const text = `the node speaks session format ${format}, ${age} than this manager's ${protocolFormat}: upgrade the ${whose}`;
+  const text = `the node uses session format ${format}, ${age} than this manager's ${protocolFormat}: upgrade the ${whose}`;
   return refusal(RefusalKind.PROTOCOL, text);
 }
 

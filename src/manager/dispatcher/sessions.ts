@@ -337,5 +337,5 @@ export class Sessions {
 }
 
 function tooMany(): SwarmError {
-  return new SwarmError("ResourceExhausted", `this manager holds ${sessionsMax} sessions already`);
+  return new SwarmError("ResourceExhausted", `this manager already has the maximum of ${sessionsMax} sessions`);
 }

@@ -87,7 +87,7 @@ export class ExecBroker implements Execs {
   get(id: string): Relay {
     const relay = this.#relays.get(id);
     if (relay) return relay;
-    throw new SwarmError("NotFound", "No such exec instance: it has ended, or the swarm has another leader");
+    throw new SwarmError("NotFound", "No such exec instance: it has ended, or the swarm leader has changed");
   }
 
   /** Serves the stream that a node opens after an offer. */
@@ -102,7 +102,7 @@ export class ExecBroker implements Execs {
     try {
       await new Wake().wait(signal);
     } finally {
-      for (const relay of this.#relays.values()) relay.fail("the swarm changed its leader");
+      for (const relay of this.#relays.values()) relay.fail("the swarm leader changed");
     }
   }
 
@@ -114,9 +114,12 @@ export class ExecBroker implements Execs {
   #admitConnection(request: ExecRequest): void {
     const openedAtMs = this.#forwards.get(forwardKey(request)) ?? Number.NEGATIVE_INFINITY;
     if (this.#modules.clock.monotonic() - openedAtMs > forwardMs)
-      throw new SwarmError("NotFound", "No such port-forward: it has expired, or the swarm has another leader");
+      throw new SwarmError("NotFound", "No such port-forward: it has expired, or the swarm leader has changed");
     if (this.#connectionCount >= connectionsMax)
-      throw new SwarmError("ResourceExhausted", `${connectionsMax} forwarded connections are open: try again later`);
+      throw new SwarmError(
+        "ResourceExhausted",
+        `${connectionsMax} forwarded connections are already open: try again later`,
+      );
   }
 
   get #connectionCount(): number {

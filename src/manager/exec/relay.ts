@@ -93,7 +93,7 @@ export class Relay implements ExecHandle {
     if (this.#phase !== "created") throw new SwarmError("AlreadyExists", "this exec has already started");
     this.#phase = "offered";
     this.#logStart();
-    signal.addEventListener("abort", () => this.fail("the client has gone"), { once: true });
+    signal.addEventListener("abort", () => this.fail("the client disconnected"), { once: true });
     const offer = { execId: this.id, windowBytes: this.#options.windowBytes };
     if (!this.#modules.offer(nodeId, offer)) this.fail(`node ${nodeName} is not connected to the leader: try again`);
     await this.#started.next();
@@ -129,7 +129,7 @@ export class Relay implements ExecHandle {
 
   resize(size: TerminalSize): void {
     if (this.#options.request.command.terminal === undefined)
-      throw new SwarmError("FailedPrecondition", "this exec has no terminal");
+      throw new SwarmError("FailedPrecondition", "this exec has no TTY");
     this.#order({ $case: "resize", value: size });
   }
 
@@ -145,7 +145,7 @@ export class Relay implements ExecHandle {
     if (hasWindow && this.#inputBytes > 0) this.#windows.input.add(this.#inputBytes);
     this.#wakeWrites();
     this.#readReports(reports).catch((error: unknown) =>
-      this.fail(`the connection to node ${target.nodeName} broke: ${messageOf(error)}`),
+      this.fail(`the connection to node ${target.nodeName} was lost: ${messageOf(error)}`),
     );
     return this.#orders;
   }
@@ -176,7 +176,8 @@ export class Relay implements ExecHandle {
         return this.#started.notify();
       case "stdout":
       case "stderr":
-        if (!this.#windows.output.hasRoom) throw new SwarmError("ResourceExhausted", "it sent more than the window");
+        if (!this.#windows.output.hasRoom)
+          throw new SwarmError("ResourceExhausted", "it exceeded the flow control window");
         this.#windows.output.add(report.value.length);
         return this.#output.push(report);
       case "inputTaken":
@@ -205,7 +206,7 @@ export class Relay implements ExecHandle {
         );
       }
     } finally {
-      this.fail("the client has gone");
+      this.fail("the client disconnected");
     }
   }
 

@@ -59,6 +59,7 @@ function rankOf(task: Task, node: Node, port: number | undefined): number {
 
 function unusableReason(node: Node, port: number | undefined): string | undefined {
   // @compat 0.4
-  if (port && !agentCan(node, "forwardPorts")) return "whose Skep is too old for port-forward: upgrade that node";
+  if (port && !agentCan(node, "forwardPorts"))
+    return "whose Skep version is too old for port-forward: upgrade that node";
   return node.status?.state === NodeState.DOWN ? "which is down" : undefined;
 }

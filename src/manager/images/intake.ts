@@ -167,12 +167,12 @@ function keyOf(stack: string, { id, digest }: BlobUpload): string {
 }
 
 function uploadEnded(): SwarmError {
-  return new SwarmError("Unavailable", "the upload has ended, because it was silent or the leader has changed");
+  return new SwarmError("Unavailable", "the upload was aborted, because it timed out or the leader has changed");
 }
 
 function requireBlob(usable: ReadonlyMap<string, number>, digest: string): ImageBlob {
   const bytes = usable.get(digest);
   if (bytes === undefined)
-    throw new SwarmError("NotFound", `the leader lacks the layer or config ${digest}: upload it`);
+    throw new SwarmError("NotFound", `the leader is missing the layer or config ${digest}: upload it`);
   return { digest, bytes };
 }

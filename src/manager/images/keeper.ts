@@ -76,7 +76,7 @@ export class ImageKeeper extends LeaderLoop<KeeperModules> {
   async #holdings({ nodeId, addr }: ManagerAddress, imageIds: string[], signal: AbortSignal): Promise<ImageHoldings> {
     if (nodeId === this.modules.nodeId) return this.modules.replica.holdings(imageIds);
     const answer = this.modules.askManager(addr, { request: { $case: "holdings", value: { imageIds } } }, signal);
-    const tooLong = (): SwarmError => new SwarmError("Unknown", "the answer is too long");
+    const tooLong = (): SwarmError => new SwarmError("Unknown", "the response is too long");
     return ImageHoldings.decode(await readAll(answer, answerBytesMax, tooLong));
   }
 

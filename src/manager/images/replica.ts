@@ -105,7 +105,7 @@ export class ImageReplica {
     } else if (request?.$case === "blob") yield* this.#blob(nodeId, request.value);
     else if (request?.$case === "holdings" && isManager(this.#modules.store, nodeId))
       yield* singleChunk(ImageHoldings.encode(await this.holdings(request.value.imageIds)).finish());
-    else throw new SwarmError("PermissionDenied", "this request about images is unknown, or only for managers");
+    else throw new SwarmError("PermissionDenied", "this image request is unknown, or restricted to managers");
   }
 
   async *#blob(nodeId: string, { imageId, digest, isSuspect }: BlobRequest): Bytes {
@@ -210,7 +210,7 @@ export class ImageReplica {
           return withoutHashes(messageOf(error));
       }
     }
-    return "no other manager that answers has its layers";
+    return "no other reachable manager has its layers";
   }
 
   /** Removes unused blobs. */

@@ -61,7 +61,7 @@ export function adminSocketWarnings(spec: ServiceSpec): readonly string[] {
 /** Undefined: the label is in effect, or asks for nothing. */
 export function idleSocketLabelText(spec: ServiceSpec): string | undefined {
   if (spec.task?.socket !== undefined || requestedSocket(spec) === undefined) return undefined;
-  return `The label ${socketRole.name} is from an earlier release and has no effect yet. When all managers are upgraded, run: skep service update --force ${spec.annotations?.name}`;
+  return `The label ${socketRole.name} is from an older Skep version and has no effect yet. When all managers are upgraded, run: skep service update --force ${spec.annotations?.name}`;
 }
 
 function remedyFor(spec: ServiceSpec): string {
@@ -76,7 +76,7 @@ const expiryWarningMs = 14 * 24 * 3_600_000;
 export const credentialKinds = {
   "credential-expiring": {
     about:
-      "The credential that made the newest release of a stack expires soon, or has expired. Or a wrong clock has given a credential a late expiry.",
+      "The credential that deployed the latest release of a stack expires soon, or has expired. Or a credential expires too late because of clock skew.",
     find: (_, { view, nowMs }) =>
       [...view.table("credential").all()].flatMap(({ id, name, meta, expiresAt }): Finding | readonly [] => {
         const endMs = millis(expiresAt);
@@ -101,7 +101,7 @@ export const credentialKinds = {
 function lateExpiryFinding(key: string, name: string, aheadMs: number): Finding {
   return {
     severity: "warning",
-    message: `The credential ${name} stays valid too long: the clock that made it was at least ${humanDuration(aheadMs).toLowerCase()} ahead of the leader's.`,
+    message: `The credential ${name} stays valid too long: the clock that issued it was at least ${humanDuration(aheadMs).toLowerCase()} ahead of the leader's.`,
     remedies: [`'skep access revoke ${name}', and create it again`, "correct the leader's clock if it is behind"],
     key,
   };

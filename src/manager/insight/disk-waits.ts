@@ -30,7 +30,7 @@ export function diskPressureWarnings(view: View, service: Service): readonly str
     .flatMap((id) => {
       const node = view.table("node").get(id);
       const pressure = node && diskPressureOf(node);
-      return pressure ? `${hostname(view, id)} ranks last for new tasks, because ${pressure}.` : [];
+      return pressure ? `${hostname(view, id)} has the lowest priority for new tasks, because ${pressure}.` : [];
     })
     .slice(0, namesMax);
 }

@@ -5,7 +5,7 @@ import type { Finding, ProblemKinds } from "./problems/kind.js";
 
 const finding: Finding = {
   severity: "warning",
-  message: "This swarm is a drill. It runs no schedule, calls no webhook, orders no certificate and makes no backup.",
+  message: "This swarm is a recovery drill. Scheduled jobs, webhooks, certificate orders and backups are disabled.",
   remedies: ["'skep system end-drill' if it must replace the original swarm"],
 };
 

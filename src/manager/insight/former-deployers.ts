@@ -21,7 +21,7 @@ export function uncheckedMountFindings({ service, spec }: ServiceFacts, swarm: S
   const present = sourcesOf(spec);
   const sources = [...new Set(own.flatMap((each) => sourcesOf(each.spec)))].filter((each) => present.includes(each));
   if (sources.length === 0) return [];
-  const message = `${service.name}: the deployer ${own[0]?.author} has mounted ${listSome(sources, 3)}. No node checks that, because its credential is gone.`;
+  const message = `${service.name}: the deployer ${own[0]?.author} has mounted ${listSome(sources, 3)}. Nodes cannot check these mounts against its grants, because its credential no longer exists.`;
   const remedy = `'skep service update --force ${service.name}' with a deployer's credential`;
   return [{ key: "access.unchecked", severity: "warning", message, remedies: [remedy] }];
 }

@@ -15,13 +15,13 @@ const namedMax = 5;
  */
 const lastsMs = 3_600_000;
 
-const paceText = `each service gets one task at once, and after ${deferralMs / 60_000} minutes its tasks double every minute`;
+const paceText = `each service gets one replacement task immediately, and after ${deferralMs / 60_000} minutes the number doubles every minute`;
 
-export const deferredReason = `most nodes fell silent together, so the old tasks may still run; ${paceText}`;
+export const deferredReason = `most nodes stopped responding at the same time, so the old tasks may still be running; ${paceText}`;
 
 /** Suggests a drain. A drain can be undone, and a removal cannot. */
 export function replaceNowHint(node: string): string {
-  return `'skep node update --availability drain ${node}' for each node that is really off, to replace its tasks at once`;
+  return `'skep node update --availability drain ${node}' for each node that is really down, to replace its tasks immediately`;
 }
 
 /** Why the service's update stops no running task now; undefined if silent nodes do not delay it. */
@@ -31,12 +31,14 @@ export function silenceBlocking(view: View, tasks: readonly Task[], nowMs: numbe
     const node = view.table("node").get(task.nodeId);
     return node !== undefined && isInMassFailure(node) && nowMs - sinceMs(node) < progressDeadlineMs;
   };
-  return tasks.some(delays) ? "most nodes fell silent together, so it stops no running task yet" : undefined;
+  return tasks.some(delays)
+    ? "most nodes stopped responding at the same time, so it does not stop any running task yet"
+    : undefined;
 }
 
 export const massFailureKinds = {
   "most-nodes-silent": {
-    about: "Most nodes fell silent together, so Skep replaces their tasks slowly.",
+    about: "Most nodes stopped responding at the same time, so Skep replaces their tasks slowly.",
     find(_, { view, nowMs }) {
       const nodes = [...view.table("node").all()];
       const silent = nodes.filter((node) => fellSilentWithMost(node) && Math.abs(nowMs - sinceMs(node)) < lastsMs);
@@ -48,11 +50,9 @@ export const massFailureKinds = {
       const names = silent.map(nodeName).sort(compareNatural);
       return {
         severity: "failure",
-        message:
-          `${silent.length} of ${silent.length + answering} nodes fell silent together: ${listSome(names, namedMax)}. ` +
-          `The fault may be the managers', and the tasks may still run. So Skep replaces them slowly: ${paceText}.`,
+        message: `${silent.length} of ${silent.length + answering} nodes stopped responding at the same time: ${listSome(names, namedMax)}. The cause may be on the managers' side, and the tasks may still be running. So Skep replaces them slowly: ${paceText}.`,
         remedies: [
-          "check the load of the managers, and that the nodes reach their port 2377/tcp",
+          "check the load on the managers, and that the nodes can reach them on port 2377/tcp",
           replaceNowHint(awaited),
         ],
         sinceMs: silent.reduce((first, node) => Math.min(first, sinceMs(node)), Number.POSITIVE_INFINITY),

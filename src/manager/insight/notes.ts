@@ -54,7 +54,9 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
     ...labelWarnings(spec).map((warning) => aboutLabel("no-effect", warning)),
     ...(idleSocket === undefined ? [] : [aboutLabel("no-effect", idleSocket)]),
     ...[idleHttpLabelText(spec) ?? []].flat().map((text) => aboutLabel("no-effect", text)),
-    ...tooNew.map(({ name }) => aboutLabel("older-manager", `The label ${name} needs a newer Skep on every manager.`)),
+    ...tooNew.map(({ name }) =>
+      aboutLabel("older-manager", `The label ${name} needs a newer Skep version on every manager.`),
+    ),
   ];
 }
 

@@ -15,7 +15,7 @@ export function oldPayloadNotes(view: View, { task }: ServiceSpec): readonly Not
       feature: kind,
       kind: "warning",
       reason: "old-version",
-      message: `The service has an old version of the ${kind} ${name}. Deploy its stack again, or repeat 'skep ${kind} rotate ${name}' with the current value.`,
+      message: `The service uses an old version of the ${kind} ${name}. Deploy its stack again, or repeat 'skep ${kind} rotate ${name}' with the current value.`,
     }));
   });
 }

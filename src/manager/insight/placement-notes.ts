@@ -26,7 +26,10 @@ export function affinityNote(view: View, service: Service): Note | undefined {
   if (unknown !== undefined) {
     const isInStack = specOf(view, service).annotations?.labels[stackLabel] !== undefined;
     const hint = isInStack ? " Write /NAME for a service outside the stack." : "";
-    return warning("unknown-service", `A rule names ${unknown.service}, and there is no such service.${hint}`);
+    return warning(
+      "unknown-service",
+      `An affinity rule refers to ${unknown.service}, but there is no such service.${hint}`,
+    );
   }
   const broken = firstBrokenRule(view, service);
   const remedy =
@@ -38,7 +41,7 @@ export function affinityNote(view: View, service: Service): Note | undefined {
 export function rebalanceObstacleNote(view: View, service: Service): Note | undefined {
   if (rebalanceMode.of(specOf(view, service)) !== "auto" || service.rebalance?.move) return undefined;
   const obstacle = obstacleOf(view, service);
-  return obstacle && waiting(obstacle.reason, `No task moves, because ${obstacle.text}.`);
+  return obstacle && waiting(obstacle.reason, `Tasks are not rebalanced, because ${obstacle.text}.`);
 }
 
 export function rebalanceForecast(view: View, service: Service): Note | undefined {
@@ -46,9 +49,9 @@ export function rebalanceForecast(view: View, service: Service): Note | undefine
   if (replicasOf(spec) === undefined || !isRebalancedAutomatically(spec, view.cluster)) return undefined;
   const obstacle = obstacleOf(view, service);
   if (obstacle && !obstacle.isTransient)
-    return waiting(obstacle.reason, `No task will move, because ${obstacle.text}.`);
+    return waiting(obstacle.reason, `Tasks will not be rebalanced, because ${obstacle.text}.`);
   const time = humanDuration(steadyMsOf(spec)).toLowerCase();
-  return waiting("auto", `Tasks will move to a better node once that node has been steady for ${time}.`);
+  return waiting("auto", `Tasks will move to a better node once that node has been stable for ${time}.`);
 }
 
 function firstBrokenRule(view: View, service: Service): string | undefined {
@@ -61,7 +64,7 @@ function firstBrokenRule(view: View, service: Service): string | undefined {
     // A slot with two tasks is being replaced, so its better task counts.
     const rules = nodes.map((node) => affinity?.brokenRule(node));
     if (task && nodes[0] && rules[0] && !rules.includes(undefined))
-      return `${slotName(view, service.name, task)} on ${nodeName(nodes[0])} breaks the ${ruleName(rules[0])}.`;
+      return `${slotName(view, service.name, task)} on ${nodeName(nodes[0])} violates the ${ruleName(rules[0])}.`;
   }
   return undefined;
 }

@@ -9,17 +9,17 @@ import type { ProblemKinds } from "./problems/kind.js";
 
 export const previewKinds = {
   "preview-not-removed": {
-    about: "A preview has ended, but a node is down, or others use a part of it.",
+    about: "A preview cannot be deleted, because a node is down or other services use its resources.",
     find(_, { view }) {
       const stuck = previewsIn(view).flatMap(([name, { removal }]) => (removal?.obstacle ? { name, ...removal } : []));
       if (stuck.length === 0) return undefined;
       const [names, obstacles] = [stuck.map(({ name }) => name), new Set(stuck.map(({ obstacle }) => obstacle))];
       return {
         severity: "warning",
-        message: `The removal of ${listSome(names, 3)} waits: ${[...obstacles].slice(0, 3).join("; ")}. No deploy gets such a name meanwhile.`,
+        message: `The removal of ${listSome(names, 3)} is blocked: ${[...obstacles].slice(0, 3).join("; ")}. A preview's name cannot be reused until it is removed.`,
         remedies: [
-          "bring a node that is down back, or run 'skep node rm NODE'",
-          "take the preview's objects out of other services",
+          "bring any down node back online, or run 'skep node rm NODE'",
+          "remove references to the preview's resources from other services",
         ],
         sinceMs: Math.min(...stuck.map(({ since }) => millis(since))),
       };

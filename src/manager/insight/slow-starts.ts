@@ -31,9 +31,9 @@ export function dataStartOf(view: View, service: Service, nowMs: number): DataSt
   const waitMs = closed?.waitMs ?? progressDeadlineMs + millis(spec.task?.container?.healthcheck?.startPeriod);
   const [name, minutes] = [slotName(view, service.name, task), Math.round(waitMs / 60_000)];
   return {
-    text: `${name} has been starting for over ${minutes} minutes, and ${lackText(task)}. It may be upgrading its data, so Skep lets it go on.`,
+    text: `${name} has been starting for over ${minutes} minutes, and ${lackText(task)}. It may be migrating its data, so Skep does not interrupt it.`,
     remedies: [
-      `'skep service logs ${service.name}' to follow it. The start finishes by itself`,
+      `'skep service logs ${service.name}' to follow its progress. No action is needed if it finishes starting`,
       ...(canRollBack(view, service)
         ? [`'skep service rollback ${service.name}' to stop it, if the old release can read the data`]
         : []),
@@ -48,5 +48,5 @@ function lackText({ status }: Task): string {
   const closed = status?.container?.closedPorts;
   if (closed === undefined) return "is not healthy yet";
   const instead = closed.listening.length > 0 ? `, only on ${closed.listening.join(", ")}` : "";
-  return `does not listen on ${closed.ports.join(", ")} yet${instead}`;
+  return `is not listening on ${closed.ports.join(", ")} yet${instead}`;
 }

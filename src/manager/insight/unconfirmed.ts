@@ -20,5 +20,7 @@ export function unconfirmedWarnings(view: View, service: Service): readonly stri
       : [];
   });
   if (silent.length === 0) return [];
-  return [`Skep cannot confirm that ${service.name} still runs on ${listSome(silent.sort(compareNatural), namedMax)}.`];
+  return [
+    `Skep cannot confirm that ${service.name} is still running on ${listSome(silent.sort(compareNatural), namedMax)}.`,
+  ];
 }

@@ -55,7 +55,7 @@ export class LogBroker {
     if (this.#subscriptions.size >= subscriptionsMax) {
       throw new SwarmError(
         "ResourceExhausted",
-        `the leader serves ${subscriptionsMax} log requests already: close a request first`,
+        `the leader is already serving the maximum of ${subscriptionsMax} log requests: close a request first`,
       );
     }
     const id = newId(this.#modules.random);
@@ -187,7 +187,7 @@ export class LogBroker {
     this.#subscriptions.delete(id);
     this.#count.set(this.#subscriptions.size);
     this.#requestsByNode.clear();
-    if (!this.#isFollowing) this.#idle.abort(new Error("nobody follows logs"));
+    if (!this.#isFollowing) this.#idle.abort(new Error("no client is following logs"));
   }
 }
 

@@ -64,6 +64,6 @@ export async function nextWithin(
 ): Promise<IteratorResult<LogBatch>> {
   signal.throwIfAborted();
   const next = orAborted(batches.next(), signal);
-  const timeoutError = () => new SwarmError("DeadlineExceeded", `the node was silent for ${silentMs ?? 0} ms`);
+  const timeoutError = () => new SwarmError("DeadlineExceeded", `the node sent nothing for ${silentMs ?? 0} ms`);
   return silentMs === undefined ? next : orTimeout(clock, silentMs, next, timeoutError);
 }

@@ -139,7 +139,7 @@ function raftIdError(nodeId: string, raftId: number, view: View): SwarmError | u
 function memberLimitError(node: Node, view: View): SwarmError | undefined {
   const members = [...view.table("node").by("manager", anyManager)].filter(({ manager }) => manager !== undefined);
   if (node.manager !== undefined || members.length < membersMax) return undefined;
-  return new SwarmError("ResourceExhausted", `there are ${membersMax} managers already`);
+  return new SwarmError("ResourceExhausted", `the swarm already has the maximum of ${membersMax} managers`);
 }
 
 /** A node that lost its log comes with a new raft id. Its old one never returns. */
@@ -154,6 +154,6 @@ async function retryableOnLeaderChange<T>(work: Promise<T>): Promise<T> {
     return await work;
   } catch (error) {
     if (!isLeadershipLost(error)) throw error;
-    throw new SwarmError("Unavailable", "the swarm changed its leader during the request; try again", { cause: error });
+    throw new SwarmError("Unavailable", "the swarm leader changed during the request; try again", { cause: error });
   }
 }

@@ -110,7 +110,7 @@ function removeVoter(context: RoleContext): RoleStep | undefined {
   const other = unwanted.find((each) => each !== self.raftId);
   if (other !== undefined) {
     if (hasQuorumWithout(other, context)) return removal(other, context);
-    return { kind: "wait", raftId: other, reason: "without it too few managers would answer" };
+    return { kind: "wait", raftId: other, reason: "without it the swarm would lose quorum" };
   }
   return unwanted.length === 0 ? undefined : handOver(context);
 }
@@ -142,7 +142,7 @@ function addVoter(context: RoleContext): RoleStep | undefined {
   if (ready !== undefined) return change(ConfChangeKind.ADD_VOTER, ready);
   const [first] = wanted;
   if (first === undefined) return undefined;
-  const reason = context.progressOf(first).isReachable ? "it has not caught up yet" : "it does not answer";
+  const reason = context.progressOf(first).isReachable ? "it has not caught up yet" : "it is not responding";
   return { kind: "wait", raftId: first, reason };
 }
 

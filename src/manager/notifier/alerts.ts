@@ -105,7 +105,7 @@ function bounded(stored: readonly Alert[], open: readonly Alert[]): readonly Ale
   const room = Math.max(0, alertsMax - alerted.size);
   const left = others[room];
   if (left === undefined) return open;
-  const message = `The swarm has more than ${alertsMax} problems, and the others get no message.`;
+  const message = `The swarm has more than ${alertsMax} problems, so no notifications are sent for the rest.`;
   const overflow = { ...left, id: overflowId, kind: overflowId, message, remedy: "'skep system status'" };
   return [...open.filter(({ id }) => alerted.has(id)), ...others.slice(0, room), overflow];
 }

@@ -88,7 +88,7 @@ function* waitsForNodes(
     const why = waitMs > steadyMs ? ", because it went down several times" : "";
     waits.set(
       serviceId,
-      `A task moves to ${nodeName(to.node)} once that node has been steady for ${humanDuration(waitMs).toLowerCase()}${why}.`,
+      `A task moves to ${nodeName(to.node)} once that node has been stable for ${humanDuration(waitMs).toLowerCase()}${why}.`,
     );
   }
   return waits;

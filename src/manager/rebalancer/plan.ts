@@ -42,7 +42,8 @@ export function* planRebalance(view: View, ids: readonly string[], nowMs: number
 }
 
 function restingReason(view: View, service: Service): { readonly reason: string; readonly text: string } {
-  if (service.rebalance?.move) return { reason: "moving", text: "its last move is under way" };
-  if (placementStrategy.of(specOf(view, service)) === "pack") return { reason: "packed", text: "its tasks are packed" };
+  if (service.rebalance?.move) return { reason: "moving", text: "its last move is in progress" };
+  if (placementStrategy.of(specOf(view, service)) === "pack")
+    return { reason: "packed", text: "it packs its tasks onto as few nodes as possible" };
   return { reason: "balanced", text: "no other node is better for its tasks" };
 }

@@ -56,9 +56,9 @@ export function outcomeOf(view: View, service: Service, step: RequestedStep, age
   const keepsOld = old !== undefined && isWanted(old) && isRunning(old);
   const obstacle = rolloutObstacle(view, service, []);
   if (obstacle !== undefined) return { kind: "cancelled", why: obstacle.text, keepsOld };
-  const incomplete = { kind: "cancelled", why: "not all its tasks run", keepsOld } as const;
+  const incomplete = { kind: "cancelled", why: "not all of its tasks are running", keepsOld } as const;
   if (step.taskId === "") return keepsOld && slot.filter(isWanted).length === 1 ? wait : incomplete;
-  if (task === undefined) return { kind: "failed", why: "the new task is gone" };
+  if (task === undefined) return { kind: "failed", why: "the new task was removed" };
   const why = failureOf(view, task, step, ages);
   if (why !== undefined) return { kind: "failed", why, keepsOld };
   const spec = specOf(view, service);
@@ -85,10 +85,10 @@ function failureOf(view: View, task: Task, { toNodeId }: RequestedStep, { stepMs
   if (isTerminal(stateOf(task))) return `the new task ended (${err || message})`;
   if (!isWanted(task)) return "the new task was stopped";
   if (task.wait?.stage === WaitStage.SCHEDULER || (task.nodeId !== "" && task.nodeId !== toNodeId))
-    return "the node no longer takes the task";
+    return "the node can no longer run the task";
   const node = view.table("node").get(toNodeId);
   // A node whose daemon only restarts may still run the task.
   if (node === undefined || node.status?.state === NodeState.DOWN) return "the node is down";
   if (stepMs < stepDeadlineMs || (isRunning(task) && isResponsive(node))) return undefined;
-  return `the new task did not run within ${humanDuration(stepDeadlineMs).toLowerCase()} (${task.wait?.reason || message})`;
+  return `the new task did not start within ${humanDuration(stepDeadlineMs).toLowerCase()} (${task.wait?.reason || message})`;
 }

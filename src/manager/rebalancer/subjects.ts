@@ -28,10 +28,10 @@ export interface Obstacle {
 export function obstacleOf(view: View, service: Service): Obstacle | undefined {
   const spec = specOf(view, service);
   const replicas = replicasOf(spec);
-  if (replicas === undefined) return lasting("mode", "only the tasks of a replicated service move");
+  if (replicas === undefined) return lasting("mode", "only the tasks of a replicated service can be rebalanced");
   const tasks = wantedTasks(view, service);
   if (tasks.length > 0 && tasks.every((task) => keepsData(view, task)))
-    return lasting("data", "its tasks stay with the data on their nodes");
+    return lasting("data", "its tasks are pinned to the nodes that have their data");
   if (replicas === 1 && !startsFirst(spec))
     return lasting("only-task", "its only task would stop first, so it needs --update-order start-first");
   return rolloutObstacle(view, service, tasks) ?? (runsEachReplica(tasks, replicas) ? undefined : notRunning);
@@ -40,9 +40,10 @@ export function obstacleOf(view: View, service: Service): Obstacle | undefined {
 /** An obstacle that also ends a step under way. */
 export function rolloutObstacle(view: View, service: Service, tasks: readonly Task[]): Obstacle | undefined {
   // Docker's tasks may come back to the nodes that the slots have now.
-  if (hasStaging(service)) return { reason: "held", text: "its move from Docker is not finished", isTransient: true };
+  if (hasStaging(service))
+    return { reason: "held", text: "its migration from Docker Swarm is not finished", isTransient: true };
   const isUpdating = hasUpdate(service) || tasks.some((task) => awaitsUpdate(view, service, task));
-  return isUpdating ? { reason: "updating", text: "its update is not over", isTransient: true } : undefined;
+  return isUpdating ? { reason: "updating", text: "its update is still in progress", isTransient: true } : undefined;
 }
 
 /** The tasks that may move. A slot with a stopping task stays, because a step would run a third container there. */
@@ -68,7 +69,7 @@ export function steadyMsOf(spec: ServiceSpec): number {
   return rebalanceAfter.of(spec) ?? 60_000;
 }
 
-const notRunning: Obstacle = { reason: "not-running", text: "not all its tasks run", isTransient: true };
+const notRunning: Obstacle = { reason: "not-running", text: "not all of its tasks are running", isTransient: true };
 
 function lasting(reason: Obstacle["reason"], text: string): Obstacle {
   return { reason, text, isTransient: false };

@@ -35,7 +35,7 @@ export function begin(tx: Transaction, chosen: RebalanceStep, revision: number, 
 }
 
 const causeTexts: Readonly<Record<RebalanceStep["cause"], string>> = {
-  affinity: "to follow its affinity",
+  affinity: "to satisfy its affinity rule",
   spread: "to spread the service",
   load: "because that node has fewer tasks",
 };

@@ -19,7 +19,7 @@ export async function beginDrill(store: Store, writer: Writer, { nowMs, ingressI
   for (const job of [...store.table("service").all()].filter(isScheduled)) {
     const settings = scheduleSettingsOf(specOf(store, job));
     if (settings === undefined || runIn(job, "running") === undefined) continue;
-    const ended = endRun(job, { state: "replaced", message: "the swarm is a drill" }, { settings, nowMs });
+    const ended = endRun(job, { state: "replaced", message: "the swarm is a recovery drill" }, { settings, nowMs });
     await writer.update((tx) => tx.put("service", ended));
     for (const task of [...store.table("task").by("service", job.id)].filter(isWanted))
       await writer.update((tx) => tx.put("task", { ...task, desiredState: TaskState.SHUTDOWN }));

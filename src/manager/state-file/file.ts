@@ -80,7 +80,7 @@ async function readLine(reader: ByteReader): Promise<Uint8Array> {
   if (Number(format) > backupFormat) {
     throw new SwarmError(
       "FailedPrecondition",
-      `the backup has format ${format}, this Skep reads up to ${backupFormat}: Skep ${version} or newer is needed`,
+      `the backup has format ${format}, but this version of Skep supports formats up to ${backupFormat}: Skep ${version} or newer is needed`,
     );
   }
   return line;
@@ -127,9 +127,9 @@ function same(a: Uint8Array, b: Uint8Array): boolean {
 
 /** The error for damage in the file: its position, and what is wrong there. */
 export function damaged(at: number, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `the backup is damaged at byte ${at}: ${why}; use another copy`);
+  return new SwarmError("InvalidArgument", `the backup is corrupt at byte ${at}: ${why}; use another copy`);
 }
 
 function notBackup(): SwarmError {
-  return new SwarmError("InvalidArgument", "this is not a backup: create a backup with 'skep system backup'");
+  return new SwarmError("InvalidArgument", "this is not a Skep backup file: create a backup with 'skep system backup'");
 }

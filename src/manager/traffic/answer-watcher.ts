@@ -114,7 +114,7 @@ function condemned(view: View, id: string, revision: number, { canary, stable }:
   const service = view.table("service").get(id);
   if (!hasServingCanaries(view, service) || service.revision !== revision || !service.updateStatus) return undefined;
   const text = (count: RequestCount): string => `${(100 * shareOf(count)).toFixed(1)}% of ${count.requests} requests`;
-  const cause = `the canaries answered ${text(canary)} with 5xx, and the old tasks ${text(stable)}`;
+  const cause = `the canaries returned 5xx for ${text(canary)}, and the old tasks for ${text(stable)}`;
   return { ...service, updateStatus: { ...service.updateStatus, cause } };
 }
 
@@ -123,8 +123,8 @@ function verdictOf(verdict: AnswerVerdict): Verdict {
   if (verdict === "sound") return { kind: "served" };
   const why =
     verdict === "few"
-      ? `they must answer ${canaryRequestsMin} requests, unless ${canaryTraffic.name} is optional`
-      : "their share of 5xx looks higher than that of the old tasks, and more requests will tell";
+      ? `they must serve ${canaryRequestsMin} requests, unless ${canaryTraffic.name} is optional`
+      : "their 5xx rate looks higher than that of the old tasks, but more requests are needed to be sure";
   return { kind: "unproven", why };
 }
 

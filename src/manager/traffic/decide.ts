@@ -64,14 +64,14 @@ function noteOf(kind: Note["kind"], verdict: Verdict, { name }: Service, spec: S
     return canaryNote(
       kind,
       "traffic-unknown",
-      `Skep cannot tell whether the canaries get traffic: ${verdict.why}. ${promote}`,
+      `Skep cannot tell whether the canaries receive traffic: ${verdict.why}. ${promote}`,
     );
   if (verdict.kind === "unproven")
-    return canaryNote(kind, "no-traffic", `The canaries wait for traffic: ${verdict.why}. ${promote}`);
+    return canaryNote(kind, "no-traffic", `The canaries are waiting for traffic: ${verdict.why}. ${promote}`);
   const hint = pinnedConnectionsHint(spec);
   return canaryNote(
     kind,
     "no-traffic",
-    `The canaries wait for traffic: the old tasks got the requests. ${hint} ${promote}`,
+    `The canaries are waiting for traffic: the old tasks received all requests. ${hint} ${promote}`,
   );
 }

@@ -127,7 +127,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
       if (node === undefined) return;
       const answer = await calls.call(node, { $case: "countTraffic", value: { taskIds, epoch } }, options);
       const failure = (why: string) =>
-        `${node.description?.hostname || nodeId} does not count a task's requests (${why})`;
+        `${node.description?.hostname || nodeId} cannot count a task's requests (${why})`;
       const own = new Map("tasks" in answer ? answer.tasks.map((each) => [each.taskId, each]) : []);
       for (const id of taskIds) {
         const count = own.get(id);

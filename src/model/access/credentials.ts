@@ -45,7 +45,7 @@ export function validateCredential({ name, rights, validMs, serverNames }: Crede
   if (!credentialName.test(name))
     throw invalid("Name must start with a letter or digit, and have at most 63 letters, digits and . _ - @");
   if (!(validMs >= validMinMs && validMs <= credentialValidMaxMs))
-    throw invalid(`a credential must expire after 1s to ${credentialValidMaxMs / dayMs}d`);
+    throw invalid(`a credential's expiry must be between 1s and ${credentialValidMaxMs / dayMs}d`);
   validateRights(rights);
   const wrong = serverNames.find((each) => !isServerName(each));
   if (wrong !== undefined) throw invalid(`${goQuote(wrong)} is not a host name or an IP address`);
@@ -78,7 +78,9 @@ export function changedRights(rights: Rights, change: RightsChange): Rights {
   const grants = changed("grant", rights.grants, change.addGrants, change.removeGrants);
   const stacks = changed("stack", rights.stacks, change.addStacks, change.removeStacks);
   if (stacks.length === 0 && rights.stacks.length > 0)
-    throw invalid("a deployer without stacks manages all stacks: keep one stack, or revoke the credential");
+    throw invalid(
+      "a deployer without stacks would manage all stacks: keep at least one stack, or revoke the credential",
+    );
   const after = { ...rights, grants, stacks };
   validateRights(after);
   return after;
@@ -93,11 +95,11 @@ export function hasLostRights(before: Rights, after: Rights): boolean {
 
 function validateRights({ role, stacks, grants }: Rights): void {
   if (role !== AccessRole.DEPLOYER && stacks.length + grants.length > 0)
-    throw invalid(`only a deployer has stacks and grants, and this credential has the role ${roleName(role)}`);
-  if (stacks.length > credentialStacksMax) throw invalid(`a credential has at most ${credentialStacksMax} stacks`);
+    throw invalid(`only a deployer can have stacks and grants, but this credential has the role ${roleName(role)}`);
+  if (stacks.length > credentialStacksMax) throw invalid(`a credential can have at most ${credentialStacksMax} stacks`);
   const wrong = stacks.find((each) => !stackName.test(each));
   if (wrong !== undefined)
-    throw invalid(`${goQuote(wrong)} is not the name of a stack, or a pattern of previews such as "shop-pr-*"`);
+    throw invalid(`${goQuote(wrong)} is neither a stack name nor a preview pattern such as "shop-pr-*"`);
   validateGrants(grants);
 }
 

@@ -30,9 +30,9 @@ export class SocketLoad {
 
   #excess(key: string, bytes: number, max: Load, subject: string): string | undefined {
     const load = this.#loads.get(key) ?? { requests: 0, bytes: 0 };
-    if (load.requests >= max.requests) return `${subject} ${max.requests} open requests: wait until one has ended`;
+    if (load.requests >= max.requests) return `${subject} ${max.requests} open requests: wait for one to finish`;
     if (load.bytes + bytes <= max.bytes) return undefined;
-    return `${subject} more than ${max.bytes} bytes in open requests: wait until one has ended`;
+    return `${subject} more than ${max.bytes} bytes in open requests: wait for one to finish`;
   }
 
   #add(key: string, requests: number, bytes: number): void {

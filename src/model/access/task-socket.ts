@@ -23,7 +23,7 @@ export const socketRole = defineLabel({
   }),
   ...oneOfWords(["viewer", "deployer", "admin"] as const),
   default: `admin with a mount of ${dockerSocketPath}, otherwise no socket`,
-  help: `Give the tasks a socket with this role at ${dockerSocketPath}`,
+  help: `Give the tasks an API socket with this role at ${dockerSocketPath}`,
   check(role, spec) {
     if (role === "deployer" && stackOf(spec) === undefined)
       return "can be deployer only in a stack, because the role is limited to the service's own stack";
@@ -39,7 +39,7 @@ export const socketCertificate = defineLabel({
   values: "the name of a secret",
   placeholder: "string",
   parse: (text) => (/^[a-zA-Z0-9][\w.-]{0,254}$/.test(text) ? text : undefined),
-  default: "the socket replaces no certificate of a site",
+  default: "the socket cannot replace a site's certificate",
   help: "Let the tasks' socket replace this secret while sites use it as their certificate",
   needs: socketRole,
   level: 4,
@@ -101,8 +101,8 @@ export function adminSocketRemedy(sources: readonly string[]): string {
   const others = sources.filter((source) => !dockerSocketPaths.includes(source));
   const label = `the service label ${socketRole.name}=viewer`;
   return others.length === 0
-    ? `If the tasks only read, add ${label}`
-    : `Mount less than ${others.join(" and ")}. Tasks that only read the API need only ${label}`;
+    ? `If the tasks only need read access, add ${label}`
+    : `Mount a narrower path than ${others.join(" and ")}. Tasks that only read the API need only ${label}`;
 }
 
 function reachesAdminSocket(path: string): boolean {

@@ -46,7 +46,7 @@ const forms: Readonly<Record<BackupTargetKind, { patterns: readonly RegExp[]; ex
       new RegExp(`^sftp:${user}[a-zA-Z0-9][\\w.-]*:/?${segment}(?:/${segment})*$`),
       new RegExp(`^sftp://${user}${host}${port}/?(?:/${segment})+$`),
     ],
-    example: "sftp:USER@HOST:/FOLDER or sftp://USER@HOST:PORT//FOLDER",
+    example: "sftp:USER@HOST:/DIRECTORY or sftp://USER@HOST:PORT//DIRECTORY",
   },
   rest: {
     patterns: [new RegExp(`^rest:https?://${host}${port}(?:/${segment})*$`)],
@@ -67,15 +67,15 @@ export function parseBackupTarget(address: string, env: Readonly<Record<string, 
   for (const [name, value] of given) {
     if (!known.includes(name)) {
       const shown = /^[A-Z][A-Z0-9]*(_[A-Z0-9]+)+$/.test(name) ? `the variable ${name}` : "one of the variables";
-      refuse(`${shown} does not apply to this backup target, which takes ${known.join(", ")}`);
+      refuse(`${shown} does not apply to this backup target, which accepts ${known.join(", ")}`);
     }
     if (value.length > valueLengthMax || value.includes("\0"))
-      refuse(`${name} must be a text of at most ${valueLengthMax} characters`);
+      refuse(`${name} must be a string of at most ${valueLengthMax} characters`);
   }
   if (usesInstanceRole(env) && [...required, "AWS_SESSION_TOKEN"].some((name) => env[name]))
-    refuse("AWS_INSTANCE_ROLE replaces the keys: remove either it or them");
+    refuse("AWS_INSTANCE_ROLE cannot be combined with access keys: remove one or the other");
   const missing = usesInstanceRole(env) ? [] : required.filter((name) => !env[name]);
-  if (missing.length > 0) refuse(`this backup target needs ${missing.join(" and ")} in the file of --env-file`);
+  if (missing.length > 0) refuse(`this backup target needs ${missing.join(" and ")} in the file passed to --env-file`);
   return { url, env: Object.fromEntries(given.map(([name, value]) => [name, checkedValue(name, value)])) };
 }
 
@@ -87,13 +87,15 @@ export function usesInstanceRole(env: BackupTarget["env"]): boolean {
 export function backupTargetKind(url: string): BackupTargetKind {
   if (url.startsWith("/")) return "folder";
   const kind = (["s3", "sftp", "rest"] as const).find((each) => url.startsWith(`${each}:`));
-  return kind ?? refuse("the backup target must start with s3:, sftp: or rest:, or be a folder's absolute path");
+  return (
+    kind ?? refuse("the backup target must start with s3:, sftp: or rest:, or be the absolute path of a directory")
+  );
 }
 
 function checkUrl(url: string, kind: BackupTargetKind): void {
   if (kind !== "folder" && /^\w+:(?:https?:)?(?:\/\/)?[^/@:]*:[^/@]*@/.test(url)) {
     const names = [...variables[kind].required, ...variables[kind].optional].slice(0, 2).join(" and ");
-    refuse(`the backup target must not contain a password: put ${names} into the file of --env-file`);
+    refuse(`the backup target must not contain a password: put ${names} into the file passed to --env-file`);
   }
   const { patterns, example } = forms[kind];
   const match = patterns.map((pattern) => pattern.exec(url)).find((each) => each !== null);
@@ -114,7 +116,7 @@ function checkedValue(name: string, value: string): string {
         refuse(`${name} must be the server's public key, such as "ssh-ed25519 AAAA…" from ssh-keyscan`)
       );
     case "AWS_INSTANCE_ROLE":
-      return value === "true" ? value : refuse(`${name} must be true, or be left out`);
+      return value === "true" ? value : refuse(`${name} must be true, or unset`);
     case "RESTIC_COMPRESSION":
       return ["auto", "off", "max"].includes(value) ? value : refuse(`${name} must be auto, off or max`);
     case "RESTIC_PACK_SIZE":

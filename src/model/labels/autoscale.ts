@@ -30,7 +30,7 @@ const min = defineLabel({
   grant: "none",
   ...wholeNumber(1, replicasMax),
   default: "1",
-  help: "Lowest number of replicas when scaling automatically",
+  help: "Minimum number of replicas when scaling automatically",
   needs: max,
   check: (value, spec) => (value > (max.of(spec) ?? value) ? `must not be above ${max.name}` : undefined),
 });
@@ -42,7 +42,7 @@ const cpu = defineLabel({
   placeholder: "string",
   parse: parsePercent,
   default: "none",
-  help: "CPU target of a replica, in percent of its reservation, else of its limit, else of one core",
+  help: "CPU target per replica, as a percentage of its reservation (if unset, of its limit, or of one core)",
   needs: max,
   check: (percent, spec) => unreachable(spec, "nanoCpus", (percent / 100) * cpuBase(spec)),
 });
@@ -58,11 +58,12 @@ const memory = defineLabel<{ readonly percent: number } | { readonly bytes: numb
     return bytes === undefined ? undefined : { bytes };
   },
   default: "none",
-  help: "Memory target of a replica: a size, or percent of its reservation, else of its limit",
+  help: "Memory target per replica: a size, or a percentage of its reservation (if unset, of its limit)",
   needs: max,
   check(_, spec): string | undefined {
     const bytes = memoryTarget(spec);
-    if (bytes === undefined) return "must be a size such as 512M, because the service reserves and limits no memory";
+    if (bytes === undefined)
+      return "must be a size such as 512M, because the service has no memory reservation or limit";
     return unreachable(spec, "memoryBytes", bytes);
   },
 });
@@ -74,7 +75,7 @@ const requests: SkepLabel<number> = defineLabel({
   placeholder: "float",
   parse: parsePositive,
   default: "none",
-  help: "Requests a second to the service's sites that one replica should handle",
+  help: "Requests per second to the service's sites that one replica should handle",
   needs: max,
   level: 4,
   check: (_, spec) => (httpRoutes.textIn(spec) === undefined ? `needs the label ${httpRoutes.name}` : undefined),
@@ -102,7 +103,7 @@ const queryTarget = defineLabel({
   placeholder: "float",
   parse: parsePositive,
   default: "none",
-  help: "Share of the query's result that one replica should handle",
+  help: "Target value of the query result per replica",
   needs: query,
 });
 
@@ -110,14 +111,14 @@ const prometheus = defineLabel({
   name: "skep.autoscale.prometheus",
   // The leader calls this address from its host. An earlier release stored any text, also with a login.
   grant: (url) => ({ what: "a Prometheus server", grant: url.includes("@") ? undefined : `prometheus=${url}` }),
-  values: "an http or https URL without a login or a query, such as http://127.0.0.1:9090",
+  values: "an http or https URL without credentials or a query string, such as http://127.0.0.1:9090",
   placeholder: "string",
   parse: (text) => (/^https?:\/\/[^\s@?#]{1,500}$/.test(text) && URL.canParse(text) ? text : undefined),
   // The text may hold a password, so the error does not quote it.
   explain: (text) =>
-    text.includes("@") ? "must not contain a login, because every client can read labels" : undefined,
+    text.includes("@") ? "must not contain credentials, because every client can read labels" : undefined,
   default: "none",
-  help: "Address at which the managers' hosts reach Prometheus",
+  help: "URL of Prometheus, as reachable from the manager hosts",
   needs: query,
 });
 
@@ -135,7 +136,7 @@ const warmUp = defineLabel({
   grant: "none",
   ...durationMs("0s", "1h"),
   default: "1m",
-  help: "How long after a task's start its CPU and memory do not count as load",
+  help: "How long to ignore the CPU and memory usage of a newly started task",
   needs: max,
   level: 4,
 });
@@ -209,7 +210,7 @@ export const autoscaleTolerance = 0.1;
 function unreachable({ task }: ServiceSpec, resource: "nanoCpus" | "memoryBytes", target: number): string | undefined {
   const limit = task?.resources?.limits?.[resource];
   if (!limit || target * (1 + autoscaleTolerance) < limit) return undefined;
-  return "must be at most 90% of the service's limit, or no load can exceed it";
+  return "must be at most 90% of the service's limit, or the target could never be exceeded";
 }
 
 function missingTarget(spec: ServiceSpec): string | undefined {
@@ -224,7 +225,7 @@ function sharedData(spec: ServiceSpec): string | undefined {
   const shared = onlyCopies(1).find((id) => !onlyCopies(2).includes(id));
   return (
     shared &&
-    `cannot scale a service whose replicas would all write ${dataName(shared)}: mount it read-only, or put {{.Task.Slot}} in its name. With skep.data.writers=replicas they share it on one node`
+    `cannot scale a service whose replicas would all write to ${dataName(shared)}: mount it read-only, or put {{.Task.Slot}} in its name. With skep.data.writers=replicas they share it on one node`
   );
 }
 

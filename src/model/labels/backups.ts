@@ -24,7 +24,7 @@ export const backupSchedule = defineLabel<CronPattern | "off">({
   values: scheduleValues,
   placeholder: "string",
   default: backupDefaults.schedule,
-  help: 'When the volumes are backed up, in UTC ("off", or a cron pattern)',
+  help: 'Backup schedule of the service\'s volumes, in UTC ("off", or a cron pattern)',
   parse(text) {
     const pattern = text === "off" ? undefined : patternOf(text);
     return typeof pattern === "string" ? undefined : (pattern ?? "off");
@@ -39,7 +39,7 @@ export const backupKeep = defineLabel({
   values: `a duration from 2d to ${keepDaysMax}d`,
   placeholder: "duration",
   default: backupDefaults.keep,
-  help: "How long one backup of each day is kept",
+  help: "How long daily backups are kept",
   parse(text) {
     const ms = /^\d{1,4}d$/.test(text) ? Number.parseInt(text, 10) * dayMs : (parseDurationMs(text) ?? 0);
     return ms >= 2 * dayMs && ms <= keepDaysMax * dayMs ? ms : undefined;
@@ -53,7 +53,7 @@ export const backupDump = defineLabel({
   level: 4,
   values: 'a command such as "pg_dumpall -U postgres"',
   placeholder: "string",
-  default: "the files are saved",
+  default: "the files are backed up",
   help: "Command whose output is backed up instead of the volume's files",
   modes: ["replicated"],
   parse(text) {
@@ -64,7 +64,7 @@ export const backupDump = defineLabel({
   // A guess could leave the files of another volume in no backup.
   check: (_, spec): string | undefined =>
     new Set(dumpableDataOf(spec).map(({ id }) => id)).size > 1 && backupDumpPath.textIn(spec) === undefined
-      ? `needs ${backupDumpPath.name}, because the service writes several volumes: give the path of the one that the dump holds`
+      ? `needs ${backupDumpPath.name}, because the service writes to several volumes: specify the path of the one that the dump covers`
       : undefined,
 });
 
@@ -75,14 +75,14 @@ export const backupDumpPath: SkepLabel<string> = defineLabel({
   values: "the path of a volume in the container",
   placeholder: "string",
   default: "the service's only volume",
-  help: "Path of the volume that the dump holds; the other volumes are saved as files",
+  help: "Path of the volume that the dump covers; the other volumes are backed up as files",
   needs: backupDump,
   parse: (text) => (text.startsWith("/") ? text : undefined),
   check(path, spec) {
     const targets = writtenDataOf(spec).map(({ mount }) => mount.target);
     return targets.includes(path)
       ? undefined
-      : `must be the path of a volume that the service writes: ${listSome(targets, 5)}`;
+      : `must be the path of a volume that the service writes to: ${listSome(targets, 5)}`;
   },
 });
 
@@ -94,7 +94,7 @@ export const backupLoad = defineLabel({
   values: 'a command such as "mariadb"',
   placeholder: "string",
   default: "a restore prints the dump",
-  help: "Command that reads a dump into an empty database, for a restore",
+  help: "Command that loads a dump into an empty database during a restore",
   needs: backupDump,
   parse: (text) => backupDump.parse(text),
   explain: (text) => `must be a command such as "mariadb": ${faultIn(wordsOf(text))}`,
@@ -106,7 +106,7 @@ export const backupReplicas = defineLabel({
   level: 5,
   ...oneOfWords(["all", "first"]),
   default: "all",
-  help: 'Replicas whose own volumes are backed up ("all", or "first" if they replicate their data)',
+  help: 'Which per-replica volumes to back up ("all", or "first" if the replicas replicate their data)',
   modes: ["replicated"],
 });
 
@@ -131,12 +131,12 @@ function patternOf(text: string): CronPattern | string {
 
 /** The words, or the reason why the text is no command. The reason quotes nothing, since a command may have a password. */
 function wordsOf(text: string): readonly string[] | string {
-  if (text.length > dumpLengthMax || text.includes("\0")) return `a text of at most ${dumpLengthMax} characters`;
+  if (text.length > dumpLengthMax || text.includes("\0")) return `a string of at most ${dumpLengthMax} characters`;
   try {
     const words = splitCommand(text);
     if (!words[0]) return "it is empty";
     const needsShell = /^\w+=/.test(words[0]) || words.some((word) => /^(\|\|?|&&|;|\d?>.*|<)$/.test(word));
-    return needsShell ? "no shell runs it, so write sh -c '…' for pipes, redirections and variables" : words;
+    return needsShell ? "it is not run in a shell, so write sh -c '…' for pipes, redirections and variables" : words;
   } catch (error) {
     return messageOf(error);
   }

@@ -16,7 +16,7 @@ export const canaryCount = defineLabel({
   grant: "none",
   ...wholeNumber(1, canariesMax),
   default: "none",
-  help: "Number of new tasks that an update starts beside the old ones before it waits",
+  help: "Number of canary tasks that an update starts alongside the old ones before it waits for promotion",
   modes: ["replicated", "global"],
   check: (_, spec) => whyNotTwice(spec),
 });
@@ -26,7 +26,7 @@ export const canaryPromoteAfter = defineLabel({
   grant: "none",
   ...durationMs("1s", "168h"),
   default: "wait for `skep service promote`",
-  help: "Continue the update when the canaries have been healthy for this long, and have got traffic",
+  help: "Promote the canaries automatically once they have been healthy for this long, and have received traffic",
   needs: canaryCount,
 });
 
@@ -35,7 +35,7 @@ export const canaryTraffic = defineLabel({
   grant: "none",
   ...oneOfWords(["required", "optional"]),
   default: "required",
-  help: "Whether the canaries of a service with traffic must get some before they promote themselves",
+  help: "Whether canaries must receive traffic before automatic promotion, if the service has any",
   needs: canaryCount,
   level: 4,
 });
@@ -50,7 +50,7 @@ export const canaryWeight = defineLabel({
     return percent > 0 ? percent / 100 : undefined;
   },
   default: "the canaries' share of the tasks",
-  help: "Share of a site's clients that the canaries get",
+  help: "Percentage of a site's clients to route to the canaries",
   needs: canaryCount,
   level: 4,
   check: (_, spec) => (httpRoutes.textIn(spec) === undefined ? `needs the label ${httpRoutes.name}` : undefined),
@@ -64,5 +64,5 @@ function whyNotTwice(spec: ServiceSpec): string | undefined {
   }
   const port = isGlobal(spec) ? fixedHostPortOf(spec) : undefined;
   if (port === undefined) return undefined;
-  return `needs a second task on a node, but this global service holds the host port ${port} on each: remove the label, or publish the port in the mode ingress`;
+  return `needs a second task on a node, but this global service uses the host port ${port} on every node: remove the label, or publish the port in ingress mode`;
 }

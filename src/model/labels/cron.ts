@@ -46,7 +46,7 @@ export const cronOverlap = defineLabel({
   grant: "none",
   ...oneOfWords(["skip", "replace", "queue"]),
   default: cronDefaults.overlap,
-  help: 'Action when a run is due and the last run has not ended ("skip", "replace", "queue")',
+  help: 'Action when a run is due and the previous one is still running ("skip", "replace", "queue")',
   needs: cronPattern,
 });
 
@@ -55,7 +55,7 @@ export const cronDeadline = defineLabel({
   grant: "none",
   ...durationMs("1s", "8760h"),
   default: "1h",
-  help: "Longest delay with which a run still starts",
+  help: "How late a scheduled run may start before it is skipped",
   needs: cronPattern,
 });
 
@@ -64,7 +64,7 @@ export const cronTimeout = defineLabel({
   grant: "none",
   ...durationMs("1s", "8760h"),
   default: "no limit",
-  help: "Time after which a run is stopped",
+  help: "Timeout after which a run is stopped",
   needs: cronPattern,
 });
 

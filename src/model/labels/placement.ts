@@ -18,7 +18,7 @@ const termsMax = 32;
 const termPattern = /^(\/?[a-zA-Z0-9][\w.-]{0,62})(?:@((?:node|engine)\.labels\.[^\s@]{1,253}))?$/;
 
 const terms: LabelValues<readonly AffinityTerm[]> = {
-  values: `up to ${termsMax} names of services with commas between them, each as NAME or NAME@node.labels.KEY`,
+  values: `up to ${termsMax} comma-separated service names, each as NAME or NAME@node.labels.KEY`,
   placeholder: "string",
   parse(text) {
     const matches = text.split(",", termsMax + 1).map((part) => termPattern.exec(part.trim()));
@@ -35,7 +35,7 @@ export const affinity = defineLabel({
   grant: "none",
   ...terms,
   ...placed,
-  help: "Run only with these services (NAME or NAME@node.labels.KEY)",
+  help: "Run only on nodes that run these services (NAME or NAME@node.labels.KEY)",
 });
 
 export const antiAffinity = defineLabel({
@@ -44,13 +44,13 @@ export const antiAffinity = defineLabel({
   grant: "none",
   ...terms,
   ...placed,
-  help: "Never run with these services (NAME or NAME@node.labels.KEY)",
+  help: "Never run on nodes that run these services (NAME or NAME@node.labels.KEY)",
   check(away, spec) {
     const wanted = resolved(affinity.of(spec), spec);
     const clash = resolved(away, spec).find(({ service, topology }) =>
       wanted.some((each) => isSameName(each.service, service) && [nodeTopology, topology].includes(each.topology)),
     );
-    return clash && `contradicts ${affinity.name}: no node is both with ${clash.service} and away from it`;
+    return clash && `contradicts ${affinity.name}: a task cannot run both with ${clash.service} and apart from it`;
   },
 });
 
@@ -59,7 +59,7 @@ export const preferredAffinity = defineLabel({
   grant: "none",
   ...terms,
   ...placed,
-  help: "Run with these services if possible",
+  help: "Prefer nodes that run these services",
 });
 
 export const preferredAntiAffinity = defineLabel({
@@ -67,7 +67,7 @@ export const preferredAntiAffinity = defineLabel({
   grant: "none",
   ...terms,
   ...placed,
-  help: "Run away from these services if possible",
+  help: "Avoid nodes that run these services, if possible",
 });
 
 export const placementStrategy = defineLabel({
@@ -94,7 +94,7 @@ export const rebalanceAfter = defineLabel({
   ...durationMs("1s", "24h"),
   modes: ["replicated"],
   default: "1m",
-  help: "Time for which a node must be steady before tasks move to it by themselves",
+  help: "How long a node must be stable before tasks are rebalanced to it automatically",
 });
 
 export const placementLabels = [

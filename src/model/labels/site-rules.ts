@@ -23,7 +23,7 @@ export const httpPassword = defineLabel({
   // The text may be a password, so the error does not quote it.
   explain: () => "must be the name of a secret that holds the output of 'htpasswd -nB USER', or none",
   default: "none",
-  help: "Secret with the users who may enter the service's sites (htpasswd, bcrypt)",
+  help: "Secret with the basic auth users for the service's sites (htpasswd, bcrypt)",
   check: (name, spec) => (name ? publishedFault(spec) : undefined),
 });
 
@@ -34,7 +34,7 @@ export const httpAllow = defineLabel({
   parse: (text) => (text === allClients ? [] : listOf(parseAllowed(text))),
   explain: (text) => faultOf(parseAllowed(text)),
   default: "all clients",
-  help: "Addresses and subnets of the clients that may enter the service's sites",
+  help: "Allowlist of client IP addresses and subnets for the service's sites",
   check: (ranges, spec) => (ranges.length > 0 ? publishedFault(spec) : undefined),
 });
 
@@ -45,7 +45,7 @@ export const httpHeaders = defineLabel({
   parse: (text) => listOf(parseHeaders(text)) && text,
   explain: (text) => faultOf(parseHeaders(text)),
   default: "none",
-  help: "Headers for each answer of the service's sites; one without a value is removed",
+  help: "Response headers to set on the service's sites; a header without a value is removed",
 });
 
 export const httpPage = defineLabel({
@@ -54,19 +54,19 @@ export const httpPage = defineLabel({
   values: "the name of a config",
   parse: payloadName,
   default: "a plain page",
-  help: "Config with the HTML that visitors get during maintenance, or while the service is stopped",
+  help: "Config with the HTML page to serve during maintenance, or while the service is stopped",
 });
 
 export const httpSticky = defineLabel({
   ...toggle,
   name: "skep.http.sticky",
-  help: "Keep each browser on one task, with a cookie",
+  help: "Sticky sessions: route each client to the same task, using a cookie",
 });
 
 export const httpCompress = defineLabel({
   ...toggle,
   name: "skep.http.compress",
-  help: "Compress text answers with gzip",
+  help: "Compress text responses with gzip",
   check: (value, spec) =>
     value === "true" && httpRoutes.of(spec)?.every(({ isH2c }) => isH2c) ? "needs a route without /h2c" : undefined,
 });
@@ -74,14 +74,14 @@ export const httpCompress = defineLabel({
 export const httpStripPath = defineLabel({
   ...toggle,
   name: "skep.http.strip-path",
-  help: "Remove the route's path from each request",
+  help: "Strip the route's path prefix from each request",
 });
 
 export const httpLog = defineLabel({
   ...toggle,
   name: "skep.http.log",
   default: "`true`",
-  help: "Keep the newest requests for 'skep site logs'",
+  help: "Keep an access log of recent requests for 'skep site logs'",
 });
 
 export const siteRuleLabels: readonly SkepLabel<unknown>[] = [

@@ -34,14 +34,14 @@ export const httpRedirects: SkepLabel<readonly string[]> = defineLabel({
   parse: (text) => listOf(parseSiteNames(text)),
   explain: (text) => faultOf(parseSiteNames(text)),
   default: "none",
-  help: "Names that redirect to the name of the first route",
+  help: "Domain names that redirect to the domain of the first route",
   needs: httpRoutes,
   level: 4,
   check(names, spec) {
     const routes = httpRoutes.of(spec) ?? [];
     const routed = routes.find(({ name }) => names.includes(name));
-    if (routed) return `must not have ${routed.name}, which has a route in ${httpRoutes.name}`;
-    if (isWildcard(routes[0]?.name ?? "")) return `needs a first route in ${httpRoutes.name} that is no wildcard`;
+    if (routed) return `must not include ${routed.name}, which already has a route in ${httpRoutes.name}`;
+    if (isWildcard(routes[0]?.name ?? "")) return `needs a first route in ${httpRoutes.name} that is not a wildcard`;
     return routes[0]?.isPlain ? undefined : uncertifiedWildcard(names, spec);
   },
 });
@@ -54,7 +54,7 @@ export const httpCertificate: SkepLabel<string> = defineLabel({
   placeholder: "string",
   parse: (text) => (/^[a-zA-Z0-9][\w.-]{0,254}$/.test(text) ? text : undefined),
   // The text may be a pasted key, so the error does not quote it.
-  explain: () => "must be the name of a secret that holds the chain and the key",
+  explain: () => "must be the name of a secret that holds the certificate chain and the private key",
   default: "Skep orders a certificate through ACME",
   help: "Secret with the certificate chain and the key for the service's sites",
   needs: httpRoutes,
@@ -67,5 +67,8 @@ export const httpLabels: readonly SkepLabel<unknown>[] = [httpRoutes, httpRedire
 
 function uncertifiedWildcard(names: readonly string[], spec: ServiceSpec): string | undefined {
   const wildcard = httpCertificate.textIn(spec) === undefined ? names.find(isWildcard) : undefined;
-  return wildcard && `needs the label ${httpCertificate.name} for ${wildcard}, because Skep cannot order a wildcard`;
+  return (
+    wildcard &&
+    `needs the label ${httpCertificate.name} for ${wildcard}, because Skep cannot order a wildcard certificate`
+  );
 }

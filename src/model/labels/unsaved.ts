@@ -8,8 +8,8 @@ export const backupUnsaved = defineLabel<readonly string[]>({
   level: 5,
   values: "paths in the container, separated by commas",
   placeholder: "string",
-  default: "each mount that no backup holds is a problem",
-  help: "Paths whose data is no problem if Skep cannot back it up",
+  default: "each mount that is not backed up is reported as a problem",
+  help: "Container paths that Skep should not warn about if it cannot back them up",
   parse(text) {
     const paths = text.split(",").map((path) => path.trim());
     return paths.every((path) => path.startsWith("/")) ? paths : undefined;

@@ -11,9 +11,9 @@ export const clientAddress = defineLabel({
   name: clientAddressLabel,
   grant: "none",
   ...oneOfWords(["keep"]),
-  values: "keep or absent",
+  values: "keep or unset",
   default: "tasks see the address of a node",
-  help: 'Show tasks the real address of clients in the routing mesh ("keep")',
+  help: 'Preserve the client IP address through the routing mesh ("keep")',
 });
 
 export function keepsClientAddress(spec: ServiceSpec): boolean {

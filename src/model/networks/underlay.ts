@@ -38,7 +38,7 @@ export function addressesWithin(subnet: Subnet, { status, description, manager }
 
 /** Why the node cannot take part in overlay networks, as a clause; empty: it can. */
 export function overlayUnsupportedReason({ description }: Node): string {
-  return description?.overlay?.missing ?? "its Skep is too old for overlay networks";
+  return description?.overlay?.missing ?? "its Skep version is too old for overlay networks";
 }
 
 /** The largest packet of an overlay network that the node's own network carries; 0: unknown. */
@@ -82,7 +82,7 @@ export function networkUnsupportedReason(node: Node, { spec, allocation }: Netwo
   const missing = overlayUnsupportedReason(node) || (isEncrypted(spec) ? encryptionMissing(node) : "");
   const needed = (allocation?.mtu ?? 0) + encryptionBytes(spec);
   if (missing !== "" || supportsOverlayMtu(node, needed)) return missing;
-  return `it carries packets of ${overlayMtuOf(node)} bytes between nodes, the network has ${needed}`;
+  return `its overlay MTU is ${overlayMtuOf(node)} bytes, but the network needs ${needed}`;
 }
 
 /** Marks the network that an engine made for a node-local network of the swarm. Its value is the swarm's id. */

@@ -55,7 +55,7 @@ export function diskUse({ totalBytes, freeBytes, usedInodesShare = 0 }: DiskSpac
 }
 
 export function diskFolderText({ use, path }: Pick<DiskSpace, "use" | "path">): string {
-  return `${use === "skep" ? "Skep's" : use === "data" ? "the data" : "the engine's"} folder ${path}`.trimEnd();
+  return `${use === "skep" ? "Skep's" : use === "data" ? "the data" : "the engine's"} directory ${path}`.trimEnd();
 }
 
 /** Why the node ranks last. Undefined: it has room, or it is down and reports nothing. */

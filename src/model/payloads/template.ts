@@ -22,7 +22,7 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** @throws SwarmError InvalidArgument */
 export function expandPayload(use: PayloadUse, template: Uint8Array, sources: PayloadSources): Uint8Array {
   let isSensitive = use.kind === "secret";
-  let plainReason = "the template is wrong";
+  let plainReason = "the template is invalid";
   const refuse = (reason: string, detailed = reason): never => {
     plainReason = reason;
     throw new Error(detailed);
@@ -51,7 +51,9 @@ export function expandPayload(use: PayloadUse, template: Uint8Array, sources: Pa
     return data.length <= expandedBytesMax ? data : refuse(`the result is larger than ${expandedBytesMax} bytes`);
   } catch (error) {
     const place = error instanceof TemplateError ? `line ${error.line}: ` : "";
-    const why = isSensitive ? `${place}${plainReason} (details could show a secret)` : messageOf(error);
+    const why = isSensitive
+      ? `${place}${plainReason} (details are hidden because they could reveal a secret)`
+      : messageOf(error);
     throw new SwarmError("InvalidArgument", `failed to expand templated ${use.kind} ${use.name}: ${why}`);
   }
 }

@@ -46,14 +46,16 @@ export function trafficNoteOf({ notes, updateStatus }: Service): Note | undefine
 
 /** When `promote-after` continues an update. */
 export function healthyText(spec: ServiceSpec): string {
-  const unseen = promotesGrpc(spec) ? " (Skep sees no error of a gRPC call whose answer has begun)" : "";
+  const unseen = promotesGrpc(spec)
+    ? " (Skep cannot detect gRPC errors that occur after the response has started)"
+    : "";
   return `after ${canaryPromoteAfter.textIn(spec)} without a failure${unseen}`;
 }
 
 /** Warns once, when the labels come together. HAProxy reads no trailers. */
 export function grpcCanaryWarning(spec: ServiceSpec, before: ServiceSpec | undefined): string | undefined {
   if (!promotesGrpc(spec) || (before && promotesGrpc(before))) return undefined;
-  return `Skep does not see a gRPC call of ${spec.annotations?.name} fail after its answer has begun, as a stream does. Let the healthcheck fail on such errors, or remove ${canaryPromoteAfter.name} and promote by hand.`;
+  return `Skep cannot detect gRPC errors of ${spec.annotations?.name} that occur after the response has started, as in streaming calls. Make the health check fail on such errors, or remove ${canaryPromoteAfter.name} and promote manually.`;
 }
 
 function promotesGrpc(spec: ServiceSpec): boolean {

@@ -57,7 +57,7 @@ function slowHealthcheckWarning(spec: ServiceSpec): string | undefined {
   // These are Docker's defaults. The old release needs one more check when it is back.
   const seconds = Math.round((((check.retries || 3) + 1) * (millis(check.interval) || 30_000)) / 1000);
   if (seconds < holdSeconds - 20) return undefined;
-  return `${spec.annotations?.name} is replaced stop-first, and its healthcheck needs ${seconds}s to reject a bad release and to accept the old one. Visitors would get errors meanwhile. Give the healthcheck an interval of 5s, and a start period if the program starts slowly.`;
+  return `${spec.annotations?.name} is replaced stop-first, and its health check needs ${seconds}s to reject a bad release and to accept the old one. Clients would get errors during that time. Give the health check an interval of 5s, and a start period if the program starts slowly.`;
 }
 
 /** Warns of replicas that `pin` puts on one volume, and of replicas that miss the data of the first. */
@@ -71,7 +71,7 @@ function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory
   const grows = (replicasOf(spec) ?? 0) > ((before && replicasOf(before)) ?? 0);
   if (isTogether)
     return grows || !(before && keepsReplicasTogether(before))
-      ? `The replicas of ${name} all write to the ${dataName(first.id)} on its home, because of ${dataLabel}=pin. That destroys a database, which needs {{.Task.Slot}} in that name. For uploads, set ${label}.`
+      ? `The replicas of ${name} all write to the ${dataName(first.id)} on its home node, because of ${dataLabel}=pin. That corrupts a database, which needs {{.Task.Slot}} in that name. For uploads, set ${label}.`
       : undefined;
   const wasAlone = before !== undefined && replicasOf(before) === 1;
   const data = localDataOf(withReplicas(spec, 1), "", 1).find(

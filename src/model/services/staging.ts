@@ -9,10 +9,10 @@ export function isStaged(service: Service | undefined): boolean {
 }
 
 /** Why the tasks of a staged service wait. Scripts may match these words. */
-export const stagedText = "held by a move from Docker's swarm mode";
+export const stagedText = "on hold during a migration from Docker's swarm mode";
 
 export function stagedWarning(name: string): string {
-  return `service ${name} is ${stagedText}, so it does not run in Skep: 'skep move start' releases it`;
+  return `service ${name} is ${stagedText}, so it does not run in Skep: 'skep move start' starts it`;
 }
 
 /** `rules`: the nodes forward IPv4 clients to the tasks, but leave the sockets to another program. */

@@ -76,7 +76,7 @@ function listensOnWrongPort(closed: ClosedPorts): boolean {
 
 /** Says what is wrong with a task whose routed ports speak only TLS. The text follows the task's name. */
 export function tlsOnlyText(ports: readonly string[]): string {
-  return `speaks only TLS on ${ports.join(", ")}: the proxy handles HTTPS, so give skep.http a port with plain HTTP`;
+  return `accepts only TLS on ${ports.join(", ")}: the proxy terminates TLS, so give skep.http a port with plain HTTP`;
 }
 
 /** Says what is wrong with a program that has the right port on the wrong address. The text follows its name. */

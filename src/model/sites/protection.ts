@@ -12,7 +12,7 @@ export const siteGuards = [
   {
     key: "allow",
     word: "addresses",
-    noun: "address list",
+    noun: "allowlist",
     label: httpAllow,
     open: allClients,
     valueIn: (spec: ServiceSpec) => httpAllow.of(spec)?.join(","),

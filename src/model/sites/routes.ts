@@ -30,7 +30,7 @@ export function parseRoutes(text: string): readonly Route[] | string {
 export function parseSiteNames(text: string): readonly string[] | string {
   const parse = (item: string) => {
     const name = siteName(item);
-    return name === undefined ? "write only a name, such as www.example.com" : { name };
+    return name === undefined ? "write only a domain name, such as www.example.com" : { name };
   };
   const list = parseList(text, "name", parse, ({ name }) => name);
   return typeof list === "string" ? list : list.map(({ name }) => name);
@@ -87,12 +87,12 @@ function parseList<T extends object>(
 ): readonly T[] | string {
   const written = text.split(/[,\s]+/).filter((item) => item !== "");
   if (written.length === 0) return `must have at least one ${noun}`;
-  if (written.length > listMax) return `has ${written.length} ${noun}s, and the limit is ${listMax}`;
+  if (written.length > listMax) return `has ${written.length} ${noun}s, but the limit is ${listMax}`;
   const items = new Map<string, T>();
   for (const each of written) {
     const item = parse(each);
-    if (typeof item === "string") return `has the wrong ${noun} ${JSON.stringify(truncate(each, 80))}: ${item}`;
-    if (items.has(keyOf(item))) return `names ${keyOf(item)} twice`;
+    if (typeof item === "string") return `has an invalid ${noun} ${JSON.stringify(truncate(each, 80))}: ${item}`;
+    if (items.has(keyOf(item))) return `lists ${keyOf(item)} twice`;
     items.set(keyOf(item), item);
   }
   return [...items.values()];
@@ -108,8 +108,8 @@ function parseRoute(text: string): Route | string {
   const [name, path, port] = [siteName(host), folder.replace(/\/$/, ""), Number(digits)];
   if (name === undefined) return "the name must be a DNS name, such as shop.example.com or *.example.com";
   if (port < 1 || port > portMax) return `the port must be from 1 to ${portMax}`;
-  if (path.length > pathLengthMax) return `a path has at most ${pathLengthMax} characters`;
+  if (path.length > pathLengthMax) return `a path can have at most ${pathLengthMax} characters`;
   if (!/^(?:\/(?!\.\.?(?:\/|$))[\w.~-]+)*$/.test(path))
-    return "a path has only letters, digits and the characters - . _ ~ between its slashes, and covers all paths below it";
+    return "a path may contain only letters, digits and the characters - . _ ~ between its slashes, and covers all paths below it";
   return { name, path, port, isH2c: suffix !== "", isPlain: scheme.toLowerCase() === "http://" };
 }

@@ -52,13 +52,13 @@ export interface ResponseHeader {
 
 export function parseHeaders(text: string): readonly ResponseHeader[] | string {
   if (text.length > addedHeaderBytesMax)
-    return `has ${text.length} characters, and the limit is ${addedHeaderBytesMax}`;
+    return `has ${text.length} characters, but the limit is ${addedHeaderBytesMax}`;
   const headers: ResponseHeader[] = [];
   for (const line of linesOf(text).filter((each) => each !== "")) {
     const [, written, value = ""] = /^([A-Za-z][A-Za-z0-9-]{0,63}):([ -~]*)$/.exec(line) ?? [];
     const name = written?.toLowerCase();
     if (name === undefined) return `must have one "Name: value" in ASCII on each line, not ${quoted(line)}`;
-    if (framingHeaders.test(name)) return `must not have ${written}, which describes how an answer is sent`;
+    if (framingHeaders.test(name)) return `must not set ${written}, which controls how the response is transferred`;
     if (headers.some((each) => each.name === name)) return `has ${written} twice: join the values with a comma`;
     headers.push({ name, value: value.trim() });
   }
@@ -77,23 +77,25 @@ export function parsePasswords(text: string): readonly SiteUser[] | string {
   for (const [at, line] of linesOf(text).entries()) {
     if (line === "" || line.startsWith("#")) continue;
     const [, name, hash = "", cost] = /^([^:]*):(\$2[aby]\$(\d\d)\$[./A-Za-z0-9]{53})$/.exec(line) ?? [];
-    if (name === undefined) return `line ${at + 1} is no user with a bcrypt hash: write it with 'htpasswd -nB USER'`;
-    if (!/^[\w.@+-]{1,64}$/.test(name)) return `the user in line ${at + 1} must have 1 to 64 of a-z A-Z 0-9 . _ @ + -`;
+    if (name === undefined)
+      return `line ${at + 1} is not a user with a bcrypt hash: generate it with 'htpasswd -nB USER'`;
+    if (!/^[\w.@+-]{1,64}$/.test(name))
+      return `the username in line ${at + 1} must have 1 to 64 characters from a-z A-Z 0-9 . _ @ + -`;
     if (Number(cost) < 4 || Number(cost) > costMax)
-      return `the cost in line ${at + 1} must be from 4 to ${costMax}: write it with 'htpasswd -nB -C 10 USER'`;
+      return `the bcrypt cost in line ${at + 1} must be from 4 to ${costMax}: generate it with 'htpasswd -nB -C 10 USER'`;
     if (users.some((each) => each.name === name)) return `line ${at + 1} repeats a user`;
     if (users.push({ name, hash, cost: Number(cost) }) > usersMax) return `it has more than ${usersMax} users`;
   }
   if (users.reduce((sum, { cost }) => sum + 2 ** (cost - 10), 0) > costlyUsersMax)
-    return `its hashes take longer than ${costlyUsersMax} of cost 10: use fewer users, or a lower 'htpasswd -C'`;
-  return users.length > 0 ? users : "it has no user: write one with 'htpasswd -nB USER'";
+    return `its hashes take longer to verify than ${costlyUsersMax} hashes of cost 10: use fewer users, or a lower 'htpasswd -C'`;
+  return users.length > 0 ? users : "it has no users: generate one with 'htpasswd -nB USER'";
 }
 
 /** Why the text cannot be a maintenance page; undefined: it can. */
 export function pageFault(text: string): string | undefined {
   if (text.includes("\ufffd") || text.includes("\0")) return "it must be HTML in UTF-8";
   const bytes = Buffer.byteLength(text);
-  return bytes > pageBytesMax ? `it has ${bytes} bytes, and the limit is ${pageBytesMax}` : undefined;
+  return bytes > pageBytesMax ? `it has ${bytes} bytes, but the limit is ${pageBytesMax}` : undefined;
 }
 
 function linesOf(text: string): readonly string[] {

@@ -61,7 +61,7 @@ export function traefikProtectionFault(labels: Labels = {}, containerLabels: Lab
     if (found === undefined || fitting.some(({ label }) => labels[label.name] !== undefined)) continue;
     const names = fitting.map(({ label }) => label.name).join(" or ");
     const opening = fitting.slice(-1).map(({ label, open }) => `${label.name}=${open}`);
-    return `the site would be public, because Skep's proxy ignores the label ${found}: set ${names}, or open the site with ${opening.join()}`;
+    return `the site would be public, because Skep's proxy ignores the label ${found}: set ${names}, or confirm public access with ${opening.join()}`;
   }
   return undefined;
 }
@@ -78,7 +78,7 @@ export function foreignMiddlewareWarning(spec: ServiceSpec, before: ServiceSpec 
     .map((name) => name.trim())
     .filter((name) => name !== "" && !isOwn(name));
   if (foreign === undefined) return undefined;
-  return `Skep's proxy ignores Traefik's middleware ${JSON.stringify(truncate(foreign, 64))}. If it kept visitors out of ${spec.annotations?.name}, set skep.http.password or skep.http.allow.`;
+  return `Skep's proxy ignores Traefik's middleware ${JSON.stringify(truncate(foreign, 64))}. If it restricted access to ${spec.annotations?.name}, set skep.http.password or skep.http.allow.`;
 }
 
 /** The likely reason why a new task gets no requests, as a sentence. */

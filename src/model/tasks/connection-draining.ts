@@ -19,7 +19,7 @@ export const drainTime = defineLabel({
   values: "a duration from 0s to the stop grace period",
   placeholder: "duration",
   default: `${drainDefaultMs / 1000}s`,
-  help: `Time for a task to finish its connections before the stop signal; without it, a site's requests get ${siteDrainMs / 1000}s`,
+  help: `Time to drain a task's connections before the stop signal; without it, a site's requests get ${siteDrainMs / 1000}s`,
   level: 2,
   parse: parseDurationMs,
   explain: (_, spec) => rangeFault(spec),

@@ -20,7 +20,9 @@ export function validateHealthTest(asked: ServiceSpec, stored?: ServiceSpec): vo
   const [kind, command] = test;
   if (kind === undefined || kind === "NONE") return;
   if (kind !== "CMD" && kind !== "CMD-SHELL") {
-    throw invalid(`begins with "${kind}", so nothing would be checked: begin with "CMD", "CMD-SHELL" or "NONE"`);
+    throw invalid(
+      `begins with "${kind}", so nothing would be checked: it must begin with "CMD", "CMD-SHELL" or "NONE"`,
+    );
   }
   if (command === undefined || (kind === "CMD" && command === "")) throw invalid(`has no command after "${kind}"`);
 }

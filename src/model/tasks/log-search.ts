@@ -67,7 +67,7 @@ export function byTimestamp(a: LogLine, b: LogLine): number {
 
 const tooLong = {
   taskId: "",
-  message: `the last matching lines exceed ${heldBytesMax / 2 ** 20} MiB: give a smaller --tail, or none`,
+  message: `the last matching lines exceed ${heldBytesMax / 2 ** 20} MiB: use a smaller --tail, or omit it`,
 };
 
 function matcherOf({ since, stdout, stderr, filter }: LogReadOptions): (line: LogLine) => boolean {

@@ -113,6 +113,6 @@ function mountOfFirstSlot(spec: ServiceSpec, serviceId: string, mount: Mount): M
   if (source !== undefined && !options.some((text) => text.includes("{{"))) return { ...mount, source };
   throw new SwarmError(
     "FailedPrecondition",
-    `a run cannot share the mount at ${mount.target}, because each task fills in its template: use 'skep service exec'`,
+    `a one-off task cannot share the mount at ${mount.target}, because it uses a per-task template: use 'skep service exec'`,
   );
 }

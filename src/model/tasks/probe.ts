@@ -39,8 +39,8 @@ export const probeTarget = defineLabel<ProbeTarget>({
   modes: ["replicated", "global"],
   values: "http://:PORT/PATH or tcp://:PORT, without a host",
   placeholder: "string",
-  default: "the healthcheck's command",
-  help: "Check the health from outside the container (http://:PORT/PATH or tcp://:PORT)",
+  default: "the health check command",
+  help: "Health check to run from outside the container (http://:PORT/PATH or tcp://:PORT)",
   parse(text) {
     const [, scheme, digits, path] = /^(http|tcp):\/\/:([1-9]\d{0,4})(\/[!"$-~]*)?$/.exec(text) ?? [];
     const port = Number(digits);
@@ -50,7 +50,7 @@ export const probeTarget = defineLabel<ProbeTarget>({
   },
   check(_, { task }) {
     const [kind = "NONE"] = task?.container?.healthcheck?.test ?? [];
-    return kind === "NONE" ? undefined : "takes the place of the healthcheck's command: remove one of the two";
+    return kind === "NONE" ? undefined : "cannot be combined with a health check command: remove one of the two";
   },
 });
 

@@ -48,7 +48,8 @@ export function waitReasonOf(
 ): WaitReason {
   const reason =
     nodeReason(task, node) ??
-    (full && `network ${full.name} has no free address for its node (${full.allocation?.subnet ?? "no subnet"})`);
+    (full &&
+      `network ${full.name} has no free address for the task's node (${full.allocation?.subnet ?? "no subnet"})`);
   if (reason !== undefined) return { stage: "node", reason, untilMs: undefined };
   const isDelayed = stateOf(task) === TaskState.READY && task.desiredState < TaskState.RUNNING;
   if (isDelayed && isStaged(service)) return { stage: "move", reason: stagedText, untilMs: undefined };
@@ -57,10 +58,10 @@ export function waitReasonOf(
 
 /** Why the task's node cannot start it; undefined when it can. */
 function nodeReason(task: Task, node: Node | undefined): string | undefined {
-  if (node === undefined) return `its node ${task.nodeId} is gone`;
+  if (node === undefined) return `its node ${task.nodeId} was removed`;
   const { state, suspended, message } = node.status ?? { state: NodeState.UNKNOWN, suspended: false, message: "" };
   if (state !== NodeState.READY) return `its node ${nodeName(node)} is not ready: ${message || "no reason given"}`;
-  if (suspended) return `its node ${nodeName(node)} starts nothing new: ${message}`;
+  if (suspended) return `its node ${nodeName(node)} is not starting new tasks: ${message}`;
   return undefined;
 }
 
@@ -72,7 +73,7 @@ export function predecessorWait(task: Task, predecessor: Predecessor | undefined
   if (task.desiredState !== TaskState.READY || predecessor === undefined) return undefined;
   const at = predecessor.node === undefined ? "" : ` on ${nodeName(predecessor.node)}`;
   if (stopsAfterPull(task, predecessor)) {
-    const reason = `the task it replaces, ${predecessor.task.id}${at}, runs until its node has the new image`;
+    const reason = `the task it replaces, ${predecessor.task.id}${at}, keeps running until its node has pulled the new image`;
     return { stage: "predecessor", reason, untilMs: undefined };
   }
   if (!isStopping(predecessor)) return undefined;
@@ -88,8 +89,7 @@ function waitAtReady(task: Task, predecessor: Predecessor | undefined): WaitReas
   const delay = predecessorWait(task, predecessor);
   if (delay !== undefined) return delay;
   const notBefore = task.restart?.notBefore;
-  if (notBefore === undefined)
-    return { stage: "restart", reason: "it is delayed until it may start", untilMs: undefined };
+  if (notBefore === undefined) return { stage: "restart", reason: "its start is delayed", untilMs: undefined };
   return {
     stage: "restart",
     reason: `its restart delay lasts until ${timeText(millis(notBefore))}`,
@@ -101,7 +101,11 @@ function waitAtReady(task: Task, predecessor: Predecessor | undefined): WaitReas
 function waitForNode(task: Task): WaitReason {
   const message = task.status?.message ?? "";
   const isUnreported = stateOf(task) === TaskState.ASSIGNED || message === "";
-  return { stage: "node", reason: isUnreported ? "no word of it from its node yet" : message, untilMs: undefined };
+  return {
+    stage: "node",
+    reason: isUnreported ? "its node has not reported its status yet" : message,
+    untilMs: undefined,
+  };
 }
 
 /** Whether an update has yet to stop the old task, whose room the task may need. */

@@ -18,7 +18,7 @@ export function validateAcme({ directory, email, caCert }: AcmeConfig): void {
   if (caCert.length > acmeRootsLengthMax) throw invalid(`CACert is longer than ${acmeRootsLengthMax} characters`);
   const roots = certificatesIn(caCert);
   if (roots.length === 0 || roots.some((root) => readIssuer(root) === undefined) || caCert.includes("PRIVATE KEY"))
-    throw invalid("CACert must have only certificates, as PEM");
+    throw invalid("CACert must contain only PEM certificates");
 }
 
 function isDirectoryUrl(text: string): boolean {

@@ -14,18 +14,18 @@ interface AttachedNetwork {
 export function checkNetworkKinds(networks: readonly AttachedNetwork[]): void {
   if (new Set(networks.map(({ predefined }) => predefined)).size < 2) return;
   const why = "conflicting options: cannot attach both user-defined and non-user-defined network-modes";
-  throw rpcError("InvalidArgument", `${why}: leave out bridge, host and none, or the overlay networks`);
+  throw rpcError("InvalidArgument", `${why}: remove bridge, host and none, or the overlay networks`);
 }
 
 export function checkIngressNetworks(spec: ServiceSpec, networks: readonly AttachedNetwork[]): void {
   const network = networks.find(({ predefined }) => predefined);
   if (network !== undefined && spec.sites !== undefined) {
     const why = `the label skep.http can't be used with network ${network.name}`;
-    throw rpcError("InvalidArgument", `${why}: leave out the network, or use an overlay network`);
+    throw rpcError("InvalidArgument", `${why}: remove the network, or use an overlay network`);
   }
   if (network === undefined || ingressPortsOf(spec).length === 0) return;
   const why = `port published with ingress mode can't be used with network ${network.name}`;
-  throw rpcError("InvalidArgument", `EndpointSpec: ${why}: leave out the network, or publish with mode=host`);
+  throw rpcError("InvalidArgument", `EndpointSpec: ${why}: remove the network, or publish with mode=host`);
 }
 
 /** `within`: the node's addresses in the subnet. */
@@ -33,6 +33,6 @@ export function checkSparesNode(subnet: Subnet, node: string, [address]: readonl
   if (address === undefined) return;
   throw new SwarmError(
     "InvalidArgument",
-    `invalid subnet ${subnetText(subnet)}: node ${node} has the address ${address}, and would be cut off`,
+    `invalid subnet ${subnetText(subnet)}: node ${node} has the address ${address}, and would become unreachable`,
   );
 }

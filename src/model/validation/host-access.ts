@@ -31,7 +31,7 @@ function validateDevices(devices: readonly Device[]): void {
 }
 
 function validateRequest({ driver, count, deviceIds, capabilities }: DeviceRequest): void {
-  if (count < -1) throw invalid("DeviceRequests", `invalid Count ${count}: give a number of devices, or -1 for all`);
+  if (count < -1) throw invalid("DeviceRequests", `invalid Count ${count}: specify a number of devices, or -1 for all`);
   if (count !== 0 && deviceIds.length > 0) {
     throw invalid("DeviceRequests", "cannot set both Count and DeviceIDs on device request");
   }

@@ -23,11 +23,11 @@ export function ipv6Problem(spec: NetworkSpec, poolPrefix: number): string | und
   const { prefix, gatewayHost } = ipv4Shape(spec, poolPrefix);
   if (subnet.prefix > 96 + prefix) return `it is smaller than the IPv4 subnet, use /${96 + prefix} or a larger subnet`;
   if (config.ipRange !== "" || Object.keys(config.auxiliaryAddresses).length > 0) {
-    return "set ip-range and aux-address for the IPv4 subnet, and IPv6 addresses follow";
+    return "set ip-range and aux-address for the IPv4 subnet, from which the IPv6 addresses are derived";
   }
   const gateway = subnet.first + BigInt(gatewayHost);
   if (config.gateway === "" || parseIpv6(config.gateway) === gateway) return undefined;
-  return `its gateway must be ${ipv6Text(gateway)}, with the host number of the IPv4 gateway`;
+  return `its gateway must be ${ipv6Text(gateway)}, with the same host part as the IPv4 gateway`;
 }
 
 function ipv4Shape(spec: NetworkSpec, poolPrefix: number): { readonly prefix: number; readonly gatewayHost: number } {

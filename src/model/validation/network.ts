@@ -69,7 +69,7 @@ function validateNodeLocal(driver: string, spec: NetworkSpec, configFrom: string
   if (driver === "host" || driver === "null") {
     throw new SwarmError("PermissionDenied", `only one instance of "${driver}" network is allowed`);
   }
-  if (spec.ingress) throw invalid("Driver: the ingress network needs the driver overlay");
+  if (spec.ingress) throw invalid("Driver: the ingress network needs the overlay driver");
   checkTextLengths("Driver, IPAM and ConfigFrom", {
     "": JSON.stringify([driver, spec.ipamDriver, spec.ipam, configFrom]),
   });
@@ -97,7 +97,7 @@ function validateOverlay(spec: NetworkSpec, configFrom: string): void {
   if (configFrom !== "")
     throw invalid("ConfigFrom: an overlay network is the same on all nodes, so use --subnet and --opt");
   if (spec.ipamDriver !== "" && spec.ipamDriver !== "default") {
-    throw invalid("IPAM.Driver: the managers allocate the addresses of an overlay network, so use the driver default");
+    throw invalid("IPAM.Driver: the managers allocate the addresses of an overlay network, so use the default driver");
   }
   if (new Set(spec.ipam.map(isIpv6Config)).size < spec.ipam.length) {
     throw invalid("IPAM.Config: an overlay network has one subnet for each IP version, so use one larger subnet");

@@ -37,7 +37,7 @@ export function validatePayload(kind: PayloadKind, { annotations, data, templati
 export function validateReferences(container: ContainerSpec): void {
   const uses = payloadUses(container);
   if (uses.length > referencesMax) {
-    throw invalid(`ContainerSpec: ${uses.length} secrets and configs are given, at most ${referencesMax} are possible`);
+    throw invalid(`ContainerSpec: ${uses.length} secrets and configs are given, but the limit is ${referencesMax}`);
   }
   const taken = new Map<string, string>();
   for (const { kind, id, name, file } of uses) {

@@ -10,7 +10,7 @@ export class LogLostError extends SwarmError {
   constructor(lastIndex: number, acknowledged: number) {
     super(
       "FailedPrecondition",
-      `this manager's log ends at entry ${lastIndex}, and it had acknowledged entry ${acknowledged}: its data was lost or is an old copy. Remove it from the swarm and let it join again`,
+      `this manager's Raft log ends at entry ${lastIndex}, but it had acknowledged entry ${acknowledged}: its data was lost or is an old copy. Remove it from the swarm and rejoin it`,
     );
   }
 }

@@ -72,9 +72,9 @@ export class Leader {
 
   /** Why this change may not be proposed now (RC1); undefined when it may. */
   checkConfChange(change: ConfChange): ConfChangeRejection | undefined {
-    if (this.#transfer) return "leadership is being handed over";
+    if (this.#transfer) return "leadership is being transferred";
     if (this.#modules.log.applied < this.termStart) return "no entry of this term is applied yet";
-    if (!this.#mayChangeMembership) return "another change is under way";
+    if (!this.#mayChangeMembership) return "another change is in progress";
     const rejection = checkConfChange(this.#membership, change);
     if (rejection) return rejection;
     return change.kind === ConfChangeKind.ADD_VOTER && !this.#hasCaughtUp(change.member)

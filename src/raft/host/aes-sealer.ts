@@ -71,7 +71,7 @@ class DataKeySealer implements AesSealer {
   }
 
   open(bytes: Uint8Array): Uint8Array {
-    if (bytes.length < prefixBytes + tagBytes) throw new Error("sealed data is too short");
+    if (bytes.length < prefixBytes + tagBytes) throw new Error("encrypted data is too short");
     if (bytes[0] !== version) throw new Error(`data is encrypted with unknown method ${bytes[0]}`);
     const salt = bytes.subarray(1, 1 + saltBytes);
     const name = Buffer.from(salt).toString("base64");

@@ -8,7 +8,7 @@ export class LogDamagedError extends SwarmError {
   readonly offset: number;
 
   constructor(file: string, offset: number, why: string) {
-    super("Internal", `${file} is damaged at byte ${offset}: ${why}`);
+    super("Internal", `${file} is corrupt at byte ${offset}: ${why}`);
     this.file = file;
     this.offset = offset;
   }
@@ -23,7 +23,7 @@ export class NewerFormatError extends SwarmError {
   constructor(file: string, found: number, known: number, version: string) {
     super(
       "FailedPrecondition",
-      `${file} has format ${found} and this version reads up to ${known}: version ${version} or newer is needed`,
+      `${file} has format ${found} but this version supports formats up to ${known}: version ${version} or newer is needed`,
     );
     this.file = file;
     this.version = version;
@@ -35,7 +35,7 @@ export class WrongKeyError extends SwarmError {
   readonly file: string;
 
   constructor(file: string, offset: number, cause: unknown) {
-    super("FailedPrecondition", `${file} cannot be opened with this data key (at byte ${offset})`, { cause });
+    super("FailedPrecondition", `${file} cannot be decrypted with this data key (at byte ${offset})`, { cause });
     this.file = file;
   }
 }

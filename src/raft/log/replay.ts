@@ -42,7 +42,7 @@ export class Replay {
     // The snapshot was installed over a log that ends before it or contradicts it. The snapshot counts (raft-bugs 26).
     if (atSnapshot?.term !== snapshot.term) return { hardState, base: snapshot, entries: [], needsReset: true };
     if (hardState.commit > last) {
-      throw new ReplayError(`entries up to ${hardState.commit} were committed, and the log ends at ${last}`);
+      throw new ReplayError(`entries up to ${hardState.commit} were committed, but the log ends at ${last}`);
     }
     return { hardState, ...known, needsReset: false };
   }
@@ -102,5 +102,5 @@ function entryAt(entries: readonly Entry[], index: number): Entry | undefined {
 }
 
 function gapMessage(first: number, snapshot: number): string {
-  return `the log begins at entry ${first}, and the snapshot ends at ${snapshot}`;
+  return `the log begins at entry ${first}, but the snapshot ends at ${snapshot}`;
 }

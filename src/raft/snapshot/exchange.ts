@@ -57,7 +57,7 @@ export class SnapshotExchange {
 
   /** Stores a received snapshot beside this member's own snapshot. Only one at a time: a refused sender tries again. */
   async receive(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    if (this.#isReceiving) throw new SwarmError("Unavailable", "another snapshot is coming in");
+    if (this.#isReceiving) throw new SwarmError("Unavailable", "another snapshot is being received");
     this.#isReceiving = true;
     this.#received = undefined;
     try {

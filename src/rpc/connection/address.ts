@@ -15,7 +15,7 @@ export function hostAndPort(text: string): { readonly host: string; readonly por
   const address = splitHostPort(text, defaultPort);
   const isName = /^[\w.-]+(:|$)/.test(text);
   if (!address || !(isName || isIpv6(address.host))) {
-    throw new SwarmError("InvalidArgument", `invalid address ${JSON.stringify(text)}: want host or host:port`);
+    throw new SwarmError("InvalidArgument", `invalid address ${JSON.stringify(text)}: expected host or host:port`);
   }
   return address;
 }

@@ -44,7 +44,7 @@ const connectionFailures: readonly FailurePattern[] = [
   [/certificate has expired/i, (addr) => `the certificate of the manager at ${addr} has expired`],
   [
     /certificate is not yet valid/i,
-    (addr) => `the certificate of the manager at ${addr} is not valid yet: compare the clocks of both machines`,
+    (addr) => `the certificate of the manager at ${addr} is not valid yet: check for clock skew between the hosts`,
   ],
   [
     /self.signed certificate|unable to (verify|get)|signature failure|UNABLE_TO/i,
@@ -62,7 +62,7 @@ const connectionFailures: readonly FailurePattern[] = [
   ],
   [
     /Deadline exceeded|ETIMEDOUT/i,
-    (addr) => `${addr} did not answer in time; is port ${addr.split(":").at(-1)}/tcp open to this machine?`,
+    (addr) => `${addr} did not respond in time; is port ${addr.split(":").at(-1)}/tcp open to this machine?`,
   ],
   [
     /ECONNRESET|EPIPE|disconnected|Connection dropped|closed|hang up|ECONNABORTED/i,

@@ -35,7 +35,7 @@ export function messagesOn<In, Out>(
   };
   async function send(messages: AsyncIterable<Out>): Promise<void> {
     for await (const message of messages) {
-      if (isOver) throw new SwarmError("Unavailable", "the other side closed the connection");
+      if (isOver) throw new SwarmError("Unavailable", "the peer closed the connection");
       if (!connection.write(outgoingCodec.encode(message).finish())) await room.next();
     }
   }

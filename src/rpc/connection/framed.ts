@@ -256,7 +256,7 @@ export class FramedConnection {
     setImmediate(() => {
       if (this.#phase !== "open") return;
       if (this.#lastReceivedMs >= pingSentMs) return this.#schedulePing(this.#options.pingMs);
-      this.destroy(new Error("ETIMEDOUT: no sign of life"));
+      this.destroy(new Error("ETIMEDOUT: the peer stopped responding"));
     });
   }
 }

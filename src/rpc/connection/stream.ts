@@ -36,7 +36,7 @@ export async function serveStream<In, Out>(
   const { peer, closing } = contextOf(call);
   const ended = new AbortController();
 
-  call.once("cancelled", () => ended.abort(new SwarmError("Unavailable", "the other side is gone")));
+  call.once("cancelled", () => ended.abort(new SwarmError("Unavailable", "the peer disconnected")));
   const unlisten = onAbort(closing, (reason) => ended.abort(reason));
   try {
     // Tells the other side that it was accepted, even before there is a message.

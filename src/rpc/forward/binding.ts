@@ -56,7 +56,7 @@ async function* answerTask(
   { relay }: ForwardCalls,
   load: SocketLoad,
 ): AsyncGenerator<ForwardedAnswer, void, void> {
-  if (relay === undefined) throw new SwarmError("Unavailable", "this manager does not answer tasks");
+  if (relay === undefined) throw new SwarmError("Unavailable", "this manager does not serve API requests from tasks");
   yield* answerMessages(await relay(await receiveRelayed(stream, load), stream.signal));
 }
 

@@ -198,7 +198,7 @@ async function receive(
   end: (reason: unknown) => void,
 ): Promise<ForwardAnswer> {
   const first = await messages.next();
-  if (first.done) throw new SwarmError("Unavailable", `${addr} ended the call without an answer`);
+  if (first.done) throw new SwarmError("Unavailable", `${addr} ended the call without a response`);
   const { status, headers, body, live } = first.value;
   const head = { status, headers: headerRecord(headers) };
   if (live) return { ...head, body: { kind: "stream", stream: streamRemainder([body], messages, end) } };
@@ -223,7 +223,7 @@ async function* streamRemainder(
     for (const chunk of buffered) if (chunk.length > 0) yield chunk;
     for await (const { body } of messages) yield body;
   } finally {
-    end(new SwarmError("Unavailable", "the caller stopped reading the answer"));
+    end(new SwarmError("Unavailable", "the caller stopped reading the response"));
   }
 }
 

@@ -99,7 +99,7 @@ class MultiplexedRequestHandler {
       );
     }
     if (this.#pending.has(number)) {
-      return this.#fail(new SwarmError("InvalidArgument", `malformed requests: number ${number} is taken`));
+      return this.#fail(new SwarmError("InvalidArgument", `malformed requests: number ${number} is already in use`));
     }
     const call = new AbortController();
     this.#pending.set(number, call);
@@ -200,7 +200,7 @@ class MultiplexedRequestHandler {
   }
 }
 
-const cancelledError = new SwarmError("Unavailable", "the caller stopped waiting for this answer");
+const cancelledError = new SwarmError("Unavailable", "the caller stopped waiting for this response");
 
 function answerBytes(what: NumberedAnswer["what"]): number {
   return what?.$case === "answer" ? what.value.body.length : 0;

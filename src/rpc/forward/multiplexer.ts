@@ -122,7 +122,7 @@ export class RequestMultiplexer {
     try {
       ({ answers } = ForwardedAnswers.decode(bytes));
     } catch (error) {
-      return this.#connection.destroy(new Error(`malformed answers: ${messageOf(error)}`));
+      return this.#connection.destroy(new Error(`malformed responses: ${messageOf(error)}`));
     }
     for (const answer of answers) this.#handleAnswer(answer);
     this.#isAwaitingResponse = false;

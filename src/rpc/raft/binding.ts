@@ -82,7 +82,7 @@ function serveSnapshot(
     ...events,
     ended(error) {
       events.ended(error);
-      over.abort(new SwarmError("Unavailable", "the other side is gone"));
+      over.abort(new SwarmError("Unavailable", "the peer disconnected"));
     },
   };
 }

@@ -156,7 +156,7 @@ export class RaftLink {
     const { clock, credentials } = this.#modules;
     const limitMs = this.#failures % patientProbe.every === 0 ? patientProbe.ms : undefined;
     probePeer({ addr, credentials: credentials() }, clock, limitMs).then(
-      (outcome) => onProbed(outcome === "unknown" ? `${addr} does not answer` : undefined),
+      (outcome) => onProbed(outcome === "unknown" ? `${addr} is not responding` : undefined),
       (error: unknown) => onProbed(messageOf(error)),
     );
   }
@@ -198,7 +198,7 @@ export class RaftLink {
     this.#dial = undefined;
     this.#lastDialTimedOut = dial.timedOut;
     if (dial.timedOut) this.#timeouts += 1;
-    const reason = error === undefined ? "ended by the other side" : error.message;
+    const reason = error === undefined ? "ended by the peer" : error.message;
     if (error?.kind === "AlreadyExists") this.#modules.removed();
     const { uptimeMs } = dial;
     if (uptimeMs === undefined) {

@@ -29,7 +29,7 @@ export function checkEndpoints(ends: LinkEndpoints, node: PeerNode, members: Mem
   }
   if (ends.from === 0 || ends.from === ends.to) throw malformed("its sender is not another member");
   if (members.isRemoved?.(ends.from)) {
-    throw new SwarmError("AlreadyExists", `raft member ${ends.from} was removed for good`);
+    throw new SwarmError("AlreadyExists", `raft member ${ends.from} was permanently removed`);
   }
   const owner = members.nodeIdOf(ends.from);
   if (owner !== undefined && owner !== node.nodeId) {

@@ -54,14 +54,14 @@ export class PieceSource {
 
   /** Notes that the other side has taken this many pieces. */
   confirm(pieces: number): void {
-    checkPeer(pieces >= this.#confirmed && pieces <= this.#next, "confirms pieces that were not sent");
+    checkPeer(pieces >= this.#confirmed && pieces <= this.#next, "acknowledged chunks that were not sent");
     this.#unconfirmed.splice(0, pieces - this.#confirmed);
     this.#confirmed = pieces;
   }
 
   /** Lets a new connection continue after this many pieces. */
   resumeAfter(pieces: number): void {
-    checkPeer(pieces >= this.#confirmed && pieces <= this.cut, "has lost pieces that it had confirmed");
+    checkPeer(pieces >= this.#confirmed && pieces <= this.cut, "has lost chunks that it had acknowledged");
     this.#next = pieces;
     this.confirm(pieces);
   }
@@ -107,9 +107,9 @@ export class PieceSink implements AsyncIterable<Uint8Array> {
    * damaged.
    */
   async take({ number, data, checksum, endsChunk }: SnapshotPiece): Promise<void> {
-    checkPeer(number === this.#pieces, "sends pieces out of order");
-    checkPeer(crc32(data) === checksum, "sends a piece whose checksum is wrong");
-    checkPeer(this.#bufferedBytes + data.length <= chunkBytesMax, "sends a chunk that is too large");
+    checkPeer(number === this.#pieces, "sent chunks out of order");
+    checkPeer(crc32(data) === checksum, "sent a chunk whose checksum is wrong");
+    checkPeer(this.#bufferedBytes + data.length <= chunkBytesMax, "sent a chunk that is too large");
     this.#buffered.push(data);
     this.#bufferedBytes += data.length;
     this.#pieces += 1;
@@ -172,5 +172,5 @@ export class PieceSink implements AsyncIterable<Uint8Array> {
 }
 
 function checkPeer(condition: boolean, what: string): void {
-  if (!condition) throw new SwarmError("Aborted", `snapshot transfer: the other side ${what}`);
+  if (!condition) throw new SwarmError("Aborted", `snapshot transfer: the peer ${what}`);
 }

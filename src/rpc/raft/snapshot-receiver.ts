@@ -54,7 +54,7 @@ export class SnapshotReceiver {
     for await (const { part } of connection.parts) {
       // A broken connection may still hold pieces, which the sender repeats on its next connection.
       const served = this.#transfers.get(key)?.served ?? { by: connection };
-      if (!("by" in served) || served.by !== connection) throw new SwarmError("Unavailable", "the connection broke");
+      if (!("by" in served) || served.by !== connection) throw new SwarmError("Unavailable", "the connection was lost");
       const outcome = await this.#take(transfer.sink, transfer.outcome, part);
       if (outcome instanceof Error) throw new SwarmError("Aborted", messageOf(outcome));
       yield { pieces: transfer.sink.pieces, isTaken: outcome === "taken" };
@@ -72,11 +72,11 @@ export class SnapshotReceiver {
       case "piece":
         return await Promise.race([sink.take(part.value).then(() => undefined), outcome]);
       case "end":
-        sink.end(part.value.pieces === sink.pieces ? undefined : new SwarmError("Aborted", "pieces are missing"));
+        sink.end(part.value.pieces === sink.pieces ? undefined : new SwarmError("Aborted", "chunks are missing"));
         return await outcome;
       case "offer":
       case undefined:
-        throw new SwarmError("InvalidArgument", "a snapshot must have one offer, followed by pieces");
+        throw new SwarmError("InvalidArgument", "a snapshot must have one offer, followed by chunks");
       default:
         return part satisfies never;
     }
@@ -84,7 +84,7 @@ export class SnapshotReceiver {
 
   async #begin(message: Message): Promise<Transfer> {
     await this.#abortDetachedTransfers();
-    if (this.#transfers.size >= transfersMax) throw new SwarmError("Aborted", "too many snapshots are coming in");
+    if (this.#transfers.size >= transfersMax) throw new SwarmError("Aborted", "too many snapshots are being received");
     const sink = new PieceSink();
     const outcome = this.#modules.receive(message, sink).then(
       () => "taken" as const,
@@ -96,7 +96,7 @@ export class SnapshotReceiver {
   /** Ends a transfer whose sender has not come back, to make room for a present one. */
   async #abortDetachedTransfers(): Promise<void> {
     const left = [...this.#transfers.values()].filter(({ served }) => "until" in served);
-    for (const { sink } of left) sink.end(new SwarmError("Aborted", "another snapshot is coming in"));
+    for (const { sink } of left) sink.end(new SwarmError("Aborted", "another snapshot is being received"));
     await Promise.all(left.map(({ outcome }) => outcome));
   }
 
@@ -118,7 +118,7 @@ export class SnapshotReceiver {
 
   /** served → waiting for its sender, for a while. */
   #detach(key: string, { sink, outcome }: Transfer, isFinal: boolean): void {
-    const abandon = (): void => sink.end(new SwarmError("Unavailable", "the sender of the snapshot is gone"));
+    const abandon = (): void => sink.end(new SwarmError("Unavailable", "the sender of the snapshot disconnected"));
     if (isFinal) return abandon();
     const until = this.#modules.clock.after(resumeMs, abandon);
     this.#transfers.set(key, { sink, outcome, served: { until } });

@@ -101,7 +101,7 @@ class Connection {
     await channel.write({ part: { $case: "offer", value: this.#offer } });
     const answers = channel.answers[Symbol.asyncIterator]();
     const first = await answers.next();
-    if (first.done) throw this.#abortTransfer("the other side ended the transfer");
+    if (first.done) throw this.#abortTransfer("the peer ended the transfer");
     this.#source.resumeAfter(first.value.pieces);
     const taken = this.#readAnswers({ [Symbol.asyncIterator]: () => answers });
     const sent = this.#sendPieces(channel);
@@ -133,14 +133,14 @@ class Connection {
       this.#resetStallTimer();
       this.#wake.notify();
     }
-    throw this.#abortTransfer("the other side ended the transfer");
+    throw this.#abortTransfer("the peer ended the transfer");
   }
 
   /** Begins the wait again, after progress. */
   #resetStallTimer(): void {
     this.#stallTimer?.cancel();
     this.#stallTimer = this.#modules.clock.after(stallMs, () =>
-      this.#abortTransfer("the receiver stopped confirming pieces"),
+      this.#abortTransfer("the receiver stopped acknowledging chunks"),
     );
   }
 

@@ -60,7 +60,7 @@ export function unauthenticatedMessage(problem: string | undefined): string {
   if (problem === undefined) return "Permission denied: this call needs a certificate of the swarm";
   if (problem === "CERT_HAS_EXPIRED") return expiredText;
   if (problem === "CERT_NOT_YET_VALID")
-    return "Permission denied: the certificate is not valid yet: compare the clocks";
+    return "Permission denied: the certificate is not valid yet: check for clock skew";
   return `Permission denied: the certificate does not belong to this swarm (${problem})`;
 }
 

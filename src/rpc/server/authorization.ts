@@ -74,7 +74,7 @@ export function authorization(modules: AuthorizationModules): ServerInterceptor 
   };
 }
 
-const connectionGone: PartialStatusObject = { code: status.UNAVAILABLE, details: "the connection is gone" };
+const connectionGone: PartialStatusObject = { code: status.UNAVAILABLE, details: "the connection was closed" };
 
 function checkCall(
   path: string,
@@ -160,7 +160,7 @@ function startUnauthenticatedTimeout(call: ServerInterceptingCallInterface, { cl
   return clock.after(unauthenticatedCallTimeoutMs, () =>
     call.sendStatus({
       code: status.DEADLINE_EXCEEDED,
-      details: `not answered within ${unauthenticatedCallTimeoutMs / 1000} s`,
+      details: `timed out after ${unauthenticatedCallTimeoutMs / 1000} s`,
     }),
   );
 }

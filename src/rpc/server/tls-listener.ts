@@ -369,7 +369,8 @@ function listenError(error: NodeJS.ErrnoException, host: string, port: number): 
 }
 
 const listenFailures: Readonly<Record<string, string>> = {
-  EADDRINUSE: "bind: address already in use; end the process that uses it or choose another address with --listen-addr",
+  EADDRINUSE:
+    "bind: address already in use; stop the process that uses it or choose another address with --listen-addr",
   EADDRNOTAVAIL: "bind: cannot assign requested address; choose an address of this machine with --listen-addr",
   EACCES: "bind: permission denied",
   ENOTFOUND: "no such host",

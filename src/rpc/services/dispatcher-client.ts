@@ -83,7 +83,7 @@ export async function openSession(
     // The manager's first sign: it accepted the call.
     const accepted = new Promise((resolve) => stream.once("metadata", resolve));
     const withinMs = openMs + extraMs;
-    const timeout = () => new SwarmError("Unavailable", `${addr} did not answer within ${withinMs / 1000} s`);
+    const timeout = () => new SwarmError("Unavailable", `${addr} did not respond within ${withinMs / 1000} s`);
     await orTimeout(clock, withinMs, orAborted(accepted, abortController.signal), timeout);
   } catch (error) {
     end(error);

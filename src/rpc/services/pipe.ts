@@ -138,7 +138,7 @@ class Pipe {
     switch (bytes[0]) {
       case kinds.data:
         if (this.#bufferedBytes >= windowBytes)
-          return this.#connection.destroy(new Error("more bytes than the window allows"));
+          return this.#connection.destroy(new Error("more bytes than the flow control window allows"));
         this.#bufferedBytes += windowCost(bytes.subarray(1));
         return this.#pieces.push(bytes.subarray(1));
       case kinds.end:
@@ -152,7 +152,7 @@ class Pipe {
   }
 
   ended(error: SwarmError | undefined): void {
-    this.#failure = error ?? new SwarmError("Unavailable", "the other side closed the connection");
+    this.#failure = error ?? new SwarmError("Unavailable", "the peer closed the connection");
     this.#pieces.end(this.#failure);
     this.#windowWake.notify();
   }

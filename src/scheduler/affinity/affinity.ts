@@ -109,8 +109,8 @@ export function ruleName({ kind, isTheirs, service, topology }: Rule): string {
 
 /** Why a node breaks the rule, as a clause. */
 export function ruleDetail({ kind, isTheirs, service, serviceId, topology }: Rule): string {
-  if (serviceId === "") return `it must run with ${service}, and there is no such service`;
+  if (serviceId === "") return `it must run with ${service}, but there is no such service`;
   const place = topology === nodeTopology ? "it" : `its ${topology}`;
   if (kind === "with") return `${place} has no task of ${service}`;
-  return `${place} has ${service}, ${isTheirs ? "whose label keeps this service away" : "which this service avoids"}`;
+  return `${place} has ${service}, ${isTheirs ? "whose anti-affinity excludes this service" : "which this service's anti-affinity excludes"}`;
 }

@@ -65,12 +65,12 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, request: PlacementRe
   },
   "host port": portConflict,
   "max replicas": (info, { serviceId, needs }) => ({
-    detail: `it has ${plural(info.countOf(serviceId), "task")} of the service, at most ${needs.maxReplicas} may be on a node`,
+    detail: `it has ${plural(info.countOf(serviceId), "task")} of the service, and the limit is ${needs.maxReplicas} per node`,
   }),
   engine: ({ node }, { needs }) => ({
-    detail: `${needs.engine?.option} needs Docker Engine ${needs.engine?.major}, it has ${node.description?.engine?.version}`,
+    detail: `${needs.engine?.option} needs Docker Engine ${needs.engine?.major}, but the node has ${node.description?.engine?.version}`,
   }),
-  version: (_info, { needs }) => ({ detail: `its Skep is too old for ${needs.agent?.part}` }),
+  version: (_info, { needs }) => ({ detail: `its Skep version is too old for ${needs.agent?.part}` }),
   allowance: ({ node }, { needs }) => ({
     detail: `it does not allow ${notAllowed(node, needs.allowances).join(", ")}`,
   }),
@@ -82,7 +82,7 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, request: PlacementRe
   network: ({ node }, { needs }) => ({
     detail:
       overlayUnsupportedReason(node).replace(/\.$/, "") ||
-      `it carries packets of ${overlayMtuOf(node)} bytes between nodes, the network has ${needs.overlayMtu}`,
+      `its overlay MTU is ${overlayMtuOf(node)} bytes, but the network needs ${needs.overlayMtu}`,
   }),
 };
 

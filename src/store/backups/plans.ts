@@ -154,7 +154,7 @@ function patternOf(labels: Readonly<Record<string, string>>): CronPattern | unde
   return schedule === "off" ? undefined : schedule;
 }
 
-const goneFolder: BackupObstacle = { kind: "nothing", text: "it is gone, and no service writes it" };
+const goneFolder: BackupObstacle = { kind: "nothing", text: "it no longer exists, and no service writes to it" };
 const driverOptions: BackupObstacle = { kind: "nothing", text: "it has driver options" };
 
 function hasDriverOptions(view: View, service: Service, id: string, slot: number): boolean {
@@ -164,18 +164,18 @@ function hasDriverOptions(view: View, service: Service, id: string, slot: number
 }
 
 function obstacleOf(view: View, row: Volume | undefined): BackupObstacle | undefined {
-  if (!row?.home) return { kind: "nothing", text: "it has no home" };
+  if (!row?.home) return { kind: "nothing", text: "it has no home node" };
   if (row.copy?.isAbsent || !(isVolumeName(row.id) || isBindFolder(row.id)))
-    return { kind: "nothing", text: "its home has no such volume" };
+    return { kind: "nothing", text: "its home node has no such volume" };
   const home = view.table("node").get(row.home);
   const name = home ? nodeName(home) : row.hostname || row.home;
-  if (home === undefined) return { kind: "fault", text: `its home ${name} has left the swarm` };
-  if (home.status?.state === NodeState.DOWN) return { kind: "fault", text: `its home ${name} is down` };
+  if (home === undefined) return { kind: "fault", text: `its home node ${name} has left the swarm` };
+  if (home.status?.state === NodeState.DOWN) return { kind: "fault", text: `its home node ${name} is down` };
   if (isCopyLost(row)) return { kind: "fault", text: `it ${lossText(row, name)}` };
   if (!agentCan(home, isBindFolder(row.id) ? "copyFolders" : "backups"))
-    return { kind: "fault", text: `its home ${name} runs an older Skep` };
-  if (row.isUnverified) return { kind: "fault", text: "the nodes have not said which copy is the newest" };
-  if (!isResponsive(home)) return { kind: "brief", text: `its home ${name} does not answer` };
+    return { kind: "fault", text: `its home node ${name} runs an older Skep version` };
+  if (row.isUnverified) return { kind: "fault", text: "the nodes have not reported which copy is the newest" };
+  if (!isResponsive(home)) return { kind: "brief", text: `its home node ${name} is not responding` };
   if (row.move) return { kind: "brief", text: "it is being moved or restored" };
   return mayStartEmpty(row) && !row.copy?.mark && isAwaitingTask(view, row)
     ? { kind: "nothing", text: "no task has used it yet" }

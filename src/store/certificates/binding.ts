@@ -25,7 +25,7 @@ export function checkAccountBinding(view: View, spec: ClusterSpec | undefined, o
   const name = spec?.acme?.eabSecret;
   if (!name || (only ?? name) !== name || accountBindingOf(view, spec)) return;
   const fault = currentSecret(view, name)
-    ? `secret ${name} must hold KEY-ID:HMAC-KEY, with the key in base64 as the authority shows it`
+    ? `secret ${name} must contain KEY-ID:HMAC-KEY, with the key in base64 as the certificate authority shows it`
     : "no secret has this name";
   throw rpcError("InvalidArgument", `--acme-eab-secret: ${fault}`);
 }

@@ -37,12 +37,14 @@ export function readCertificateBundle(bytes: Uint8Array): NamedBundle {
   const blocks = pemBlocks(bytes);
   const certificates = blocks.filter(({ label }) => label === "CERTIFICATE").map(parseCertificate);
   const keys = blocks.filter(({ label }) => label.endsWith("PRIVATE KEY")).map(parseKey);
-  if (certificates.length === 0) throw new TextError("it has no PEM certificate: put chain and key into one file");
-  if (keys.length === 0) throw new TextError("it has no PEM private key: put chain and key into one file");
+  if (certificates.length === 0)
+    throw new TextError("it has no PEM certificate: put the certificate chain and the key in one file");
+  if (keys.length === 0)
+    throw new TextError("it has no PEM private key: put the certificate chain and the key in one file");
   const [pair] = certificates
     .flatMap((leaf) => keys.filter((key) => leaf.checkPrivateKey(key)).map((key) => ({ leaf, key })))
     .sort((a, b) => Date.parse(b.leaf.validTo) - Date.parse(a.leaf.validTo));
-  if (pair === undefined) throw new TextError("its private key belongs to none of its certificates");
+  if (pair === undefined) throw new TextError("its private key does not match any of its certificates");
   const { leaf, key } = pair;
   const chain = chainOf(leaf, certificates);
   for (const certificate of chain) requireStrong(certificate);
@@ -80,7 +82,7 @@ function pemBlocks(bytes: Uint8Array): readonly PemBlock[] {
   if (begun.length > pemBlocksMax) throw new TextError(`it has more than ${pemBlocksMax} PEM blocks`);
   return begun.map((part) => {
     const [, label, body] = /^([A-Z0-9 ]+)-----([\s\S]*?)-----END \1-----/.exec(part) ?? [];
-    if (label === undefined || body === undefined) throw new TextError("it is cut off: a PEM block has no END line");
+    if (label === undefined || body === undefined) throw new TextError("it is truncated: a PEM block has no END line");
     return { label, body };
   });
 }
@@ -93,7 +95,7 @@ function parseCertificate({ body }: PemBlock, index: number): X509Certificate {
   } catch {
     // OpenSSL's text does not help a user.
   }
-  throw new TextError(`its certificate number ${index + 1} is damaged`);
+  throw new TextError(`its certificate number ${index + 1} is corrupt`);
 }
 
 function parseKey({ label, body }: PemBlock): KeyObject {
@@ -103,7 +105,7 @@ function parseKey({ label, body }: PemBlock): KeyObject {
   try {
     return createPrivateKey({ key: Buffer.from(body, "base64"), format: "der", type });
   } catch {
-    throw new TextError("its private key is damaged");
+    throw new TextError("its private key is corrupt");
   }
 }
 
@@ -126,7 +128,7 @@ function requireServable({ chain, key }: Pick<CertificateBundle, "chain" | "key"
     // Without `ca`, Node loads its root certificates.
     createSecureContext({ cert: chain, key, ca: [] });
   } catch {
-    throw new TextError("TLS cannot use its chain: one of its certificates is damaged");
+    throw new TextError("TLS cannot use its chain: one of its certificates is corrupt");
   }
 }
 
@@ -134,8 +136,8 @@ function requireStrong({ publicKey, raw }: X509Certificate): void {
   const { modulusLength = 0, namedCurve = "" } = publicKey.asymmetricKeyDetails ?? {};
   const isStrong = publicKey.asymmetricKeyType === "rsa" ? modulusLength >= rsaBitsMin : curves.includes(namedCurve);
   if (!isStrong)
-    throw new TextError(`browsers refuse a key of its chain: use RSA with at least ${rsaBitsMin} bits, P-256 or P-384`);
+    throw new TextError(`browsers reject a key in its chain: use RSA with at least ${rsaBitsMin} bits, P-256 or P-384`);
   // A certificate names its kind of signature twice.
   if (!strongSignatures.some((id) => raw.indexOf(id, 0, "hex") !== raw.lastIndexOf(id, undefined, "hex")))
-    throw new TextError("browsers refuse a signature of its chain: use SHA-256 instead of SHA-1 or MD5");
+    throw new TextError("browsers reject a signature in its chain: use SHA-256 instead of SHA-1 or MD5");
 }

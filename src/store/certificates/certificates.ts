@@ -69,8 +69,9 @@ export function checkOwnCertificate(view: View, secret: string, names: readonly 
 
 function timeFault({ notBeforeMs, notAfterMs }: CertificateBundle, nowMs: number): string | undefined {
   const iso = (ms: number) => new Date(ms).toISOString().replace(/\.\d+Z/, "Z");
-  if (nowMs >= notAfterMs) return `it expired at ${iso(notAfterMs)}, and now is ${iso(nowMs)}`;
-  if (notBeforeMs > nowMs + clockSkewMaxMs) return `it is valid from ${iso(notBeforeMs)}, and now is ${iso(nowMs)}`;
+  if (nowMs >= notAfterMs) return `it expired at ${iso(notAfterMs)}, and the current time is ${iso(nowMs)}`;
+  if (notBeforeMs > nowMs + clockSkewMaxMs)
+    return `it is not valid until ${iso(notBeforeMs)}, and the current time is ${iso(nowMs)}`;
   return undefined;
 }
 

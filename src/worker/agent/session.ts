@@ -242,7 +242,9 @@ export class AgentSession {
   #checkHeartbeatTimeout(): void {
     if (this.#missedHeartbeats < missedHeartbeatsMax) this.#heartbeatLoop();
     else
-      this.#failure.reject(timeoutError("the manager did not answer heartbeats", missedHeartbeatsMax * this.#periodMs));
+      this.#failure.reject(
+        timeoutError("the manager did not respond to heartbeats", missedHeartbeatsMax * this.#periodMs),
+      );
   }
 }
 

@@ -62,7 +62,7 @@ function entrypointAndArgs(spec: ContainerSpec): Pick<CreateContainer, "Entrypoi
 
 function healthcheckConfig(health: HealthConfig): NonNullable<CreateContainer["Healthcheck"]> {
   if (crashesEngine(health.test)) {
-    throw new SwarmError("InvalidArgument", 'the healthcheck has no command after "CMD": the engine would crash');
+    throw new SwarmError("InvalidArgument", 'the health check has no command after "CMD": the engine would crash');
   }
   return {
     ...unlessEmpty("Test", health.test),

@@ -88,7 +88,7 @@ export class RoleSocket {
       return this.#state;
     } catch (cause) {
       this.#state = "failed";
-      throw new SwarmError("FailedPrecondition", `the task's socket cannot be made: ${messageOf(cause)}`, { cause });
+      throw new SwarmError("FailedPrecondition", `the task's socket cannot be created: ${messageOf(cause)}`, { cause });
     }
   }
 }

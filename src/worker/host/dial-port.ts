@@ -77,7 +77,7 @@ export const dialPort: DialPort = async ({ pid, containerId, port, addresses }, 
     else refuse(text.trim());
   });
   stderr.on("close", () => {
-    refuse("the helper for port-forward has ended");
+    refuse("the port-forward helper process has exited");
     endedWell.resolve(false);
   });
   onAbort(signal, () => [stderr, stdout, stdin].forEach((stream) => stream.destroy()));

@@ -77,7 +77,8 @@ export class RealFiles implements HostFiles {
 
 /** For an engine behind a TCP address, which may belong to another host. */
 export const remoteFiles: HostFiles = {
-  look: () => Promise.reject(new SwarmError("Unimplemented", "its engine is remote, so it cannot see bind folders")),
+  look: () =>
+    Promise.reject(new SwarmError("Unimplemented", "its engine is remote, so it cannot access bind mount directories")),
   measure: () => Promise.resolve(undefined),
 };
 

@@ -157,7 +157,7 @@ async function checkFormat(db: Level<string, Uint8Array>, folder: string): Promi
   if (found > localFormat) {
     throw new SwarmError(
       "FailedPrecondition",
-      `the node's state in ${folder} has format ${found}; this version reads up to ${localFormat}: use a newer skep`,
+      `the node's state in ${folder} has format ${found}; this version supports formats up to ${localFormat}: upgrade Skep`,
     );
   }
   if (found === 0) await db.put("format", encodeText(String(localFormat)));

@@ -81,7 +81,7 @@ export class TmpfsFolder implements PayloadFolder {
 export async function memoryRoot(prefix: string, { name, place }: TmpfsFolderOptions): Promise<string> {
   const places = place === undefined ? defaultLocations : [place];
   for (const each of places) if (await isWritableMemory(each)) return join(each, `${prefix}${name}`);
-  throw new Error(`no writable tmpfs at ${places.join(" or ")}: name one with 'skep daemon --secrets-dir'`);
+  throw new Error(`no writable tmpfs at ${places.join(" or ")}: specify one with 'skep daemon --secrets-dir'`);
 }
 
 /** The same, but the folder exists, and only the daemon's user can enter it. */
@@ -104,7 +104,7 @@ export async function isWritableMemory(path: string): Promise<boolean> {
 export async function requirePrivate(root: string): Promise<string> {
   const found = await lstat(root);
   if (found.isDirectory() && found.uid === process.geteuid?.() && (found.mode & 0o077) === 0) return root;
-  throw new Error(`${root} is open to other users: remove it`);
+  throw new Error(`${root} is accessible to other users: remove it`);
 }
 
 /**

@@ -58,7 +58,7 @@ export class FailedLogs {
         const content = entry.unwritten ?? (await this.#folder.disk.readFile(this.#pathOf(nameOf(entry))));
         if (content) lines.push(...decoded(content, entry));
       } catch (error) {
-        failures.push({ taskId: entry.taskId, message: `its kept lines cannot be read: ${messageOf(error)}` });
+        failures.push({ taskId: entry.taskId, message: `its saved logs cannot be read: ${messageOf(error)}` });
       }
     }
     return [
@@ -145,6 +145,6 @@ function nameOf({ atMs, serviceId, taskId }: FailedTask): string {
 
 function decoded(content: Uint8Array, { taskId }: FailedTask): readonly LogLine[] {
   const { lines } = LogBatch.decode(Buffer.from(content));
-  if (lines.length === 0 || lines.some((line) => line.taskId !== taskId)) throw new Error("the file is damaged");
+  if (lines.length === 0 || lines.some((line) => line.taskId !== taskId)) throw new Error("the file is corrupt");
   return lines;
 }

@@ -72,10 +72,11 @@ export class KernelTables {
 
   /** A sentence for users, if reading or changing the kernel has not worked for a while. */
   get fault(): string | undefined {
-    if (this.#isFaulty) return this.#error ?? "a command that reads or changes the kernel does not end";
+    if (this.#isFaulty)
+      return this.#error ?? "a command that reads or changes the kernel's network settings is hanging";
     if (!this.#repairing || this.#repairing.reads < repeatedReads) return undefined;
     if (this.#readAtMs - this.#repairing.sinceMs < repeatedMs) return undefined;
-    return `the network settings of the kernel need repairs again and again: ${this.#repairing.kinds}`;
+    return `the network settings of the kernel keep being changed and need repeated repair: ${this.#repairing.kinds}`;
   }
 
   /** The containers' devices that had no bridge at the latest read. Beside Docker's swarm, two reads count. */

@@ -256,7 +256,10 @@ export class Names {
 
   #setError(error: string | undefined): void {
     this.#error = error;
-    this.#modules.warnings.set("names", error === undefined ? [] : [`names are not served: ${error}`]);
+    this.#modules.warnings.set(
+      "names",
+      error === undefined ? [] : [`DNS for overlay networks is unavailable: ${error}`],
+    );
     if (error === undefined) this.#trouble.recovered();
     else this.#trouble.failed({ error });
   }

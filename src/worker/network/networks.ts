@@ -174,7 +174,10 @@ export class Networks {
     this.#names.changed();
     this.#reconciler.schedule(change.wantsAnswer);
     if (unequal.length > 0) {
-      throw new SwarmError("Aborted", `the rows of network ${unequal.join(", ")} are not those of the manager`);
+      throw new SwarmError(
+        "Aborted",
+        `the local state of network ${unequal.join(", ")} is out of sync with the manager`,
+      );
     }
     if (!change.wantsAnswer) return;
     // A leader that gets no answer goes on by itself.
@@ -230,7 +233,7 @@ export class Networks {
     await this.kernelProbed;
     const { missing } = this.#ability;
     if (missing !== "") {
-      throw new SwarmError("FailedPrecondition", `this node cannot take part in overlay networks: ${missing}`);
+      throw new SwarmError("FailedPrecondition", `this node cannot join overlay networks: ${missing}`);
     }
     await this.#reconciler.progress.waitFor("attempted", signal);
     // The balancer relays for a task that has other networks beside ingress (see balancer/wanted.ts).
@@ -398,7 +401,8 @@ export class Networks {
     const error = this.#reconciler.errorOf(network) ?? this.#reconciler.error;
     if (error !== undefined) throw new SwarmError("Unknown", `network ${name} cannot be set up: ${error}`);
     const bridge = this.#reconciler.bridges.idOf(networkId);
-    if (bridge === undefined) throw new SwarmError("Unavailable", `network ${name} has no bridge yet`);
+    if (bridge === undefined)
+      throw new SwarmError("Unavailable", `the bridge of network ${name} has not been created yet`);
     return bridge;
   }
 }

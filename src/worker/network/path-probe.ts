@@ -153,7 +153,7 @@ export class PathProbe {
       const { host, udpPort, name, targets } = path;
       const state = this.#health.get(key)?.state;
       if (state === "small") {
-        texts.push(`large packets to ${host} are lost: the path does not carry an overlay MTU of ${targets[0]?.mtu}`);
+        texts.push(`large packets to ${host} are lost: the path does not support an overlay MTU of ${targets[0]?.mtu}`);
       } else if (state === "none") {
         texts.push(lostPathWarning(host, udpPort, name));
         lost.push(path);

@@ -161,7 +161,7 @@ export class PortListeners {
     }
     const states = [...this.#ports.values()].map(({ state }) => state);
     const failures = states.flatMap((state) => ("warning" in state ? state.warning : []));
-    const surplus = `only the lowest ${portsMax} of ${ports.length} published ports answer over IPv6`;
+    const surplus = `only the lowest ${portsMax} of ${ports.length} published ports are reachable over IPv6`;
     warnings.set("port", ports.length > portsMax ? [surplus, ...failures] : failures);
     if (isChanged) changed();
     if (states.some(({ kind }) => kind !== "open")) this.#hasRetries.notify();

@@ -54,7 +54,7 @@ export class Progress {
         if (this.#reached[stage] >= generation) end(resolve);
       };
       const onAbort = (): void => end(() => reject(signal.reason as Error));
-      const late = `the overlay networks of this node are not ready in ${readyMs / 1000} s`;
+      const late = `the overlay networks of this node did not become ready within ${readyMs / 1000} s`;
       const timer = this.#clock.after(readyMs, () => end(() => reject(new SwarmError("Unavailable", late))));
       this.#waiters.add(check);
       signal.addEventListener("abort", onAbort, { once: true });

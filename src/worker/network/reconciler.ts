@@ -201,8 +201,10 @@ export class Reconciler {
     });
     const { fault, detached } = this.#tables;
     if (detached.length > 0 && networks.size > 0) {
-      const remedy = "drain this node and restart its plain containers";
-      ofBridges.push(`containers are cut off because their bridge was deleted: ${remedy} (${detached.join(", ")})`);
+      const remedy = "drain this node and restart its standalone containers";
+      ofBridges.push(
+        `containers lost connectivity because their bridge was deleted: ${remedy} (${detached.join(", ")})`,
+      );
     }
     warnings.set("kernel", fault === undefined ? ofBridges : [fault, ...ofBridges]);
     warnings.set("bridge", this.#changeOver.warnings);

@@ -104,7 +104,7 @@ export class SiteFirewall {
 }
 
 function closedText(port: number): string {
-  return `the host's firewall drops the clients of sites on port ${port}/tcp: 'skep doctor' shows how to open it`;
+  return `the host's firewall drops connections to sites on port ${port}/tcp: 'skep doctor' shows how to open it`;
 }
 
 function countsIn(listing: string): Map<string, number> {

@@ -141,7 +141,7 @@ export class Reach {
   #warn(): void {
     const lost = [...this.#ports.values()].filter(({ verdict, last }) => verdict === "unreachable" && last === "lost");
     const names = listSome([...new Set(lost.map(({ name }) => name))], 3);
-    const text = `${lostSitesText}${names} get no answer: check that the host's firewall lets packets out through ${uplinkName}, and from skn* to skn*`;
+    const text = `${lostSitesText}${names} get no response: check that the host's firewall lets packets out through ${uplinkName}, and from skn* to skn*`;
     this.#modules.warnings.set("proxy", lost.length > 0 ? [text] : []);
   }
 }

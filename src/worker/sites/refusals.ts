@@ -15,7 +15,7 @@ export async function refusedOf<T>(
 export function takenPortText(output: string): string | undefined {
   const port = /cannot bind socket \((?:Address (?:already )?in use)\).*:(\d+)\]/.exec(output)?.[1];
   if (port === undefined) return undefined;
-  return `another program holds port ${port}: stop the program that 'ss -ltnp sport = ${port}' names, or give the node the label skep.http=off`;
+  return `another program is using port ${port}: stop the program that 'ss -ltnp sport = ${port}' shows, or give the node the label skep.http=off`;
 }
 
 export function alertOf(output: string): string {

@@ -27,7 +27,7 @@ export const failedLogsStep: MakeTaskStep = (task, { failedLogs, engine, clock }
   let triesLeft = triesMax;
   const copy = async (signal: AbortSignal): Promise<void> => {
     const reading = childController(signal);
-    const silent = () => new SwarmError("Unavailable", "the engine does not answer");
+    const silent = () => new SwarmError("Unavailable", "the engine is not responding");
     let output: readonly Output[] = [];
     let end = `skep: the task failed: ${task.status.err.replace(/^task: /, "")}`;
     try {
@@ -35,7 +35,7 @@ export const failedLogsStep: MakeTaskStep = (task, { failedLogs, engine, clock }
     } catch (error) {
       signal.throwIfAborted();
       if (isKind(error, "Unavailable") && --triesLeft > 0) return;
-      end += `; its lines could not be read: ${messageOf(error)}`;
+      end += `; its logs could not be read: ${messageOf(error)}`;
     } finally {
       reading.abort();
     }

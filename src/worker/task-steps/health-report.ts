@@ -18,7 +18,7 @@ export const healthReportStep: MakeTaskStep = (task, { log }) => {
       // Until its first probe, this daemon knows no more than the status says.
       const health = hasProbe && !probed ? "same" : faultOf(task);
       if (health === "same") return;
-      const err = health ? `${healthPrefixes[health]}${probed?.reason ?? "the healthcheck fails"}` : "";
+      const err = health ? `${healthPrefixes[health]}${probed?.reason ?? "the health check is failing"}` : "";
       if (health === status.container.health && (health === undefined || err === status.err)) return;
       const { state, message } = status;
       task.report({ state, message }, { ...status, err, container: { ...status.container, health } });

@@ -29,6 +29,6 @@ export const lateAddressStep: MakeTaskStep = (task, { lateAddress, contact, cloc
       if (clock.monotonic() >= waiting.untilMs) throw new SwarmError("FailedPrecondition", noAddressError(address));
       return task.wake.waitAtMost(clock, pollMs, signal);
     },
-    whyNotRunning: () => waiting && `waits until this host has the address ${waiting.address}`,
+    whyNotRunning: () => waiting && `waiting until this host has the address ${waiting.address}`,
   };
 };

@@ -23,6 +23,6 @@ export const localRestartStep: MakeTaskStep = (task, { contact, log }) => {
       task.countRestart(restart.record);
       return true;
     },
-    whyNotRunning: () => (isDue ? "starts again soon" : undefined),
+    whyNotRunning: () => (isDue ? "restarting soon" : undefined),
   };
 };

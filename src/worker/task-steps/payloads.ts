@@ -13,7 +13,7 @@ export const payloadsStep: MakeTaskStep = (task) => {
     beforeStart: () => payloads.beforeStart(task.waits),
     afterStart: () => payloads.afterStart(),
     whyNotRunning: () =>
-      payloads.areMissing(task.status.state) ? "waits for a manager to send its secrets and configs" : undefined,
+      payloads.areMissing(task.status.state) ? "waiting for a manager to send its secrets and configs" : undefined,
     release: () => payloads.release(),
   };
 };

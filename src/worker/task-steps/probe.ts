@@ -98,7 +98,7 @@ class Probing implements TaskStep {
     const shared = this.#task.assignment.networks.includes("host") && { sharesNetwork: true };
     const result: ProbeResult = runProbe
       ? await runProbe({ containerId, pid, addresses, port, timeoutMs, ...shared, ...(path !== undefined && { path }) })
-      : { kind: "unknown", reason: "the containers of this node's engine are out of reach" };
+      : { kind: "unknown", reason: "the daemon cannot access the containers of this node's engine" };
     countProbe(result.kind);
     return result;
   }

@@ -37,7 +37,7 @@ export const takeOverStep: MakeTaskStep = (task, { visitors, clock }) => {
         error = cutOffError(names, visitors.udpPortOf(task.assignment));
         return;
       }
-      const reason = `it takes over when ${names} can reach this node`;
+      const reason = `it replaces the old task once ${names} can reach this node`;
       if (told !== reason) task.announce({ message: from === TaskState.STARTING ? startingText(reason) : reason });
       told = reason;
     }

@@ -111,7 +111,7 @@ export class TaskContainer {
     if ("kind" in this.#observed) return;
     for (const { ip, mac } of this.#observed.endpoints) {
       if (mac === "" || mac === macOf(ip)) continue;
-      throw new SwarmError("Unknown", `the engine gave ${ip} the MAC address ${mac} in place of ${macOf(ip)}`);
+      throw new SwarmError("Unknown", `the engine gave ${ip} the MAC address ${mac} instead of ${macOf(ip)}`);
     }
   }
 

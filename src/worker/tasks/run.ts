@@ -52,7 +52,7 @@ export class TaskRun {
   get #whyNotRunning(): string {
     if (isTerminal(this.task.status.state)) return "has ended";
     const [reason] = this.#steps.flatMap((step) => step.whyNotRunning?.() ?? []);
-    return reason ?? (this.task.isInterrupted ? "starts again soon" : "waits for a manager");
+    return reason ?? (this.task.isInterrupted ? "restarting soon" : "waiting for a manager");
   }
 
   /** The version that a new session reports. */

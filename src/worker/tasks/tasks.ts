@@ -294,7 +294,7 @@ export class Tasks {
       nodeId,
       node: () => {
         const { info } = engineWatch;
-        if (!info) throw new SwarmError("Unavailable", "the engine has not answered yet");
+        if (!info) throw new SwarmError("Unavailable", "the engine has not responded yet");
         const { hostname, architecture, os, remappedRoot } = info;
         return { nodeId, clusterId, hostname: name ?? hostname, architecture, os, remappedRoot };
       },

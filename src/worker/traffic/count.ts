@@ -44,9 +44,9 @@ async function read(
   signal: AbortSignal,
 ): Promise<number | undefined> {
   const container = containerId === undefined ? undefined : await engine.inspect(containerId, signal);
-  if (container?.state.kind !== "running") throw new Error("its container does not run");
+  if (container?.state.kind !== "running") throw new Error("its container is not running");
   if (readCounter) return readCounter(container.state.pid, counter);
   // The containers of the embedded engine have no network.
   if (engine.attached === undefined) return 0;
-  throw new Error("the daemon cannot reach its network");
+  throw new Error("the daemon cannot access its network");
 }

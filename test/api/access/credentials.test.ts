@@ -6,6 +6,9 @@ test("no credential and no authority is stored while a manager is too old", asyn
   onTestFinished(() => fixture.close());
   await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 2 }));
   const { status, text } = await fixture.ask("POST", "/skep/v1/access/create", { Name: "ci", Role: "viewer" });
-  expect([status, text]).toEqual([400, expect.stringContaining("access create needs a newer Skep on every manager")]);
+  expect([status, text]).toEqual([
+    400,
+    expect.stringContaining("access create needs a newer Skep version on every manager"),
+  ]);
   expect([fixture.store.table("credential").size, fixture.store.cluster?.accessCa]).toEqual([0, undefined]);
 });

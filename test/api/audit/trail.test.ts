@@ -341,7 +341,7 @@ test("with an older manager, changes work and the trail is refused", async () =>
   expect((await swarm.create(1, "web")).status).toBe(201);
   await swarm.create(1, "web");
   await swarm.ask(1, "GET", "/skep/v1/backup");
-  await expect(trailOf(swarm)).rejects.toThrow("the audit trail needs a newer Skep on every manager");
+  await expect(trailOf(swarm)).rejects.toThrow("the audit trail needs a newer Skep version on every manager");
   expect(swarm.store.table("audit").size).toBe(0);
   expect([...swarm.store.table("revision").all()].map(({ author }) => author)).toEqual([undefined]);
 });

@@ -341,7 +341,7 @@ describe("without an engine", () => {
     const startedAt = fastClock.monotonic();
     const info = await fixture.ask("GET", "/info");
     expect(fastClock.monotonic() - startedAt).toBeGreaterThanOrEqual(1_000);
-    expect(String(info.at("Warnings.0"))).toContain("does not answer");
+    expect(String(info.at("Warnings.0"))).toContain("is not responding");
     await fixture.close();
     silent.closeAllConnections();
     silent.close();

@@ -17,11 +17,14 @@ function aVolume(home: object, stale: object, fields: object = {}): SwarmVolume 
 }
 
 test.each([
-  ["it was written after the home's copy", written("10:00:00"), written("11:00:00")],
-  ["the home's copy is empty", written(undefined), written("11:00:00")],
+  ["it was written after the copy on the home node", written("10:00:00"), written("11:00:00")],
+  ["the copy on the home node is empty", written(undefined), written("11:00:00")],
   ["its home h1 has no such volume", { Presence: "missing" }, {}],
 ])("prune keeps a stale copy because %s", (reason, home, stale) => {
-  expect(copiesToPrune(aVolume(home, stale), false)).toEqual({ copies: [], kept: [`data on h2 stays: ${reason}`] });
+  expect(copiesToPrune(aVolume(home, stale), false)).toEqual({
+    copies: [],
+    kept: [`data on h2 was not removed: ${reason}`],
+  });
 });
 
 test("prune takes a stale copy with the same last write, although a copy may round it", () => {

@@ -93,7 +93,7 @@ test.each([
   ],
   [
     "services: { web: { build: { secrets: [t] } } }\nsecrets: { t: { external: true } }",
-    /cannot read the secret "t" from the swarm/,
+    /cannot read the external secret "t"/,
   ],
 ])("a fault of the section is named before the build (%#)", async (yaml, fault) => {
   await expect(bake(yaml)).rejects.toThrow(fault);

@@ -83,7 +83,7 @@ test("the log of a build has no password of a repository", async () => {
 
 test("two services whose names differ only in case are refused before a build", async () => {
   const { stack } = await start();
-  expect((await stack("deploy", "build: . }, Web: { build: .")).err).toContain("another service also gets the name");
+  expect((await stack("deploy", "build: . }, Web: { build: .")).err).toContain("another service is also named");
 });
 
 test("without the folder of a build, a deploy goes on and says that nothing was built", async () => {

@@ -10,8 +10,8 @@ import { describeWorker, failTask, putTask, rows } from "./rows.js";
 import { healthySwarm } from "./support.js";
 
 test.each([
-  ["node-suspended", "Skep cannot confirm that web still runs on h2 (engine does not answer)."],
-  ["port-conflict", "On h2, another program holds port 5000/tcp. Its clients do not reach web."],
+  ["node-suspended", "Skep cannot confirm that web is still running on h2 (engine does not answer)."],
+  ["port-conflict", "On h2, another program is using port 5000/tcp. Connections to it do not reach web."],
 ] as const)("a converged service with the problem %s ends its wait with a warning", async (kind, warning) => {
   const { change, client, clock } = await healthySwarm();
   await change(rows[kind].cause);
@@ -32,9 +32,9 @@ test("a port conflict does not concern a service without that port", async () =>
 });
 
 test.each([
-  ["port-closed", "does not answer on"],
+  ["port-closed", "does not respond on"],
   ["service-warning", "The load is high"],
-  ["canary-without-traffic", "The canaries wait for traffic"],
+  ["canary-without-traffic", "The canaries are waiting for traffic"],
 ] as const)("explain tells the problem %s once", async (kind, words) => {
   const { change, views } = await healthySwarm();
   await change(rows[kind].cause);
@@ -46,6 +46,6 @@ test("a failing healthcheck points to explain, and not to the logs", async () =>
   await change((scene) => failTask(scene, "dockerexec: unhealthy container"));
   await change((scene) => putTask(scene, { id: "t2", state: "STARTING", atMs: scene.nowMs + 1 }));
   const { status, explain } = await views();
-  expect(status).toContain("'skep service explain web' to see the output of the healthcheck");
+  expect(status).toContain("'skep service explain web' to see the output of the health check");
   expect(explain).not.toMatch(/skep service (logs|explain)/);
 });

@@ -57,7 +57,7 @@ const withoutIssuer = await loneCertificate("shop.test");
 
 export const rows = {
   "most-nodes-silent": {
-    says: "2 of 3 nodes fell silent together: h2, h3.",
+    says: "2 of 3 nodes stopped responding at the same time: h2, h3.",
     cause(scene) {
       const status = { state: NodeState.DOWN, since: wallTime(scene.nowMs), isMassFailure: true };
       changeWorker(scene, { status });
@@ -90,30 +90,30 @@ export const rows = {
     cause: (scene) => changeWorker(scene, { status: { state: NodeState.DOWN, message: "heartbeat failure" } }),
   },
   "node-suspended": {
-    says: "h2 gets no new tasks: engine does not answer.",
+    says: "h2 cannot accept new tasks: engine does not answer.",
     cause: (scene) =>
       changeWorker(scene, { status: { state: NodeState.READY, suspended: true, message: "engine does not answer" } }),
   },
   "disk-unusable": {
-    says: "h2 gets no new tasks, because Skep's folder /var/lib/skep is full.",
+    says: "h2 cannot accept new tasks, because Skep's directory /var/lib/skep is full.",
     cause(scene) {
-      const message = "disk unusable: Skep's folder /var/lib/skep is full";
+      const message = "disk unusable: Skep's directory /var/lib/skep is full";
       changeWorker(scene, { status: { state: NodeState.READY, suspended: true, message } });
     },
   },
   "disk-pressure": {
-    says: "h2 ranks last for new tasks, because the engine's folder /d is running out of space.",
+    says: "h2 has the lowest priority for new tasks, because the engine's directory /d is running out of space.",
     cause(scene) {
-      const diskPressure = { message: "the engine's folder /d is running out of space" };
+      const diskPressure = { message: "the engine's directory /d is running out of space" };
       changeWorker(scene, { status: { state: NodeState.READY, diskPressure } });
     },
   },
   "notify-failing": {
-    says: "Notifications do not reach the webhook in secret hook: it answered with status 500.",
+    says: "Notifications cannot be delivered to the webhook in secret hook: it responded with status 500.",
     cause: (scene) => failWebhook(scene, "notify"),
   },
   "monitor-failing": {
-    says: "Requests do not reach the monitor in secret hook: it answered with status 500.",
+    says: "Heartbeats cannot be delivered to the monitor in secret hook: it responded with status 500.",
     cause: (scene) => failWebhook(scene, "monitor"),
   },
   "clock-skew": {
@@ -126,15 +126,15 @@ export const rows = {
       managers.set(workerId, { addr: "10.0.0.2:2377", leader: false, reachability: "unreachable" }),
   },
   "manager-broken": {
-    says: "The manager of h2 does not run: damaged log.",
+    says: "The manager on h2 is not running: damaged log.",
     cause: (scene) => describeWorker(scene, { managerError: "damaged log" }),
   },
   "network-warning": {
-    says: "The network of h2 has a fault: no answer from h1.",
+    says: "The network on h2 has a problem: no answer from h1.",
     cause: (scene) => describeWorker(scene, { overlay: { warnings: { texts: ["no answer from h1"] } } }),
   },
   "port-conflict": {
-    says: "On h2, another program holds port 5000/tcp and keeps its clients. They do not reach web.",
+    says: "On h2, another program is using port 5000/tcp. Connections to it do not reach web.",
     cause(scene) {
       const [web] = scene.tx.table("service").all();
       const change: DeepPartial<Service> = { ...web, endpoint: { ports: [{ publishedPort: 5000 }] } };
@@ -143,7 +143,7 @@ export const rows = {
     },
   },
   "no-overlay": {
-    says: "h2 takes no part in overlay networks: no vxlan.",
+    says: "h2 cannot join overlay networks: no vxlan.",
     cause: (scene) => describeWorker(scene, { overlay: { missing: "no vxlan" } }),
   },
   "legacy-bridge": {
@@ -159,7 +159,7 @@ export const rows = {
     cause: failTask,
   },
   "tasks-exiting": {
-    says: "web.1 exits with 0 and starts again.",
+    says: "web.1 keeps exiting with code 0 and restarting.",
     cause(scene) {
       for (const id of ["t2", "t3"]) putTask(scene, { id, state: "COMPLETE", desired: "SHUTDOWN" });
       putTask(scene, { task: { restart: { backoffMs: 10_000 } } });
@@ -182,7 +182,7 @@ export const rows = {
     cause: (scene) => putTask(scene, { state: "PREPARING" }),
   },
   "tasks-unhealthy": {
-    says: "web: 0 of 1 task running. web.1 on h2 is unhealthy, and without traffic: port 80 refuses connections.",
+    says: "web: 0 of 1 task running. web.1 on h2 is unhealthy and receiving no traffic: port 80 refuses connections.",
     cause(scene) {
       const { status } = aTask({ state: "RUNNING", atMs: scene.nowMs });
       const fault = { err: "unhealthy: port 80 refuses connections", container: { health: "unhealthy" } };
@@ -190,7 +190,7 @@ export const rows = {
     },
   },
   "probe-unavailable": {
-    says: "web.1 on h2 is not probed: perl is not installed.",
+    says: "web.1 on h2 is not being probed: perl is not installed.",
     cause(scene) {
       const { status } = aTask({ state: "RUNNING", atMs: scene.nowMs });
       const fault = { err: "health unknown: perl is not installed", container: { health: "unknown" } };
@@ -198,7 +198,7 @@ export const rows = {
     },
   },
   "port-closed": {
-    says: "web.1 does not answer on the published target port 80/tcp. The program listens on 3000/tcp",
+    says: "web.1 does not respond on the published target port 80/tcp. The program listens on 3000/tcp",
     cause(scene) {
       const { status } = aTask({ state: "RUNNING", atMs: scene.nowMs - 61_000 });
       const container = { closedPorts: { ports: ["80/tcp"], listening: ["3000/tcp"] } };
@@ -206,7 +206,7 @@ export const rows = {
     },
   },
   "tasks-not-stopping": {
-    says: "web.2 on h2 was told to stop, and still runs.",
+    says: "web.2 on h2 was told to stop, but is still running.",
     afterMs: 71_000,
     cause: (scene) => putTask(scene, { id: "t2", slot: 2, desired: "REMOVE" }),
   },
@@ -276,7 +276,7 @@ export const rows = {
     },
   },
   "data-unsaved": {
-    says: "No backup holds all that web writes to /srv/db, because it is a bind mount without a home.",
+    says: "No backup holds all that web writes to /srv/db, because it is a bind mount without a home node.",
     cause(scene) {
       scene.tx.put("cluster", Cluster.fromPartial({ ...scene.tx.cluster, backups: { target: "/mnt/backups" } }));
       const mounts = [{ type: MountType.BIND, source: "/srv/db", target: "/data" }];
@@ -291,7 +291,7 @@ export const rows = {
     },
   },
   "volume-move-failed": {
-    says: "The volume data cannot move: no room.",
+    says: "The volume data cannot be moved: no room.",
     cause: (scene) => putData(scene, { failure: { message: "no room", count: 1, at: wallTime(1_000) } }),
   },
   "volume-anonymous": {
@@ -306,14 +306,14 @@ export const rows = {
   "certificate-rate-limited": failedOrder("rate-limit"),
   "certificate-failed": failedOrder("refused"),
   "certificate-expiring": {
-    says: "The certificate of shop.test ends in 3 days.",
+    says: "The certificate of shop.test expires in 3 days.",
     cause(scene) {
       const day = (days: number) => wallTime(scene.nowMs + days * 86_400_000);
       putSite(scene, { issued: { notBefore: day(-87), notAfter: day(3.5) } });
     },
   },
   "certificate-incomplete": {
-    says: "The certificate of shop.test comes without that of its issuer",
+    says: "The certificate of shop.test is missing its intermediate certificate",
     cause(scene) {
       const spec = { annotations: { name: "tls" }, data: Buffer.from(withoutIssuer) };
       scene.tx.put("secret", Payload.fromPartial({ id: "tls", number: 1, spec }));
@@ -322,21 +322,21 @@ export const rows = {
     },
   },
   "site-not-served": {
-    says: "http://shop.test does not work: no node can run the proxy.",
+    says: "http://shop.test is not working: no node can run the proxy.",
     cause(scene) {
       putPlainSite(scene);
       scene.proxies.proxyNodes = () => [];
     },
   },
   "site-in-maintenance": {
-    says: "http://shop.test does not work: it shows the maintenance page.",
+    says: "http://shop.test is not working: it shows the maintenance page.",
     cause(scene) {
       putPlainSite(scene);
       scene.tx.put("protection", Protection.fromPartial({ id: "shop.test", isInMaintenance: true }));
     },
   },
   "site-route-closed": {
-    says: "shop.test/admin answers 404, because admin protected it with skep.http.password, and web does not.",
+    says: "shop.test/admin returns 404, because admin protected it with skep.http.password, and web does not.",
     cause(scene) {
       putPlainSite(scene);
       const row = { id: "shop.test/admin", service: "admin", password: { value: "gone" } };
@@ -344,7 +344,7 @@ export const rows = {
     },
   },
   "site-unreachable": {
-    says: "http://shop.test does not work: the proxy on h2 cannot connect to the tasks of web.",
+    says: "http://shop.test is not working: the proxy on h2 cannot connect to the tasks of web.",
     afterMs: 10_000,
     cause(scene) {
       putPlainSite(scene);
@@ -354,14 +354,14 @@ export const rows = {
     },
   },
   "site-errors": {
-    says: "http://shop.test does not work: the last requests to web all got a 5xx or no answer.",
+    says: "http://shop.test is not working: the last requests to web all got a 5xx or no response.",
     cause(scene) {
       putPlainSite(scene);
       scene.proxies.requests = { ...scene.proxies.requests, failedInARow: () => 3 };
     },
   },
   "site-port-closed": {
-    says: "does not answer on port 3000/tcp of skep.http. The program listens only on 127.0.0.1:3000/tcp",
+    says: "does not respond on port 3000/tcp of skep.http. The program listens only on 127.0.0.1:3000/tcp",
     afterMs: 20_000,
     cause(scene) {
       putPlainSite(scene);
@@ -370,22 +370,22 @@ export const rows = {
     },
   },
   "proxy-failed": {
-    says: "The proxy on h2 fails: install haproxy",
+    says: "The proxy on h2 is failing: install haproxy",
     cause(scene) {
       changeWorker(scene, { spec: { annotations: { labels: { changed: "yes" } } } });
       scene.proxies.faultOf = (id) => (id === workerId ? "install haproxy" : "");
     },
   },
   "backup-failed": {
-    says: "The backup of volume data failed. It has none yet.",
+    says: "The backup of volume data failed. It has never been backed up.",
     cause: (scene) => putBackup(scene, "data", { failure: { message: "no space", count: 1 } }),
   },
   "backup-late": {
-    says: "The backup of volume data is late",
+    says: "The backup of volume data is overdue",
     cause: (scene) => putBackup(scene, "data", { handledUntil: wallTime(scene.nowMs - 27 * 3_600_000) }),
   },
   "backup-unconfirmed": {
-    says: "Volume data has other data than its latest backup.",
+    says: "Volume data no longer holds the same data set as its latest backup.",
     cause: (scene) => putBackup(scene, "data", { isUnconfirmed: true }),
   },
   "backup-data-lost": {
@@ -393,7 +393,7 @@ export const rows = {
     cause: (scene) => putBackup(scene, "data", { isUnconfirmed: true, loss: { beforeBytes: 100_000, bytes: 1_000 } }),
   },
   "backups-suspended": {
-    says: "The swarm makes no backups.",
+    says: "Backups are suspended.",
     cause: ({ tx }) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, backups: { isSuspended: true } })),
   },
   "backup-of-state-failed": {
@@ -401,7 +401,7 @@ export const rows = {
     cause: (scene) => putBackup(scene, "@state", { failure: { message: "no space", count: 1 } }),
   },
   "backup-check-failed": {
-    says: "The backups of volume data failed their check.",
+    says: "The backups of volume data failed their integrity check.",
     cause: (scene) => putBackup(scene, "data", { check: { failure: "damaged" } }),
   },
   "backup-restore-test-failed": {
@@ -417,7 +417,7 @@ export const rows = {
     cause: (scene) => putImage(scene, { holders: [] }),
   },
   "image-not-copied": {
-    says: "The manager h2 lacks the image of service web: its disk is full.",
+    says: "The manager h2 is missing the image of service web: its disk is full.",
     cause: (scene) => putImage(scene, { holders: ["another"], faults: { [workerId]: "its disk is full" } }),
   },
   "login-failed": {
@@ -439,7 +439,7 @@ function putImage(scene: Scene, row: DeepPartial<Image>): void {
 
 function failedOrder(fault: string): Row {
   return {
-    says: "The site shop.test gets no certificate: the reason.",
+    says: "The site shop.test could not get a certificate: the reason.",
     cause: (scene) => putSite(scene, { failure: { fault, message: "the reason", waitMs: 5_000 } }),
   };
 }
@@ -497,7 +497,7 @@ function failWebhook({ tx }: Scene, kind: "notify" | "monitor"): void {
   tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, spec: { ...tx.cluster?.spec, [`${kind}Secret`]: "hook" } }));
   tx.put("outbox", {
     ...Outbox.fromPartial({ id: "outbox" }),
-    [`${kind}Failure`]: { reason: "it answered with status 500" },
+    [`${kind}Failure`]: { reason: "it responded with status 500" },
   });
 }
 

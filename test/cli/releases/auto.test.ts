@@ -116,16 +116,16 @@ describe("a person's intervention holds", () => {
   const interventions: readonly (readonly [string, (shop: Shop) => Promise<unknown>, readonly string[]])[] = [
     // https://github.com/argoproj/argo-cd/issues/5351
     ["local rolled it back to release 1", ({ ok }) => ok("stack rollback shop"), web("a")],
-    ["local deployed changes that were not committed", dirtyDeploy, web("c")],
+    ["local deployed uncommitted changes", dirtyDeploy, web("c")],
     [
-      "somebody has changed shop_web",
+      "someone changed shop_web",
       ({ ok }) => ok("service update --env-add A=1 shop_web"),
       web("b", "environment: [A=1]"),
     ],
     // https://github.com/moghtech/komodo/issues/773
     ["it is stopped", ({ ok }) => ok("stack stop shop"), web("b")],
     [
-      "somebody has stopped shop_db",
+      "someone stopped shop_db",
       ({ cluster: { leading, clock }, pass }) =>
         Promise.all([
           leading?.control.stacks.stop(`stop${clock.now()}`, { stack: "shop", services: ["shop_db"], token: "" }),
@@ -211,8 +211,8 @@ describe("a person's intervention holds", () => {
     await ok("secret rotate shop_key -");
     env["KEY"] = "one";
     expect((await release(web("b", "secrets: [key], environment: [A=1]"))).err).toBe(
-      "WARNING: shop_web was changed by hand, and this deploy replaces that: secrets, resources.\n" +
-        "WARNING: shop_db was removed by hand, and this deploy creates it again.\n",
+      "WARNING: shop_web was changed manually, and this deploy overwrites those changes: secrets, resources.\n" +
+        "WARNING: shop_db was removed manually, and this deploy recreates it.\n",
     );
   });
 });

@@ -166,7 +166,7 @@ test("bad input is refused, and changes nothing", async () => {
     ["rollback --to 0 shop", "no release 0 of stack shop is stored; available releases: 1"],
     ["rollback --to x shop", '"--to" flag'],
     ["rollback --to 1 --except wbe shop", 'has no service "wbe"'],
-    ["cancel shop", "has no deploy or rollback under way"],
+    ["cancel shop", "has no deploy or rollback in progress"],
     [`deploy -m ${"x".repeat(201)} shop`, "at most 200 characters"],
     ["deploy -d --rollback-on-failure shop", "conflicting options"],
   ])

@@ -48,7 +48,9 @@ test.each([
   await release([`web: {image: "${first}"}`]);
   await release([`web: {image: "${second}", environment: [A=b]}`]);
   const { err } = await ok("stack rollback --plan shop");
-  expect(err.includes("shop_web was released without a digest, so it gets what a:1 names today")).toBe(warns);
+  expect(err.includes("shop_web was deployed without a digest, so it gets the image that a:1 points to now")).toBe(
+    warns,
+  );
 });
 
 test("each further rollback goes further back, and --to also goes forward", async () => {
@@ -132,7 +134,7 @@ test("a rollback is refused if no node can take the old tasks any more", async (
   await release(["worker: {image: a, deploy: {placement: {constraints: [node.labels.disk==ssd]}}}"]);
   await release(["worker: {image: b}"]);
   await ok("node update --label-rm disk w1");
-  expect((await skep("stack rollback shop")).err).toContain("no node can take 1 task of shop_worker");
+  expect((await skep("stack rollback shop")).err).toContain("no node can run 1 task of shop_worker");
   expect(image("worker")).toBe("b");
 });
 
@@ -147,7 +149,7 @@ test.each([
   await release([`old: {image: a, ports: ['81:80'], ${onSsd}}`]);
   await release([later], "--prune");
   await ok("node update --label-rm disk w1");
-  const err = expect.stringContaining("no node can take 1 task of shop_old");
+  const err = expect.stringContaining("no node can run 1 task of shop_old");
   expect(await skep("stack rollback --plan shop")).toMatchObject({ exit, err });
 });
 
@@ -162,7 +164,7 @@ test.each(["ingress", "host"])(
     ]);
     await release(["a: {image: b}", "b: {image: a, ports: ['81:80']}"]);
     await ok("node update --label-rm disk w1");
-    expect((await skep("stack rollback --plan shop")).err).toContain("no node can take 1 task of shop_a");
+    expect((await skep("stack rollback --plan shop")).err).toContain("no node can run 1 task of shop_a");
   },
 );
 
@@ -275,7 +277,7 @@ describe("data", () => {
     );
     expect([exit, err]).toEqual([
       1,
-      expect.stringContaining("shop_db stays as it is, because its new task may have written"),
+      expect.stringContaining("shop_db is not rolled back, because its new task may have written"),
     ]);
     expect(["db", "web", "thumbs", "worker"].map(image)).toEqual(["b", "a", "a", "a"]);
     expect((await history()).slice(0, 2)).toEqual([

@@ -35,7 +35,7 @@ test("after DNS is mended, a deploy that changes nothing looks again", async () 
 test("a file with one route in two services is refused before any change", async () => {
   const { cluster, deploy } = await start();
   const refused = await deploy(routed("one"), routed("two"));
-  expect(refused).toMatchObject({ exit: 1, err: expect.stringContaining("a.test is also a site of shop_one") });
+  expect(refused).toMatchObject({ exit: 1, err: expect.stringContaining("a.test is already routed to shop_one") });
   expect(cluster.store.table("service").size).toBe(0);
 });
 
@@ -72,7 +72,10 @@ test.each(["powerOff", "pauseDaemon", "stopDaemon"] as const)(
     const busy = Object.keys(cluster.spread("shop_web"));
     const host = cluster.hosts.findLast(({ name }) => !busy.includes(name));
     await cluster.do(Promise.resolve(host?.[stroke]()));
-    const [all, reason] = [cluster.hosts.length, `${host?.name} did not confirm it, and may serve old routes or none`];
+    const [all, reason] = [
+      cluster.hosts.length,
+      `${host?.name} did not confirm the configuration, and may serve old routes or none`,
+    ];
     const { exit, out } = await deploy(web("b.test"));
     expect([exit, out]).toEqual([
       0,
@@ -96,7 +99,7 @@ test("the first deploy fails if a proxy cannot connect to the tasks, and the sit
     err: expect.stringContaining(reason),
   });
   expect((await skep("site ls")).out).toMatch(new RegExp(`degraded +${cluster.hosts.length - 1}/.*${reason}`));
-  expect(host.networkWarnings).toEqual([expect.stringContaining("the tasks of a.test get no answer")]);
+  expect(host.networkWarnings).toEqual([expect.stringContaining("the tasks of a.test get no response")]);
   host.proxy.connections = "connected";
   await cluster.advance(2_000);
   expect([(await skep("site ls --format {{.State}}")).out, host.networkWarnings]).toEqual(["ready\n", []]);
@@ -129,8 +132,8 @@ test("a container that speaks only TLS fails its deploy, and the old release sta
     routed("first", "b.test:80"),
   );
   expect([exit, out.includes("is served by")]).toEqual([1, false]);
-  expect(err).toMatch(/shop_web: .*rolled back.* speaks only TLS on 80\/tcp/);
-  expect(err).toMatch(/shop_first: .*gets no requests, because it speaks only TLS on 80\/tcp/);
+  expect(err).toMatch(/shop_web: .*rolled back.* accepts only TLS on 80\/tcp/);
+  expect(err).toMatch(/shop_first: .*receives no requests, because it accepts only TLS on 80\/tcp/);
   expect(cluster.running("shop_web").map(({ image }) => image)).toEqual([expect.stringMatching(/^a\b/)]);
 });
 

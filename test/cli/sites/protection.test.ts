@@ -32,11 +32,11 @@ describe("a route below a protected route", () => {
     const { skep, deploy, statuses } = await start();
     await deploy({ web: { ...web, labels } });
     const file = { web: { ...web, labels }, api };
-    expect((await deploy(file)).out).toMatch(/a.test.api gets the \w+( list)? of a.test. To open it, set skep.http/);
+    expect((await deploy(file)).out).toMatch(/a.test.api inherits the \w+ of a.test. To make it public, set skep.http/);
     expect(await statuses("a.test/api/1")).toEqual([status]);
     expect((await skep("site ls --format {{.Guards}}")).out).toBe(`${word}\n${word} of a.test\n`);
-    expect((await skep("service plan --force shop_api")).out).toMatch(/a.test.api has the \w+( list)? of a.test/);
-    expect((await deploy(file)).out).not.toContain("To open it");
+    expect((await skep("service plan --force shop_api")).out).toMatch(/a.test.api has the \w+ of a.test/);
+    expect((await deploy(file)).out).not.toContain("To make it public");
     await deploy({ ...file, api: { ...api, labels: open } });
     expect(await statuses("a.test/api/1", "a.test/apis")).toEqual([200, status]);
     await skep("service rm shop_api");
@@ -66,7 +66,7 @@ describe("a route below a protected route", () => {
   test.each(orders)("stays open if one deploy brings both, also after a removal: %j", async (file) => {
     const { skep, deploy, statuses } = await start();
     for (let round = 0; round < 2; round++) {
-      expect((await deploy(file)).out).toContain("a.test/api stays open, although a.test is protected");
+      expect((await deploy(file)).out).toContain("a.test/api remains public, although a.test is protected");
       expect(await statuses("a.test/", "a.test/api")).toEqual([401, 200]);
       await skep("stack rm shop");
     }
@@ -84,7 +84,9 @@ describe("a route below a protected route", () => {
     const file = { web: locked, api };
     await deployWithDocker(file);
     await deployWithDocker(file);
-    expect(printedByDocker.splice(0)).toEqual([expect.stringContaining("a.test/api stays open, although a.test is")]);
+    expect(printedByDocker.splice(0)).toEqual([
+      expect.stringContaining("a.test/api remains public, although a.test is"),
+    ]);
     await deployWithDocker({ ...file, api: { ...api, labels: noPassword } });
     expect(printedByDocker).toEqual([]);
   });
@@ -142,7 +144,7 @@ describe("a removed protected route", () => {
     await skep("stack rm shop");
     expect(await deploy({ web }, "", "blog")).toMatchObject({ exit: 0 });
     expect(await statuses("a.test/admin", "a.test/")).toEqual([404, 200]);
-    expect((await skep("service explain blog_web")).out).toContain("a.test/admin answers 404, because shop_admin");
+    expect((await skep("service explain blog_web")).out).toContain("a.test/admin returns 404, because shop_admin");
   });
 
   test("fails the route that has inherited its password, once its secret is gone", async () => {
@@ -151,7 +153,7 @@ describe("a removed protected route", () => {
     await deploy({ api }, "", "blog");
     expect(await skep("stack rm shop")).toMatchObject({ exit: 0 });
     expect(await statuses("a.test/api")).toEqual([404]);
-    expect((await skep("site ls")).out).toMatch(/failed .* the password of a.test is gone/);
+    expect((await skep("site ls")).out).toMatch(/failed .* the password of a.test no longer exists/);
   });
 
   test.each(["service rm shop_web", "stack rm shop", "service update --http b.test:80 shop_web"])(
@@ -161,7 +163,7 @@ describe("a removed protected route", () => {
       const refusal = async (flags: string) => (await skep(`${create} app --http a.test:80 ${flags}a`)).err;
       await deploy({ web: { ...web, labels: { ...password, ...office } } });
       await skep(line.replace("b.test", "http://b.test"));
-      expect(await refusal("")).toContain("skep.http.allow is missing, but has protected this site in shop_web");
+      expect(await refusal("")).toContain("skep.http.allow is missing, but previously protected this site in shop_web");
       expect(await refusal("--http-allow all ")).toContain("skep.http.password is missing");
       expect(await refusal("--http-allow all --http-password none ")).toBe("");
       expect(cluster.store.table("protection").get("a.test")).toBeUndefined();
@@ -226,7 +228,7 @@ describe("a rollback", () => {
     await deploy({ web: locked });
     expect(await skep("stack rollback shop")).toMatchObject({ exit: 0 });
     expect([await statuses("a.test/"), isOpen()]).toEqual([[401], false]);
-    expect((await skep("service explain shop_web")).out).toContain("The published port 80 of shop_web is closed");
+    expect((await skep("service explain shop_web")).out).toContain("The published port 80 of shop_web is blocked");
     expect(await skep("service scale shop_web=2")).toMatchObject({ exit: 0 });
     await skep("service update --http-password none shop_web");
     expect([await statuses("a.test/"), isOpen()]).toEqual([[200], true]);
@@ -298,7 +300,9 @@ test("a full table refuses a new route, and forgets none", async () => {
     await skep(`config create c${batch} -`, { stdin: "a" });
   }
   const line = `${create} web --http http://a.test:80 --http-allow 10.0.0.1 a`;
-  expect((await skep(line)).err).toContain("cannot protect a.test, because the swarm has 10000 protected routes");
+  expect((await skep(line)).err).toContain(
+    "cannot protect a.test, because the swarm already has the maximum of 10000 protected routes",
+  );
   await skep(`${create} old --http http://r1.test/1:80 --http-allow all a`);
   expect([(await skep(line)).exit, cluster.store.table("protection").size]).toEqual([0, 10_000]);
 });
@@ -338,14 +342,14 @@ describe("beside a manager of 0.5", () => {
     const { skep, deploy, statuses } = await start(older);
     await deploy({ web });
     const canary = { ...web, labels: { ...password, "skep.canary": "1" }, image: "b" };
-    expect((await deploy({ web: canary })).out).toContain("canaries cannot try this update");
+    expect((await deploy({ web: canary })).out).toContain("canaries cannot test this update");
     expect((await deploy({ web: { ...locked, crashes: true } })).out).toContain("a rollback would open the site");
     expect((await skep("service ps -f desired-state=running --format {{.Image}} shop_web")).out).toBe("a:latest\n");
     for (const line of ["service rollback shop_web", "stack rollback --force --to 1 shop"])
       expect((await skep(line)).err).toContain("a rollback would open the site");
     await deploy({ web: locked });
     expect((await deploy({ app: web }, "--prune")).out).toContain("skep.http.password is missing");
-    expect((await deploy({ web: locked, api })).out).toContain("a.test/api would not get the password of a.test");
+    expect((await deploy({ web: locked, api })).out).toContain("a.test/api would not inherit the password of a.test");
     expect(await statuses("a.test/")).toEqual([401]);
   });
 

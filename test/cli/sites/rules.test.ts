@@ -49,7 +49,7 @@ test("rules and new passwords reach every proxy before the deploy ends, and rest
   expect((await skep("site ls --format {{.Guards}}")).out).toBe("addresses, password\n");
   expect((await skep("secret rm shop_users")).err).toContain("in use by the following service: shop_web");
   expect((await skep("config rm shop_page")).err).toContain("in use");
-  expect((await skep("secret rotate shop_users -", { stdin: "ann:sesame" })).err).toContain("line 1 is no user");
+  expect((await skep("secret rotate shop_users -", { stdin: "ann:sesame" })).err).toContain("line 1 is not a user");
   await deploy(opened);
   expect([served()?.rules, served()?.sites[0]?.sealed, tasks()]).toEqual([[], undefined, before]);
 });
@@ -97,20 +97,20 @@ test("a plan warns before it opens a site, and the list of sites shows a guard",
   expect((await skep("site ls")).out).toMatch(/GUARDS +FAULT\n.* password/);
   expect(await plan("--image b")).not.toContain("WARNING");
   expect(await plan("--http-password none")).toContain(
-    "WARNING: This opens the site to the visitors that skep.http.password",
+    "WARNING: This opens the site to the clients that skep.http.password",
   );
 });
 
 test("a rule that would not hold is refused before any change", async () => {
   const { cluster, deploy } = await start();
   const rows: readonly [Parameters<typeof deploy>, string][] = [
-    [[guarded, { files: { users: "ann:sesame" } }], "line 1 is no user with a bcrypt hash"],
+    [[guarded, { files: { users: "ann:sesame" } }], "line 1 is not a user with a bcrypt hash"],
     [[guarded, { files: { users: "" } }], "secrets.users.file"],
     [[guarded, { files: { page: "a".repeat(40_000) } }], "the limit is 32768"],
     [[{ "skep.http.password": "ann:sesame" }], "must be the name of a secret"],
     [[{ "skep.http.password": "other" }], "it does not exist"],
     [[{ "skep.http.allow": "office" }], "addresses or subnets"],
-    [[{ "skep.http.headers": "Content-Length: 1" }], "must not have Content-Length"],
+    [[{ "skep.http.headers": "Content-Length: 1" }], "must not set Content-Length"],
     [[{ "skep.http.allow": "10.0.0.1" }, { web: { ports: ["8080:80"] } }], "while the service publishes it"],
     [[guarded, { web: { ports: ["8080:80"] } }], "while the service publishes it"],
     [[{}, { web: { labels: guarded } }], "belongs on the service"],

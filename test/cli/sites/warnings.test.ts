@@ -22,7 +22,7 @@ test.each([
   ["--ipv6 --subnet 2001:db8:7::/64", "2001:db8:7::/64"],
 ])("a network with %s is named when it is created, and when a service joins it", async (flags, route) => {
   const { skep } = await start(["192.168.7.0/24", "2001:db8:7::/64"]);
-  const warning = `The network lan overlaps ${route}, a real network of m1.`;
+  const warning = `The network lan overlaps ${route}, a host network of m1.`;
   expect(await skep(`network create -d overlay ${flags} lan`)).toMatchObject({
     exit: 0,
     err: expect.stringContaining(warning),
@@ -45,11 +45,13 @@ test("the canaries of a gRPC site say which errors do not count", async () => {
   const labels = "-l skep.canary=1 -l skep.canary.promote-after=5m";
   expect((await skep(`${create} web ${labels} --http http://a.test:80 a`)).err).toBe("");
   expect((await skep(`${create} rpc ${labels} --http http://b.test:80/h2c a`)).err).toContain(
-    "Skep does not see a gRPC call of rpc fail after its answer has begun",
+    "Skep cannot detect gRPC errors of rpc that occur after the response has started",
   );
   await skep("service scale rpc=2");
   const update = "service update --no-resolve-image --label-add skep.canary.traffic=optional --image b rpc";
   const { out } = await skep(update, { isMerged: true });
-  expect(out).not.toContain("promote by hand");
-  expect(out).toContain("after 5m without a failure (Skep sees no error of a gRPC call whose answer has begun)");
+  expect(out).not.toContain("promote manually");
+  expect(out).toContain(
+    "after 5m without a failure (Skep cannot detect gRPC errors that occur after the response has started)",
+  );
 });

@@ -151,7 +151,7 @@ test("node rm names the data that the node had", async () => {
   });
   expect(await skep("node rm --force w1")).toMatchInlineSnapshot(`
     {
-      "err": "WARNING: The volume data of db is on w1, which has left the swarm. Possible fix: join w1 again, or 'skep volume restore data -i FILE --node NODE' to restore a backup, or 'skep volume forget data' to start empty.
+      "err": "WARNING: The volume data of db is on w1, which has left the swarm. Possible fix: rejoin w1 to the swarm, or 'skep volume restore data -i FILE --node NODE' to restore a backup, or 'skep volume forget data' to start with an empty volume.
     ",
       "exit": 0,
       "out": "w1
@@ -196,7 +196,7 @@ describe("a task that started without its data", () => {
       "db: 1 of 1 task running. Nothing is waiting.
       Data (policy prefer): volume data is on w2.
       WARNING: db.1 was placed on w2 without its data: volume data is on w1, which is drained.
-      Possible fix: 'skep volume inspect data' to compare the copies, or 'skep volume dismiss data' to accept it.
+      Possible fix: 'skep volume inspect data' to compare the copies, or 'skep volume dismiss data' to dismiss this problem.
       "
     `);
     expect(await out("volume dismiss data")).toBe("data\n");
@@ -205,7 +205,9 @@ describe("a task that started without its data", () => {
 
   test("keeps the copy that it left from a prune until then", async () => {
     const { skep, namesOn } = await leftBehind();
-    expect((await skep("volume prune -f")).err).toContain("data on w1 stays: a task started without its data");
+    expect((await skep("volume prune -f")).err).toContain(
+      "data on w1 was not removed: a task started without its data",
+    );
     expect(namesOn("w1")).toEqual(["data"]);
     await skep("volume dismiss data");
     await skep("volume prune -f");

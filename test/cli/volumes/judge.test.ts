@@ -304,13 +304,13 @@ describe("a rollback", () => {
     expect(await skep("stack rollback --plan shop")).toEqual(refusal);
     expect(refusal.err).toMatchInlineSnapshot(`
       "Error response from daemon: shop_db has its data in shop_data17, and release 1 uses shop_data instead. Choose one:
-        - leave it as it is with --except shop_db
-        - go on with --allow data, or use --force to override all that is listed here
-      the rollback would stop running tasks, but no node can take 1 task of shop_worker: no suitable node (1 node not available for new tasks; scheduling constraints not satisfied on 1 node). Choose one:
-        - mend the nodes
-        - leave it as it is with --except shop_worker
-        - go on with --allow room, or use --force to override all that is listed here
-      WARNING: shop_db was released without a digest, so it gets what a:latest names today. That may be the newer image.
+        - leave it unchanged with --except shop_db
+        - proceed with --allow data, or use --force to override everything listed here
+      the rollback would stop running tasks, but no node can run 1 task of shop_worker: no suitable node (1 node not available for new tasks; scheduling constraints not satisfied on 1 node). Choose one:
+        - fix the nodes
+        - leave it unchanged with --except shop_worker
+        - proceed with --allow room, or use --force to override everything listed here
+      WARNING: shop_db was deployed without a digest, so it gets the image that a:latest points to now. That may be the newer image.
       "
     `);
     expect((await skep("stack rollback --plan --allow data shop")).exit).toBe(1);

@@ -81,8 +81,10 @@ describe("three replicas that write one volume", () => {
     expect(await skep(`service update ${flags} web`)).toMatchObject({ exit: 0 });
     const [, node] = /wrote their own copies of the volume uploads on (w\d), w\d\./.exec(await status()) ?? [];
     expect(hosts()).toBe(1);
-    expect((await skep("volume prune --force")).err).toContain(`uploads on ${node} stays: a replica wrote this copy`);
-    expect((await skep(`volume rm --node ${node} uploads`)).err).toContain("a replica wrote this copy");
+    expect((await skep("volume prune --force")).err).toContain(
+      `uploads on ${node} was not removed: a replica wrote to this copy`,
+    );
+    expect((await skep(`volume rm --node ${node} uploads`)).err).toContain("a replica wrote to this copy");
     await skep("volume dismiss uploads");
     expect(await status()).not.toContain("their own copies");
     expect(await skep(`volume rm --node ${node} uploads`)).toMatchObject({ exit: 0 });
@@ -100,7 +102,7 @@ describe("three replicas that write one volume", () => {
   });
 
   test.each([
-    ["--data-policy pin", "all write to the volume uploads on its home, because of skep.data=pin"],
+    ["--data-policy pin", "all write to the volume uploads on its home node, because of skep.data=pin"],
     ["--data-writers replicas --replicas-max-per-node 1", "on one node, because of the limit of replicas per node"],
   ])("get a warning with %s", async (flags, text) => {
     expect((await (await start()).skep(`${create} ${flags} web`)).err).toContain(text);

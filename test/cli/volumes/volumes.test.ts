@@ -60,7 +60,7 @@ describe("ls", () => {
     expect(await skep(states)).toEqual({
       exit: 0,
       out: "data@w1:node down\n",
-      err: "WARNING: the volumes of w1 are unknown: the node is not connected\n",
+      err: "WARNING: cannot list the volumes on w1: the node is not connected\n",
     });
   });
 
@@ -97,7 +97,7 @@ test("inspect answers in time although an engine hangs", async () => {
   vi.spyOn(cluster.host("w2").engine, "describeVolumes").mockReturnValue(new Promise(() => {}));
   const [volume] = JSON.parse((await skep("volume inspect data")).out);
   expect(volume.Copies).toContainEqual(expect.objectContaining({ Role: "stale", Presence: "unknown" }));
-  expect((await skep("volume ls")).err).toContain("the volumes of w2 are unknown: no answer in 14 s");
+  expect((await skep("volume ls")).err).toContain("cannot list the volumes on w2: timed out after 14 s");
 });
 
 describe("rm", () => {
@@ -132,7 +132,7 @@ describe("rm", () => {
     const { skep, namesOn, down } = await withCopies();
     await down("w1");
     await skep("service rm db");
-    expect(await skep("volume rm -f data")).toMatchObject(failure("its home w1 does not answer"));
+    expect(await skep("volume rm -f data")).toMatchObject(failure("its home node w1 is not responding"));
     expect(await skep("volume rm --node w2 data")).toMatchObject(failure("this may be the last copy"));
     expect(namesOn("w2")).toContain("data");
     expect(await skep("volume rm -f --node w2 data")).toMatchObject({ exit: 0 });
@@ -144,7 +144,7 @@ describe("rm", () => {
     await skep("service rm db");
     await down("w2");
     await cluster.eventually("db has stopped", () => cluster.containers().length === 0);
-    expect(await skep("volume rm data")).toMatchObject(failure("w2: remove data: the node does not answer"));
+    expect(await skep("volume rm data")).toMatchObject(failure("w2: remove data: the node is not responding"));
     expect(row()).toMatchObject({ home: "", stale: [idOf("w2")] });
     await skep("node rm w2");
     expect(await skep("volume rm data")).toMatchObject({ exit: 0 });
@@ -197,9 +197,11 @@ describe("prune", () => {
   test("keeps the older copies while the home is down, or after a forget", async () => {
     const { skep, down, namesOn } = await withCopies();
     await down("w1");
-    expect((await skep("volume prune -af")).err).toContain("data on w2 stays: its home w1 does not answer");
+    expect((await skep("volume prune -af")).err).toContain(
+      "data on w2 was not removed: its home node w1 is not responding",
+    );
     await skep("volume forget -y data");
-    expect((await skep("volume prune -af")).err).toContain("data on w2 stays: the volume has no home");
+    expect((await skep("volume prune -af")).err).toContain("data on w2 was not removed: the volume has no home node");
     expect(namesOn("w2")).toHaveLength(2);
   });
 });

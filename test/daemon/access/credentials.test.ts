@@ -114,12 +114,12 @@ describe("access create", () => {
       ["--role root a", "Role must be viewer, deployer or admin"],
       ["--role viewer Taken", "credential taken already exists"],
       ["--role viewer a/b", "Name must start with"],
-      ["--role viewer --stack shop a", "only a deployer has stacks"],
-      ["--role deployer --stack= a", '"" is not the name of a stack'],
+      ["--role viewer --stack shop a", "only a deployer can have stacks"],
+      ["--role deployer --stack= a", '"" is neither a stack name'],
       ["--role deployer --grant everything a", 'invalid grant "everything"'],
-      ["--role viewer --expires 0 a", "must expire after 1s to 3650d"],
-      ["--role viewer --expires -1h a", "must expire after 1s to 3650d"],
-      ["--role viewer --expires 3651d a", "must expire after 1s to 3650d"],
+      ["--role viewer --expires 0 a", "must be between 1s and 3650d"],
+      ["--role viewer --expires -1h a", "must be between 1s and 3650d"],
+      ["--role viewer --expires 3651d a", "must be between 1s and 3650d"],
       ["--role viewer --address *.example.org a", "is not a host name"],
       ["--role viewer --address tcp://m1 a", "must have the form HOST or HOST:PORT"],
     ] as const)
@@ -131,7 +131,7 @@ describe("access create", () => {
     const addresses = (name: string) => Array.from({ length: 16 }, (_, at) => `--address ${name}${at}`).join(" ");
     for (const name of ["a", "b"]) await credential(`--role viewer ${addresses(name)} ${name}`);
     expect((await skep(first, "access create --env --role viewer --address c c")).err).toContain(
-      "may name 32 addresses",
+      "can list at most 32 addresses",
     );
     await credential("--role viewer --address a1 c");
   });
@@ -181,7 +181,7 @@ describe("the managers' port", () => {
     const signed = await accessPki.issue(authority, other.publicKey, subject);
     expect(cert).toContain("BEGIN");
     for (const tls of [{}, { cert, key }, { cert: signed, key: other.privateKey }])
-      expect(await get(first, { ca, ...tls })).toMatch(/^401 .*needs a credential of this swarm/);
+      expect(await get(first, { ca, ...tls })).toMatch(/^401 .*requires a credential for this swarm/);
   });
 
   test("takes no credential for a node's certificate", async () => {
@@ -249,10 +249,10 @@ describe("access update", () => {
     for (const [line, text] of [
       ["ci", "one of --grant-add"],
       ["--grant-add root ci", 'invalid grant "root"'],
-      ["--grant-add bind=/srv/www ci", "could replace this path with a link"],
+      ["--grant-add bind=/srv/www ci", "could replace this path with a symlink"],
       ["--grant-rm bind=/srv:ro ci", "it has bind=/srv"],
       ["--grant-rm bind=/srv --grant-add bind=/srv ci", "both added and removed"],
-      ["--stack-rm shop ci", "manages all stacks"],
+      ["--stack-rm shop ci", "would manage all stacks"],
       ["--grant-add gpus ana", "only a deployer"],
       ["--grant-add gpus nobody", "credential nobody not found"],
     ] as const)
@@ -365,7 +365,7 @@ test("a manager without a majority ends the connections of credentials, while it
   const idle = connect({ ...splitAddress(second.addr), ...ci }).resume();
   expect(await get(second, ci, "/skep/v1/access/whoami")).toMatch(/^200 /);
   await Promise.all([once(idle, "close"), third.stop().then(() => first.stop())]);
-  expect(await get(second, ci, "/skep/v1/access/whoami")).toMatch(/^503 .*reaches no leader/);
+  expect(await get(second, ci, "/skep/v1/access/whoami")).toMatch(/^503 .*cannot reach a leader/);
   expect((await skep(second, "node ls -q")).exit).toBe(0);
 });
 

@@ -266,7 +266,7 @@ test("a stream lasts through an election, and requests find another manager when
   for (const manager of managers) await manager.stop();
   expect(await ask(viewer, "/services")).toEqual({
     status: 503,
-    body: expect.stringContaining("no manager of the swarm answers"),
+    body: expect.stringContaining("no manager of the swarm is responding"),
   });
   expect((await ask(viewer, "/_ping")).status).toBe(200);
 }, 120_000);

@@ -30,15 +30,15 @@ test("a CA file that is cut off anywhere in its first or second certificate is r
   for (const before of ["", `${one}\n`]) {
     for (let length = 1; length < one.length; length += 1) {
       const ca = file("cut", before + one.slice(0, length));
-      expect(() => readTlsFiles({ ...good, ca }), `${length}`).toThrow(/--tlscacert .*(cut off|no PEM certificate)/);
+      expect(() => readTlsFiles({ ...good, ca }), `${length}`).toThrow(/--tlscacert .*(truncated|no PEM certificate)/);
     }
   }
 });
 
 test("a certificate with a missing line, a cut key and the key of another certificate are refused", async () => {
   const ca = file("gap", `${testCertificate}\n${testCertificate.split("\n").toSpliced(2, 1).join("\n")}`);
-  expect(() => readTlsFiles({ ...good, ca })).toThrow("certificate 2 is damaged");
-  expect(() => readTlsFiles({ ...good, key: file("half", key.slice(0, 80)) })).toThrow(/--tlskey .*cut off/);
+  expect(() => readTlsFiles({ ...good, ca })).toThrow("certificate 2 is corrupt");
+  expect(() => readTlsFiles({ ...good, key: file("half", key.slice(0, 80)) })).toThrow(/--tlskey .*truncated/);
   const other = file("other", (await selfSigned()).key);
   expect(() => readTlsFiles({ ...good, key: other })).toThrow("is not the key of --tlscert");
 });

@@ -19,7 +19,7 @@ test("the warning says that containers run only when the engine runs them", asyn
   for (const { id } of bench.engine.containers) bench.engine.killProcess(id);
   const { clock, engine, state } = bench;
   const rebooted = await Bench.start({ clock, engine, state, tasks: { bootId: "boot2" } });
-  expect(await warningText(rebooted)).toBe("It runs 0 of 2 tasks: web.1 starts again soon, web.2 starts again soon.");
+  expect(await warningText(rebooted)).toBe("It runs 0 of 2 tasks: web.1 restarting soon, web.2 restarting soon.");
   await clock.runUntil(() => rebooted.containers("running").length === 2, 10_000, "both run again");
   expect(await warningText(rebooted)).toBe("Its containers keep running.");
   engine.killProcess("web.2.t2");
@@ -28,7 +28,7 @@ test("the warning says that containers run only when the engine runs them", asyn
 });
 
 test("the warning promises nothing for a silent engine, and truncates a long list", () => {
-  expect(noSessionText(undefined)).toContain("Its engine does not say which containers run.");
+  expect(noSessionText(undefined)).toContain("Its engine does not report which containers are running.");
   const notRunning = Array.from({ length: 12 }, (_, n) => ({ id: `t${n}`, name: `web.${n}`, reason: "has ended" }));
   expect(noSessionText({ running: 0, notRunning })).toMatch(/0 of 12 tasks: web\.0 has ended, .* and 2 more\.$/);
 });
@@ -46,7 +46,7 @@ test("containers of another node or swarm are named with the way to stop them", 
 });
 
 test("a worker without a session names the recovery, and blames no firewall if the manager's host is silent", () => {
-  const advice = expect.stringMatching(/manager runs at 10\.0\.0\.1:2377.*'skep system restore'/);
+  const advice = expect.stringMatching(/manager is running at 10\.0\.0\.1:2377.*'skep system restore'/);
   const [manager, peer] = [lostPathWarning("10.0.0.1", 4790), lostPathWarning("10.0.0.3", 4790)];
   expect(withoutManagers(["10.0.0.1:2377"], [manager, "the proxy gets no answer"])).toEqual([advice]);
   expect(withoutManagers(["10.0.0.1:2377"], [peer])).toEqual([advice, peer]);

@@ -104,7 +104,7 @@ describe("an identity is not loaded", () => {
     await storePems(disk, swarm.manager);
     await disk.remove("certificates/swarm-node.key");
     await expect(loadIdentity(modulesOn(disk))).rejects.toThrow(
-      "the data folder has no certificates/swarm-node.key: restore it from a backup, or leave the swarm and join again",
+      "the data directory has no certificates/swarm-node.key: restore it from a backup, or leave the swarm and join again",
     );
   });
 });

@@ -90,7 +90,7 @@ describe("joining", () => {
       title: "another swarm's token",
       with: () => ({ token: `SWMTKN-1-9f02${"0".repeat(46)}-${"0".repeat(25)}` }),
       kind: "FailedPrecondition",
-      says: /^remote CA does not match fingerprint: 127\.0\.0\.1:\d+ belongs to another swarm\. Its certificate authority is [0-9a-z]{4}…, the token was made for 9f02…\.\nGet the right token there with 'skep swarm join-token worker'\.$/,
+      says: /^remote CA does not match fingerprint: 127\.0\.0\.1:\d+ belongs to another swarm\. Its certificate authority is [0-9a-z]{4}…, the token was issued for 9f02…\.\nGet the right token there with 'skep swarm join-token worker'\.$/,
     },
     {
       title: "no address",
@@ -102,7 +102,7 @@ describe("joining", () => {
       title: "no address at all",
       with: () => ({ remoteAddrs: ["http://x"] }),
       kind: "InvalidArgument",
-      says: 'invalid address "http://x": want host or host:port',
+      says: 'invalid address "http://x": expected host or host:port',
     },
     {
       title: "an address where nothing listens",

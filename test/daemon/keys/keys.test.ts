@@ -185,14 +185,16 @@ describe("a manager's keys", () => {
     const disk = new SimDisk();
     await disk.replaceFile("raft.key", Buffer.from(content));
     await expect(NodeKeys.load(modulesOn(disk))).rejects.toThrow(
-      /^raft.key is damaged: restore it from a backup, or leave the swarm and join again$/,
+      /^raft.key is corrupt: restore it from a backup, or leave the swarm and join again$/,
     );
   });
 
   test("of a newer Skep are refused, naming the format", async () => {
     const disk = new SimDisk();
     await disk.replaceFile("raft.key", Buffer.from('{"format":2}'));
-    await expect(NodeKeys.load(modulesOn(disk))).rejects.toThrow(/has format 2, this Skep reads up to 1: run a newer/);
+    await expect(NodeKeys.load(modulesOn(disk))).rejects.toThrow(
+      /has format 2, but this version of Skep supports formats up to 1: upgrade/,
+    );
   });
 });
 

@@ -24,9 +24,9 @@ async function get(path: string): Promise<{ status: number; text: string }> {
 
 it("/healthz and /readyz answer ok, or give the reason", async () => {
   expect(await get("/healthz")).toEqual({ status: 200, text: "ok\n" });
-  healthy = { ok: false, reason: "the event loop is 7000 ms late" };
+  healthy = { ok: false, reason: "the event loop is lagging by 7000 ms" };
   ready = { ok: false, reason: "this node is inactive" };
-  expect(await get("/healthz")).toEqual({ status: 503, text: "the event loop is 7000 ms late\n" });
+  expect(await get("/healthz")).toEqual({ status: 503, text: "the event loop is lagging by 7000 ms\n" });
   expect(await get("/readyz")).toEqual({ status: 503, text: "this node is inactive\n" });
 });
 

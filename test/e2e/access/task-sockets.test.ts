@@ -122,7 +122,7 @@ onRealHosts(...needs(["traefik", "prometheus"], "sockets with a role", { timeout
     const args = ["--resolve-image", "never", "-c", file, "old"];
     await manager.skep(["stack", "deploy", "--detach", ...args]);
     const { stdout } = await manager.skep(["stack", "plan", ...args]);
-    expect(stdout).toMatch(/keep service old_agent\n.* admin socket through \/var\/run, .* Mount less/);
+    expect(stdout).toMatch(/keep service old_agent\n.* admin socket through \/var\/run, .* Mount a narrower path/);
   });
 
   test("plan and doctor name only the task that holds an admin socket", async () => {

@@ -59,7 +59,7 @@ onRealHosts("a swarm with a schedule, webhooks and a site", { timeout: 3 * withi
     afterAll(() => hosts?.end());
 
     test("sends a card to a workflow, once the daemon knows the private CA", async () => {
-      expect(await skep("notify test", { code: 1 })).toContain("name its CA in NODE_EXTRA_CA_CERTS");
+      expect(await skep("notify test", { code: 1 })).toContain("add its CA certificate to NODE_EXTRA_CA_CERTS");
       await restart();
       await skep("notify test");
       expect(read("requests")).toMatch(/invoke .*"AdaptiveCard"/);
@@ -120,15 +120,15 @@ onRealHosts("a swarm with a schedule, webhooks and a site", { timeout: 3 * withi
       const restore = `system restore --drill --advertise-addr ${hosts.host(1).address} ${target}`;
       expect(await skep(restore)).toContain("This is a drill");
       for (const line of ["notify test", "site retry --force shop.test", `backup init ${target}`])
-        expect(await skep(line, { code: 1 })).toContain("this swarm is a drill");
+        expect(await skep(line, { code: 1 })).toContain("this swarm is a recovery drill");
       await skep("backup restore --all --yes");
       await until("the database has its row", async () => (await database.lost([7])).length === 0);
       await skep("backup run pg", { code: 1 });
       await restart();
       const runs = await skep("service explain invoice");
       await until("another run is skipped", async () => (await skep("service explain invoice")) !== runs);
-      expect(runs).toContain("skipped: the swarm is a drill");
-      expect(await skep("system status")).toContain("This swarm is a drill.");
+      expect(runs).toContain("skipped: the swarm is a recovery drill");
+      expect(await skep("system status")).toContain("This swarm is a recovery drill.");
       expect([read("requests"), read("invoices")]).toEqual(["", ""]);
       expect([states, await saved()]).toEqual([expect.stringMatching(/^\w{64}\n/), states]);
 
@@ -136,7 +136,7 @@ onRealHosts("a swarm with a schedule, webhooks and a site", { timeout: 3 * withi
       await skep("site retry --force shop.test");
       await until("the job runs", () => read("invoices"));
       for (const each of ["/alive", "/acme"]) await until(`${each} is called`, () => read("requests").includes(each));
-      expect(await skep("system end-drill", { code: 1 })).toContain("not a drill");
+      expect(await skep("system end-drill", { code: 1 })).toContain("not a recovery drill");
     });
   });
 });

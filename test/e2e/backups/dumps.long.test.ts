@@ -139,7 +139,7 @@ onRealHosts(...needs(["restic", "weed", "postgres", "mariadbd", "rsync"], "backu
 
     expect(await swarm.failure("backup run -q small_data")).toContain("its files were all replaced");
     expect(await problems()).toContain("may have lost its data");
-    expect(await swarm.failure("backup forget -y small_data")).toContain("it has the volume's latest backup");
+    expect(await swarm.failure("backup forget -y small_data")).toContain("it contains the volume's latest backup");
     await swarm.skep("backup restore -q -y small_data");
     expect(await count("small")).toBe("101");
     await swarm.skep("backup run -q small_data");

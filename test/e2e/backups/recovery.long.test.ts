@@ -172,7 +172,9 @@ onRealHosts("a swarm with backups", { timeout: 2 * timeoutMs }, () => {
       try {
         expect(await attempt("backup restore shop_data --as drill --node h3")).toMatchObject({
           code: 1,
-          text: expect.stringMatching(/h3 cannot take volume drill: the data needs \d+ MB, and it has 42 MB free/),
+          text: expect.stringMatching(
+            /h3 cannot store volume drill: the data needs \d+ MB, but the node has only 42 MB free/,
+          ),
         });
         expect((await h(3).exec(["ls", folder])).stdout).toBe("");
       } finally {
@@ -241,7 +243,7 @@ onRealHosts("a swarm with backups", { timeout: 2 * timeoutMs }, () => {
       await untilWaiting("shop_db", /shop_data is on h2, which is down/);
       expect(await attempt("backup restore --all --yes")).toMatchObject({
         code: 1,
-        text: expect.stringMatching(/no node can take volume shop_data .*node\.labels\.disk/),
+        text: expect.stringMatching(/no node can store volume shop_data .*node\.labels\.disk/),
       });
       await skep("node update --label-add disk=ssd h3");
       expect(await attempt("backup restore --all", { input: "n\n" })).toMatchObject({

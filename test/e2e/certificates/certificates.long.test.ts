@@ -72,9 +72,13 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates of sites", { timeout: 
       "good.test",
     );
     expect([code, stdout + stderr]).toEqual([1, expect.stringContaining("skep site retry")]);
-    await untilProblem("certificate-wrong-dns", /nowhere.test gets no certificate: DNS has no address/, /A and AAAA/);
-    await untilProblem("certificate-wrong-dns", /elsewhere.test points at \S+ where another server/, /A and AAAA/);
-    await untilProblem("certificate-port-closed", /port 80 does not answer at 10.30.0.3/, /Open port 80/);
+    await untilProblem(
+      "certificate-wrong-dns",
+      /nowhere.test could not get a certificate: DNS has no A or AAAA record/,
+      /A and AAAA/,
+    );
+    await untilProblem("certificate-wrong-dns", /elsewhere.test resolves to \S+ where a server/, /A and AAAA/);
+    await untilProblem("certificate-port-closed", /port 80 does not respond at 10.30.0.3/, /Open port 80/);
     await eventually(() => fetchFromAll("good.test"), { ...patience, what: "the good site works" });
     expect(pebble.orders).toBe(before + 1);
 
@@ -101,7 +105,11 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates of sites", { timeout: 
     showLogsOnFailure();
     await pebble.point("refused.test", hosts.all);
     expect(await deploy("shop", "shop.test", "refused.test")).toMatchObject({ code: 1 });
-    await untilProblem("certificate-failed", /refused.test gets no certificate: the authority refuses/, /Mend what/);
+    await untilProblem(
+      "certificate-failed",
+      /refused.test could not get a certificate: the certificate authority rejected the order/,
+      /Fix the error that/,
+    );
 
     const folder = join(hosts.run.path, "pebble");
     await pebble.machine.start([process.execPath, "-e", limitingServer, folder], join(folder, "limiting.log"));
@@ -109,7 +117,11 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates of sites", { timeout: 
     const reach = ["curl", "-s", "--cacert", pebble.serverRootFile, directory];
     await eventually(() => pebble.machine.run(reach), { ...patience, what: "the limiting server answers" });
     await h1.skep(["swarm", "update", "--acme-directory", directory]);
-    await untilProblem("certificate-rate-limited", /shop.test gets no new .*too many.* again in 3 hours/, /Wait/);
+    await untilProblem(
+      "certificate-rate-limited",
+      /shop.test could not get a new .*too many.* retries in 3 hours/,
+      /Wait/,
+    );
     expect((await h1.skep(["site", "retry", "shop.test"], { mayFail: true })).stderr).toContain("so Skep waits until");
     await fetchFromAll("shop.test");
 
@@ -138,7 +150,7 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates of sites", { timeout: 
     const rootFile = join(h1.folder, "old.crt");
     writeFileSync(rootFile, certificate);
     await eventually(() => works(rootFile), { ...patience, what: "the rotated certificate works" });
-    await untilProblem("certificate-expiring", /\*.own.test ends in 4 days/, /skep secret rotate tls/);
+    await untilProblem("certificate-expiring", /\*.own.test expires in 4 days/, /skep secret rotate tls/);
     expect([await serviceContainers(hosts, "own"), pebble.orders]).toEqual([containers, before]);
   });
 

@@ -128,13 +128,13 @@ onRealHosts("service exec", () => {
   });
 
   test("ends with a reason when the worker's daemon dies", async () => {
-    expect(await brokenOff("h3", () => hosts.host(3).killDaemon())).toContain("the connection to node h3 broke");
+    expect(await brokenOff("h3", () => hosts.host(3).killDaemon())).toContain("the connection to node h3 was lost");
     await hosts.host(3).startDaemon();
     await eventually(() => shell("$EXEC web.h3 true"), { what: "the worker is back", withinMs });
   });
 
   test("ends with a reason when the worker falls silent", async () => {
-    expect(await brokenOff("h3", () => hosts.host(3).linkDown())).toContain("the connection to node h3 broke");
+    expect(await brokenOff("h3", () => hosts.host(3).linkDown())).toContain("the connection to node h3 was lost");
   });
 
   test("ends with a reason when the leader falls silent", async () => {

@@ -179,7 +179,7 @@ ${sleeps}\n`,
     ];
     const [container = { id: "", image: "" }] = await h1().containers(["com.docker.swarm.service.name=shop_web"]);
     expect(await refusal([...create, image])).toMatch(/permission denied: the image .* of the stack shop/);
-    expect(await refusal([...create, container.image])).toMatch(/permission denied: the nodes' own name/);
+    expect(await refusal([...create, container.image])).toMatch(/permission denied: the internal name/);
     expect(await refusal(["image", "push", "--stack", "shop", busybox.name])).toContain("belongs to the stack shop");
     expect((await other.skep(["image", "prune", "-f"])).stdout).toBe("");
     const id = (await h1().docker(["inspect", "-f", "{{.Image}}", container.id], { to: "engine" })).stdout

@@ -120,7 +120,7 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
     });
     expect(await deploy()).toMatchObject({
       code: 1,
-      stdout: expect.stringMatching(/rolled back.*speaks only TLS on 8080/),
+      stdout: expect.stringMatching(/rolled back.*accepts only TLS on 8080/),
     });
     expect(await page()).toBe("two");
   });

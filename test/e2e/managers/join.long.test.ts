@@ -42,7 +42,7 @@ onRealHosts("joining and leaving", () => {
       [
         "the token of another swarm",
         () => [foreignToken, at()],
-        /^Error response from daemon: remote CA does not match fingerprint: 10\.30\.0\.1:2377 belongs to another swarm\. Its certificate authority is [0-9a-z]{4}…, the token was made for [0-9a-z]{4}…\.\nGet the right token there with 'skep swarm join-token worker'\.\n$/,
+        /^Error response from daemon: remote CA does not match fingerprint: 10\.30\.0\.1:2377 belongs to another swarm\. Its certificate authority is [0-9a-z]{4}…, the token was issued for [0-9a-z]{4}…\.\nGet the right token there with 'skep swarm join-token worker'\.\n$/,
       ],
       ["an address that is none", () => [token, "10.30.0.1:port"], /10\.30\.0\.1:port/],
     ])("%s", async (what, asked, words) => {

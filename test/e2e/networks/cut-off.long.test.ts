@@ -56,7 +56,7 @@ onRealHosts("a host whose overlay ports are closed", () => {
         expect(await pages()).toEqual(serving("1"));
       }
       const { code, text } = await deploying;
-      expect(text).toContain("it takes over when h1 can reach this node");
+      expect(text).toContain("it replaces the old task once h1 can reach this node");
       expect(text).toContain(
         "the overlay network does not lead from h1 to this node: open the UDP ports 4789 and 4790",
       );
@@ -95,7 +95,7 @@ onRealHosts("a tunnel that comes late at a boot", () => {
     await worker.reboot("power cut");
     await expect
       .poll(() => skep(worker, "system status"), { timeout: 30_000, interval: 1_000 })
-      .toContain(`waits until this host has the address ${tunnel.address(worker)}`);
+      .toContain(`waiting until this host has the address ${tunnel.address(worker)}`);
     await tunnel.up(worker);
     const page = () => world.internet.visit(["curl", "-fsm3", "--noproxy", "*", `http://${manager.address}:8080/`]);
     await eventually(page, { what: "the port answers again", withinMs: 120_000, everyMs: 1_000 });

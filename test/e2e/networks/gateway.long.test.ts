@@ -199,12 +199,14 @@ onRealHosts("a host with overlay networks", () => {
     const report = async () => (await h1.skep(["node", "inspect", "--pretty", "h1"])).stdout;
     // A lost rule starts a sweep at once.
     const sweep = "nft flush chain ip skep c_guard";
-    expect(await report()).not.toContain("cut off");
+    expect(await report()).not.toContain("lost connectivity");
     await sh(h1, `ip link del ${await bridgeOf("side")}; ${sweep}`);
-    await soon(async () => expect(await report()).toContain("containers are cut off because their bridge was deleted"));
+    await soon(async () =>
+      expect(await report()).toContain("containers lost connectivity because their bridge was deleted"),
+    );
     await docker(h1, `rm -f ${other.id}`);
     await sh(h1, sweep);
-    await soon(async () => expect(await report()).not.toContain("cut off"));
+    await soon(async () => expect(await report()).not.toContain("lost connectivity"));
     const next = await placeOf(h1, await taskOn(h1, "other"));
     await soon(async () => expect(await ask(next, `tcp://${h1.address}:80`)).toEqual(["h1"]));
   });

@@ -95,7 +95,7 @@ onRealHosts("the health of overlay networks in a mixed swarm", () => {
     await skep(manager, `${create} --name api --network later --constraint node.hostname==h2 -p 8081:80 web:1`);
     await soon("node ls warns", async () => {
       const listed = await skep(manager, "node ls");
-      expect(listed).toMatch(/network of h2: cannot read .*: bridge -j fdb show: ended by SIGSEGV/);
+      expect(listed).toMatch(/network of h2: cannot read .*: bridge -j fdb show: was killed by SIGSEGV/);
       expect(listed).toMatch(/network of h3: cannot change .*[:;] nft: Error: No buffer space available/);
     });
     expect(await metrics(worker)).toContain('skep_worker_network_warnings{kind="kernel"} 1');

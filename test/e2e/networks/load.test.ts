@@ -49,7 +49,9 @@ onRealHosts("no request is lost", () => {
       await untilRun(name, replicas);
     });
     for (const name of ["vip3", "edge"]) {
-      expect((await hosts.host(1).skep(["service", "explain", name])).stdout).toContain("client's address is kept");
+      expect((await hosts.host(1).skep(["service", "explain", name])).stdout).toContain(
+        "client IP address is preserved",
+      );
     }
     const mesh = hosts.all.flatMap(({ address }) => [8001, 8003, 8080].map((port) => `${address}:${port}`));
     load = await startLoad(hosts.host(1), {

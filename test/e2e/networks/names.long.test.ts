@@ -138,7 +138,7 @@ onRealHosts("names", () => {
       await soon(async () =>
         expect(await resolved(host, client, "musl", "client")).toEqual([[expect.stringMatching(/^10\.9\./)]]),
       );
-      expect(host.daemon.log(50)).toContain("the process skep-names did not answer for 25 s");
+      expect(host.daemon.log(50)).toContain("the process skep-names did not respond for 25 s");
     });
 
     describe("the engine's settings count as without an overlay", () => {

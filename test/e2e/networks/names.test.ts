@@ -188,7 +188,7 @@ onRealHosts("names", () => {
       await worker.killDaemon();
       writeFileSync(program, "process.exit(1);\n");
       await worker.startDaemon();
-      await soon(async () => expect(worker.daemon.log(50)).toContain("did not start its successor"));
+      await soon(async () => expect(worker.daemon.log(50)).toContain("did not start its replacement"));
       const answer = await worker.docker(["exec", app, "glibc", "db"], { to: "engine" });
       expect([await nameServerPid(worker), linesOf(answer.stdout)]).toEqual([pid, [db]]);
       cpSync("dist/names.cjs", program);
@@ -236,9 +236,11 @@ onRealHosts("names", () => {
       );
       await soon(async () => expect(readFileSync(log, "utf8")).toContain("held"));
       await worker.startDaemon();
-      await soon(async () => expect((await shown()).stdout).toMatch(/names are not served: .*EADDRINUSE/));
+      await soon(async () =>
+        expect((await shown()).stdout).toMatch(/DNS for overlay networks is unavailable: .*EADDRINUSE/),
+      );
       await holder.end("SIGKILL");
-      await soon(async () => expect((await shown()).stdout).not.toContain("names are not served"));
+      await soon(async () => expect((await shown()).stdout).not.toContain("DNS for overlay networks is unavailable"));
       expect(await first(app, "db")).toEqual([expect.stringMatching(/^10\./)]);
     });
 

@@ -244,7 +244,7 @@ onRealHosts("overlay networks", () => {
     }
     await untilSays("service ps --no-trunc waits", "no overlay networks on 1 node");
     await placesOf("runs", 1);
-    await untilSays("service ps --no-trunc db", "assigned node no longer takes part in overlay networks");
+    await untilSays("service ps --no-trunc db", "assigned node no longer supports overlay networks");
     await placesOf("db", 2);
     expect(host.daemon.log(100).split("daemon started").at(-1)).not.toContain("packets to");
   });

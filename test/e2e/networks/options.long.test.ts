@@ -104,7 +104,7 @@ onRealHosts("options of overlay networks", () => {
       ["run --network app --ip 10.8.0.1 web:1", "network app has the subnet 10.9.0.0/24"],
       ["run --network app --ip 10.9.0.65 web:1", "Address already in use"],
       // A new CLI refuses this flag by itself when the engine is old.
-      ["run --network app --mac-address 02:00:00:00:00:01 web:1", /leave out --mac-address|requires API version 1.44/],
+      ["run --network app --mac-address 02:00:00:00:00:01 web:1", /omit --mac-address|requires API version 1.44/],
     ])("is refused: docker %s", async (words, text) => {
       await expect(docker(worker, words)).rejects.toThrow(text);
     });
@@ -245,8 +245,8 @@ onRealHosts("options of overlay networks", () => {
       await soon(async () =>
         expect(await docker(manager, "service ps --no-trunc vault")).toContain("no encrypted networks on 1 node"),
       );
-      expect(await shown(worker)).toContain("No (the kernel makes no WireGuard device");
-      await expect(docker(worker, "network connect safe box")).rejects.toThrow("makes no WireGuard device");
+      expect(await shown(worker)).toContain("No (the kernel cannot create a WireGuard device");
+      await expect(docker(worker, "network connect safe box")).rejects.toThrow("cannot create a WireGuard device");
       await worker.killDaemon("SIGTERM");
       await worker.exec(["umount", programPath("wireguard-go")]);
       await worker.startDaemon();

@@ -49,7 +49,7 @@ describe.skipIf(!hasRelease(secondRelease))(`kept addresses with the bridges of 
     }
     await soon(isKept);
     for (const answer of await through(8081)) expect(answer).toMatch(/^old 10\.0\.1\./);
-    expect(await explain("old")).toContain("not kept for tasks on h2, where the network front has an old bridge");
+    expect(await explain("old")).toContain("not preserved for tasks on h2, where the network front has an old bridge");
     expect(await ask(client, `tcp://${h2.address}:9000`)).toEqual([`old ${client.address}`]);
   });
 

@@ -174,8 +174,8 @@ onRealHosts("published ports", () => {
 
   test("explain says whether the address is kept, and a wrong label is refused", async () => {
     const explain = async (name: string) => (await h1.skep(["service", "explain", name])).stdout;
-    expect(await explain("web")).toContain("The client's address is kept");
-    expect(await explain("inner")).toContain("not kept, because internal networks");
+    expect(await explain("web")).toContain("The client IP address is preserved");
+    expect(await explain("inner")).toContain("not preserved, because internal networks");
     await expect(docker(h1, "service update -d --label-add skep.client-address=yes web")).rejects.toThrow(
       "must be keep",
     );

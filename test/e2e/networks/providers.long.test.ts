@@ -226,7 +226,7 @@ onRealHosts("rented networks", () => {
       ]);
       // Each pair finds its loss by itself, so the problem may first name only one.
       await within("the problem names both pairs", async () =>
-        expect(await untilProblems(world, ["nodes-behind-nat"])).toContain("h4 does not reach h2, h3"),
+        expect(await untilProblems(world, ["nodes-behind-nat"])).toContain("h4 cannot reach h2, h3"),
       );
       await skep(h1, `service create -d --no-resolve-image --name free --network shop_default ${shopImage.name}`);
       expect(await page(h1, await taskOn(h1, "free"), "twin")).toBe("shop");

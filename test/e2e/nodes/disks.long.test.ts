@@ -169,7 +169,7 @@ onRealHosts("a node's disk", () => {
     });
 
     test("is a problem while it is nearly full, unless the limit is off", async () => {
-      const says = `h1 ranks last for new tasks, because the engine's folder ${disk()} is running out of space.`;
+      const says = `h1 has the lowest priority for new tasks, because the engine's directory ${disk()} is running out of space.`;
       await skep("swarm update --disk-limit off");
       await until("the tasks are gone", async () => (await docker("ps -aq")) === "");
       await sh(`fallocate -l $(( $(df --output=avail ${disk()} | tail -1) - ${diskMb * 50} ))K ${disk()}/filler`);
@@ -178,7 +178,7 @@ onRealHosts("a node's disk", () => {
       await host().docker(["swarm", "update", "--task-history-limit", "4"], { to: "skep" });
       expect(await skep("info")).toContain("Disk Limit: 20%");
       await skep("swarm update --disk-limit off");
-      await until("it has ended", async () => expect(await problems()).not.toContain("ranks last"));
+      await until("it has ended", async () => expect(await problems()).not.toContain("has the lowest priority"));
       await sh(`rm ${disk()}/filler`);
     });
 
@@ -254,7 +254,7 @@ onRealHosts("a node's disk", () => {
       await host().startDaemon();
       await until("it leads again", () => skep("swarm update --disk-limit off"));
       await sh(`cat /dev/zero > ${disk()}/filler; true`);
-      const says = `the engine's folder ${disk()} is full`;
+      const says = `the engine's directory ${disk()} is full`;
       await until("it is named", async () => expect((await problems()).replace(/\s+/g, " ")).toContain(says));
       const { stdout } = await host().skep(["doctor"], { mayFail: true });
       expect(stdout).toMatch(new RegExp(`disk +FAILURE +Only .* free for ${disk()}\n`));

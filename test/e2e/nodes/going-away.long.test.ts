@@ -139,7 +139,7 @@ onRealHosts("a node goes away", () => {
     linesBeforeKill = h4().daemon.log(10_000).split("\n").length - 1;
     // Meanwhile, the daemon of h3 is stopped and does not come back.
     await Promise.all([h4().killEngine(), h3().killDaemon("SIGTERM")]);
-    await eventually(async () => (await statusOf("h4")).message.startsWith("engine does not answer: "), {
+    await eventually(async () => (await statusOf("h4")).message.startsWith("engine is not responding: "), {
       what: "the node says that its engine does not answer",
       withinMs: 7_000,
     });

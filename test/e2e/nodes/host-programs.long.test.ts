@@ -87,12 +87,10 @@ onRealHosts("a published port on which a program listens", () => {
     };
     await expectKept();
     const { stdout: status } = await manager.skep(["system", "status"], { mayFail: true });
-    expect(status).toContain(
-      "On h2, another program holds port 5000/tcp and keeps its clients. They do not reach late.",
-    );
+    expect(status).toContain("On h2, another program is using port 5000/tcp. Connections to it do not reach late.");
     const scaled = await manager.skep(["service", "scale", "late=1"]);
     expect(scaled.stderr).toContain(
-      "WARNING: On h2, another program holds port 5000/tcp. Its clients do not reach late.",
+      "WARNING: On h2, another program is using port 5000/tcp. Connections to it do not reach late.",
     );
     await worker.killDaemon();
     await worker.startDaemon();

@@ -33,7 +33,9 @@ onRealHosts("a manager that is cut off from its three workers", { timeout: 4 * w
     await hosts.host(1).linkDown();
     try {
       await expect.poll(() => skep("service", "explain", "web"), poll).toContain("1 of 6 tasks running, 5 waiting");
-      await expect.poll(() => skep("service", "explain", "web"), poll).toContain("3 of 4 nodes fell silent together");
+      await expect
+        .poll(() => skep("service", "explain", "web"), poll)
+        .toContain("3 of 4 nodes stopped responding at the same time");
       expect(await replicas()).toBe("1/6");
       expect(await ids()).toHaveLength(7);
       expect(hosts.host(1).daemon.log(500)).toContain("most nodes fell silent together");

@@ -47,7 +47,7 @@ onRealHosts("one host", () => {
     const thief = new OneMoreDaemon(host, { name: "thief" });
     const flags = ["--host", `unix://${host.daemon.socketPath}`];
     const { code, stdout, stderr } = await host.exec(thief.command(flags), { mayFail: true, timeoutMs: 10_000 });
-    expect(stdout + stderr).toContain("another process serves this socket");
+    expect(stdout + stderr).toContain("another process is listening on this socket");
     expect(code).toBe(1);
     expect((await host.daemon.http.get("/_ping")).status).toBe(200);
     await host.killDaemon("SIGKILL");
@@ -145,7 +145,7 @@ onRealHosts("one host", () => {
     // This is larger than the free rest of the last page.
     await host.skep(["service", "update", "--detach", "--env-add", `BALLAST=${"x".repeat(20_000)}`, "there"]);
     const told = (text: string) => narrow.log().split(text).length - 1;
-    await eventually(() => told("Skep's folder /run/narrow/data is full") > 0, {
+    await eventually(() => told("Skep's directory /run/narrow/data is full") > 0, {
       what: "it says so",
       withinMs: 10_000,
     });
@@ -175,7 +175,7 @@ onRealHosts("one host", () => {
     const before = await idsOf("runs");
     await host.exec(["sh", "-c", "head -c 100M /dev/zero > /run/small/filler; true"], { mayFail: true });
     const status = async () => (await small.skep(["system", "status"], { mayFail: true })).stdout;
-    await eventually(async () => (await status()).includes("Skep's folder /run/small/data is full"), {
+    await eventually(async () => (await status()).includes("Skep's directory /run/small/data is full"), {
       what: "it names its disk",
       withinMs: 15_000,
     });

@@ -112,7 +112,7 @@ onRealHosts("a worker in an outage", () => {
     await h2().startEngine();
     await h2().startDaemon();
     expect(await status()).not.toContain("keep running");
-    const said = "It runs 4 of 5 tasks: vault.1 waits for a manager to send its secrets and configs.";
+    const said = "It runs 4 of 5 tasks: vault.1 waiting for a manager to send its secrets and configs.";
     await until("the others run again", async () => (await status()).includes(said));
     expect(await h2().containers()).toHaveLength(4);
     await h1().startDaemon();

@@ -89,7 +89,9 @@ onRealHosts("a worker's disk", () => {
       await runsOn("web", "h1", "h2");
       await sh(2, script(folder));
       await messageIs(`disk unusable: ${use === "skep" ? "Skep's" : "the engine's"} folder ${folder} ${fault}`);
-      await until("it is a problem", async () => expect(await problems()).toContain("h2 gets no new tasks, because"));
+      await until("it is a problem", async () =>
+        expect(await problems()).toContain("h2 cannot accept new tasks, because"),
+      );
       const [container] = await host(2).containers();
       await host(2).docker(["kill", container?.id ?? ""], { to: "engine", mayFail: true });
       await runsOn("web", "h1", "h1");
@@ -103,7 +105,7 @@ onRealHosts("a worker's disk", () => {
       const folder = folders.engine();
       // The kernel refuses to remount a file system with open files, so a read-only one covers it.
       await sh(2, `mount -t tmpfs -o ro tmpfs ${folder}`);
-      await messageIs(`disk unusable: the engine's folder ${folder} is read-only`);
+      await messageIs(`disk unusable: the engine's directory ${folder} is read-only`);
       await sh(2, `umount ${folder}`);
       await messageIs("");
     });

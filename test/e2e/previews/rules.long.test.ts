@@ -96,8 +96,8 @@ onRealHosts(...needs(["haproxy", "git", "openssl", "restic", "weed"], "the rules
     const file = (tag: string) => app({ tag, replicas: 0 });
     const interventions = [
       ["rolled it back", () => skep("stack rollback held"), "a"],
-      ["not committed", () => deploy("held", file("c"), manager, dirty), "c"],
-      ["somebody has changed", () => skep("service update -d --env-add TAG=d held_web"), "d"],
+      ["uncommitted changes", () => deploy("held", file("c"), manager, dirty), "c"],
+      ["someone changed", () => skep("service update -d --env-add TAG=d held_web"), "d"],
       ["it is stopped", () => skep("stack stop held"), "b"],
     ] as const;
     for (const [reason, intervene, present] of interventions) {
@@ -168,7 +168,7 @@ onRealHosts(...needs(["haproxy", "git", "openssl", "restic", "weed"], "the rules
     await restartLeader();
     await expect
       .poll(async () => (await skep("system status")).stdout, { timeout: 180_000, interval: 2_000 })
-      .toMatch(/The removal of shop-pr-lost waits: .*h2/);
+      .toMatch(/The removal of shop-pr-lost is blocked: .*h2/);
     await restartLeader();
     await worker.startDaemon();
     await restartLeader();
@@ -227,6 +227,6 @@ onRealHosts(...needs(["haproxy", "git", "openssl", "restic", "weed"], "the rules
       await expect.poll(open, { timeout: 240_000 }).toBeLessThan(30);
     }
     const unprotected = app({ replicas: 0, labels: { "skep.http": "http://admin.test:80" } });
-    expect(await deploy("-d admin", unprotected)).toMatchObject(refused("has protected this site"));
+    expect(await deploy("-d admin", unprotected)).toMatchObject(refused("previously protected this site"));
   });
 });

@@ -180,9 +180,9 @@ onRealHosts(...needs(["gitea", "act", "git", "docker-buildx", "haproxy", "pebble
     await manager.skep(["service", "update", "--detach", "--env-add", "HOTFIX=1", "shop_web"]);
     await push("main 2");
     const second = await gitea.next("push");
-    expect(await run(15, second, 1)).toContain("Stack shop is held: somebody has changed shop_web (env)");
+    expect(await run(15, second, 1)).toContain("Stack shop is held: someone changed shop_web (env)");
     expect(await run(16, { ...second, name: "workflow_dispatch" })).toContain(
-      "was changed by hand, and this deploy replaces that: env",
+      "was changed manually, and this deploy overwrites those changes: env",
     );
     expect(await page(production)).toBe("main 2");
 

@@ -115,8 +115,8 @@ onRealHosts(...needs(["traefik"], "canaries behind Traefik", { timeout: 3 * with
     await skep("service update -d --no-resolve-image --canary-promote-after 5s shop_vip");
     await host.killDaemon();
     await host.startDaemon();
-    await untilSays("system status", /shop_vip: The canaries wait for traffic.*maxIdleConnsPerHost/s);
-    expect(await skep("service explain shop_vip")).toContain("until Skep sees a canary get traffic");
+    await untilSays("system status", /shop_vip: The canaries are waiting for traffic.*maxIdleConnsPerHost/s);
+    expect(await skep("service explain shop_vip")).toContain("until Skep sees a canary receive traffic");
   });
 
   test("the flags of the guide spread the requests, so the canary is promoted, and the update loses none", async () => {
@@ -144,13 +144,13 @@ onRealHosts(...needs(["traefik"], "canaries behind Traefik", { timeout: 3 * with
     let output: Promise<string> | undefined;
     const waits = async () => {
       output = skep(update, 3 * withinMs);
-      await untilSays("service explain shop_direct", /The canaries wait for traffic/);
+      await untilSays("service explain shop_direct", /The canaries are waiting for traffic/);
       await sleep(25_000);
       expect((await status("direct"))?.Canary).toBeDefined();
     };
     expect(Object.keys(await keepUntil(`${plain}/direct`, 1, waits, cookie))).toEqual([expect.stringMatching(/^1-/)]);
     await ask(`${plain}/direct`, 300);
-    expect(await output).toMatch(/The canaries wait for traffic/);
+    expect(await output).toMatch(/The canaries are waiting for traffic/);
     expect((await status("direct"))?.Canary).toBeUndefined();
   });
 });
@@ -181,7 +181,7 @@ onRealHosts("canaries behind a published port", { timeout: 3 * withinMs }, () =>
     const counts = await keepUntil(`${port}/`, 1, async () => {
       await sleep(5_000);
       await skep(`service update -d --no-resolve-image --env-add V=3 ${name}`);
-      await untilSays(`service explain ${name}`, /The canaries wait for traffic/);
+      await untilSays(`service explain ${name}`, /The canaries are waiting for traffic/);
       await sleep(20_000);
     });
     expect([Object.keys(counts).length, (await status(node))?.Canary?.Running]).toEqual([1, 1]);
@@ -196,7 +196,7 @@ onRealHosts("canaries behind a published port", { timeout: 3 * withinMs }, () =>
     await host.start([process.execPath, "-e", flow], join(host.folder, "flow.log"));
     await sleep(5_000);
     for (const name of ["udp", "host"]) await skep(`service update -d --no-resolve-image --env-add V=2 shop_${name}`);
-    await untilSays("service explain shop_udp", /The canaries wait for traffic/);
+    await untilSays("service explain shop_udp", /The canaries are waiting for traffic/);
     await untilSays("service explain shop_host", /cannot tell whether.*it uses the host's network/s);
   });
 });

@@ -52,7 +52,7 @@ const badReleases: Readonly<Record<string, Release>> = {
   "a wrong port": { service: { command: server("bad", 4000) }, says: /rolled back: .*did not listen on 3000.* 4000/ },
   "a program that hangs": {
     service: { command: ["node", "-e", "setInterval(() => {}, 1000)"] },
-    says: /rolled back: .*did no more work/,
+    says: /rolled back: .*was idle/,
     isForOneWriter: true,
   },
   "a missing image": { service: { image: "localhost:1/missing:1" }, says: /rolled back.*localhost:1/s },

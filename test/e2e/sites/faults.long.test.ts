@@ -57,17 +57,17 @@ onRealHosts(
       expect(await route("b.test")).toMatchObject({ code: 1, text: expect.stringContaining(reason) });
       await sh(h2, "nft delete table inet own");
       await expect.poll(sites, slowly).toMatch(/ready +2\/2/);
-      await expect.poll(async () => (await skep("node inspect h2")).text, slowly).not.toContain("get no answer");
+      await expect.poll(async () => (await skep("node inspect h2")).text, slowly).not.toContain("get no response");
     });
 
     test("a deploy names a frozen node, whose proxy keeps the old route", async () => {
       expect(await route("b.test")).toMatchObject({ code: 0 });
       process.kill(Number(h2.daemon.pid), "SIGSTOP");
       const text = expect.stringContaining(
-        "http://c.test is served by web on only 1 of 2 nodes: h2 did not confirm it",
+        "http://c.test is served by web on only 1 of 2 nodes: h2 did not confirm the configuration",
       );
       expect(await route("c.test")).toMatchObject({ code: 0, text });
-      expect(await sites()).toMatch(/degraded +1\/2 .*h2 did not confirm it/);
+      expect(await sites()).toMatch(/degraded +1\/2 .*h2 did not confirm the configuration/);
       expect([await get(h2, "b.test"), await get(h2, "c.test")]).toEqual([
         expect.stringContaining("web 1"),
         "No site has this name.\n",

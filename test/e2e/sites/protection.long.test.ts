@@ -73,7 +73,7 @@ onRealHosts(...needs(["haproxy", "curl"], "a protected route", { timeout: 900_00
     await replaceDaemon(hosts, manager, skepProgram, manager);
     await expect.poll(async () => (await skep("site ls")).stdout, { timeout: 180_000 }).toMatch(/ready.*\n.*ready/);
     const { stderr } = await skep(`stack deploy ${fileOf({ web, hook, api: ["a.test/api"] })} shop`);
-    expect(stderr).toContain("a.test/api gets the password of a.test");
+    expect(stderr).toContain("a.test/api inherits the password of a.test");
     await answers("a.test/api", "-uann:sesame").toBe("200 200");
     await answers("a.test/api").toBe("401 401");
     await answers("a.test/hook").toBe("200 200");

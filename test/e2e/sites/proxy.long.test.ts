@@ -55,7 +55,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     const labels = ["skep.http=shop.sites.test:80", "skep.http.certificate=tls"];
     await systemd.skep("service", "update", "-d", ...labels.flatMap((label) => ["--label-add", label]), "shop");
     await visitor.untilServed(h1, url);
-    await expect.poll(() => h2.daemon.log(50), slowly).toContain("another program holds port 80");
+    await expect.poll(() => h2.daemon.log(50), slowly).toContain("another program is using port 80");
     expect(await doctor()).toMatch(/FAILURE +Sites need port 80\/tcp, which another program holds/);
     await other.end("SIGKILL");
     await visitor.untilServed(h2, url);
@@ -114,9 +114,9 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     await sh(h2, "nft 'add rule inet own in tcp dport { 80, 443 } drop'");
     expect(await doctor()).toMatch(/port 80\/tcp, which the nft chain inet own in closes/);
     const warned = () => visitor.get(h2, "http://shop.sites.test/").catch(nodeText);
-    await expect.poll(warned, slowly).toContain("drops the clients of sites on port 80/tcp");
+    await expect.poll(warned, slowly).toContain("drops connections to sites on port 80/tcp");
     await sh(h2, "nft delete table inet own");
-    await expect.poll(() => warned().then(nodeText), slowly).not.toContain("drops the clients");
+    await expect.poll(() => warned().then(nodeText), slowly).not.toContain("drops connections to");
 
     await startUfw(h2, documentedPorts("worker", "private"));
     expect(await doctor()).toMatch(/Run: ufw allow 80\/tcp.*Run: ufw allow 443\/tcp/s);

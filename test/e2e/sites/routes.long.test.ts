@@ -145,7 +145,7 @@ onRealHosts(...needs(["haproxy", "traefik"], "sites", { timeout: 2 * withinMs })
       return (await skep("site ls --format {{.State}}")) === "failed\nfailed\n";
     };
     await eventually(hasFailed, { what: "the site has failed", ...patiently });
-    expect((await tried("system status")).text).toContain("http://shop.test does not work");
+    expect((await tried("system status")).text).toContain("http://shop.test is not working");
     expect(await deploy("shop", { web: app({ V: "5" }, site) })).toMatchObject({ code: 0 });
   });
 
@@ -171,7 +171,7 @@ onRealHosts(...needs(["haproxy", "traefik"], "sites", { timeout: 2 * withinMs })
       return eventually(isOver, { what: "it is rolled back", ...patiently });
     });
     console.log(`rolled back ${Math.round(value.tookMs)} ms after the update:`, counts, (await status())?.Message);
-    expect(await skep("service explain shop_web")).toMatch(/the canaries answered .* with 5xx/);
+    expect(await skep("service explain shop_web")).toMatch(/the canaries returned 5xx for .* requests/);
     expect(Object.keys(counts)).toEqual(["6", "7", "500"]);
   });
 

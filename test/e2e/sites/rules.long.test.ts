@@ -264,7 +264,7 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
     const answers = () => expect.poll(() => statuses([], "http://renamed.test/"));
     expect(await deployAs("web", { "skep.http.allow": "192.0.2.0/24" })).toMatchObject({ code: 0 });
     await answers().toBe("403 403");
-    expect((await deployAs("app", {})).stderr).toContain("has protected this site in blog_web");
+    expect((await deployAs("app", {})).stderr).toContain("previously protected this site in blog_web");
     await answers().toBe("404 404");
     expect(await deployAs("app", { "skep.http.allow": "all" })).toMatchObject({ code: 0 });
     await answers().toBe("200 200");

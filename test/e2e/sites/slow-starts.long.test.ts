@@ -56,7 +56,7 @@ onRealHosts(...needs(["haproxy"], "slow starts of a site"), () => {
   test.concurrent("an upgrade that works for 6 minutes finishes", { timeout: 900_000 }, async ({ expect }) => {
     expect(await deploy("git", {})).toMatchObject({ code: 0 });
     const { code, stderr } = await deploy("git", { computeMs: 180_000, statementMs: 180_000 });
-    expect([code, stderr]).toEqual([1, expect.stringMatching(/only on 2222\/tcp. It may be upgrading its data/)]);
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/only on 2222\/tcp. It may be migrating its data/)]);
     const status = await host.skep(["system", "status"], { mayFail: true });
     expect(status.stdout).toContain("skep service rollback git_git");
     const state = async () =>
@@ -70,10 +70,7 @@ onRealHosts(...needs(["haproxy"], "slow starts of a site"), () => {
   }) => {
     expect(await deploy("typo", {})).toMatchObject({ code: 0 });
     const { code, stderr } = await deploy("typo", { port: 4000 });
-    expect([code, stderr]).toEqual([
-      1,
-      expect.stringMatching(/rolled back: .*did no more work for 20s, only on .*4000/),
-    ]);
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/rolled back: .*was idle for 20s, only on .*4000/)]);
     expect(await served("typo")).toBe("start done start done start done ");
   });
 });

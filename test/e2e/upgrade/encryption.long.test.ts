@@ -60,7 +60,7 @@ describe.skipIf(!hasRelease(fifthRelease))(title, options, () => {
 
     await replaceDaemon(world, h3, skepProgram, h1);
     await untilPaths(world, h3, ["h1 at 203.0.113.1:4789, plain", "h2 at 203.0.113.2:4789, plain"]);
-    expect(await untilProblems(world, ["traffic-readable"])).toContain("WireGuard gets no answer on 4790/udp");
+    expect(await untilProblems(world, ["traffic-readable"])).toContain("WireGuard gets no response on 4790/udp");
     expect(await isReadable(world, h1)).toBe(true);
 
     await world.internet.openPort(h3, "4790/udp");

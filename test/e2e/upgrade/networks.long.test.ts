@@ -12,7 +12,7 @@ import { replaceDaemon, startSwarm } from "../support/swarm.js";
 
 const timeout = 240_000;
 const service = "service create -d --no-resolve-image --stop-grace-period 0s --name";
-const warning = "has the bridge of an earlier release";
+const warning = "has a bridge created by an older Skep version";
 
 let hosts: Hosts;
 let [h1, h2, h3] = [] as unknown as [Host, Host, Host];

@@ -158,7 +158,10 @@ describe.skipIf(!hasRelease(fourthRelease))(
       const worker = nodes.find(({ Description }) => Description.Hostname === "h5");
       const body = { ...worker?.Spec, Role: "manager" };
       const refused = await host(1).http.post(`/nodes/${worker?.ID}/update?version=${worker?.Version.Index}`, body);
-      expect([refused.status, refused.text]).toEqual([400, expect.stringContaining("node h5 reads up to 5")]);
+      expect([refused.status, refused.text]).toEqual([
+        400,
+        expect.stringContaining("node h5 supports formats up to 5"),
+      ]);
       await host(2).end("SIGTERM");
       host(2).skep.program = old;
       await host(2)

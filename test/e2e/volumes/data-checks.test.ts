@@ -55,7 +55,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     await s.engine(home, "volume prune -af").catch(() => s.engine(home, "volume prune -f"));
     expect(await scaleUp("pruned")).toBe(`waiting for its data (volume pruned is missing on ${home.name})`);
     expect((await s.attempt("system status")).text).toContain("1 problem");
-    expect((await s.attempt("volume prune -f")).text).toContain(`pruned on ${first.name} stays`);
+    expect((await s.attempt("volume prune -f")).text).toContain(`pruned on ${first.name} was not removed`);
 
     const explain = async () => (await s.attempt("service explain pruned")).text;
     await s.until("explain dates the stale copy", async () => (await explain()).includes("stale copy"));

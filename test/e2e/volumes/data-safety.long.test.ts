@@ -121,7 +121,7 @@ onRealHosts("a database", { timeout: 600_000 }, () => {
       await join(home, s.h(1), "worker");
       await s.until("explain names the state", async () => (await explain()).includes("has joined again without it"));
       expect(await explain()).toMatch(new RegExp(remedies, "s"));
-      expect(await explain()).not.toMatch(/join h\d again|has left the swarm/);
+      expect(await explain()).not.toMatch(/join h\d (again|to the swarm)|has left the swarm/);
     });
 
     test("keeps running on a drained node while the other node lacks its image", async () => {

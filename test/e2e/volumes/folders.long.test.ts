@@ -182,7 +182,7 @@ onRealHosts(...needs(["postgres", "rsync", "docker-buildx"], "a database in ./da
     );
     const isListed = async () =>
       (await alice.attempt("skep system status")).text.includes(
-        "the data folder /srv/alice/disk is running out of space",
+        "the data directory /srv/alice/disk is running out of space",
       );
     await s.until("the disk is a problem", isListed);
     await alice.run("rm disk/full");
@@ -199,7 +199,7 @@ onRealHosts(...needs(["postgres", "rsync", "docker-buildx"], "a database in ./da
     const interrupting = `chmod +x slow/docker; export BUILDX=${programPath("docker-buildx")} REAL=$(command -v docker) PATH=$PWD/slow:$PATH`;
     const { code, text } = await alice.attempt(`${interrupting}; ${deploy} -c built.yaml built || exit $?`);
     expect(code, text).toBe(130);
-    expect(await alice.refusal("skep stack cancel built")).toContain("has no deploy or rollback under way");
+    expect(await alice.refusal("skep stack cancel built")).toContain("has no deploy or rollback in progress");
   });
 
   test("--env-file warns when env_file gives the containers another value", async () => {

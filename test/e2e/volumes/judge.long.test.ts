@@ -129,11 +129,11 @@ onRealHosts(...needs(["restic", "weed", "rsync", "haproxy"], "the judge of data"
     const { text } = await project.attempt("skep node update --availability drain h1");
     const status = await swarm.until("the folders are problems", async () => {
       const { text } = await project.attempt("skep system status");
-      return text.includes("cannot move") ? text : undefined;
+      return text.includes("cannot be moved") ? text : undefined;
     });
     await project.run("skep node update --availability active h1; skep node update --availability pause h2");
     expect(status).toContain("'skep volume convert /srv/mqtt/log'");
-    expect(text + status).not.toMatch(/together with|remove the cause/);
+    expect(text + status).not.toMatch(/together with|(remove|fix) the cause/);
   });
 
   // https://github.com/coollabsio/coolify/issues/8816

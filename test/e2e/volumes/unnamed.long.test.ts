@@ -123,7 +123,7 @@ onRealHosts("volumes without a name", () => {
         .filter((name) => /^(shop|never|common)/.test(name))
         .sort(),
     ).toEqual(["common", "shop_outside"]);
-    expect(stderr).toContain("common on h1 stays");
+    expect(stderr).toContain("common on h1 was not removed");
   });
 
   test("a mount without a source outlives a new image, a forced update, a stop and a removal", {

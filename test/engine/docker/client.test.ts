@@ -131,7 +131,7 @@ describe("a silent engine", () => {
     await fake.clock.advance(1);
     expect(await failed).toMatchObject({
       kind: "Unavailable",
-      message: expect.stringContaining("did not answer in 5000 ms"),
+      message: expect.stringContaining("did not respond in 5000 ms"),
     });
   });
 
@@ -141,7 +141,7 @@ describe("a silent engine", () => {
     const failed = failure(fake.client[call](signal));
     await fake.received(call === "info" ? 2 : 1);
     await fake.clock.advance(17_000);
-    expect((await failed).message).toContain("did not answer in 17000 ms");
+    expect((await failed).message).toContain("did not respond in 17000 ms");
   });
 
   test("ends a long call as soon as a ping goes unanswered", async () => {
@@ -168,7 +168,7 @@ describe("a silent engine", () => {
     await fake.clock.advance(engineBounds.livenessPeriodMs);
     expect(await failed).toMatchObject({
       kind: "DeadlineExceeded",
-      message: "stop x1: the engine did not finish it in 32 s",
+      message: "stop x1: the engine timed out after 32 s",
     });
   });
 

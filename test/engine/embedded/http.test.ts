@@ -170,7 +170,7 @@ describe("errors", () => {
     ["GET", `/containers/json?filters=${encodeURIComponent('{"toString":["1"]}')}`, 400, "invalid filter 'toString'"],
     ["POST", "/containers/web/kill?signal=NOPE", 400, "Invalid signal: NOPE"],
     ["POST", "/containers/web/stop?t=soon", 400, "invalid stop timeout"],
-    ["GET", "/events?since=yesterday", 400, "seconds since 1970"],
+    ["GET", "/events?since=yesterday", 400, "Unix timestamps"],
   ] as const) {
     test(`${method} ${decodeURIComponent(target.replace("%zz", "%25zz"))}: ${status}`, async () => {
       const response = await ask(method, target);

@@ -95,7 +95,9 @@ describe("a network", () => {
       putPlain(tx, "s2", ["new"]);
       tx.put("task", aTask({ id: "u1", serviceId: "s2", slot: 1 }));
     });
-    expect(waits()).toEqual(["u1: network new waits for the subnet 10.7.0.0/24: containers are left in network old"]);
+    expect(waits()).toEqual([
+      "u1: network new is waiting for the subnet 10.7.0.0/24: containers are still attached to network old",
+    ]);
     await write((tx) => move(tx, "t1", TaskState.SHUTDOWN));
     expect(m.store.table("network").get("old")).toBeUndefined();
     expect(addresses("new")).toEqual(["10.7.0.2 u1"]);
@@ -204,11 +206,11 @@ describe("R-1105 a node", () => {
         waitReasonOf(task, m.store.table("node").get("n1"), undefined, networkLackingNodeAddress(m.store, task)).reason
       );
     };
-    expect(why()).toBe("network web has no free address for its node (10.0.1.0/29)");
+    expect(why()).toBe("network web has no free address for the task's node (10.0.1.0/29)");
     await write((tx) => move(tx, "t2", TaskState.SHUTDOWN));
     await m.clock.advance(30_000);
     expect(addresses()).toContain("10.0.1.3 n1");
-    expect(why()).toBe("no word of it from its node yet");
+    expect(why()).toBe("its node has not reported its status yet");
   });
 
   test("does not call a network full that the allocator has yet to reach", async () => {

@@ -82,12 +82,12 @@ describe("R-1130 a plain container", () => {
   test.each([
     [{ network: "nowhere" }, "network nowhere not found"],
     [{ network: "closed" }, "not manually attachable"],
-    [{ network: "safe" }, "cannot take part in network safe: no WireGuard"],
+    [{ network: "safe" }, "cannot join network safe: no WireGuard"],
     [{ ip: "10.9.0.1" }, "already in use"],
     [{ ip: "10.9.0.7" }, "has the subnet 10.9.0.0/29"],
     [{ ip: "10.9.0.02" }, "has the subnet 10.9.0.0/29"],
-    [{ ip6: "fd00::99" }, "same host number"],
-    [{ ip: "10.9.0.2", ip6: "fd00::3" }, "same host number"],
+    [{ ip6: "fd00::99" }, "same host part"],
+    [{ ip: "10.9.0.2", ip6: "fd00::3" }, "same host part"],
   ])("is refused with %j, and no address is allocated", async (spec, text) => {
     await create("closed", {});
     await create("safe", { attachable: true, driverOptions: { encrypted: "" } });

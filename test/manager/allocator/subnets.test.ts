@@ -77,7 +77,7 @@ describe("R-1102 the subnet", () => {
   test("is missing when the pool is used up, and the reason says so", () => {
     const full = { pools: ["10.20.0.0/24"], networks: [network("b", { subnet: "10.20.0.0/16" })] };
     expect(given(network("a"), full)).toBe(
-      "has no subnet: networks and the nodes' routes use up the address pool 10.20.0.0/24",
+      "has no subnet: other networks and the nodes' routes have exhausted the address pool 10.20.0.0/24",
     );
   });
 
@@ -88,7 +88,7 @@ describe("R-1102 the subnet", () => {
       gateway: "10.7.0.1",
     });
     expect(given(asked, { networks: [network("old", { subnet: "10.7.0.0/25" })] })).toBe(
-      "waits for the subnet 10.7.0.0/24: containers are left in network old",
+      "is waiting for the subnet 10.7.0.0/24: containers are still attached to network old",
     );
   });
 });
@@ -98,7 +98,7 @@ test("the VXLAN id is the lowest free one, or the user's", () => {
   const networks = [network("b", { vni: 4097, subnet: "10.1.0.0/24" }), network("c", option("4098"))];
   expect(given(network("a"), { networks })).toMatchObject({ vni: 4099 });
   expect(given(network("a", option("77")), { networks })).toMatchObject({ vni: 77 });
-  expect(given(network("a", option("4097")), { networks })).toMatch(/^waits for its vxlan id/);
+  expect(given(network("a", option("4097")), { networks })).toMatch(/^is waiting for its vxlan id/);
 });
 
 test("the MTU fits every node's path, and may be smaller", () => {

@@ -20,11 +20,11 @@ describe("an answer", () => {
 
   test.each<readonly [number, string, string]>([
     [200, answer("vector", []), "matches no series"],
-    [200, answer("vector", [series("1"), series("2")]), "add them up with sum()"],
+    [200, answer("vector", [series("1"), series("2")]), "aggregate them with sum()"],
     [200, answer("matrix", []), "not a range"],
     ...["NaN", "+Inf", "-1", ""].map((value) => [200, answer("vector", [series(value)]), "a finite number"] as const),
     [400, '{"status":"error","errorType":"bad_data","error":"parse error\\u001b"}', 'says "parse error\\u001b"'],
-    [302, "<a>private page</a>", "status 302 is not that of Prometheus"],
+    [302, "<a>private page</a>", "status 302 is not a Prometheus response"],
   ])("with status %d, %s fails: %s", (status, body, failure) => {
     expect(resultIn({ status, body })).toEqual({ failure: expect.stringContaining(failure) });
   });
@@ -77,6 +77,6 @@ test("a request keeps the query as text, follows no redirect, and bounds the ans
   expect(queries.map((each) => results.of(each))).toEqual([
     { value: 7 },
     { failure: expect.stringContaining("status 302") },
-    { failure: "the answer is longer than 262144 bytes" },
+    { failure: "the response is longer than 262144 bytes" },
   ]);
 });

@@ -268,7 +268,7 @@ describe("a renewal", () => {
     });
     await expect(slow.issue(anonymous, joining())).rejects.toMatchObject({
       kind: "Unavailable",
-      message: "the swarm changed its leader while the certificate was being issued; try again",
+      message: "the swarm leader changed while the certificate was being issued; try again",
     });
   });
 });

@@ -41,7 +41,7 @@ test("a certificate of another root is not renewed", async () => {
 });
 
 test("a certificate of another node is not renewed", async () => {
-  await expect(issued(undefined, "another")).rejects.toThrow("its certificate is another node's");
+  await expect(issued(undefined, "another")).rejects.toThrow("its certificate belongs to another node");
 });
 
 test("a removed node, a worker and a manager with an empty log cannot renew their own certificates", async () => {
@@ -54,5 +54,7 @@ test("a removed node, a worker and a manager with an empty log cannot renew thei
     tx.put("cluster", withRemovedNode(cluster, aNode({ id: nodeId }), clock.now()));
   });
   await expect(issued()).rejects.toThrow("it was removed from swarm");
-  await expect(issued(undefined, nodeId, memoryStore(clock, 8).store)).rejects.toThrow("its log has no swarm yet");
+  await expect(issued(undefined, nodeId, memoryStore(clock, 8).store)).rejects.toThrow(
+    "its Raft log contains no swarm state yet",
+  );
 });

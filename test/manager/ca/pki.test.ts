@@ -188,7 +188,7 @@ describe("a foreign certificate", () => {
         const profile = { ...profileOf(NodeRole.WORKER), organizationalUnit: "swarm-admin" as never };
         return (await pki.issue(root, request.csr, profile)).certificate;
       },
-      expectedError: "the certificate does not name a node, a swarm and a role",
+      expectedError: "the certificate does not identify a node, a swarm and a role",
     },
     {
       title: "whose name pretends to be a line of the subject",
@@ -200,7 +200,7 @@ describe("a foreign certificate", () => {
         };
         return (await pki.issue(root, request.csr, profile)).certificate;
       },
-      expectedError: "the certificate does not name a node, a swarm and a role",
+      expectedError: "the certificate does not identify a node, a swarm and a role",
     },
   ];
 

@@ -64,7 +64,7 @@ if (has("openssl")) {
       ["needs an RSA key", () => madeWith("-newkey", "ed25519")],
       ["identical key", () => madeWith("-key", first.keyFile)],
       ["self-signed", () => madeWith(...ecKey(), "-CA", own.certificateFile, "-CAkey", own.keyFile)],
-      ["TLS refuses", () => madeWith(...ecKey(), "-addext", "nameConstraints=permitted;DNS:example.com")],
+      ["fail the TLS handshake", () => madeWith(...ecKey(), "-addext", "nameConstraints=permitted;DNS:example.com")],
       ["as a client", () => madeWith(...ecKey(), "-addext", "extendedKeyUsage=serverAuth")],
     ])("is refused: %s", async (text, asked) => {
       await expect(update(asked())).rejects.toMatchObject({
@@ -105,7 +105,7 @@ if (has("openssl")) {
       ["subject and hosts", signing({ commonName: "another" })],
       ["subject and hosts", signing({ dnsNames: [...profile.dnsNames, "more"] })],
       ["not issued by", signing({}, first)],
-      ["another key", async () => signing({})((await pki.createRequest()).csr)],
+      ["was issued for a different key", async () => signing({})((await pki.createRequest()).csr)],
       ["no such profile", async () => '{"result":null,"errors":[{"message":"no such profile"}]}'],
       ["/api/v1/cfssl/sign", async () => "<html>"],
       ["longer than", async () => " ".repeat(300_000)],

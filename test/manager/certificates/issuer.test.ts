@@ -246,8 +246,11 @@ describe("after a failure", () => {
     elect();
     await deploy();
     await pass(29 * hour);
-    await expect(retry()).rejects.toThrow(/limits orders for shop.test, so Skep waits until/);
-    expect([orders(), state().failure?.reason]).toEqual([1, "the authority limits orders: no [2J way"]);
+    await expect(retry()).rejects.toThrow(/is rate limiting orders for shop.test, so Skep waits until/);
+    expect([orders(), state().failure?.reason]).toEqual([
+      1,
+      "the certificate authority is rate limiting orders: no [2J way",
+    ]);
     await pass(hour);
     expect(orders()).toBe(2);
     await retry({ force: true });
@@ -284,7 +287,7 @@ describe("after a failure", () => {
     const { authority, pass, orders, state } = await start();
     authority.lifeMs = 1_000;
     await pass(hour);
-    expect([orders(), state().failure?.reason]).toEqual([4, expect.stringContaining("useless certificate")]);
+    expect([orders(), state().failure?.reason]).toEqual([4, expect.stringContaining("an unusable certificate")]);
   });
 });
 
@@ -400,7 +403,7 @@ test("another directory replaces each certificate, which is served meanwhile", a
 test("a retry replaces a good certificate only with --renew, and knows only sites", async () => {
   const { pass, retry, orders } = await start();
   await pass(5_000);
-  await expect(retry()).rejects.toThrow("the certificate of shop.test is not due: --renew replaces it now");
+  await expect(retry()).rejects.toThrow("the certificate of shop.test is not due for renewal: --renew replaces it now");
   await expect(retry({}, "other.test")).rejects.toThrow("site other.test not found");
   await retry({ renew: true });
   await pass(hour);

@@ -87,8 +87,8 @@ test("while an older manager remains, a stored schedule has no effect, and expla
   const iteration = web().jobStatus?.iteration ?? 0;
   await update(job({ "skep.cron": "@daily" }));
   expect([web().schedule, web().jobStatus?.iteration]).toEqual([undefined, iteration + 1]);
-  expect(explained()).toContain("The label skep.cron needs a newer Skep on every manager.");
-  await expect(c.control.jobs.run(c.request(), "web")).rejects.toThrow("needs a newer Skep on every manager");
+  expect(explained()).toContain("The label skep.cron needs a newer Skep version on every manager.");
+  await expect(c.control.jobs.run(c.request(), "web")).rejects.toThrow("needs a newer Skep version on every manager");
 });
 
 test.each<[Labels, Labels, string | undefined]>([

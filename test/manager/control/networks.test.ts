@@ -68,7 +68,7 @@ describe("R-1101 create", () => {
     ],
     ["a mistyped driver", { driver: "macvan" }, 'plugin "macvan" not found'],
     ["a second host network", { driver: "host" }, 'only one instance of "host" network'],
-    ["a node-local ingress network", { driver: "bridge", spec: { ingress: true } }, "needs the driver overlay"],
+    ["a node-local ingress network", { driver: "bridge", spec: { ingress: true } }, "needs the overlay driver"],
     ["a mistyped node-local subnet", { driver: "bridge", ...withSubnet("10.1.0/24") }, "invalid CIDR"],
     ["a second ingress network", { spec: { ingress: true } }, "is already present"],
     [
@@ -76,7 +76,7 @@ describe("R-1101 create", () => {
       { spec: { ipv6: true, driverOptions: { "com.docker.network.driver.mtu": "1329" } } },
       "from 1330",
     ],
-    ["another IPAM driver", { spec: { ipamDriver: "x" } }, "use the driver default"],
+    ["another IPAM driver", { spec: { ipamDriver: "x" } }, "use the default driver"],
     ["two subnets", { spec: { ipam: [{ subnet: "10.1.0.0/24" }, { subnet: "10.2.0.0/24" }] } }, "one larger subnet"],
     ["no subnet", withSubnet("foobar"), "invalid network config:\ninvalid subnet foobar: invalid CIDR block notation"],
     ["only a gateway", withSubnet("", { gateway: "10.1.0.1" }), "invalid subnet : invalid CIDR block notation"],
@@ -135,7 +135,7 @@ describe("R-1101 create", () => {
       tx.put("node", aNode({ id: "w9", hostname: "h9", node: { status: { state: 2, addr: "192.168.1.9" } } }));
     });
     await expect(create(withSubnet("192.168.1.0/24"))).rejects.toThrow(
-      "invalid subnet 192.168.1.0/24: node h9 has the address 192.168.1.9, and would be cut off",
+      "invalid subnet 192.168.1.0/24: node h9 has the address 192.168.1.9, and would become unreachable",
     );
   });
 
@@ -150,7 +150,7 @@ describe("R-1101 create", () => {
       const old = { role: 1, spec: { desiredRole: 1 }, description: { hostname: "h3", level: 1 } } as const;
       tx.put("node", aNode({ id: "m3", node: old }));
     });
-    await expect(create()).rejects.toThrow("an overlay network needs a newer Skep on every manager: upgrade");
+    await expect(create()).rejects.toThrow("an overlay network needs a newer Skep version on every manager: upgrade");
   });
 });
 

@@ -103,9 +103,9 @@ test("a name stays with its stack while a failed update could bring it back, and
   await create("shop_web", http("a.test:80"));
   await runTask("shop_web");
   await update("shop_web", http("b.test:80"), image("web:2"));
-  await expect(create("blog_web", http("a.test:80"))).rejects.toThrow("until its update has ended");
+  await expect(create("blog_web", http("a.test:80"))).rejects.toThrow("until its update has finished");
   await setUpdate("shop_web", UpdateState.UPDATING);
-  await expect(create("blog_web", http("a.test:80"))).rejects.toThrow("until its update has ended");
+  await expect(create("blog_web", http("a.test:80"))).rejects.toThrow("until its update has finished");
   await setUpdate("shop_web", UpdateState.COMPLETED);
   await create("blog_web", http("a.test:80"));
   await expect(rollBack("shop_web")).rejects.toThrow("belongs to service 'blog_web'");
@@ -150,7 +150,7 @@ test.each<[string, Labels, More]>([
   ["belongs on the service", {}, { task: { container: { image: "a", labels: http("a.test:80") } } }],
   ["needs the label skep.http.certificate", http("*.a.test:80"), {}],
   ["secret tls cannot be the certificate", { ...http("a.test:80"), "skep.http.certificate": "tls" }, {}],
-  ["must not have a.test", { ...http("a.test:80"), "skep.http.redirect": "a.test" }, {}],
+  ["must not include a.test", { ...http("a.test:80"), "skep.http.redirect": "a.test" }, {}],
   ["needs the label skep.http", { "skep.canary": "1", "skep.canary.weight": "5%" }, {}],
   ["needs the label skep.http", { "skep.autoscale.max": "3", "skep.autoscale.requests": "5" }, {}],
 ])("a spec is refused: %s", async (says, labels, more) => {
@@ -184,5 +184,7 @@ test("a label that an earlier release stored has no effect until it passes the c
 test("sites wait for the upgrade of all managers", async () => {
   const { create, writer } = await swarm();
   await writer.update((tx) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, level: 3 })));
-  await expect(create("web", http("a.test:80"))).rejects.toThrow("skep.http needs a newer Skep on every manager");
+  await expect(create("web", http("a.test:80"))).rejects.toThrow(
+    "skep.http needs a newer Skep version on every manager",
+  );
 });

@@ -126,7 +126,7 @@ test.each([
 ])("a task with the desired state %s and the state %s has no rights", async (desired, state) => {
   await create(specWith("viewer"));
   await startTask(1, desired, state);
-  expect(rights).toThrow("not meant to run");
+  expect(rights).toThrow("no longer supposed to be running");
 });
 
 test("an older agent gets no such task, and could not mount Docker's socket for it", async () => {
@@ -148,7 +148,7 @@ test("a label from an earlier release is reported, until an update has replaced 
   await setLevel(2);
   await update(specWith("viewer"));
   await setLevel(3);
-  expect(rights).toThrow("no socket with a role");
+  expect(rights).toThrow("no role for API access");
   expect(adminSockets(c.store)).toMatchObject([{ Remedy: expect.stringContaining("update --force web") }]);
   expect(explainNotes(c.store, web())).toMatchObject([{ Message: expect.stringContaining("no effect yet") }]);
   await update(specWith("viewer"));

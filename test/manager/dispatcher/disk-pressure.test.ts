@@ -21,7 +21,7 @@ test("pressure begins above 90% and ends below 85%", () => {
 
 test("inodes count, a new leader keeps the pressure until the node reports, and off ends it", () => {
   const tight = withDiskPressure(free, disk(10, 0.95), bounds, wallTime(0));
-  expect(tight.diskPressure?.message).toBe("the engine's folder /d is running out of inodes");
+  expect(tight.diskPressure?.message).toBe("the engine's directory /d is running out of inodes");
   expect(withDiskPressure(tight, undefined, bounds, wallTime(1))).toBe(tight);
   expect(withDiskPressure(tight, disk(99), diskBounds("off"), wallTime(1)).diskPressure).toBeUndefined();
 });

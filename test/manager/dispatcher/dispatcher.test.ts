@@ -236,13 +236,13 @@ describe("a session", () => {
       name: "a newer agent",
       nodeId: "n",
       format: 2,
-      refusal: "PROTOCOL: the node speaks session format 2, newer than this manager's 1: upgrade the manager",
+      refusal: "PROTOCOL: the node uses session format 2, newer than this manager's 1: upgrade the manager",
     },
     {
       name: "an older agent",
       nodeId: "n",
       format: 0,
-      refusal: "PROTOCOL: the node speaks session format 0, older than this manager's 1: upgrade the node",
+      refusal: "PROTOCOL: the node uses session format 0, older than this manager's 1: upgrade the node",
     },
   ])("of $name is refused", async ({ nodeId, format, refusal }) => {
     const leader = await leaderOf("n");
@@ -580,11 +580,11 @@ describe("an engine that does not answer", () => {
     const silent = { silentFor: wallTime(1_000), error: "connection refused" };
     agent.say({ $case: "engine", value: silent });
     await leader.clock.settle();
-    expect(leader.statusOf("n")).toBe("READY suspended: engine does not answer: connection refused");
+    expect(leader.statusOf("n")).toBe("READY suspended: engine is not responding: connection refused");
     await leader.clock.advance(13_999);
     expect(leader.statusOf("n")).toMatch(/^READY suspended/);
     await leader.clock.advance(1);
-    expect(leader.statusOf("n")).toBe("DOWN: engine does not answer: connection refused");
+    expect(leader.statusOf("n")).toBe("DOWN: engine is not responding: connection refused");
     const { version: revision } = leader.store;
     await leader.clock.advance(5_000);
     expect(leader.store.version).toBe(revision);

@@ -254,7 +254,7 @@ describe("an engine that does not answer", () => {
     const liveness = liveNodes("a");
     liveness.engine("a", 1_000, { silentFor: wallTime(4_000), error: "connection refused" }, periodMs);
     beatAll(liveness, 11_999, "a");
-    const message = "engine does not answer: connection refused";
+    const message = "engine is not responding: connection refused";
     expect(liveness.verdict("a", 11_999)).toEqual({ state: NodeState.READY, message, suspended: true });
     expect(liveness.judge(11_999)).toEqual({ changed: [], nextMs: 12_000 });
     expect(liveness.judge(12_000).changed).toEqual(["a"]);

@@ -37,5 +37,5 @@ test("a call ends when the leader changes", async () => {
   const { calls, prune } = start();
   const answer = prune();
   calls.close();
-  expect(await answer).toEqual({ kind: "silent", message: "the leader changed before the node answered" });
+  expect(await answer).toEqual({ kind: "silent", message: "the leader changed before the node responded" });
 });

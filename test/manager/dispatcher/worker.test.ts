@@ -235,9 +235,9 @@ describe("a worker", () => {
     const { leader, host } = await aHostWithTask();
     host.engine.crash();
     await leader.clock.advance(6_000);
-    expect(leader.statusOf(nodeId)).toMatch(/^READY suspended: engine does not answer: /);
+    expect(leader.statusOf(nodeId)).toMatch(/^READY suspended: engine is not responding: /);
     await leader.clock.advance(15_000);
-    expect(leader.statusOf(nodeId)).toMatch(/^DOWN: engine does not answer: /);
+    expect(leader.statusOf(nodeId)).toMatch(/^DOWN: engine is not responding: /);
     host.engine.recover();
     await leader.clock.advance(2_000);
     expect(leader.statusOf(nodeId)).toBe("READY");

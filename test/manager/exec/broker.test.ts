@@ -176,6 +176,6 @@ test("commands that are never started release their slots", async () => {
 test("the end of the leadership ends both sides", async () => {
   const { output, orders } = await running();
   await expect(broker.run(AbortSignal.abort())).rejects.toThrow();
-  await expect(output.next()).rejects.toThrow("changed its leader");
+  await expect(output.next()).rejects.toThrow("leader changed");
   expect((await orders.next()).done).toBe(true);
 });

@@ -36,11 +36,11 @@ test("a blob is there after a restart, in one file however often it was sent", a
 });
 
 test.each([
-  ["other bytes", gzipSync("other"), /have another hash/],
-  ["a cut stream", gzipSync(layer).subarray(0, 50_000), /damaged, or not in gzip/],
-  ["bytes that are not packed", Buffer.from("plain text"), /damaged, or not in gzip/],
+  ["other bytes", gzipSync("other"), /does not match its digest/],
+  ["a cut stream", gzipSync(layer).subarray(0, 50_000), /corrupt, or not gzip-compressed/],
+  ["bytes that are not packed", Buffer.from("plain text"), /corrupt, or not gzip-compressed/],
   ["a layer that unpacks beyond its bound", gzipSync(Buffer.alloc(50_000_000)), /unpacks to more than 100000 bytes/],
-  ["padding", Buffer.concat([gzipSync(layer), Buffer.alloc(1_000_000)]), /longer in gzip/],
+  ["padding", Buffer.concat([gzipSync(layer), Buffer.alloc(1_000_000)]), /larger than its uncompressed size/],
 ])("an upload of %s is refused, and leaves no file", async (_, bytes, fault) => {
   await expect(put(bytes)).rejects.toThrow(fault);
   expect(readdirSync(folder)).toEqual([]);

@@ -50,16 +50,16 @@ async function explained(options: Options) {
 }
 
 test.each<[string, Options, RegExp]>([
-  ["only the ingress network", {}, /is kept, except for clients on localhost/],
-  ["an internal network beside another", { joins: ["back", "front"] }, /is kept/],
+  ["only the ingress network", {}, /is preserved, except for clients on localhost/],
+  ["an internal network beside another", { joins: ["back", "front"] }, /is preserved/],
   ["no port", { ports: [] }, /has no effect/],
-  ["only internal networks", { joins: ["back"] }, /not kept, because internal networks/],
-  ["a node-local network", { joins: ["front", "lan"] }, /not kept, .* macvlan network lan/],
-  ["a node of an earlier release", { legacy: "all" }, /not kept, .* ingress network has an old bridge on h2\./],
-  ["an old ingress bridge", { legacy: ["ingress"] }, /not kept, .* old bridge on h2\./],
-  ["an old node that is down", { legacy: "all", state: "DOWN" }, /is kept/],
+  ["only internal networks", { joins: ["back"] }, /not preserved, because internal networks/],
+  ["a node-local network", { joins: ["front", "lan"] }, /not preserved, .* macvlan network lan/],
+  ["a node of an earlier release", { legacy: "all" }, /not preserved, .* ingress network has an old bridge on h2\./],
+  ["an old ingress bridge", { legacy: ["ingress"] }, /not preserved, .* old bridge on h2\./],
+  ["an old node that is down", { legacy: "all", state: "DOWN" }, /is preserved/],
   ["an old bridge with the default route", { joins: ["mid", "front"], legacy: ["front"] }, /tasks on h2, .* front/],
-  ["an old bridge without the default route", { joins: ["mid", "front"], legacy: ["mid"] }, /is kept/],
+  ["an old bridge without the default route", { joins: ["mid", "front"], legacy: ["mid"] }, /is preserved/],
 ])("explain tells whether the client's address is kept with %s", async (_, options, text) => {
   expect(await explained(options)).toMatch(text);
 });
@@ -71,5 +71,5 @@ test("explain says nothing about a service without the label", async () => {
 test.each(["true", "Keep", ""])("the label's value %j is refused", (text) => {
   const annotations = { name: "web", labels: { "skep.client-address": text } };
   const spec = ServiceSpec.fromPartial({ annotations, task: { container: { image: "nginx" } } });
-  expect(() => validateLabels(spec)).toThrow(`the label skep.client-address must be keep or absent, not "${text}"`);
+  expect(() => validateLabels(spec)).toThrow(`the label skep.client-address must be keep or unset, not "${text}"`);
 });

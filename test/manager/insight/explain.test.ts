@@ -85,7 +85,7 @@ describe("a task that finds no node", () => {
     expect(table(answer)).toEqual([
       "h2 constraint ok | port 8080/tcp is held by old-web.1 | max-replicas-per-node ok",
       'h3 constraint node.labels.disk is "hdd", wanted "ssd" | port ok | max-replicas-per-node ok',
-      "h1 constraint ok | port 8080/tcp is held by web.1 | max-replicas-per-node it has 1 task of the service, at most 1 may be on a node",
+      "h1 constraint ok | port 8080/tcp is held by web.1 | max-replicas-per-node it has 1 task of the service, and the limit is 1 per node",
     ]);
     expect(answer.Waits[0]?.Refused).toEqual([
       { Filter: "port", Nodes: 2 },
@@ -162,7 +162,12 @@ describe("a task that has a node", () => {
       {},
       { Stage: "node", State: "preparing", Node: "h1", Reason: "pulling nginx: 40 of 120 MB" },
     ],
-    ["was not accepted yet", { state: "ASSIGNED" }, {}, { Stage: "node", Reason: "no word of it from its node yet" }],
+    [
+      "was not accepted yet",
+      { state: "ASSIGNED" },
+      {},
+      { Stage: "node", Reason: "its node has not reported its status yet" },
+    ],
     [
       "is on an unavailable node",
       { state: "STARTING" },
@@ -173,7 +178,7 @@ describe("a task that has a node", () => {
       "is on a node whose engine is silent",
       { state: "ACCEPTED" },
       { node: { status: { state: 2, suspended: true, message: "engine does not answer: ECONNREFUSED" } } },
-      { Stage: "node", Reason: "its node h1 starts nothing new: engine does not answer: ECONNREFUSED" },
+      { Stage: "node", Reason: "its node h1 is not starting new tasks: engine does not answer: ECONNREFUSED" },
     ],
     [
       "waits for its restart delay",
@@ -401,7 +406,7 @@ describe("an update, a job, a global service", () => {
       /^it stays paused until 'skep service update web'.*'skep service rollback web' rolls it back$/,
     ],
     ["ROLLBACK_PAUSED", "rollback_paused", /^it stays paused/],
-    ["UPDATING", "updating", /^it continues automatically, 1 task at a time, each watched for 5 s$/],
+    ["UPDATING", "updating", /^it continues automatically, 1 task at a time, each monitored for 5 s$/],
   ] as const)("an update that is %s shows its next step", async (state, word, next) => {
     const answer = await explained({}, [], [], (tx) => {
       const service = tx.table("service").get("web");

@@ -147,7 +147,7 @@ describe("the replacement of tasks", () => {
     const answer = await planned(c, { memoryBytes: 6 * gib, image: "nginx:2", update: startFirst });
     expect(answer).toMatchObject({ Unplaced: 0, Rollout: { Room: [] } });
     expect(answer.Warnings).toEqual([
-      "There is no room for a new task beside the old tasks, so the update would wait. Use --update-order stop-first to avoid this.",
+      "There is no capacity for a new task alongside the old tasks, so the update would wait. Use --update-order stop-first to avoid this.",
     ]);
   });
 });
@@ -174,7 +174,7 @@ describe("the placement of tasks", () => {
     expect(answer.UnplacedWhy?.Reason).toBe(
       "no suitable node (scheduling constraints not satisfied on 2 nodes; max replicas per node limit exceed)",
     );
-    expect(answer.Warnings[0]).toBe("2 new tasks would find no node and wait.");
+    expect(answer.Warnings[0]).toBe("2 new tasks would have no suitable node and stay pending.");
     expect(answer.WouldHelp[0]).toContain("skep node update --label-add disk=ssd");
   });
 });

@@ -23,6 +23,6 @@ test("only the service's own ports count, and only if the program keeps its clie
   const ports = [{ publishedPort: 53, protocol: PortProtocol.UDP }, { publishedPort: 80 }];
   const dns: DeepPartial<Service> = { name: "dns", endpoint: { ports } };
   expect(await writer.update((view) => portConflictWarnings(view, Service.fromPartial(dns)))).toEqual([
-    "On h1, h2, another program holds port 53/udp. Its clients do not reach dns.",
+    "On h1, h2, another program is using port 53/udp. Connections to it do not reach dns.",
   ]);
 });

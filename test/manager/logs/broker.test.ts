@@ -187,7 +187,7 @@ describe("bounds", () => {
     const swarm = new LogSwarm();
     await swarm.service(["a"]);
     const readers = Array.from({ length: subscriptionsMax }, () => swarm.subscribe({ follow: true }));
-    expect(() => swarm.subscribe()).toThrow(/serves 100 log requests already/);
+    expect(() => swarm.subscribe()).toThrow(/is already serving the maximum of 100 log requests/);
     readers[0]?.leave();
     await readers[0]?.over;
     expect(swarm.subscribe().isOver).toBe(false);

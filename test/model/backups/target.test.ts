@@ -83,5 +83,5 @@ test("an instance role replaces the keys only on request", () => {
   expect(parse({})).toThrow("needs AWS_ACCESS_KEY_ID");
   expect(parse({ AWS_INSTANCE_ROLE: "true" })).not.toThrow();
   expect(parse({ AWS_INSTANCE_ROLE: "false" })).toThrow("must be true");
-  expect(parse({ AWS_INSTANCE_ROLE: "true", AWS_ACCESS_KEY_ID: "key" })).toThrow("replaces the keys");
+  expect(parse({ AWS_INSTANCE_ROLE: "true", AWS_ACCESS_KEY_ID: "key" })).toThrow("cannot be combined with access keys");
 });

@@ -87,11 +87,11 @@ test("the last due time of ten years is found without visiting the others", () =
 test.each([
   ["0 3 * *", "it needs 5 fields"],
   ["61 * * * *", "Invalid value for minute: 61"],
-  ["0 0 30 2 *", "no day matches it"],
-  ["@every 5m", "the known names are"],
+  ["0 0 30 2 *", "it never matches any date"],
+  ["@every 5m", "the supported shortcuts are"],
   ["CRON_TZ=UTC 0 3 * * *", "skep.cron.timezone"],
-  ["2027-01-01T00:00:00", 'it has the character ":"'],
-  ['"0 3 * * *"', "it has the character"],
+  ["2027-01-01T00:00:00", 'it contains the invalid character ":"'],
+  ['"0 3 * * *"', "it contains the invalid character"],
   ["0".repeat(300), "more than 256 characters"],
 ])("%s is refused", (text, reason) => {
   expect(parsePattern(text)).toContain(reason);

@@ -31,7 +31,7 @@ test.each([
   ["-a.test:80", "must be a DNS name"],
   ["a..test:80", "must be a DNS name"],
   [`${"a".repeat(64)}.test:80`, "must be a DNS name"],
-  ["a.test/../b:80", "a path has only"],
+  ["a.test/../b:80", "a path may contain only"],
   ["a.test/api/*:80", "covers all paths below it"],
   ["a.test:80,http://A.test/:81", "names a.test twice"],
   [Array.from({ length: 101 }, (_, at) => `a${at}.test:80`).join(), "the limit is 100"],
@@ -41,7 +41,7 @@ test.each([
 
 test("a name that redirects has no port", () => {
   expect(parseSiteNames("WWW.a.test, b.test")).toEqual(["www.a.test", "b.test"]);
-  expect(parseSiteNames("www.a.test:80")).toContain("write only a name");
+  expect(parseSiteNames("www.a.test:80")).toContain("write only a domain name");
 });
 
 test("only plain characters pass, whatever the text is", () => {

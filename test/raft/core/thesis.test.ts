@@ -462,7 +462,7 @@ describe("§6 and thesis §4 membership", () => {
     const core = aLeader();
     core.proposeConfChange(change("ADD_LEARNER", 4));
     settle(core);
-    expect(core.proposeConfChange(change("ADD_LEARNER", 5))).toBe("another change is under way");
+    expect(core.proposeConfChange(change("ADD_LEARNER", 5))).toBe("another change is in progress");
     core.step(appendAnswer(2, 1, 2));
     settle(core);
     expect(core.proposeConfChange(change("ADD_LEARNER", 5))).toBe(3);
@@ -901,7 +901,7 @@ describe("thesis §3.10 leadership transfer", () => {
     cores.heal();
     expect(cores.get(1).transferLeader(3)).toBe(true);
     expect(cores.get(1).propose(Buffer.from("y"))).toBeUndefined();
-    expect(cores.get(1).proposeConfChange(change("REMOVE", 2))).toBe("leadership is being handed over");
+    expect(cores.get(1).proposeConfChange(change("REMOVE", 2))).toBe("leadership is being transferred");
     cores.tick(2);
     expect(cores.leader).toBe(3);
     expect(cores.applied.get(3)).toEqual(["x"]);
@@ -1141,7 +1141,7 @@ describe("a member that lost its state (check-list 23, 38)", () => {
 
   test("a member stops with an error when the leader says that it acknowledged entries that it lacks", () => {
     const core = aCore({ log: [1], term: 1 });
-    expect(() => core.step(heartbeat(2, 1, 7))).toThrow("ends at entry 1, and it had acknowledged entry 7");
+    expect(() => core.step(heartbeat(2, 1, 7))).toThrow("ends at entry 1, but it had acknowledged entry 7");
   });
 
   test("a follower that lost its log does not stop the leader, and counts for no new entry", () => {

@@ -31,7 +31,7 @@ test.each([
   let caught = 0;
   for (let seed = 1; seed <= 20; seed++) {
     await runLogWorkload({ seed, restarts, wrap }).catch((error: unknown) => {
-      expect(String(error)).toMatch(/not what was acknowledged|damaged|ENOENT/);
+      expect(String(error)).toMatch(/not what was acknowledged|corrupt|ENOENT/);
       caught += 1;
     });
   }

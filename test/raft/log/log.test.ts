@@ -65,7 +65,7 @@ test("any flipped bit is refused with file and offset or truncates the last batc
     disk.flipBit(file, random.int(disk.content(file).length * 8));
     const loaded = await reopened(disk).catch((error: unknown) => error);
     if (loaded instanceof LogDamagedError) {
-      expect(loaded.message).toMatch(/^log\/segment-\d{10} is damaged at byte \d+: /);
+      expect(loaded.message).toMatch(/^log\/segment-\d{10} is corrupt at byte \d+: /);
       seen.refused += 1;
       continue;
     }
@@ -120,7 +120,7 @@ describe("opening fails with the cause and the place", () => {
     [
       "a file that is none",
       (disk: SimDisk) => damage(disk, "log/segment-0000000001", (content) => content.fill(1, 0, 64)),
-      /segment-0000000001 is damaged at byte 0: the header's checksum/,
+      /segment-0000000001 is corrupt at byte 0: the header's checksum/,
     ],
     [
       "an emptied file",
@@ -130,7 +130,7 @@ describe("opening fails with the cause and the place", () => {
     [
       "an emptied segment in the middle",
       (disk: SimDisk) => damage(disk, "log/segment-0000000002", (content) => content.fill(0, 64)),
-      /segment-0000000003 is damaged at byte 64/,
+      /segment-0000000003 is corrupt at byte 64/,
     ],
     [
       "a snapshot's file",
@@ -153,7 +153,9 @@ describe("opening fails with the cause and the place", () => {
     });
     const error = await reopened(disk).catch((e: unknown) => e);
     expect(error).toBeInstanceOf(NewerFormatError);
-    expect(String(error)).toMatch(/has format 2 and this version reads up to 1: version 3\.4\.5 or newer is needed/);
+    expect(String(error)).toMatch(
+      /has format 2 but this version supports formats up to 1: version 3\.4\.5 or newer is needed/,
+    );
   });
 
   test("for another data key", async () => {

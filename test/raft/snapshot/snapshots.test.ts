@@ -158,7 +158,7 @@ describe("a snapshot is refused", () => {
     for (let bit = 0; bit < bits; bit++) {
       disk.flipBit("raft/snapshot", bit);
       const found = await read(disk).catch((error: unknown) => error);
-      if (found instanceof LogDamagedError) expect(found.message).toMatch(/^raft\/snapshot is damaged at byte \d+/);
+      if (found instanceof LogDamagedError) expect(found.message).toMatch(/^raft\/snapshot is corrupt at byte \d+/);
       // A changed bit in the padding has no effect.
       else expect([bit, found]).toEqual([bit, [5, 4]]);
       unharmed += found instanceof LogDamagedError ? 0 : 1;

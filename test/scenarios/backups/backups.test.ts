@@ -210,7 +210,7 @@ describe("other data under the volume's name", () => {
     for (let day = 1; day <= 6; day++) await nightWith(day * 1e6);
     expect([latestSnapshot(w.snapshots()), await w.problems()]).toEqual([good, ["backup-data-lost"]]);
     expect((await w.skep("backup ls")).out).toContain("its data shrank by 90 %");
-    expect((await w.skep("backup forget -y data")).err).toContain("it has the volume's latest backup");
+    expect((await w.skep("backup forget -y data")).err).toContain("it contains the volume's latest backup");
 
     await expectSaved(w, "backup run --accept data");
     await nightWith(1e6);
@@ -373,7 +373,7 @@ test.each([
   { freeMb: 20_000, isBusy: false, steps: ["UPLOAD"], says: "data: saved" },
   { freeMb: 2_500, isBusy: false, steps: ["DRAFT", "PUBLISH"], says: "data: saved" },
   { freeMb: 2_500, isBusy: true, steps: ["DRAFT", "UPLOAD"], says: "data: saved" },
-  { freeMb: 1_100, isBusy: true, steps: ["DRAFT"], says: "The disk has no room for a copy" },
+  { freeMb: 1_100, isBusy: true, steps: ["DRAFT"], says: "The disk has too little free space for a staging copy" },
 ])("a volume of 1 GB with $freeMb MB free, too busy for restic: $isBusy, takes $steps", async (row) => {
   const w = await start();
   await w.init();
@@ -581,7 +581,9 @@ test("a dump runs in the task of the present spec, and a service without a task 
 describe("what users see", () => {
   test("backup ls names the data that no backup holds, and plan and explain say what is saved", async () => {
     const w = await start({ labels: { "skep.backup": "0 * * * *", "skep.backup.keep": "90d" } }, { hasData: false });
-    expect((await w.skep("service explain db")).out).toContain("no backups until 'skep backup init'");
+    expect((await w.skep("service explain db")).out).toContain(
+      "Backups are not enabled until you run 'skep backup init'",
+    );
     for (const flags of [
       "--name cache --backup off --mount src=cache,dst=/c",
       "--name web --replicas 2 --mount src=shared,dst=/s --mount type=bind,src=/srv/uploads,dst=/u --mount dst=/anonymous",
@@ -592,9 +594,9 @@ describe("what users see", () => {
     const { out } = await w.skep("backup ls");
     expect(out.split("NOT BACKED UP")[1]?.replace(/ +/g, " ")).toBe(` USED BY REASON
 /anonymous web it is an anonymous volume
-/srv/uploads web it is a bind mount without a home
+/srv/uploads web it is a bind mount without a home node
 cache cache its label skep.backup is off
-shared web it has no home: each node has its own copy
+shared web it has no home node: each node has its own copy
 
 Target: ${url}
 `);
@@ -617,7 +619,7 @@ Target: ${url}
     const mounts = "--mount src=uploads,dst=/u --mount src=rows,dst=/d";
     const create = `service create -d --no-resolve-image --name app ${mounts} --backup-dump dump`;
     expect((await w.skep(`${create} app:1`)).err).toContain("needs skep.backup.dump.path");
-    expect((await w.skep(`${create} --backup-dump-path /x app:1`)).err).toContain("that the service writes: /");
+    expect((await w.skep(`${create} --backup-dump-path /x app:1`)).err).toContain("that the service writes to: /");
     expect((await w.skep(`${create} --backup-dump-path /d app:1`)).exit).toBe(0);
     await w.cluster.advance(5_000);
     const dumped = backupPlansOf(w.cluster.store).flatMap(({ id, dump }) => (dump ? id : []));

@@ -366,7 +366,7 @@ describe("backup restore --all", () => {
     for (const { name } of w.cluster.members.filter((host) => host !== w.home))
       await w.cluster.do(w.cluster.user.setLabel(name, "disk", "slow"));
     await w.lose(w.home);
-    expect(await w.skep("backup restore --all -y")).toMatchObject(failed(/no node can take volume data.*disk/));
+    expect(await w.skep("backup restore --all -y")).toMatchObject(failed(/no node can store volume data.*disk/));
     const last = w.cluster.members.findLast((host) => host !== w.home) ?? expect.unreachable();
     await w.cluster.do(w.cluster.user.setLabel(last.name, "disk", "fast"));
     expect(await w.skep("backup restore --all")).toMatchObject(failed(`Switch ${w.home.name} off`));
@@ -393,7 +393,9 @@ describe("backup restore --all", () => {
     const content = { count: 7, lastWriter: "somebody", lastWriteMs: 0 };
     Object.assign(w.other.disk?.folderOf("data") ?? {}, { content });
     expect(await w.skep("backup restore --all -y")).toMatchObject(
-      failed(new RegExp(`${w.other.name} has a volume of that name with files.*skep backup restore data`, "s")),
+      failed(
+        new RegExp(`${w.other.name} already has a non-empty volume with that name.*skep backup restore data`, "s"),
+      ),
     );
     expect(w.other.disk?.folderOf("data")?.content).toEqual(content);
   });

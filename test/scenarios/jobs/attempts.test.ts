@@ -69,8 +69,8 @@ describe.each<[string, Partial<SimServiceOptions>]>([
     await pass(cutMs);
     expect(await runs()).toEqual(["1:lost"]);
     expect(await attempts()).toEqual([`1:${host.name}:lost`]);
-    expect(await explain()).toMatch(new RegExp(`WARNING: .*Run 1 is lost: no report from ${host.name}`));
-    expect((await skep("job run job")).err).toContain("run 1 of job is lost, and may still work");
+    expect(await explain()).toMatch(new RegExp(`WARNING: .*Run 1 is lost: no status from ${host.name}`));
+    expect((await skep("job run job")).err).toContain("run 1 of job is lost, and may still be running");
     host.healLine();
     await pass(12_000);
     expect(await runs()).toEqual([cutMs < 40_000 ? "1:running" : "1:complete"]);
@@ -83,7 +83,7 @@ describe.each<[string, Partial<SimServiceOptions>]>([
     const { host, pass, starts, explain, replicas, problems } = await working(mode);
     host.cutLine();
     await pass(60_000);
-    expect(await explain()).toContain(`The run is lost: no report from ${host.name}`);
+    expect(await explain()).toContain(`The run is lost: no status from ${host.name}`);
     expect(await problems()).toContain("job: The run is lost");
     expect(await replicas()).toContain("0/1 completed");
     host.healLine();

@@ -55,7 +55,7 @@ test.each([false, true])(
       expect(await ci.skep(`network create -d overlay${labels} shop-pr-*_a`)).toMatchObject({ exit: 1 });
     expect(rows()).toEqual(before);
     await ok("stack rm shop-pr-ices");
-    expect(await ci.deploy("--expires 1h shop-pr-ices", file)).toMatchObject(refused("which is no preview"));
+    expect(await ci.deploy("--expires 1h shop-pr-ices", file)).toMatchObject(refused("which is not a preview"));
   },
 );
 
@@ -65,7 +65,7 @@ test("the name of a preview that has ended gives no right to the ordinary stack 
   await ci.ok("stack rm --auto 999 shop-pr-1 shop-pr-2");
   for (const stack of ["shop-pr-1", "shop-pr-2"]) {
     expect((await deployed(`--auto 1 ${stack}`, small)).out).toContain("converged");
-    expect(await ci.skep(`service rm ${stack}_web`)).toMatchObject(refused("which is no preview"));
+    expect(await ci.skep(`service rm ${stack}_web`)).toMatchObject(refused("which is not a preview"));
   }
 });
 
@@ -115,7 +115,7 @@ test("only the loss of a pattern ends the connections of its holder", () => {
 
 test.each(["*", "shop*", "-*", "shop-*-pr", "shop-**"])("%s is no pattern", async (pattern) => {
   const { deployer } = await startSwarm({ hosts: 0 });
-  await expect(deployer("ci", [pattern])).rejects.toThrow("or a pattern of previews");
+  await expect(deployer("ci", [pattern])).rejects.toThrow("name nor a preview pattern");
 });
 
 test("a problem warns before a credential that deploys expires, until it is revoked or another has deployed", async () => {

@@ -69,7 +69,7 @@ test("a deploy without --expires does not take a preview for production", async 
 
 test.each(["0s", "999ms", "31d", "-1h"])("--expires=%s is refused", async (time) => {
   const { cluster, deploy } = await startSwarm({ hosts: 0 });
-  expect(await deploy(`--expires=${time} shop`, small)).toMatchObject(refused("1s to 30d"));
+  expect(await deploy(`--expires=${time} shop`, small)).toMatchObject(refused("1s and 30d"));
   expect(cluster.store.table("stack").size).toBe(0);
 });
 
@@ -80,8 +80,10 @@ test("a leader that ignores --expires gets no deploy, and a swarm with an older 
   expect(await deploy(["web: {image: a}"], "--expires=1h", old)).toMatchObject(refused("--expires needs a newer Skep"));
   const mixed = await startSwarm({ hosts: 1, level: 5 });
   for (const flag of ["--expires=1h", "--auto=1"])
-    expect(await mixed.deploy(`${flag} shop`, small)).toMatchObject(refused("needs a newer Skep on every manager"));
-  await expect(mixed.deployer("ci", ["shop-pr-*"])).rejects.toThrow("needs a newer Skep on every manager");
+    expect(await mixed.deploy(`${flag} shop`, small)).toMatchObject(
+      refused("needs a newer Skep version on every manager"),
+    );
+  await expect(mixed.deployer("ci", ["shop-pr-*"])).rejects.toThrow("needs a newer Skep version on every manager");
 });
 
 test("a preview reaches no data and no name of others, also for an admin", async () => {
@@ -96,7 +98,7 @@ test("a preview reaches no data and no name of others, also for an admin", async
     [mounting("data:/data", "{name: uploads}"), "cannot mount the volume uploads"],
     [mounting("data:/data", "{name: shop-pr-1_data, external: true}"), "cannot mount the volume shop-pr-1_data"],
     [mounting("data:/data", "{driver_opts: {type: nfs, o: addr=10.0.0.1, device: ':/shop'}}"), "driver options"],
-    [mounting("/srv/shop:/data"), "cannot write the folder /srv/shop"],
+    [mounting("/srv/shop:/data"), "cannot write to the bind mount /srv/shop"],
     [`${small}\nnetworks: {default: {name: inner}}`, "network inner must start with shop-pr-1_"],
     [
       "services: {web: {image: web, configs: [a]}}\nconfigs: {a: {name: page, content: a}}",
@@ -115,7 +117,7 @@ test("a preview reaches no data and no name of others, also for an admin", async
   const site =
     "services: {web: {image: web, deploy: {labels: {skep.http: 'http://shop.test:80', skep.http.password: none}}}}";
   expect(await deploy("--expires 1h shop-pr-1", site)).toMatchObject(
-    refused("shop.test, which is protected for others"),
+    refused("shop.test, which has an access rule from outside the preview"),
   );
 });
 
@@ -130,7 +132,7 @@ test("a preview gets the project's read-only files, which go with it", async () 
   succeeded(await run("deploy --expires 1h", folder, ["web: {image: web, volumes: [./conf:/conf:ro]}"]));
   expect([mountsOf("shop_web")[0]?.folder, cluster.store.table("image").size]).toEqual(["/sent/1/folder", 1]);
   expect(await run("deploy --expires 1h", folder, ["web: {image: web, volumes: [./conf:/conf]}"])).toMatchObject(
-    refused("cannot write the folder"),
+    refused("cannot write to the bind mount"),
   );
   succeeded(await skep("stack rm shop"));
   expect(cluster.store.table("image").size).toBe(0);
@@ -143,7 +145,7 @@ test("a swarm has at most 200 previews", async () => {
   await cluster.do(
     Promise.all(Array.from({ length: 199 }, (_, at) => control().releases.lock(`lock${at}`, `p${at}`, request))),
   );
-  expect(await deploy("--expires 1h shop-pr-2", small)).toMatchObject(refused("has 200 previews already"));
+  expect(await deploy("--expires 1h shop-pr-2", small)).toMatchObject(refused("has the maximum of 200 previews"));
   await deployed("-d --expires 1h shop-pr-1", small);
 });
 

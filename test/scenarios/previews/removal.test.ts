@@ -120,14 +120,14 @@ test.each(["returns", "is removed"])("a node that is down keeps the removal open
   cluster.host("w1").powerOff();
   await cluster.advance(3 * minuteMs);
   expect(problems().find(({ Kind }) => Kind === "preview-not-removed")?.Message).toContain(
-    `${pr} waits: w1 does not answer.`,
+    `${pr} is blocked: w1 is not responding.`,
   );
   expect((await ok("stack ls")).out).toContain("0 (being removed)");
   expect(await deploy(`--auto 2 --expires 1m ${pr}`)).toMatchObject({
     exit: 1,
-    err: expect.stringContaining("w1 does not answer"),
+    err: expect.stringContaining("w1 is not responding"),
   });
-  expect((await ok(`stack rm --auto 3 ${pr}`)).out).toContain("being removed already");
+  expect((await ok(`stack rm --auto 3 ${pr}`)).out).toContain("already being removed");
   if (end === "returns") cluster.host("w1").powerOn();
   else await cluster.do(cluster.user.removeNode(cluster.node("w1").id, true));
   await gone(pr);

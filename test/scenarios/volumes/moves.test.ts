@@ -237,7 +237,7 @@ describe("a constraint that no longer fits", () => {
     await cluster.throughout("db stays", isUntouched, 20_000);
     expect(update()?.state).toBe(state);
     if (state === UpdateState.PAUSED)
-      expect(update()?.message).toContain("update paused: volume data cannot move: no other node");
+      expect(update()?.message).toContain("update paused: volume data cannot be moved: no other node");
   });
 
   test("because the node's label changed moves the data before the task", async () => {

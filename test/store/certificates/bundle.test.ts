@@ -56,17 +56,17 @@ describe(...needs(["openssl"], "own certificates"), () => {
       const { raw } = new X509Certificate(certificate);
       const ecdsa = Buffer.from("06082a8648ce3d0403", "hex");
       raw.writeUInt8(99, raw.lastIndexOf(ecdsa) + ecdsa.length);
-      expect(() => read(new X509Certificate(raw).toString() + key)).toThrow(/browsers refuse a signature/);
+      expect(() => read(new X509Certificate(raw).toString() + key)).toThrow(/browsers reject a signature/);
     });
 
     const locked = { format: "pem", cipher: "aes-128-cbc", passphrase: "secret" } as const;
     test.each<[string | Buffer, RegExp]>([
       [certificate, /no PEM private key/],
       [key, /no PEM certificate/],
-      [certificate + other.key, /belongs to none of its certificates/],
-      [whole.slice(0, -30), /cut off/],
-      [certificate.replace(/\n.*\n/, "\n") + key, /certificate number 1 is damaged/],
-      [certificate + key.replace(/\n.*\n/, "\n"), /private key is damaged/],
+      [certificate + other.key, /does not match any of its certificates/],
+      [whole.slice(0, -30), /truncated/],
+      [certificate.replace(/\n.*\n/, "\n") + key, /certificate number 1 is corrupt/],
+      [certificate + key.replace(/\n.*\n/, "\n"), /private key is corrupt/],
       [
         certificate +
           createPrivateKey(key)

@@ -54,5 +54,7 @@ test("a running container whose socket cannot be served again is stale, and its 
   const { socket } = socketFor({}, { ...working, open: () => Promise.reject(new Error("no space left")) });
   await socket.follow(TaskState.RUNNING);
   expect(socket.isStaleIn(runningSince("2026-01-01"))).toBe(true);
-  await expect(socket.beforeStart("c", new AbortController().signal)).rejects.toThrow("cannot be made: no space left");
+  await expect(socket.beforeStart("c", new AbortController().signal)).rejects.toThrow(
+    "cannot be created: no space left",
+  );
 });

@@ -118,7 +118,9 @@ test("refuses data that a newer version wrote", async () => {
   const db = new Level(folder);
   await db.put("format", "99");
   await db.close();
-  await expect(LevelState.open(folder)).rejects.toThrow("has format 99; this version reads up to 1: use a newer skep");
+  await expect(LevelState.open(folder)).rejects.toThrow(
+    "has format 99; this version supports formats up to 1: upgrade Skep",
+  );
 });
 
 test("the mark of an outdated state outlives the daemon, until it is cleared", async () => {

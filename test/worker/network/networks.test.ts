@@ -396,7 +396,7 @@ describe("failures", () => {
       await node.clock.advance(20_100);
       warnings.push(node.warnings.join());
     }
-    expect(warnings).toEqual(["", "", expect.stringContaining("again and again: set firewall"), ""]);
+    expect(warnings).toEqual(["", "", expect.stringContaining("repeated repair: set firewall"), ""]);
   });
 
   test("a slow node spends a tenth of its time on sweeps, and under a long heartbeat it does not warn", async () => {
@@ -450,7 +450,7 @@ describe("failures", () => {
     await node.tell(aWhole("n1", aHead(), rows));
     vi.spyOn(node.kernel, "read").mockReturnValue(new Promise(() => {}));
     await node.clock.advance(28_000);
-    expect(node.warnings).toEqual(["a command that reads or changes the kernel does not end"]);
+    expect(node.warnings).toEqual(["a command that reads or changes the kernel's network settings is hanging"]);
   });
 
   test("a node that restarts with networks and without a program warns, and goes on after the repair", async () => {
@@ -483,7 +483,7 @@ describe("failures", () => {
     node.kernel.missing = "the program nft does not work here: not installed";
     await node.run();
     await expect(node.networks.joining(place, signal)).rejects.toThrow(
-      "this node cannot take part in overlay networks: the program nft does not work here: not installed",
+      "this node cannot join overlay networks: the program nft does not work here: not installed",
     );
   });
 });

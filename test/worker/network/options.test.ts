@@ -49,7 +49,7 @@ describe("the report of plain containers", () => {
     await clock.advance(19_000);
     expect(Object.values(attachments.report?.attachments ?? {})).toMatchObject([{ network: "app" }]);
     await clock.advance(2_000);
-    expect(await failure).toContain("no manager gave an address within 20 s");
+    expect(await failure).toContain("no manager allocated an IP address within 20 s");
     expect(attachments.report).toEqual({ attachments: {} });
   });
 });

@@ -20,9 +20,9 @@ test("stray words between the fields of JSON change nothing (seeded)", () => {
 
 test("JSON that is cut off is an error, never a shorter list", () => {
   for (let end = 1; end < json.length; end += 1) {
-    expect(() => parseOutput("ip", json.slice(0, end))).toThrow("ip prints no valid JSON");
+    expect(() => parseOutput("ip", json.slice(0, end))).toThrow("ip printed invalid JSON");
   }
-  expect(() => parseOutput("ip", "Segmentation fault")).toThrow("ip prints no valid JSON");
+  expect(() => parseOutput("ip", "Segmentation fault")).toThrow("ip printed invalid JSON");
 });
 
 const head = "7: skx4097: <BROADCAST,UP> mtu 1450 master skn4097 \\    link/ether ee:fe:b6:3c:19:7e";

@@ -41,7 +41,7 @@ test("a port counts as reached only after a connection, and lost connections are
   expect(await after(1_000)).toEqual(good);
   node.outcome = () => "lost";
   expect(await after(40_000)).toEqual(bad);
-  expect(node.warnings).toEqual([expect.stringContaining("the tasks of s0.test get no answer")]);
+  expect(node.warnings).toEqual([expect.stringContaining("the tasks of s0.test get no response")]);
   node.outcome = () => "connected";
   expect([await after(5_000), node.warnings]).toEqual([good, []]);
 });

@@ -97,7 +97,7 @@ async function volumesWithoutService({ control: { view }, shared }: LeaderCall):
       .map(({ name }) => ({
         Name: name,
         Services: [],
-        Reason: `it has no home: no service uses it on ${nodeName(node)}`,
+        Reason: `it has no home node: no service uses it on ${nodeName(node)}`,
       })),
   );
 }

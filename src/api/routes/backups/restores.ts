@@ -69,7 +69,7 @@ function forget(call: LeaderCall): ApiResponse {
 
 function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreRequest {
   const [as, node, isOnlyIfLost] = [query.get("as"), query.get("node"), query.flag("ifLost")];
-  if (as !== "" && isOnlyIfLost) throw invalid("as and ifLost exclude each other");
+  if (as !== "" && isOnlyIfLost) throw invalid("as and ifLost are mutually exclusive");
   if (as === id) throw invalid(`the name of --as must differ from ${printable(id)}`);
   return {
     volume: checkedName(id),
@@ -85,8 +85,8 @@ function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreReque
 }
 
 function checkedName(name: string): string {
-  if (parseCopyName(name)) throw invalid(`${printable(name)} is a name for Skep's own copies`);
+  if (parseCopyName(name)) throw invalid(`${printable(name)} is reserved for Skep's internal volume copies`);
   if (isVolumeName(name) || isFolderPath(name)) return name;
-  const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-], or the absolute path of a folder";
+  const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-], or the absolute path of a directory";
   throw invalid(`invalid volume name ${JSON.stringify(printable(name))}: use ${rule}`);
 }

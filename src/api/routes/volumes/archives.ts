@@ -31,7 +31,7 @@ async function backup(call: LeaderCall): Promise<ApiResponse> {
 
 function restore(call: LeaderCall): ApiResponse {
   const size = call.query.get("size") || "0";
-  if (!/^\d{1,15}$/.test(size)) throw invalid(`invalid size ${printable(size)}: use bytes`);
+  if (!/^\d{1,15}$/.test(size)) throw invalid(`invalid size ${printable(size)}: expected a number of bytes`);
   const request = { ...decodeArchiveRequest(call), isHomeOff: call.query.flag("homeIsOff") };
   const { id, events } = leaderPart(call, "archives").restore(request, Number(size), call.request.closed());
   return answer(call, events, id);

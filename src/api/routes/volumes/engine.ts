@@ -12,13 +12,13 @@ export const volumeRoutes: readonly Route[] = [
   delegating("POST", "/volumes/create", ["create", "volume", "admin"], create),
   delegating("DELETE", "/volumes/{id}", ["pass", "volume", "admin"], remove),
   atLeader("PUT", "/volumes/{id}", ["update", "volume", "deploy", changesVolume], ({ id }) => {
-    throw new SwarmError("NotFound", `volume ${id} not found: there are no cluster volumes`);
+    throw new SwarmError("NotFound", `volume ${id} not found: cluster volumes are not supported`);
   }),
 ];
 
 function create({ request }: Call): HandlerResult {
   if (!readBody(request, "CreateOptions").has("ClusterVolumeSpec")) return passToEngine;
-  throw new SwarmError("Unimplemented", "cluster volumes are not built yet: use a mount of type volume or bind");
+  throw new SwarmError("Unimplemented", "cluster volumes are not supported: use a mount of type volume or bind");
 }
 
 /** A user who names a volume at Skep's socket resets it on purpose. A prune names nothing, so it resets nothing. */

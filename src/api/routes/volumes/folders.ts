@@ -42,7 +42,7 @@ const mayMountAll: DeployerRule = {
   check({ rights }, call) {
     const needs = namesIn(call)
       .filter(isBindFolder)
-      .map((path) => ({ what: `the folder ${path}`, grant: `bind=${path}` as const }));
+      .map((path) => ({ what: `the directory ${path}`, grant: `bind=${path}` as const }));
     requireGrants(needs, rights);
   },
 };
@@ -95,14 +95,14 @@ function specsIn({ request, id }: LeaderCall): readonly ServiceSpec[] {
   const specs = body.objects("Services").map((each) => decodeService(each));
   const mounts = specs.flatMap(({ task }) => task?.container?.mounts ?? []);
   if (Math.max(specs.length, mounts.length, Object.keys(body.textMap("Folders")).length) > mountsMax)
-    throw invalid(`a request has at most ${mountsMax} services, mounts and folders`);
+    throw invalid(`a request can have at most ${mountsMax} services, mounts and directories`);
   if (specs.some((spec) => stackOf(spec) !== id)) throw invalid("Services: each service needs the label of the stack");
   return specs;
 }
 
 function namesIn({ request }: LeaderCall): readonly string[] {
   const names = readBody(request, "FoldersRequest").texts("Names");
-  if (names.length > namesMax) throw invalid(`Names: a request has at most ${namesMax} names`);
+  if (names.length > namesMax) throw invalid(`Names: a request can have at most ${namesMax} names`);
   const odd = names.find((name) => !isFolderPath(name) && !isVolumeName(name));
   if (odd === undefined) return names;
   throw invalid(`Names: ${JSON.stringify(printable(odd))} is neither an absolute path nor the name of a volume`);
@@ -111,7 +111,7 @@ function namesIn({ request }: LeaderCall): readonly string[] {
 async function convert(call: LeaderCall): Promise<ApiResponse> {
   const { id: folder, query, control, request } = call;
   if (!isFolderPath(folder))
-    throw invalid(`invalid folder ${JSON.stringify(printable(folder))}: use a path such as ./data`);
+    throw invalid(`invalid directory ${JSON.stringify(printable(folder))}: use a path such as ./data`);
   const look = (names: readonly string[]) => requireNodeVolumes(call).list({ names, withinMs: lookTimeoutMs });
   const plan = await planConversion(control.view, { folder, volume: query.get("name") }, look);
   const commit = async (): Promise<FolderConversion> => {

@@ -19,7 +19,7 @@ export const volumeMoveRoutes: readonly Route[] = [
 
 async function begin(call: LeaderCall): Promise<ApiResponse> {
   const { control, id, query, request } = call;
-  if (query.get("node") === "") throw invalid("node is required: name the volume's next home");
+  if (query.get("node") === "") throw invalid("node is required: specify the node to move the volume to");
   const node = findNode(control.view, query.get("node"));
   const moveId = await leaderPart(call, "mover").begin(request.id, id, node.id);
   const together = moveId === "" ? [] : [...control.view.table("volume").by("move", moveId)].map((row) => row.id);

@@ -14,7 +14,7 @@ export const httpGet: HttpGet = async (url, parent) => {
   const request = childController(parent);
   const { signal } = request;
   const timer = setTimeout(
-    () => request.abort(new Error(`no answer within ${queryTimeoutMs / 1000} s`)),
+    () => request.abort(new Error(`timed out after ${queryTimeoutMs / 1000} s`)),
     queryTimeoutMs,
   );
   const get = url.startsWith("https:") ? getTls : getPlain;
@@ -22,7 +22,7 @@ export const httpGet: HttpGet = async (url, parent) => {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       get(url, { agent: false, signal }, resolve).on("error", reject);
     });
-    const tooLong = () => new Error(`the answer is longer than ${queryAnswerBytesMax} bytes`);
+    const tooLong = () => new Error(`the response is longer than ${queryAnswerBytesMax} bytes`);
     return {
       status: response.statusCode ?? 0,
       body: (await readAll(response, queryAnswerBytesMax, tooLong)).toString(),

@@ -17,7 +17,7 @@ export function laterJobWarnings(view: View, volume: string, snapshotMs: number)
     if (schedule || millis(jobStatus?.lastExecution) <= snapshotMs) return [];
     const isNear =
       users.includes(service) || specOf(view, service).task?.networks.some(({ target }) => networks.has(target));
-    const remedy = `If it is a migration, run it again with 'skep service update --force ${name}'`;
-    return isNear ? `the job ${name} ran after this snapshot, and no deploy repeats it. ${remedy}` : [];
+    const remedy = `If it is a database migration, run it again with 'skep service update --force ${name}'`;
+    return isNear ? `the job ${name} ran after this snapshot, and a deploy will not run it again. ${remedy}` : [];
   });
 }

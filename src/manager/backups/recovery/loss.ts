@@ -25,15 +25,16 @@ interface StaleCopy {
 /** Undefined: the home has the data, or nobody expects any. `answers` must be measured for any other result to count. */
 export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], nowMs: number): Loss | undefined {
   if (row.home === "" || row.copy?.isAbsent) return undefined;
-  if (row.isUnverified) return { kind: "open", reason: "the nodes have not yet said which copy is the newest" };
+  if (row.isUnverified) return { kind: "open", reason: "the nodes have not yet reported which copy is the newest" };
   const home = view.table("node").get(row.home);
   const atHome = answers.find(({ node }) => node.id === row.home);
   if (home !== undefined && !isDown(home)) {
-    if (atHome?.copies === undefined) return { kind: "open", reason: `its home ${nodeName(home)} does not answer` };
+    if (atHome?.copies === undefined)
+      return { kind: "open", reason: `its home node ${nodeName(home)} is not responding` };
     if (!isCopyLost(row)) {
       if (copyIn(atHome, row)) return hasStartedAnew(view, row) ? otherCopy(home, row.warning?.message) : undefined;
       const isExpected = atHome.keepsData && row.copy?.state === HomeCopyState.PRESENT;
-      return isExpected ? { kind: "open", reason: `it has just vanished from ${nodeName(home)}` } : undefined;
+      return isExpected ? { kind: "open", reason: `it has just disappeared from ${nodeName(home)}` } : undefined;
     }
   }
   if (row.move) return { kind: "open", reason: "it is being moved, backed up or restored" };
@@ -43,12 +44,12 @@ export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], 
     if (answer.copies === undefined) {
       // A row without an engine is left of a join that never ended.
       if (isDown(node) || node.description?.engine === undefined) continue;
-      return { kind: "open", reason: `${nodeName(node)} does not answer, and may have the data` };
+      return { kind: "open", reason: `${nodeName(node)} is not responding, and may have the data` };
     }
     const copy = copyIn(answer, row);
     if (copy === undefined || isEmpty(copy)) continue;
     if (rejoinedNodes(view, row).some(({ id }) => id === node.id))
-      return { kind: "open", reason: `${nodeName(node)} has joined again with the data` };
+      return { kind: "open", reason: `${nodeName(node)} has rejoined with the data` };
     if (!row.stale.includes(node.id)) return otherCopy(node, undefined);
     older.push({ node, writtenMs: writtenMsOf(copy, nowMs) });
   }
@@ -70,7 +71,7 @@ export function isEmpty({ usage, containers }: VolumeCopy): boolean {
   return usage?.files === 0 && !usage.isPartial && !containers.some(({ isRunning }) => isRunning);
 }
 
-function otherCopy(node: Node, reason = `${nodeName(node)} has a volume of that name with files`): Loss {
+function otherCopy(node: Node, reason = `${nodeName(node)} already has a non-empty volume with that name`): Loss {
   return { kind: "other copy", node, reason };
 }
 

@@ -47,25 +47,25 @@ export function chooseNode(view: View, query: NodeQuery): Node {
     reasons.push(`${nodeName(node)}: ${reason}`);
   }
   const text = reasons.length === 0 ? "all are down" : reasons.slice(0, reasonsMax).join("; ");
-  throw new SwarmError("FailedPrecondition", `no node can take volume ${query.volume} (${text})`);
+  throw new SwarmError("FailedPrecondition", `no node can store volume ${query.volume} (${text})`);
 }
 
 /** Why the node cannot fill a staging copy. A node that did not answer has the last word in the steps. */
 export function obstacleToDownload(node: Node, query: NodeQuery): string | undefined {
   const { volume, snapshot, answers, overwrites } = query;
   if (isDown(node)) return "it is down";
-  if (!agentCan(node, isBindFolder(volume) ? "copyFolders" : "backups")) return "its Skep is too old";
+  if (!agentCan(node, isBindFolder(volume) ? "copyFolders" : "backups")) return "its Skep version is too old";
   // @compat 0.4
-  if (overwrites && !agentCan(node, "eraseVolumes")) return "its Skep is too old for --overwrite";
+  if (overwrites && !agentCan(node, "eraseVolumes")) return "its Skep version is too old for --overwrite";
   const answer = answers.find((each) => each.node.id === node.id);
-  if (answer?.copies === undefined) return "it does not answer";
+  if (answer?.copies === undefined) return "it is not responding";
   const { copyObstacle, freeBytes = Number.POSITIVE_INFINITY } = answer;
   const needed = spaceOf(snapshot, node) + copyReserveBytes;
   // A folder may be on another disk than the volumes. The first step of its restore measures that disk.
   if (freeBytes < needed && !isBindFolder(volume)) {
-    const text = `the data needs ${megabytes(needed)}, and it has ${megabytes(freeBytes)} free`;
+    const text = `the data needs ${megabytes(needed)}, but the node has only ${megabytes(freeBytes)} free`;
     if (!holdersOf(query).some(({ id }) => id === node.id)) return text;
-    if (!overwrites) return `${text} beside the present files. ${overwriteHint}`;
+    if (!overwrites) return `${text} while keeping the existing files. ${overwriteHint}`;
   }
   return copyObstacle || undefined;
 }
@@ -100,7 +100,7 @@ function crowding(node: Node, { volume, snapshot, answers }: NodeQuery): string 
   const [bytes, freeBytes] = [spaceOf(snapshot, node), answer?.copies && answer.freeBytes];
   if (freeBytes === undefined || isBindFolder(volume) || nodeName(node) === snapshot.hostname) return undefined;
   if (!crowdsTasks(bytes, freeBytes)) return undefined;
-  return `its tasks would have only ${megabytes(freeBytes - bytes)} left, so it takes the data only with --node`;
+  return `its tasks would have only ${megabytes(freeBytes - bytes)} of free space left; select it with --node to restore there anyway`;
 }
 
 /** Whether a snapshot of release 0.4 fits only if it has holes. */
@@ -123,5 +123,8 @@ function givenNode(view: View, { users }: Group, query: NodeQuery): Node | undef
   const holders = holdersOf(query);
   if (holders.length < 2) return holders[0];
   const names = listSome(holders.map(nodeName).toSorted(), reasonsMax, holders.length);
-  throw new SwarmError("InvalidArgument", `volume ${query.volume} has no home, and is on ${names}: name a --node`);
+  throw new SwarmError(
+    "InvalidArgument",
+    `volume ${query.volume} has no home node, and exists on ${names}: choose one with --node`,
+  );
 }

@@ -132,7 +132,7 @@ export class Recovery {
     return this.#modules.archives.follow(async ({ signal, send, progress }) => {
       const snapshot = chooseSnapshot(await this.#snapshotsOf(volume, signal), choice, wordsFor(volume));
       if (snapshot.kind !== "dump")
-        throw new SwarmError("FailedPrecondition", `the snapshot has the files of volume ${volume}, and no dump`);
+        throw new SwarmError("FailedPrecondition", `the snapshot contains the files of volume ${volume}, not a dump`);
       const { restic, repository } = this.#open(volume);
       let doneBytes = 0;
       for await (const bytes of restic.readStream(repository, snapshot.id, signal)) {
@@ -260,9 +260,9 @@ export class Recovery {
     if (node === undefined) throw new SwarmError("NotFound", `node ${nodeId} is no longer in the swarm`);
     // @compat 0.4
     const cannotLoad = snapshot.kind === "dump" && !agentCan(node, "loadDumps");
-    const obstacle = cannotLoad ? "its Skep is too old to load a dump" : obstacleToDownload(node, query);
+    const obstacle = cannotLoad ? "its Skep version is too old to load a dump" : obstacleToDownload(node, query);
     if (obstacle !== undefined)
-      throw new SwarmError("FailedPrecondition", `node ${nodeName(node)} cannot take volume ${volume}: ${obstacle}`);
+      throw new SwarmError("FailedPrecondition", `node ${nodeName(node)} cannot store volume ${volume}: ${obstacle}`);
     const row = requireReplaceable(store, { volume, nodeId: node.id, isHomeOff: true });
     const unfit = obstacleToTasks(store, volume, node);
     const isHomeSilent = row !== undefined && row.home !== "" && !isCopyLost(row) && !liveHome(store, row);
@@ -283,7 +283,7 @@ export class Recovery {
     } catch (error) {
       const folder = formerFolderOf(this.#modules.store, id);
       if (folder === undefined || !isKind(error, "NotFound")) throw error;
-      const hint = `'skep backup restore ${shellQuote(folder)} --into ${id}' takes a backup from before its conversion`;
+      const hint = `'skep backup restore ${shellQuote(folder)} --into ${id}' restores a backup from before it was converted to a volume`;
       throw new SwarmError("NotFound", `${error.message}: ${hint}`);
     }
   }
@@ -367,7 +367,7 @@ export class Recovery {
         answers.some(({ node, copies }) => node.id === nodeId && copies !== undefined) &&
         !holdersOf({ volume, answers }).some(({ id }) => id === nodeId);
       if (isEmpty) return;
-      throw refusal("it may have data on that node, so confirm its replacement with --yes");
+      throw refusal("it may already have data on that node, so use --yes to confirm overwriting it");
     }
     const row = store.table("volume").get(volume);
     const found = row && lossOf(store, row, answers, clock.now());
@@ -390,7 +390,7 @@ export class Recovery {
     const { store, restic } = this.#modules;
     const settings = store.cluster?.backups;
     if (settings === undefined)
-      throw new SwarmError("FailedPrecondition", "this swarm has no backup target: name it with 'skep backup init'");
+      throw new SwarmError("FailedPrecondition", "this swarm has no backup target: set one with 'skep backup init'");
     if (restic === undefined) throw new SwarmError("Unimplemented", "this manager cannot run restic");
     const name = id === stateId ? stateRepositoryName : volumeRepositoryName(id);
     const target = { url: settings.target, env: settings.env };
@@ -409,15 +409,15 @@ function wordsFor(id: string): Parameters<typeof chooseSnapshot>[2] {
 }
 
 function skippedText(volume: string): string {
-  return `newer snapshots of ${volume} are unconfirmed, and were passed over: see 'skep backup snapshots ${shellQuote(volume)}'`;
+  return `newer snapshots of ${volume} are unconfirmed, and were skipped: see 'skep backup snapshots ${shellQuote(volume)}'`;
 }
 
 function olderText(volume: string): string {
-  return `${volume} has a newer snapshot, which stays its latest backup: if the restored data is right, run 'skep backup run ${shellQuote(volume)}' afterwards`;
+  return `${volume} has a newer snapshot, which remains its latest backup: if the restored data is correct, run 'skep backup run ${shellQuote(volume)}' afterwards`;
 }
 
 function dumpRefusal(volume: string): SwarmError {
-  const text = `the snapshot of volume ${volume} is a dump, which goes to standard output and to no node or volume, unless the service has the label skep.backup.load`;
+  const text = `the snapshot of volume ${volume} is a dump, which can only be written to standard output, not restored to a node or volume, unless the service has the label skep.backup.load`;
   return new SwarmError("FailedPrecondition", text);
 }
 
@@ -427,7 +427,7 @@ function requireUnused(view: View, query: Parameters<typeof holdersOf>[0]): void
   const row = view.table("volume").get(volume);
   const hasData = row !== undefined && row.home !== "" && !row.copy?.isAbsent;
   if (!hasData && holdersOf(query).length === 0) return;
-  const text = `volume ${volume} exists: choose another name for --as, or remove it with 'skep volume rm ${shellQuote(volume)}'`;
+  const text = `volume ${volume} already exists: choose another name for --as, or remove it with 'skep volume rm ${shellQuote(volume)}'`;
   throw new SwarmError("AlreadyExists", text);
 }
 

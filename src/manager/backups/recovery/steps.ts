@@ -15,9 +15,9 @@ export function undecidedVolume({ id, home }: Volume, loss: Exclude<Loss, { kind
       ? `skep volume dismiss ${shellQuote(id)}`
       : `skep volume backup ${shellQuote(id)} --node ${node} -o FILE && skep volume restore ${shellQuote(id)} --node ${node} -i FILE`;
   const Steps = [
-    `look at the copies: skep volume inspect ${shellQuote(id)}`,
+    `compare the copies: skep volume inspect ${shellQuote(id)}`,
     `to keep the copy on ${node}: ${keep}`,
-    `or to take the backup: skep backup restore ${shellQuote(id)}`,
+    `or to restore the backup: skep backup restore ${shellQuote(id)}`,
   ];
   return { Name: id, Message: loss.reason, Steps };
 }
@@ -25,14 +25,14 @@ export function undecidedVolume({ id, home }: Volume, loss: Exclude<Loss, { kind
 export function dumpedVolume({ id, service }: Volume): LostVolume {
   const Steps = [
     `save the dump: skep backup restore ${shellQuote(id)} > ${shellQuote(id)}.dump`,
-    `let the task start empty: skep volume forget ${shellQuote(id)}`,
+    `let the task start with an empty volume: skep volume forget ${shellQuote(id)}`,
     `load the dump with the database's client: skep service exec -i ${service || "SERVICE"} CLIENT < ${shellQuote(id)}.dump`,
-    `let the backups go on from this data: skep backup run ${shellQuote(id)} --accept`,
+    `resume backups from this data: skep backup run ${shellQuote(id)} --accept`,
   ];
   return {
     Name: id,
     Message:
-      "its backup is a dump, which only the database can load: give its service the label skep.backup.load, or take these steps",
+      "its backup is a dump, which only the database can load: give its service the label skep.backup.load, or follow these steps",
     Steps,
   };
 }
@@ -51,7 +51,7 @@ export function replicatedVolume(
   if (other === undefined) return undefined;
   const Steps = [
     `if that replica has the data, let this one start empty and copy it: skep volume forget ${shellQuote(id)}`,
-    ...(id === first ? [`then let the backups go on: skep backup run ${shellQuote(id)} --accept`] : []),
+    ...(id === first ? [`then resume backups: skep backup run ${shellQuote(id)} --accept`] : []),
     `only if no replica has the data: skep backup restore ${shellQuote(first)}`,
   ];
   return { Name: id, Message: `its replica ${other.id} is not lost, and may be newer than the backup`, Steps };
@@ -61,6 +61,6 @@ export function unsavedVolume({ id }: Volume, Message: string): LostVolume {
   return {
     Name: id,
     Message,
-    Steps: [`if no other copy exists, let the task start empty: skep volume forget ${shellQuote(id)}`],
+    Steps: [`if no other copy exists, let the task start with an empty volume: skep volume forget ${shellQuote(id)}`],
   };
 }

@@ -37,7 +37,7 @@ export async function issueExternally(
     const certificate = await certificateIn(await post(call, JSON.stringify(asked), timeout));
     return verifyIssued(certificate, call.root, key, profile);
   } catch (error) {
-    const reason = timeout.aborted ? `no answer within ${requestTimeoutMs / 1000} s` : messageOf(error);
+    const reason = timeout.aborted ? `timed out after ${requestTimeoutMs / 1000} s` : messageOf(error);
     throw new SwarmError(
       "Unavailable",
       `external CA ${URL.parse(url)?.host}: ${reason.trim().slice(0, reasonLengthMax)}`,
@@ -61,13 +61,13 @@ interface CfsslResponse {
 }
 
 async function certificateIn(response: IncomingMessage): Promise<string> {
-  const tooLong = () => new Error(`the answer is longer than ${responseBytesMax} bytes`);
+  const tooLong = () => new Error(`the response is longer than ${responseBytesMax} bytes`);
   const text = (await readAll(response, responseBytesMax, tooLong)).toString();
   const { result, errors } = (tryParseJson(text) ?? {}) as CfsslResponse;
   const certificate = typeof result?.certificate === "string" ? canonical(result.certificate) : undefined;
   if (certificate !== undefined) return certificate;
   const message = errors?.[0]?.message;
-  const reason = typeof message === "string" ? message : "the URL of CFSSL ends in /api/v1/cfssl/sign";
+  const reason = typeof message === "string" ? message : "a CFSSL URL must end in /api/v1/cfssl/sign";
   throw new Error(`status ${response.statusCode} without a certificate: ${reason}`);
 }
 
@@ -76,7 +76,7 @@ function verifyIssued(certificate: string, root: string, key: Buffer, profile: C
   const { nodeId, clusterId, role, fingerprint, notAfterMs } = inspect(certificate, root);
   const { publicKey, subjectAltName = "" } = new X509Certificate(certificate);
   if (!publicKey.export({ type: "spki", format: "der" }).equals(key))
-    throw new Error("the certificate has another key");
+    throw new Error("the certificate was issued for a different key");
   const isSubject =
     nodeId === profile.commonName && clusterId === profile.organization && unitOf(role) === profile.organizationalUnit;
   const names = profile.dnsNames.map((name) => `DNS:${name}`);

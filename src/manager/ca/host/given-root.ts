@@ -38,11 +38,11 @@ export function canonical(text: string): string | undefined {
 }
 
 function rootProblem(root: X509Certificate, nowMs: number): string | undefined {
-  if (!root.ca) return "the CA certificate may not sign certificates: it needs basicConstraints CA:TRUE";
+  if (!root.ca) return "the CA certificate is not allowed to sign certificates: it needs basicConstraints CA:TRUE";
   if (!isSignedBy(root, root)) return "the CA certificate must be self-signed, and this is an intermediate certificate";
   if (Date.parse(root.validFrom) > nowMs) return `the CA certificate is not valid before ${root.validFrom}`;
   if (Date.parse(root.validTo) < nowMs + rootLifeMinMs) {
-    return `CA certificate expires too soon: it must be valid for another year, and ends on ${root.validTo}`;
+    return `CA certificate expires too soon: it must be valid for another year, but expires on ${root.validTo}`;
   }
   if (isAccepted(root.publicKey)) return undefined;
   return `the CA certificate needs an RSA key of at least ${rsaBitsMin} bits, or ECDSA on P-256, P-384 or P-521`;

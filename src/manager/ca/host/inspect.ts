@@ -88,7 +88,7 @@ function subjectFacts(subject: string): Pick<CertificateFacts, "nodeId" | "clust
   const fields = new Map(subject.split("\n").map((line) => splitOnce(line)));
   const [nodeId, clusterId, unit] = [fields.get("CN"), fields.get("O"), fields.get("OU")];
   if (!nodeId || !clusterId || (unit !== "swarm-manager" && unit !== "swarm-worker")) {
-    throw new SwarmError("InvalidArgument", "the certificate does not name a node, a swarm and a role");
+    throw new SwarmError("InvalidArgument", "the certificate does not identify a node, a swarm and a role");
   }
   return { nodeId, clusterId, role: unit === "swarm-manager" ? NodeRole.MANAGER : NodeRole.WORKER };
 }

@@ -45,7 +45,7 @@ class AcmeAuthority implements Authority {
       if (replaces === undefined || !mayHelp) throw error;
       return this.#post(url, { identifiers });
     });
-    if (location === "") throw new Error("it names no order");
+    if (location === "") throw new Error("it returned no order URL");
     return location;
   }
 
@@ -121,7 +121,7 @@ function issued(chain: string, key: string): OrderProgress {
     return { status: "issued", bundle: readCertificateBundle(Buffer.from(`${chain}\n${key}`)) };
   } catch (error) {
     if (!(error instanceof TextError)) throw error;
-    throw new AuthorityError({ type: "", detail: `its certificate is useless: ${error.message}` });
+    throw new AuthorityError({ type: "", detail: `its certificate is unusable: ${error.message}` });
   }
 }
 

@@ -51,9 +51,9 @@ export class AcmeClient {
     const answer = await this.#send(async () => ({ method: "GET", url }), false, signal).catch((error: unknown) => {
       const { type, status = 0 }: Partial<AuthorityError["problem"]> =
         error instanceof AuthorityError ? error.problem : {};
-      throw type === "" && status < 429 ? new Error(`status ${status} from its directory`) : error;
+      throw type === "" && status < 429 ? new Error(`status ${status} from its ACME directory`) : error;
     });
-    if (textOf(answer.json["newOrder"]) === "") throw new Error("its URL is no ACME directory");
+    if (textOf(answer.json["newOrder"]) === "") throw new Error("its URL is not an ACME directory");
     return answer;
   }
 
@@ -96,7 +96,7 @@ export class AcmeClient {
         return this.#signed({ url, jwk }, { termsOfServiceAgreed: true, contact, externalAccountBinding }, signal);
       },
     );
-    if (location === "") throw new Error("it names no account");
+    if (location === "") throw new Error("it returned no account URL");
     // An address that the authority does not take must not stop the renewals.
     if (status === 200 && JSON.stringify(json["contact"] ?? []) !== JSON.stringify(contact))
       await this.#signed({ url: location, kid: location }, { contact }, signal).catch(() => undefined);
@@ -121,7 +121,7 @@ export class AcmeClient {
     if (kept && this.#clock.monotonic() - kept.atMs < noncesKeptMs) return kept.nonce;
     const url = await this.urlOf("newNonce", signal);
     const { nonce } = await this.#send(async () => ({ method: "HEAD", url }), false, signal);
-    if (nonce === "") throw new Error("it gives no nonce");
+    if (nonce === "") throw new Error("it returned no nonce");
     return nonce;
   }
 

@@ -94,7 +94,7 @@ export function askChallenge(
         request.destroy();
       });
     });
-    const timer = setTimeout(() => request.destroy(new Error("no answer")), lookTimeoutMs);
+    const timer = setTimeout(() => request.destroy(new Error("no response")), lookTimeoutMs);
     request.on("error", () => done(undefined)).on("close", () => clearTimeout(timer));
   });
 }

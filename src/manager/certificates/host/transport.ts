@@ -27,9 +27,9 @@ export class Transport {
 
   /** Resolves with any status. An error of the network keeps its `code`. */
   async send(request: Request, signal: AbortSignal): Promise<Answer> {
-    if (!request.url.startsWith("https://")) throw new Error("it names an address without https://");
+    if (!request.url.startsWith("https://")) throw new Error("it returned a URL without https://");
     const bound = childController(signal);
-    const tooLate = new Error(`no answer within ${authorityTimeoutMs / 1000} s`);
+    const tooLate = new Error(`timed out after ${authorityTimeoutMs / 1000} s`);
     const timer = setTimeout(() => bound.abort(tooLate), authorityTimeoutMs);
     try {
       const { status, headers, data } = await axios.request<string>({

@@ -63,7 +63,8 @@ export class Credentials {
     });
     const credential = store.table("credential").get(id);
     const authority = store.cluster?.accessCa;
-    if (!credential || !authority) throw new SwarmError("NotFound", `credential ${request.name} was revoked meanwhile`);
+    if (!credential || !authority)
+      throw new SwarmError("NotFound", `credential ${request.name} was revoked in the meantime`);
     const subject = { id, name: credential.name, nowMs: clock.now(), expiresAtMs: millis(credential.expiresAt) };
     const certificate = await accessPki.issue(authority, request.publicKey, subject);
     return { credential, certificate, authority: authority.certificate };
@@ -110,10 +111,13 @@ export class Credentials {
     if (tx.table("credential").size >= credentialsMax)
       throw new SwarmError(
         "FailedPrecondition",
-        `the swarm has ${credentialsMax} credentials already: revoke one first`,
+        `the swarm already has the maximum of ${credentialsMax} credentials: revoke one first`,
       );
     if (new Set([...serverNamesIn(tx), ...serverNames]).size > serverNamesMax)
-      throw new SwarmError("FailedPrecondition", `all credentials together may name ${serverNamesMax} addresses`);
+      throw new SwarmError(
+        "FailedPrecondition",
+        `all credentials together can list at most ${serverNamesMax} addresses`,
+      );
     const id = newId(random);
     const expiresAt = wallTime(clock.now() + validMs);
     tx.put("credential", { id, meta: undefined, name, rights, expiresAt, keyHash, serverNames: [...serverNames] });

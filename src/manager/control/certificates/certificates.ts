@@ -24,17 +24,19 @@ export class Certificates {
   async retry(requestId: string, input: string, { force, renew }: RetryRequest): Promise<void> {
     const name = input.toLowerCase();
     await this.#modules.writes.once(requestId, (tx) => {
-      refuseInDrill(tx, "orders no certificate");
+      refuseInDrill(tx, "does not order certificates");
       requireOrderedSite(tx, name);
       const nowMs = this.#modules.clock.now();
       const { failure } = certificateStateOf(tx, { name }, nowMs);
       const row = tx.table("certificate").get(name) ?? SiteCertificate.fromPartial({ id: name });
       if (failure?.fault === "rate-limit" && !force && (failure.nextAttemptMs ?? 0) > nowMs) {
         const until = new Date(failure.nextAttemptMs ?? 0).toISOString();
-        throw refusal(`the authority limits orders for ${name}, so Skep waits until ${until}: --force orders now`);
+        throw refusal(
+          `the certificate authority is rate limiting orders for ${name}, so Skep waits until ${until}: --force orders now`,
+        );
       }
       if (row.issued && !row.failure && !row.order && !renew && millis(row.issued.renewAt) > nowMs)
-        throw refusal(`the certificate of ${name} is not due: --renew replaces it now`);
+        throw refusal(`the certificate of ${name} is not due for renewal: --renew replaces it now`);
       const issued = row.issued && renew ? { ...row.issued, renewAt: wallTime(0) } : row.issued;
       tx.put("certificate", { ...row, issued, failure: undefined, skipsCheck: row.skipsCheck || force });
       return name;
@@ -47,7 +49,7 @@ function requireOrderedSite(view: View, name: string): void {
   if (site === undefined) throw new SwarmError("NotFound", `site ${name.slice(0, 253)} not found`);
   if (!site.isTls) throw refusal(`the site ${name} has only routes with http://, so it needs no certificate`);
   if (site.secret)
-    throw refusal(`the site ${name} has its own certificate: 'skep secret rotate ${site.secret}' replaces it`);
+    throw refusal(`the site ${name} uses a custom certificate: 'skep secret rotate ${site.secret}' replaces it`);
 }
 
 function refusal(text: string): SwarmError {

@@ -32,7 +32,7 @@ export class Logins {
     if (helper === "") return { username, secret };
     const credentials = await this.#modules.askCredentialHelper?.(helper, loginServer(id), signal);
     if (credentials) return credentials;
-    throw new SwarmError("FailedPrecondition", `docker-credential-${helper} has no login for ${loginServer(id)}`);
+    throw new SwarmError("FailedPrecondition", `docker-credential-${helper} has no credentials for ${loginServer(id)}`);
   }
 
   /** Replaces a login with the same id. */
@@ -43,7 +43,7 @@ export class Logins {
       if (before === undefined && tx.table("login").size >= loginsMax) {
         throw new SwarmError(
           "FailedPrecondition",
-          `the swarm has ${loginsMax} logins already: log out of a registry first`,
+          `the swarm already has the maximum of ${loginsMax} logins: log out of a registry first`,
         );
       }
       tx.put("login", { ...login, meta: before?.meta, failure: "" });

@@ -61,7 +61,7 @@ export class Payloads {
       const row = findPayload(tx, kind, input);
       if (asked.annotations?.name !== payloadName(row) || (asked.data.length > 0 && !hasData(row, asked.data))) {
         const hint =
-          row.number > 1 ? `: ${payloadName(row)} was rotated, so send its present content or rotate it again` : "";
+          row.number > 1 ? `: ${payloadName(row)} was rotated, so send its current content or rotate it again` : "";
         throw rpcError("InvalidArgument", `only updates to Labels are allowed${hint}`);
       }
       if (version !== row.meta?.version) throw outOfSequence();
@@ -132,6 +132,6 @@ export function putVersion(tx: Transaction, kind: PayloadKind, row: Payload): vo
   if (bytes <= payloadsBytesMax) return;
   throw rpcError(
     "FailedPrecondition",
-    `all secrets and configs together may have ${payloadsBytesMax} bytes: remove some that are not used`,
+    `the total size of all secrets and configs is limited to ${payloadsBytesMax} bytes: remove some that are not used`,
   );
 }

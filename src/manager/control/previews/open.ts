@@ -31,7 +31,10 @@ export function openPreview(tx: Transaction, id: string, request: PreviewRequest
   }
   const { validMs } = request;
   if (!(validMs >= 1_000 && validMs <= previewValidMaxMs))
-    throw new SwarmError("InvalidArgument", `a preview must expire after 1s to ${previewValidMaxMs / 86_400_000}d`);
+    throw new SwarmError(
+      "InvalidArgument",
+      `a preview's expiry must be between 1s and ${previewValidMaxMs / 86_400_000}d`,
+    );
   const preview = { ...(present ?? newPreview(tx, id, request, nowMs)), validMs, expiresAt: wallTime(nowMs + validMs) };
   tx.put("stack", { ...(tx.table("stack").get(id) ?? StackRecord.fromPartial({ id })), preview });
 }
@@ -46,7 +49,7 @@ export function extendPreview(tx: Transaction, id: string, nowMs: number): void 
 /** Hands the preview to the leader's loop. */
 export function endPreview(tx: Transaction, id: string, nowMs: number): void {
   const row = tx.table("stack").get(id);
-  if (!row?.preview) throw refusal(`stack ${id} is no preview`);
+  if (!row?.preview) throw refusal(`stack ${id} is not a preview`);
   tx.put("stack", { ...row, preview: { ...row.preview, removal: { since: wallTime(nowMs), obstacle: "" } } });
 }
 
@@ -73,9 +76,10 @@ function newPreview(view: View, stack: string, { volumes }: PreviewRequest, nowM
   if (volumes === undefined)
     throw new SwarmError("AlreadyExists", `the preview ${stack} has just been removed`, { code: "stack-busy" });
   const object = objectOfStack(view, stack) ?? volumeOfStack(volumes, stack);
-  if (object) throw refusal(`--expires needs a new name or a preview, and ${stack} has ${object}`);
+  if (object)
+    throw refusal(`--expires requires a new stack or an existing preview, but ${stack} already has ${object}`);
   if (previewsIn(view).length >= previewsMax)
-    throw refusal(`the swarm has ${previewsMax} previews already: remove one with 'skep stack rm'`);
+    throw refusal(`the swarm already has the maximum of ${previewsMax} previews: remove one with 'skep stack rm'`);
   const unasked = volumes.flatMap(({ node, unanswered }) => (unanswered ? node.id : []));
   return { ...Preview.fromPartial({}), createdAt: wallTime(nowMs), unasked };
 }

@@ -50,7 +50,7 @@ export class PreviewRemoval {
     if (tasks) return { obstacle: tasks, isForTasks: true };
     const obstacles = [...refusals, ...(await this.#removeObjects()), ...(await this.#removeVolumes(preview))];
     if (obstacles.length > 0) return { obstacle: [...new Set(obstacles)].join(", and "), isForTasks: false };
-    if (this.#revisionsLeft().length > 0) return { obstacle: "its tasks are still listed", isForTasks: true };
+    if (this.#revisionsLeft().length > 0) return { obstacle: "its tasks have not been removed yet", isForTasks: true };
     await this.#modules.writer.update((tx) => this.#forget(tx));
     return undefined;
   }
@@ -117,7 +117,7 @@ export class PreviewRemoval {
     const { store } = this.#modules;
     // A move may still make a copy on a node that has none now.
     const moving = [...store.table("volume").all()].find((row) => row.move && this.#isOwn(row.id, row.stack));
-    if (moving) return [`the volume ${moving.id} is moving`];
+    if (moving) return [`the volume ${moving.id} is being moved`];
     const nodes = [...store.table("node").all()].filter(({ id, status }) => {
       const wasAlwaysAway =
         preview.unasked.includes(id) &&

@@ -39,7 +39,9 @@ export function checkPreviewSpec(view: View, spec: ServiceSpec): void {
     // The row would go with the preview.
     ...routesOf(withAskedSites(view, spec, undefined)).flatMap((route) => {
       const row = view.table("protection").get(routeKey(route));
-      return row && row.stack !== stack ? `serve ${row.id}, which is protected for others: use a name of its own` : [];
+      return row && row.stack !== stack
+        ? `serve ${row.id}, which has an access rule from outside the preview: use a separate domain name`
+        : [];
     }),
   ];
   if (fault) throw rpcError("InvalidArgument", `the preview ${stack} cannot ${fault}`);
@@ -59,11 +61,11 @@ function foreignDataFault(view: View, { type, source }: Mount): string | undefin
 function mountFault(mount: Mount, spec: ServiceSpec, stack: string): string | undefined {
   const { type, source, readOnly, volume } = mount;
   if (type === MountType.BIND && !readOnly && !isReplacedBySocket(spec, mount))
-    return `write the folder ${source}: mount it read-only, or use a volume`;
+    return `write to the bind mount ${source}: mount it read-only, or use a volume`;
   if (type !== MountType.VOLUME) return undefined;
   if (!isPlainVolume(volume?.driver?.name ?? "", volume?.driver?.options ?? {}))
-    return `mount a volume with a driver or driver options at ${mount.target}, because others may have the same data`;
+    return `mount a volume with a driver or driver options at ${mount.target}, because other stacks may use the same data`;
   if (source === "" || (patternOf(source, spec).head.startsWith(`${stack}_`) && stackIn(volume?.labels) === stack))
     return undefined;
-  return `mount the volume ${source}: its volumes have the stack's label and prefix, so leave out "name" and "external"`;
+  return `mount the volume ${source}: its volumes must have the stack's label and prefix, so omit "name" and "external"`;
 }

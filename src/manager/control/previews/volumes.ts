@@ -25,7 +25,7 @@ export async function clearNode(
   preview: Preview,
   { store, volumes }: { readonly store: View; readonly volumes: NodeVolumes },
 ): Promise<Clearance> {
-  const silent = { obstacle: `${nodeName(node)} does not answer` };
+  const silent = { obstacle: `${nodeName(node)} is not responding` };
   const list = async () => (await volumes.list({ nodeIds: [node.id] }))[0]?.copies;
   // An engine gives whole seconds.
   const isOlder = ({ createdAt }: VolumeCopy): boolean =>
@@ -64,7 +64,7 @@ function freeIn(view: View): (copy: VolumeCopy) => true | string {
   return (copy) => {
     const [user] = users.get(copy.name) ?? users.get(volumeOf(copy)) ?? [];
     if (user) return `the volume ${copy.name} is in use by service ${user.service.name}`;
-    return view.table("volume").get(volumeOf(copy))?.move ? `the volume ${copy.name} is moving` : true;
+    return view.table("volume").get(volumeOf(copy))?.move ? `the volume ${copy.name} is being moved` : true;
   };
 }
 

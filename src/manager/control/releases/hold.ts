@@ -52,7 +52,7 @@ export function droppedHotfixes(before: Stack, after: Stack, rotated: readonly s
   return before.differences().flatMap(({ name, changes }) => {
     const [old, next] = [before.services.get(name), after.services.get(name)];
     if (!old !== !next && changes[0] === (old ? "added" : "removed"))
-      return `${name} was ${changes[0]} by hand, and this deploy ${old ? "removes it" : "creates it again"}.`;
+      return `${name} was ${changes[0]} manually, and this deploy ${old ? "removes it" : "recreates it"}.`;
     if (!old || !next) return [];
     const spec = before.specOf(old);
     const replaced = [
@@ -62,7 +62,9 @@ export function droppedHotfixes(before: Stack, after: Stack, rotated: readonly s
         .map((kind) => `${kind}s`),
     ];
     const parts = changes.filter((part) => replaced.includes(part) && !isMinor([part]));
-    return parts.length === 0 ? [] : `${name} was changed by hand, and this deploy replaces that: ${parts.join(", ")}.`;
+    return parts.length === 0
+      ? []
+      : `${name} was changed manually, and this deploy overwrites those changes: ${parts.join(", ")}.`;
   });
 }
 
@@ -83,19 +85,17 @@ function releaseHold(release: Release | undefined): Hold | undefined {
   if (isRequested)
     return { kind: "rollback", reason: `${origin?.author} rolled it back to release ${rollbackTo}`, sinceMs };
   if (origin?.isDirty && origin.auto === undefined)
-    return { kind: "dirty", reason: `${origin.author} deployed changes that were not committed`, sinceMs };
+    return { kind: "dirty", reason: `${origin.author} deployed uncommitted changes`, sinceMs };
   // A failed deploy has returned to the hotfix that it found.
   if (origin || changed.length === 0) return undefined;
-  return { kind: "drift", reason: `somebody has changed ${listSome(changed, namedMax)}` };
+  return { kind: "drift", reason: `someone changed ${listSome(changed, namedMax)}` };
 }
 
 function driftHold(stack: Stack): Hold | undefined {
   const texts = stack
     .differences()
     .flatMap(({ name, changes }) => (isMinor(changes) ? [] : `${name} (${changes.join(", ")})`));
-  return texts.length === 0
-    ? undefined
-    : { kind: "drift", reason: `somebody has changed ${listSome(texts, namedMax)}` };
+  return texts.length === 0 ? undefined : { kind: "drift", reason: `someone changed ${listSome(texts, namedMax)}` };
 }
 
 /** No deploy starts a service that its file lacks. */
@@ -104,5 +104,5 @@ function stopHold(stack: Stack): Hold | undefined {
   const names = [...stack.services.values()].flatMap((service) =>
     isStopped(service) && !memberOf(stack.releases[0], service.name)?.isOrphan ? service.name : [],
   );
-  return names.length === 0 ? undefined : { kind: "stop", reason: `somebody has stopped ${listSome(names, namedMax)}` };
+  return names.length === 0 ? undefined : { kind: "stop", reason: `someone stopped ${listSome(names, namedMax)}` };
 }

@@ -36,7 +36,7 @@ export function takeLock(
   if (skipped) return { skipped };
   if (isRemoval && (present?.removal || isOnlyCovered)) {
     noteRun(tx, id, run, nowMs);
-    return { skipped: present ? `the preview ${id} is being removed already` : `there is no preview ${id}` };
+    return { skipped: present ? `the preview ${id} is already being removed` : `there is no preview ${id}` };
   }
   requireUnlocked(tx, id);
   if (!isRemoval) openPreview(tx, id, preview, nowMs);
@@ -59,10 +59,15 @@ export const heldError = (text: string) => new SwarmError("FailedPrecondition", 
 export function requireUnlocked(view: View, stack: string): void {
   const [lock, removal] = [view.table("stackLock").get(stack), previewOf(view, stack)?.removal];
   if (removal?.obstacle)
-    throw new SwarmError("FailedPrecondition", `the removal of the preview ${stack} still waits: ${removal.obstacle}`);
+    throw new SwarmError(
+      "FailedPrecondition",
+      `the removal of the preview ${stack} is still blocked: ${removal.obstacle}`,
+    );
   if (removal) throw new SwarmError("AlreadyExists", `the preview ${stack} is being removed`, { code: "stack-busy" });
   if (lock === undefined && view.table("stackLock").size < locksMax) return;
-  const text = lock ? `stack ${stack} is locked for ${holderText(lock)}` : `${locksMax} deploys are under way`;
+  const text = lock
+    ? `stack ${stack} is locked for ${holderText(lock)}`
+    : `${locksMax} deploys are already in progress, which is the limit: try again later`;
   throw new SwarmError("AlreadyExists", text, { code: "stack-locked" });
 }
 

@@ -151,7 +151,7 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
         const { rights, credentialId = "", steps = [] } = held.rollback ?? {};
         if (!steps.some((each) => isSameStep(each, step))) return;
         if (credentialId && !tx.table("credential").get(credentialId))
-          throw new SwarmError("Unauthenticated", "the credential that asked for the rollback was revoked");
+          throw new SwarmError("Unauthenticated", "the credential that requested the rollback was revoked");
         const rest = {
           ...held,
           rollback: { rights, credentialId, steps: steps.filter((each) => !isSameStep(each, step)) },

@@ -30,7 +30,7 @@ export function supersededText(view: View, stack: string, run: Run, nowMs: numbe
   if (!existingStacks(view).has(stack)) return undefined;
   throw new SwarmError(
     "FailedPrecondition",
-    `${text}, and more than a day old. If the CI has reset its numbers, deploy once without --auto`,
+    `${text}, and more than a day old. If your CI has reset its run numbers, deploy once without --auto`,
   );
 }
 

@@ -103,7 +103,7 @@ function fullName({ stack, target }: Inputs, given: string): string {
 function planRemoval({ stack, target }: Inputs, service: Service): Part {
   const { name, id } = service;
   if (stack.runsOnce(service) && [...stack.view.table("task").by("service", id)].some(isWorking))
-    return { warnings: [`${name} stays, because it has not ended yet.`] };
+    return { warnings: [`${name} is not removed, because it has not finished yet.`] };
   const spec = stack.specOf(service);
   const returning = target.services.filter((each) => stack.changesSince(target, each.name).length > 0);
   const isLast = !returning.some((each) => isInTheWay(spec, stack.specOf(each), stack.services.has(each.name)));
@@ -140,7 +140,7 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
   const service = stack.services.get(name);
   if (stack.runsOnce(member)) {
     const isOther = service === undefined || !stack.runsOnce(service);
-    return { warnings: isOther ? [`${name} does not return as it was, because it would run once more.`] : [] };
+    return { warnings: isOther ? [`${name} is not rolled back, because that would run the job again.`] : [] };
   }
   const [released, present] = [stack.specOf(member), service && stack.specOf(service)];
   const keepsReplicas = present !== undefined && wasScaled(stack, name, present);
@@ -155,7 +155,7 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
   const data = inputs.isAutomatic ? dataAtRisk(inputs, service, spec) : undefined;
   if (data !== undefined) {
     const command = `skep stack rollback --to ${inputs.target.number} ${stack.name}`;
-    const text = `${name} stays as it is, because its new task may have written to ${data}. '${command}' rolls it back too.`;
+    const text = `${name} is not rolled back, because its new task may have written to ${data}. '${command}' rolls it back too.`;
     return { warnings: [text] };
   }
   const own =
@@ -172,7 +172,9 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
 function tagWarnings(name: string, present: ServiceSpec, restored: ServiceSpec): readonly string[] {
   const [tagged] = present.task?.container?.image.split("@") ?? [];
   return tagged !== undefined && tagged === restored.task?.container?.image
-    ? [`${name} was released without a digest, so it gets what ${tagged} names today. That may be the newer image.`]
+    ? [
+        `${name} was deployed without a digest, so it gets the image that ${tagged} points to now. That may be the newer image.`,
+      ]
     : [];
 }
 
@@ -207,7 +209,7 @@ function planPayloads({ view, services }: Stack, released: ServiceSpec, spec: Se
   const warnings = payloadUses(released.task?.container)
     .filter(({ id }) => !uses.some((each) => each.id === id))
     .map(
-      ({ kind, name }) => `The ${kind} ${name} keeps its newer content. 'skep ${kind} rollback ${name}' changes that.`,
+      ({ kind, name }) => `The ${kind} ${name} keeps its newer content. 'skep ${kind} rollback ${name}' rolls it back.`,
     );
   return { steps, warnings };
 }
@@ -266,7 +268,7 @@ function migrationWarnings({ stack, target }: Inputs): readonly string[] {
   const changed = [...stack.services.values()].filter(({ name }) => stack.changesSince(target, name).length > 0);
   const names = new Set([...ran, ...changed].filter((each) => stack.runsOnce(each)).map(({ name }) => name));
   return [...names].map(
-    (name) => `${name} has run since release ${target.number}. If it migrated data, the data stays as it is now.`,
+    (name) => `${name} has run since release ${target.number}. If it migrated data, the rollback does not undo that.`,
   );
 }
 

@@ -21,7 +21,7 @@ const namedMax = 5;
 export function conclusionOf(stack: Stack, release: Release, judge: JudgeService): Conclusion | undefined {
   const left = release.changed.filter((name) => !isMinor(stack.changesSince(release, name)));
   const other = left.find((name) => !stack.services.get(name)?.rolledBack?.isAutomatic);
-  if (other !== undefined) return { result: "superseded", error: `${other} was changed meanwhile` };
+  if (other !== undefined) return { result: "superseded", error: `${other} was changed in the meantime` };
   const judged = release.services
     .filter(({ name, isOrphan }) => !isOrphan || release.changed.includes(name))
     .flatMap(({ name }) => stack.services.get(name) ?? [])

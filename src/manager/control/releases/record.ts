@@ -78,7 +78,7 @@ export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult
   const stack = new Stack(tx, lock.id);
   // The holder has seen somebody else's change converge, which says nothing about its own release.
   const other = result === "converged" && release?.changed.find((name) => !isMinor(stack.changesSince(release, name)));
-  if (release && other) return concludeRelease(tx, release, "superseded", `${other} was changed meanwhile`);
+  if (release && other) return concludeRelease(tx, release, "superseded", `${other} was changed in the meantime`);
   if (release && (result || isPartial)) return concludeRelease(tx, release, result ?? "interrupted", error);
   if (result === "failed" && !lock.deploy && !lock.rollback) return recordRefusal(tx, stack, lock);
   if (result !== "converged") return;

@@ -106,7 +106,7 @@ export class Releases {
   cancel(requestId: string, stack: string): Promise<string> {
     return this.#modules.writes.once(requestId, (tx) => {
       const lock = tx.table("stackLock").get(stack);
-      if (!lock) throw new SwarmError("FailedPrecondition", `stack ${stack} has no deploy or rollback under way`);
+      if (!lock) throw new SwarmError("FailedPrecondition", `stack ${stack} has no deploy or rollback in progress`);
       endLock(tx, lock, "interrupted", `cancelled by ${tx.author ?? "a user"}`);
       return holderText(lock);
     });
@@ -133,7 +133,7 @@ export class Releases {
       requireUnlocked(tx, name);
       const stack = new Stack(tx, name);
       if (revisionsOf(stack) !== revisionsOf(planned) || !stack.release(target.number))
-        throw new SwarmError("AlreadyExists", `stack ${name} has just changed`, { code: "stack-locked" });
+        throw new SwarmError("AlreadyExists", `stack ${name} was modified concurrently`, { code: "stack-locked" });
       if (steps.length === 0) return "0";
       const services = target.services
         .filter((each) => !each.isOrphan && !stack.runsOnce(each))
@@ -169,21 +169,21 @@ export function underLock<T>(tx: Transaction, token: string, write: () => T): T 
 export function lockedStackWarning(view: View, stack: string | undefined, token: string): string | undefined {
   const lock = view.table("stackLock").get(stack ?? "");
   if (lock === undefined || lock.token === token) return undefined;
-  return `Stack ${stack} is locked for ${holderText(lock)}, which may undo this change. 'skep stack cancel ${stack}' ends it.`;
+  return `Stack ${stack} is locked for ${holderText(lock)}, which may undo this change. 'skep stack cancel ${stack}' cancels it.`;
 }
 
 function heldLock(view: View, stack: string, token: string): StackLock {
   const lock = view.table("stackLock").get(stack);
   if (lock?.token === token) return lock;
-  const why = `it was cancelled, or did not reach the managers for ${lockLeaseMs / 1000} s`;
-  throw new SwarmError("FailedPrecondition", `the deploy has lost the lock of its stack: ${why}`, {
+  const why = `it was cancelled, or could not reach the managers for ${lockLeaseMs / 1000} s`;
+  throw new SwarmError("FailedPrecondition", `the deploy has lost the lock on its stack: ${why}`, {
     code: "lock-lost",
   });
 }
 
 function requireFewServices(stack: Stack, listed: readonly DeployedService[]): void {
   if (new Set([...stack.services.keys(), ...listed.map(({ name }) => name)]).size <= releasedServicesMax) return;
-  throw new SwarmError("InvalidArgument", `Services: a release has at most ${releasedServicesMax} services`);
+  throw new SwarmError("InvalidArgument", `Services: a release can have at most ${releasedServicesMax} services`);
 }
 
 function revisionsOf({ services }: Stack): string {

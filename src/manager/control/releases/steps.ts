@@ -96,7 +96,7 @@ function returnToSpec(tx: Transaction, stack: Stack, service: Service, spec: Ser
 function restorePayload(tx: Transaction, stack: Stack, kind: PayloadKind, { id, name }: RollbackStep): void {
   const versions = versionsOf(tx, kind, name);
   const [current, version] = [versions[0], versions.find((each) => each.id === id)];
-  if (!current || !version) throw new SwarmError("NotFound", "a user has removed the version of that release");
+  if (!current || !version) throw new SwarmError("NotFound", "a user has removed the version that this release used");
   const spec = PayloadSpec.fromPartial({ ...version.spec, annotations: current.spec?.annotations });
   tx.put(kind, { ...version, spec, number: current.number + 1 });
   const rollout = { kind, name, except: new Set(stack.services.keys()) };

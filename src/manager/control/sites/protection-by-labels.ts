@@ -71,10 +71,10 @@ export function keepLabelProtection(tx: Transaction, change: SpecChange): void {
 }
 
 export function forgottenLabelError({ label, open }: SiteGuard, holder: string, isPresent: boolean): SwarmError {
-  const role = isPresent ? `protects ${holder} now` : `has protected this site in ${holder}`;
+  const role = isPresent ? `protects ${holder} now` : `previously protected this site in ${holder}`;
   return rpcError(
     "FailedPrecondition",
-    `the label ${label.name} is missing, but ${role}: keep it, or set it to ${open} to open the site`,
+    `the label ${label.name} is missing, but ${role}: keep it, or set it to ${open} to make the site public`,
   );
 }
 
@@ -106,7 +106,7 @@ function refuseOpenPath(view: View, change: LabelChange, guard: SiteGuard): void
     if (wider)
       throw rpcError(
         "FailedPrecondition",
-        `${routeKey(route)} would not get the ${guard.noun} of ${wider.id} before all managers are upgraded: set the label ${guard.label.name}, or set it to ${guard.open} to open the route`,
+        `${routeKey(route)} would not inherit the ${guard.noun} of ${wider.id} until all managers are upgraded: set the label ${guard.label.name}, or set it to ${guard.open} to make the route public`,
       );
   }
 }

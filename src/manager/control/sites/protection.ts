@@ -72,7 +72,7 @@ export function putProtection(tx: Transaction, id: string, fields: Partial<Prote
     const labels = siteGuards.map(({ label, open: text }) => `${label.name}=${text}`).join(" and ");
     throw rpcError(
       "ResourceExhausted",
-      `cannot protect ${id}, because the swarm has ${rowsMax} protected routes: give those that you no longer need to a service with ${labels}`,
+      `cannot protect ${id}, because the swarm already has the maximum of ${rowsMax} protected routes: release unused ones by assigning them to a service with ${labels}`,
     );
   }
   if (!deepEqual(row, stored)) tx.put("protection", row);
@@ -216,8 +216,8 @@ function warningOf(
   const wider = inheritedRows(withoutRow(rows, route), guard, route).find(({ id }) => added?.has(id) ?? true);
   if (wider === undefined || (own ? !own.isOpen : added)) return [];
   return own
-    ? `${key} stays open, although ${wider.id} is protected. To protect it too, set ${label.name} on ${service}.`
-    : `${key} gets the ${noun} of ${wider.id}. To open it, set ${label.name}=${open} on ${service}.`;
+    ? `${key} remains public, although ${wider.id} is protected. To protect it too, set ${label.name} on ${service}.`
+    : `${key} inherits the ${noun} of ${wider.id}. To make it public, set ${label.name}=${open} on ${service}.`;
 }
 
 /** A plan also warns of a label that opens a route. */
@@ -228,6 +228,6 @@ export function plannedRouteWarnings(
 ): readonly string[] {
   const after = heldSpecOf(draft, service);
   const lost = before?.sites && after.sites && siteGuards.find(({ valueIn }) => valueIn(before) && !valueIn(after));
-  const opened = lost ? [`This opens the site to the visitors that ${lost.label.name} keeps out now.`] : [];
+  const opened = lost ? [`This opens the site to the clients that ${lost.label.name} currently blocks.`] : [];
   return [...opened, ...routeWarnings(draft, service, before)];
 }

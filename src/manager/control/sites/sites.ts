@@ -99,7 +99,7 @@ export function checkEndpoint(view: View, serviceId: string, spec: ServiceSpec):
   const [port, hasSites] = [proxyPortOf(spec), siteClaimsOf(spec).length > 0];
   if (port === undefined && !hasSites) return;
   if (port !== undefined && hasSites) {
-    const why = `needs the port ${port} of every node for the proxy, so the service must not publish it`;
+    const why = `needs port ${port} on every node for the proxy, so the service must not publish it`;
     throw rpcError("InvalidArgument", `the label ${httpRoutes.name} ${why}`);
   }
   if (port !== undefined) return checkNoSites(view, serviceId, port);
@@ -113,7 +113,7 @@ export function checkEndpoint(view: View, serviceId: string, spec: ServiceSpec):
 export function checkProxyLabel(spec: NodeSpec, stored: NodeSpec | undefined): void {
   const value = spec.annotations?.labels[proxyNodeLabel];
   if (value === undefined || value === "off" || value === stored?.annotations?.labels[proxyNodeLabel]) return;
-  throw rpcError("InvalidArgument", `the node label ${proxyNodeLabel} must be off or absent`);
+  throw rpcError("InvalidArgument", `the node label ${proxyNodeLabel} must be off or unset`);
 }
 
 /** The claims of the other services, also those that an automatic rollback would bring back. */
@@ -214,7 +214,7 @@ function checkProxyPortsFree(view: View, serviceId: string): void {
       const remedy = number === service.revision ? "remove that service or its port first" : "wait for its update";
       throw rpcError(
         "FailedPrecondition",
-        `the label ${httpRoutes.name} needs the ports 80 and 443 of every node, but service '${service.name}' publishes ${port}: ${remedy}`,
+        `the label ${httpRoutes.name} needs ports 80 and 443 on every node, but service '${service.name}' publishes ${port}: ${remedy}`,
       );
     }
   }
@@ -234,7 +234,7 @@ function checkRoutesFree(view: View, serviceId: string, spec: ServiceSpec): void
       each.path === claim.path &&
       each.redirectTo === claim.redirectTo;
     if (served.some(isOwn)) continue;
-    const until = served.some(({ service }) => service === rival.service) ? "" : " until its update has ended";
+    const until = served.some(({ service }) => service === rival.service) ? "" : " until its update has finished";
     throw rpcError(
       "AlreadyExists",
       `the site ${routeKey(claim)} belongs to service '${rival.service.name}'${until}: remove it there first, or use another name`,
@@ -251,7 +251,7 @@ function checkHiddenRange(view: View, serviceId: string, spec: ServiceSpec): voi
     if (port < firstHiddenPort || port >= firstHiddenPort + used) continue;
     if (own.some((each) => each.publishedPort === port && each.protocol === protocol)) continue;
     const range = `${firstHiddenPort} to ${firstHiddenPort + hiddenPortCount - 1}`;
-    throw rpcError("InvalidArgument", `port '${port}' is kept for the swarm's sites: use a port outside ${range}`);
+    throw rpcError("InvalidArgument", `port '${port}' is reserved for the swarm's sites: use a port outside ${range}`);
   }
 }
 

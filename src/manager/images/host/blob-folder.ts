@@ -130,7 +130,7 @@ export class BlobFolder implements Blobs {
 
   async #soundFile(digest: string): Promise<BlobFile> {
     const file = (await this.verify(digest)) ? this.#files.get(digest) : undefined;
-    if (file === undefined) throw new SwarmError("NotFound", "this manager lacks a layer of the image");
+    if (file === undefined) throw new SwarmError("NotFound", "this manager is missing a layer of the image");
     return file;
   }
 
@@ -169,10 +169,10 @@ export class BlobFolder implements Blobs {
           unpacked.update(chunk);
         }
       }).catch((error: NodeJS.ErrnoException) => {
-        throw error.code?.startsWith("Z_") ? invalid(`the layer ${digest} is damaged, or not in gzip`) : error;
+        throw error.code?.startsWith("Z_") ? invalid(`the layer ${digest} is corrupt, or not gzip-compressed`) : error;
       });
       if (`sha256:${unpacked.digest("hex")}` !== digest)
-        throw invalid(`the bytes of the layer ${digest} have another hash`);
+        throw invalid(`the content of the layer ${digest} does not match its digest`);
       await file.sync();
     } finally {
       await file.close();
@@ -186,7 +186,8 @@ export class BlobFolder implements Blobs {
     for await (const chunk of chunks) {
       written += chunk.length;
       // gzip makes random bytes only slightly longer. Far more can only be padding.
-      if (written > bytesMax * 1.2 + chunkBytes) throw invalid("a layer is longer in gzip than its unpacked bytes");
+      if (written > bytesMax * 1.2 + chunkBytes)
+        throw invalid("a compressed layer is larger than its uncompressed size allows");
       if (written > checkedUpTo) {
         await this.#requireSpace();
         checkedUpTo = written + spaceCheckBytes;
@@ -203,7 +204,7 @@ export class BlobFolder implements Blobs {
     const kept = formatBytes(freeBytesMin, Math.round);
     throw new SwarmError(
       "FailedPrecondition",
-      `the manager's disk would have less than ${kept} free, which images leave to the swarm's state: free some space, for example with 'skep image prune'`,
+      `the manager's disk would have less than ${kept} free, which is reserved for the swarm state: free some space, for example with 'skep image prune'`,
     );
   }
 

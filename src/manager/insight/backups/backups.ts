@@ -130,7 +130,9 @@ export function backupNote(view: View, service: Service): Note | undefined {
     message,
   });
   if (!areBackupsOn(view))
-    return hasLabel ? note("warning", "no-target", "The swarm makes no backups until 'skep backup init'.") : undefined;
+    return hasLabel
+      ? note("warning", "no-target", "Backups are not enabled until you run 'skep backup init'.")
+      : undefined;
   const unsaved = unsavedOfService(view, service);
   const volumes = localDataOf(spec, service.id, 1).flatMap(({ id, isOnlyCopy }) =>
     isOnlyCopy && holdsData(id) && !unsaved.some(({ name }) => name === id) ? id : [],
@@ -147,10 +149,10 @@ export function backupNote(view: View, service: Service): Note | undefined {
       : []),
     ...(unsaved.length > 0
       ? [
-          `No backup holds ${listSome(
+          `No backup includes ${listSome(
             unsaved.map(({ name }) => name),
             namesMax,
-          )}: 'skep backup ls' says why.`,
+          )}: 'skep backup ls' shows why.`,
         ]
       : []),
   ];
@@ -158,7 +160,7 @@ export function backupNote(view: View, service: Service): Note | undefined {
     return note(
       "warning",
       "no-effect",
-      ["The backup labels have no effect: no volume of the service has a home.", ...sentences].join(" "),
+      ["The backup labels have no effect: no volume of the service has a home node.", ...sentences].join(" "),
     );
   return sentences.length === 0 ? undefined : note("waiting", "scheduled", sentences.join(" "));
 }

@@ -18,37 +18,37 @@ export const volumeBackupKinds = {
     find: ({ Name }, swarm) => failed(plansOf(swarm).get(Name)),
   },
   "backup-late": {
-    about: "A volume has no backup from its last due time, two hours later.",
+    about: "The scheduled backup of a volume is more than two hours overdue.",
     find: ({ Name }, swarm) => late(plansOf(swarm).get(Name), swarm),
   },
   "backup-data-lost": {
-    about: "A volume or its dump has suddenly lost most of its data. The backups from before that are kept.",
+    about: "A volume or its dump has suddenly lost most of its data. The earlier backups are kept.",
     find({ Name }, swarm) {
       const plan = plansOf(swarm).get(Name);
       const loss = plan?.pattern && hasUnconfirmedData(plan) && plan.record.loss;
       if (!loss) return undefined;
       return {
         severity: "failure",
-        message: `Volume ${Name} may have lost its data: ${suddenLossText(loss)}. The backups from before that are kept.`,
+        message: `Volume ${Name} may have lost its data: ${suddenLossText(loss)}. The earlier backups are kept.`,
         remedies: [
           loss.isDump ? "check the database, and the command in skep.backup.dump" : "check the service's data",
-          `'skep backup restore ${shellQuote(Name)}' to get the earlier data back`,
-          `'skep backup run --accept ${shellQuote(Name)}' if the present data is right`,
+          `'skep backup restore ${shellQuote(Name)}' to restore the earlier data`,
+          `'skep backup run --accept ${shellQuote(Name)}' if the current data is correct`,
         ],
       };
     },
   },
   "backup-unconfirmed": {
-    about: "A volume was replaced or emptied, so a restore still takes its earlier data.",
+    about: "A volume was replaced or emptied, so a restore still uses its earlier data.",
     find({ Name }, swarm) {
       const plan = plansOf(swarm).get(Name);
       if (plan?.pattern === undefined || !hasUnconfirmedData(plan) || plan.record.loss) return undefined;
       return {
         severity: "warning",
-        message: `Volume ${Name} has other data than its latest backup. It was replaced or emptied, so its new backups are kept apart.`,
+        message: `Volume ${Name} no longer holds the same data set as its latest backup. It was replaced or emptied, so its new backups are stored separately.`,
         remedies: [
-          `'skep backup restore ${shellQuote(Name)}' to get the earlier data back`,
-          `'skep backup run --accept ${shellQuote(Name)}' to go on with the new data`,
+          `'skep backup restore ${shellQuote(Name)}' to restore the earlier data`,
+          `'skep backup run --accept ${shellQuote(Name)}' to continue with the new data`,
         ],
       };
     },
@@ -57,52 +57,53 @@ export const volumeBackupKinds = {
 
 export const swarmBackupKinds = {
   "backups-suspended": {
-    about: "The swarm was restored, or another swarm has taken its backup target over.",
+    about: "The swarm was restored, or another swarm has taken over its backup target.",
     find: ({ backups, isDrill }) =>
       backups?.isSuspended && !isDrill
         ? {
             severity: "warning",
-            message: "The swarm makes no backups. It was restored, or another swarm has taken its target over.",
-            remedies: ["'skep backup init TARGET' to resume them", "'skep backup off' to do without them"],
+            message:
+              "Backups are suspended. The swarm was restored, or another swarm has taken over its backup target.",
+            remedies: ["'skep backup init TARGET' to resume them", "'skep backup off' to disable them"],
           }
         : undefined,
   },
   "backup-of-state-failed": {
-    about: "The last backup of the swarm's state failed, or is two hours late.",
+    about: "The last backup of the swarm's state failed, or is two hours overdue.",
     find(_, swarm) {
       const plan = plansOf(swarm).get(stateId);
       return late(plan, swarm) ?? failed(plan);
     },
   },
   "backup-check-failed": {
-    about: "The check of a repository failed, so its backups may be damaged.",
+    about: "The integrity check of a backup repository failed, so its backups may be corrupt.",
     find: (_, swarm) =>
       [...plansOf(swarm).values()]
         .filter(({ record }) => record.check?.failure)
         .map(({ id, record }) => ({
           severity: record.check?.isInconclusive ? "warning" : "failure",
           message: record.check?.isInconclusive
-            ? `The check of the backups of ${subjectOf(id)} could not finish. It is repeated each day.`
-            : `The backups of ${subjectOf(id)} failed their check. They may be damaged.`,
+            ? `The integrity check of the backups of ${subjectOf(id)} could not finish. It is retried daily.`
+            : `The backups of ${subjectOf(id)} failed their integrity check. They may be corrupt.`,
           remedies: [seeError, `'skep backup run --check ${shellQuote(id)}' after the repair`],
           sinceMs: millis(record.check?.at),
           key: id,
         })),
   },
   "backup-restore-test-failed": {
-    about: "A latest backup did not come back in its restore test.",
+    about: "The latest backup of a volume or of the swarm state failed its restore test.",
     find: (_, swarm) =>
       [...plansOf(swarm).values()]
         .filter(({ record }) => record.check?.restoreTest?.failure)
         .map(({ id }) => ({
           severity: "failure",
-          message: `The backup of ${subjectOf(id)} failed its restore test. Its older backups stay until a test passes.`,
-          remedies: [seeError, `'skep backup run --test-restore ${shellQuote(id)}' to save and test it again`],
+          message: `The backup of ${subjectOf(id)} failed its restore test. Its older backups are kept until a test passes.`,
+          remedies: [seeError, `'skep backup run --test-restore ${shellQuote(id)}' to back it up and test it again`],
           key: id,
         })),
   },
   "backup-cleanup-failed": {
-    about: "Old backups could not be removed, so the target fills up.",
+    about: "Old backups could not be removed, so the backup target is filling up.",
     find: (_, swarm) =>
       [...plansOf(swarm).values()]
         .filter(({ record, pattern }) => pattern && (record.forgetFailure || record.check?.pruneFailure))
@@ -138,7 +139,7 @@ function late(plan: BackupPlan | undefined, { nowMs }: SwarmFacts): Finding | un
   const cause = plan.obstacle ? `, because ${plan.obstacle.text}` : "";
   return {
     severity: "failure",
-    message: `The backup of ${subjectOf(plan.id)} is late${cause}. ${lastText(plan)}`,
+    message: `The backup of ${subjectOf(plan.id)} is overdue${cause}. ${lastText(plan)}`,
     remedies: ["'skep backup ls' to see its state"],
     sinceMs,
   };
@@ -150,6 +151,6 @@ function subjectOf(id: string): string {
 
 function lastText({ record: { last } }: BackupPlan): string {
   return last
-    ? `The last one is from ${timeText(millis(last.at)).slice(0, 16).replace("T", " ")} UTC.`
-    : "It has none yet.";
+    ? `The last successful backup is from ${timeText(millis(last.at)).slice(0, 16).replace("T", " ")} UTC.`
+    : "It has never been backed up.";
 }

@@ -110,23 +110,25 @@ function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse)
     reason,
     remedies,
   });
-  if (place === "shared") return because("it is not on a node's own disk");
+  if (place === "shared") return because("it is not on a node's local disk");
   if (Object.keys(volume?.driver?.options ?? {}).length > 0) return { ...because("it has driver options"), name: id };
   const home = view.table("volume").get(id)?.home;
   const placed = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));
   const pin = isGlobal(spec) || asksForOneHome(spec) ? [] : [oneHomeRemedy(spec)];
   if (isBindFolder(id) && !home) {
     const remedies = [`'skep volume convert ${shellQuote(id)}'`, ...(mount.bind?.createMountpoint ? pin : [])];
-    return because("it is a bind mount without a home", ...remedies, `mount ${id} read-only if it holds no data`);
+    return because("it is a bind mount without a home node", ...remedies, `mount ${id} read-only if it holds no data`);
   }
   if (isBindFolder(id) && !savesFolder(view, id))
-    return because(isFolderPath(id) ? "a manager runs an older Skep" : "its path is too long, or is not plain");
+    return because(
+      isFolderPath(id) ? "a manager runs an older Skep version" : "its path is too long, or is not normalized",
+    );
   const data = localDataOf(spec, service.id, 1).find((each) => each.id === id);
   // The placement of the first task gives a local volume its home.
-  if (!home && data?.isOnlyCopy) return placed.length > 0 ? because("it has no home") : undefined;
-  if (!home) return because("it has no home: each node has its own copy", ...pin);
+  if (!home && data?.isOnlyCopy) return placed.length > 0 ? because("it has no home node") : undefined;
+  if (!home) return because("it has no home node: each node has its own copy", ...pin);
   const isElsewhere = !data?.isOwn && placed.some(({ nodeId }) => nodeId !== home);
-  return isElsewhere ? because("only the copy on its home is saved", ...pin) : undefined;
+  return isElsewhere ? because("only the copy on its home node is backed up", ...pin) : undefined;
 }
 
 /** Why no backup has the data. A volume that has a backup and is only late is a problem, and not listed here. */
@@ -135,5 +137,5 @@ function reasonOf({ id, labels, record, row, obstacle, savedAs = id }: BackupPla
   if (savedAs !== id) return `its label ${backupReplicas.name} says that ${savedAs} has the same data`;
   if (labels[backupSchedule.name] === "off") return `its label ${backupSchedule.name} is off`;
   if (record.last !== undefined) return undefined;
-  return obstacle && obstacle.kind !== "brief" ? obstacle.text : record.failure && "each backup has failed so far";
+  return obstacle && obstacle.kind !== "brief" ? obstacle.text : record.failure && "every backup has failed so far";
 }

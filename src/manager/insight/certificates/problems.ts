@@ -7,16 +7,20 @@ import type { Finding, ProblemKind, ProblemKinds, SwarmFacts } from "../problems
 import type { ServiceFacts } from "../problems/service-facts.js";
 
 export const certificateKinds = {
-  "certificate-wrong-dns": failureKind("The name of a site does not point at the swarm.", ["dns"]),
-  "certificate-port-closed": failureKind("Port 80 does not answer the challenge for a site's certificate.", ["port"]),
-  "certificate-rate-limited": failureKind("The authority limits the orders for a site.", ["rate-limit"]),
+  "certificate-wrong-dns": failureKind("The domain name of a site does not resolve to the swarm.", ["dns"]),
+  "certificate-port-closed": failureKind("The ACME challenge for a site's certificate gets no response on port 80.", [
+    "port",
+  ]),
+  "certificate-rate-limited": failureKind("The certificate authority is rate limiting the orders for a site.", [
+    "rate-limit",
+  ]),
   "certificate-failed": failureKind(
-    "The authority refuses a site or does not answer, or the secret with a site's certificate is useless.",
+    "The certificate authority rejects a site or is not responding, or the secret with a site's certificate is unusable.",
     ["refused", "unreachable", "secret"],
   ),
-  "certificate-expiring": kindOf("The certificate of a site is near its end, or has ended.", expiryFinding),
+  "certificate-expiring": kindOf("The certificate of a site expires soon, or has expired.", expiryFinding),
   "certificate-incomplete": kindOf(
-    "The secret with a site's certificate lacks the certificate of its issuer.",
+    "The secret with a site's certificate is missing the intermediate certificate.",
     chainFinding,
   ),
 } satisfies ProblemKinds<ServiceFacts>;
@@ -27,10 +31,10 @@ function failureKind(about: string, faults: readonly CertificateFault[]): Proble
   return kindOf(about, ({ name }, { status, failure }, nowMs) => {
     if (failure === undefined || !faults.includes(failure.fault)) return undefined;
     const waitMs = (failure.nextAttemptMs ?? 0) - nowMs;
-    const next = waitMs > 0 ? ` Skep tries again in ${humanDuration(waitMs).toLowerCase()}.` : "";
+    const next = waitMs > 0 ? ` Skep retries in ${humanDuration(waitMs).toLowerCase()}.` : "";
     return {
       severity: status === "failed" || status === "expired" ? "failure" : "warning",
-      message: `The site ${name} gets no ${status === "failed" ? "" : "new "}certificate: ${failure.reason}.${next}`,
+      message: `The site ${name} could not get a ${status === "failed" ? "" : "new "}certificate: ${failure.reason}.${next}`,
       remedies: [failure.remedy],
     };
   });
@@ -43,7 +47,7 @@ function expiryFinding({ name, secret }: Site, state: CertificateState, nowMs: n
   const ordered = failure?.remedy ?? "Check the leader's clock, and that 'skep site ls' shows the site on the nodes.";
   return {
     severity: status === "expired" ? "failure" : "warning",
-    message: `The certificate of ${name} ${status === "expired" ? `ended ${span} ago` : `ends in ${span}`}.`,
+    message: `The certificate of ${name} ${status === "expired" ? `expired ${span} ago` : `expires in ${span}`}.`,
     remedies: [secret ? certificateRemedy("secret", name, secret) : ordered],
   };
 }
@@ -52,7 +56,7 @@ function chainFinding(site: Site, _state: CertificateState, _nowMs: number, view
   if (!certificateFor(view, site)?.lacksIssuer) return undefined;
   return {
     severity: "warning",
-    message: `The certificate of ${site.name} comes without that of its issuer, so clients may refuse it.`,
+    message: `The certificate of ${site.name} is missing its intermediate certificate, so clients may reject it.`,
     remedies: [certificateRemedy("secret", site.name, site.secret)],
   };
 }

@@ -20,7 +20,7 @@ export function failedTaskOfUpdate(
     Task: slotName(view, service.name, first),
     TaskID: first.id,
     Node: hostname(view, first.nodeId),
-    Error: first.status?.err || (stateOf(first) === TaskState.COMPLETE ? "it exited with 0" : "no reason given"),
+    Error: first.status?.err || (stateOf(first) === TaskState.COMPLETE ? "it exited with code 0" : "no reason given"),
   };
 }
 

@@ -173,13 +173,13 @@ function affinityHint({ view, request, subject, node }: HintContext): Hint {
     const owner = isTheirs ? service : subject.serviceName;
     return {
       rank: 5,
-      text: `add a node, or make the rule a wish with the label skep.anti-affinity.preferred of ${owner}`,
+      text: `add a node, or make the rule a preference with the label skep.anti-affinity.preferred of ${owner}`,
     };
   }
   if (serviceId === "") return { rank: 1, text: `create the service ${service}, or correct the label skep.affinity` };
   const isPlaced = [...view.table("task").by("service", serviceId)].some((task) => isWanted(task) && isOnNode(task));
   return isPlaced
-    ? { rank: 7, text: `run a task of ${service} on a node that suits ${subject.serviceName}` }
+    ? { rank: 7, text: `run a task of ${service} on a node that can also run ${subject.serviceName}` }
     : { rank: 1, text: `'skep service explain ${service}', because ${service} has no task on a node` };
 }
 

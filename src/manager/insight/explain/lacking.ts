@@ -33,7 +33,7 @@ export function lackingNodes(
     if (served.has(node.id)) continue;
     const reason =
       firstFilterFailure(request, nodeInfoOf(view, node, known))?.detail ??
-      "its task was not made yet, or ended and is not restarted";
+      "its task was not created yet, or has exited and will not be restarted";
     append(byReason, reason, nodeName(node));
   }
   return [...byReason].slice(0, reasonsMax).map(([reason, names]) => ({

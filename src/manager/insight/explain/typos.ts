@@ -42,7 +42,7 @@ function unknownKey(constraint: Constraint, nodes: readonly Node[]): Typo {
   const key = suggestedKey(constraint.key, nodes);
   const known = [...plainKeys, ...labelKeys.map((prefix) => `${prefix}.NAME`)].join(", ");
   return {
-    why: `${constraint.key} is not a known attribute${key === undefined ? ` (these are: ${known})` : ""}`,
+    why: `${constraint.key} is not a known attribute${key === undefined ? ` (known attributes: ${known})` : ""}`,
     suggestion: key === undefined ? undefined : { ...constraint, key },
     isCertain: true,
   };
@@ -68,7 +68,7 @@ function unknownRole(constraint: Constraint): Typo | undefined {
   const value = constraint.value.toLowerCase();
   if (roles.includes(value)) return undefined;
   const suggestion = ["master", "leader"].includes(value) ? "manager" : similar(value, roles);
-  const why = `a role is ${roles.join(" or ")}`;
+  const why = `a role must be ${roles.join(" or ")}`;
   return {
     why,
     suggestion: suggestion === undefined ? undefined : { ...constraint, value: suggestion },

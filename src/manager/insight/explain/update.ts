@@ -45,11 +45,13 @@ function waitingText(service: Service, blocked: string | undefined): string | un
   if (status?.isPausedByUser) return `it stays paused until 'skep service resume ${name}'`;
   if (status?.canary === undefined) return undefined;
   const { wanted, running, promoteAt } = status.canary;
-  if (promoteAt && trafficNoteOf(service)) return "the old tasks keep their spec until Skep sees a canary get traffic";
+  if (promoteAt && trafficNoteOf(service))
+    return "the old tasks keep their spec until Skep sees a canary receive traffic";
   if (promoteAt) return `the canaries are promoted at ${timeOf(promoteAt)}, unless one of them fails`;
-  if (status.state === UpdateState.PAUSED) return "the old tasks keep their spec until you decide";
+  if (status.state === UpdateState.PAUSED)
+    return "the old tasks keep their spec until you promote the canaries or roll back";
   if (blocked !== undefined && running < wanted) return `it is blocked: ${blocked}`;
-  return `${running} of ${wanted} canaries run, and a failing canary rolls the update back`;
+  return `${running} of ${wanted} canaries are running, and a failing canary rolls the update back`;
 }
 
 function nextStepText(
@@ -77,5 +79,5 @@ function rolloutRateText(spec: ServiceSpec, rollingBack: boolean): string {
   const { parallelism, delayMs, monitorMs } = effectiveUpdateConfig(spec, rollingBack);
   const pace = parallelism === 0 ? "all tasks at once" : `${plural(parallelism, "task")} at a time`;
   const delay = delayMs === 0 ? "" : `, ${delayMs / 1000} s apart`;
-  return `${pace}${delay}, each watched for ${monitorMs / 1000} s`;
+  return `${pace}${delay}, each monitored for ${monitorMs / 1000} s`;
 }

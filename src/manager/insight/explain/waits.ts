@@ -128,7 +128,7 @@ export function waitCauseOf(view: View, task: Task): Cause {
   const delay = predecessorWait(task, predecessorOf(view, task));
   if (delay !== undefined) return { ...delay, sinceMs: reachedMs };
   const stage = state === TaskState.NEW ? "allocator" : "scheduler";
-  const reason = task.wait?.reason || `the ${stage} has not got to it yet`;
+  const reason = task.wait?.reason || `the ${stage} has not processed it yet`;
   return { stage, reason, untilMs: undefined, sinceMs: task.wait?.since ? millis(task.wait.since) : reachedMs };
 }
 

@@ -18,7 +18,7 @@ export function loginHints(
     const registry = parseImage(taskSpecOf(view, task).task?.container?.image ?? "")?.domain;
     if (registry === undefined) return [];
     return [
-      `'skep registry login -u USER --password-stdin ${registry}', because the registry wants a valid login`,
+      `'skep registry login -u USER --password-stdin ${registry}', because the registry requires a valid login`,
       "deploy with --with-registry-auth after 'docker login'",
       "correct the image's name",
     ];

@@ -10,20 +10,20 @@ import type { ServiceFacts } from "../problems/service-facts.js";
 export const imageKinds = {
   "image-lost": {
     about:
-      "No manager has the stored image or the sent files of a service, so only nodes that have a copy can start its tasks.",
+      "No manager has the stored image or the project files of a service, so only nodes that have a copy can start its tasks.",
     find({ service, spec }, { view }) {
       const image = imagesOf(view, spec).find(({ holders }) => holders.length === 0);
       if (image === undefined) return undefined;
-      const [what, it] = holdsSentFiles(image) ? ["sent files", "them"] : ["image", "it"];
+      const [what, it] = holdsSentFiles(image) ? ["project files", "them"] : ["image", "it"];
       const stack = stackOf(spec);
       const isSaved = image.backupSnapshot !== "" && view.cluster?.backups !== undefined;
       return {
         severity: "failure",
-        message: `No manager has the ${what} of service ${service.name}. Nodes that lack ${it} cannot start its tasks.${isSaved ? ` The leader tries to fetch ${it} from the backup target.` : ""}`,
+        message: `No manager has the ${what} of service ${service.name}. Nodes that do not already have ${it} cannot start its tasks.${isSaved ? ` The leader is trying to fetch ${it} from the backup target.` : ""}`,
         remedies: [
           stack === undefined
             ? "'skep image push' the image again"
-            : `deploy again: 'skep stack deploy ${stack}' in the folder with its sources`,
+            : `deploy again: 'skep stack deploy ${stack}' in its project directory`,
           "'skep image ls'",
         ],
         sinceMs: millis(image.meta?.updatedAt),
@@ -38,7 +38,7 @@ export const imageKinds = {
       return Object.entries(image.faults).map(([nodeId, fault]) => ({
         key: nodeId,
         severity: "warning",
-        message: `The manager ${view.table("node").get(nodeId)?.description?.hostname ?? nodeId} lacks the ${holdsSentFiles(image) ? "sent files" : "image"} of service ${service.name}: ${fault}.`,
+        message: `The manager ${view.table("node").get(nodeId)?.description?.hostname ?? nodeId} is missing the ${holdsSentFiles(image) ? "project files" : "image"} of service ${service.name}: ${fault}.`,
         remedies: ["'skep image prune' if its disk is full", "'skep image ls'"],
       }));
     },

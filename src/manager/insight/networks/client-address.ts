@@ -8,14 +8,14 @@ import { ingressOf, type View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
 const namesMax = 10;
-const notKept = "The client's address is not kept";
+const notKept = "The client IP address is not preserved";
 
 /** Says in whole sentences which address the tasks see. Undefined: the service does not have the label. */
 export function explainClientAddress(view: View, spec: ServiceSpec, tasks: readonly Task[]): string | undefined {
   if (!keepsClientAddress(spec)) return undefined;
   const ingress = ingressOf(view);
   if (!ingress || !spec.endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.INGRESS)) {
-    return "The label skep.client-address has no effect, because the routing mesh has no port of this service.";
+    return "The label skep.client-address has no effect, because this service publishes no port through the routing mesh.";
   }
   const networks = spec.task?.networks.flatMap(({ target }) => view.table("network").get(target) ?? []) ?? [];
   const local = networks.find((network) => !network.spec);
@@ -30,10 +30,10 @@ export function explainClientAddress(view: View, spec: ServiceSpec, tasks: reado
   const homes = tasks.filter(isWanted).map(({ nodeId }) => nodeId);
   const some = legacyNodes(view, homes, route);
   if (some) return `${notKept} for tasks on ${some}, where the network ${route.name} has an old bridge. ${remedy}`;
-  return "The client's address is kept, except for clients on localhost, over IPv6, or within an overlay subnet.";
+  return "The client IP address is preserved, except for clients on localhost, over IPv6, or within an overlay subnet.";
 }
 
-const remedy = "Upgrade Skep there, and drain a node that still has the bridge.";
+const remedy = "Upgrade Skep there, and drain any node that still has the old bridge.";
 
 function candidateOf({ name, spec, allocation }: Network) {
   return { name, internal: spec?.internal ?? false, subnet6: allocation?.subnet6 };

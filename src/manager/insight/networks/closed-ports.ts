@@ -23,7 +23,7 @@ export function closedPortHints(
     const names = group.slice(0, listedMax).map((task) => slotName(view, service.name, task));
     const { ports = [], listening = [] } = closedPortsOf(group[0]) ?? {};
     const subject = `${listSome(names, listedMax, group.length)} ${group.length === 1 ? "does" : "do"}`;
-    return `${subject} not answer on the published target port ${ports.join(", ")}. ${closedPortRemedy(ports, listening)}`;
+    return `${subject} not respond on the published target port ${ports.join(", ")}. ${closedPortRemedy(ports, listening)}`;
   });
 }
 
@@ -46,5 +46,5 @@ export function closedPortRemedy(ports: readonly string[], listening: readonly s
   const loopback = loopbackText({ ports, listening });
   if (loopback !== undefined) return `The program ${loopback}.`;
   if (listening.length > 0) return `The program listens on ${listening.join(", ")}: check the target port.`;
-  return "The program listens on no port yet. If it starts slowly, give it a healthcheck.";
+  return "The program is not listening on any port yet. If it starts slowly, give it a health check.";
 }

@@ -27,7 +27,7 @@ const guide = "docs/guides/networks.md#workers-behind-nat";
 export async function listPaths(view: View, calls: NodeCaller, node: Node): Promise<readonly NodePath[]> {
   const answer = await calls.call(node, { $case: "listPaths", value: {} }, { withinMs });
   if ("kind" in answer)
-    throw new SwarmError("FailedPrecondition", `${nodeName(node)} lists no paths: ${answer.message}`);
+    throw new SwarmError("FailedPrecondition", `${nodeName(node)} did not report its network paths: ${answer.message}`);
   const byHost = groupBy([...view.table("node").all()], overlayHostOf);
   const paths = answer.paths.flatMap(({ host, addr, isEncrypted, isLost, roundTripMs }): readonly NodePath[] => {
     const peer = byHost.get(host)?.find(isUp) ?? byHost.get(host)?.[0];
@@ -48,16 +48,16 @@ export const pathKinds = {
     },
   },
   "nodes-behind-nat": {
-    about: "Two nodes that are both behind NAT do not reach each other.",
+    about: "Two nodes that are both behind NAT cannot reach each other.",
     find(node, swarm) {
       const peers = ownPeersOf(node, linksOf(swarm).behindNat, () => 0);
       if (peers.length === 0) return undefined;
       const [name, port] = [nodeName(node), tunnelPortOf(swarm.view)];
       return {
         severity: "failure",
-        message: `${name} does not reach ${namesOf(peers)}, and they are all behind NAT. New tasks go to other nodes first.`,
+        message: `${name} cannot reach ${namesOf(peers)}, and they are all behind NAT. New tasks are scheduled on other nodes if possible.`,
         remedies: [
-          `let ${port}/udp of ${outsideAddressesOf(node)[0]} through to ${name}, in its router or its provider's firewall`,
+          `forward ${port}/udp of ${outsideAddressesOf(node)[0]} to ${name}, in its router or its provider's firewall`,
           `keep services that talk to each other off one of these nodes; see ${guide}`,
         ],
       };
@@ -74,10 +74,10 @@ export function isLostBehindNat(node: Node, warning: string, swarm: SwarmFacts):
 
 function readableFinding(node: Node, peers: readonly Node[], view: View): Finding {
   const [name, port, obstacle] = [nodeName(node), tunnelPortOf(view), obstacleOf(node)];
-  const cause = obstacle?.cause ?? `WireGuard gets no answer on ${port}/udp`;
+  const cause = obstacle?.cause ?? `WireGuard gets no response on ${port}/udp`;
   return {
     severity: "warning",
-    message: `The traffic between ${name} and ${namesOf(peers)} is readable on its way: ${cause}.`,
+    message: `Traffic between ${name} and ${namesOf(peers)} is not encrypted: ${cause}.`,
     remedies: [
       `${obstacle ? `${obstacle.remedy}, and ` : ""}open ${port}/udp between these nodes`,
       "'skep swarm update --traffic-encryption off' if you trust every network between the nodes",
@@ -90,7 +90,7 @@ function obstacleOf(node: Node): { readonly cause: string; readonly remedy: stri
   const name = nodeName(node);
   // @compat 0.5
   if (!node.description?.overlay?.own)
-    return { cause: `${name} runs an earlier release`, remedy: `upgrade Skep on ${name}` };
+    return { cause: `${name} runs an older version of Skep`, remedy: `upgrade Skep on ${name}` };
   const missing = encryptionMissing(node);
   const install = `install wireguard-tools on ${name}, with wireguard-go if its kernel lacks WireGuard`;
   return missing

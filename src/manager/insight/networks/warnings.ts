@@ -50,6 +50,8 @@ export function portConflictWarnings(view: View, service: Service): readonly str
   );
   return [...groupBy(conflicts, ({ port }) => port)].flatMap(([port, all]) => {
     const nodes = listSome([...new Set(all.map(({ node }) => node))].sort(compareNatural), nodesMax);
-    return ports.has(port) ? `On ${nodes}, another program holds port ${port}. Its clients do not reach ${name}.` : [];
+    return ports.has(port)
+      ? `On ${nodes}, another program is using port ${port}. Connections to it do not reach ${name}.`
+      : [];
   });
 }

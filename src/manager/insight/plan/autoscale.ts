@@ -8,6 +8,6 @@ export function autoscaleForecast(view: View, service: Service): Note | undefine
   const spec = specOf(view, service);
   const policy = autoscalingOf(spec);
   if (policy === undefined) return undefined;
-  const message = `The load sets the replicas between ${policy.min} and ${policy.max}, starting from ${replicasOf(spec)}.`;
+  const message = `Autoscaling keeps the replica count between ${policy.min} and ${policy.max}, starting from ${replicasOf(spec)}.`;
   return { feature: "autoscale", kind: "action", reason: "planned", message };
 }

@@ -160,18 +160,20 @@ function warnings(found: {
   const { diff, unschedulable, blockedSurge, startFirst, mayStartFirst, requested } = found;
   return [
     ...(requested > placedMax ? [`Only ${placedMax} of ${requested} new tasks were checked for placement.`] : []),
-    ...(unschedulable > 0 ? [`${plural(unschedulable, "new task")} would find no node and wait.`] : []),
+    ...(unschedulable > 0
+      ? [`${plural(unschedulable, "new task")} would have no suitable node and stay pending.`]
+      : []),
     ...(unschedulable > 0 && diff.replaced.length > 0 && !startFirst && mayStartFirst
       ? [
           "With order stop-first an old task is stopped before its replacement has a node. With --update-order start-first the old task would keep running.",
         ]
       : []),
     ...(unschedulable === 0 && found.makesRoom
-      ? ["There is no room for a new task beside the old tasks, so an old task would stop first."]
+      ? ["There is no capacity for a new task alongside the old tasks, so an old task would stop first."]
       : []),
     ...(unschedulable === 0 && blockedSurge > 0
       ? [
-          "There is no room for a new task beside the old tasks, so the update would wait. Use --update-order stop-first to avoid this.",
+          "There is no capacity for a new task alongside the old tasks, so the update would wait. Use --update-order stop-first to avoid this.",
         ]
       : []),
   ];

@@ -29,7 +29,8 @@ export function clockSkewFinding(node: Node, swarm: SwarmFacts): Finding | undef
   const isDecided = vote.offsetMs !== undefined;
   const reference = isDecided ? "the other nodes" : `the leader${leader ? ` ${nodeName(leader)}` : ""}`;
   const how = `${humanDuration(Math.abs(offsetMs)).toLowerCase()} ${offsetMs > 0 ? "ahead of" : "behind"}`;
-  const effect = node.id === leaderId ? ` ${name} leads, so schedules and credentials follow its clock.` : "";
+  const effect =
+    node.id === leaderId ? ` ${name} is the leader, so schedules and credential expiry depend on its clock.` : "";
   return {
     severity: "failure",
     message: `The clock of ${name} is ${how} ${reference}.${effect}`,

@@ -34,18 +34,19 @@ export const nodeKinds = {
       return {
         severity: "failure",
         message: `${name} is ${isDown(node) ? "down" : "unknown"}.${message && ` Status: ${message}.`}`,
-        remedies: [`start the daemon and the engine of ${name}`, `${removal} if it is gone for good`],
+        remedies: [`start the daemon and the engine of ${name}`, `${removal} if it is permanently gone`],
         sinceMs: statusSinceMs(node),
       };
     },
   },
   "node-suspended": {
-    about: "A node gets no new tasks, because its engine is silent, its daemon restarts or its release is too old.",
+    about:
+      "A node gets no new tasks, because its engine is not responding, its daemon is restarting or its Skep version is too old.",
     find(node) {
       if (node.status?.state !== NodeState.READY || !node.status.suspended || diskFaultOf(node)) return undefined;
       return {
         severity: "warning",
-        message: `${nodeName(node)} gets no new tasks: ${node.status.message}.`,
+        message: `${nodeName(node)} cannot accept new tasks: ${node.status.message}.`,
         remedies: [`'skep doctor' on ${nodeName(node)}`],
         sinceMs: statusSinceMs(node),
       };
@@ -53,14 +54,14 @@ export const nodeKinds = {
   },
   "disk-unusable": {
     about:
-      "The disk of Skep's folder or of the engine's folder is full, has no inodes, is read-only or does not answer.",
+      "The disk with Skep's or the engine's data directory is full, has no free inodes, is read-only or is not responding.",
     find(node) {
       const fault = diskFaultOf(node);
       if (fault === undefined) return undefined;
       const name = nodeName(node);
       return {
         severity: "failure",
-        message: `${name} gets no new tasks, because ${fault}.`,
+        message: `${name} cannot accept new tasks, because ${fault}.`,
         remedies: [
           `free some space on ${name}, for example with 'docker image prune -a'`,
           `'df -h', 'df -i' and 'dmesg' on ${name}`,
@@ -70,14 +71,14 @@ export const nodeKinds = {
     },
   },
   "disk-pressure": {
-    about: "A disk of a node is nearly full, so the node ranks last for new tasks.",
+    about: "A disk of a node is nearly full, so the node has the lowest priority for new tasks.",
     find(node) {
       const pressure = diskPressureOf(node);
       if (pressure === undefined) return undefined;
       const name = nodeName(node);
       return {
         severity: "warning",
-        message: `${name} ranks last for new tasks, because ${pressure}.`,
+        message: `${name} has the lowest priority for new tasks, because ${pressure}.`,
         remedies: [`'docker system df', 'df -h' and 'df -i' on ${name} to see what fills the disk`],
         sinceMs: millis(node.status?.diskPressure?.since),
       };
@@ -88,7 +89,7 @@ export const nodeKinds = {
     find: clockSkewFinding,
   },
   "manager-unreachable": {
-    about: "The leader cannot reach a manager, so the swarm survives one failure less.",
+    about: "The leader cannot reach a manager, so the swarm tolerates one fewer manager failure.",
     find(node, { managers }) {
       const manager = managers.get(node.id);
       if (manager?.reachability !== "unreachable") return undefined;
@@ -102,20 +103,20 @@ export const nodeKinds = {
     },
   },
   "manager-broken": {
-    about: "A node should be a manager, and its manager does not run.",
+    about: "A node has the manager role, but its manager component is not running.",
     find(node) {
       const error = node.description?.managerError;
       if (!error || isDown(node)) return undefined;
       return {
         severity: "failure",
-        message: `The manager of ${nodeName(node)} does not run: ${error}.`,
+        message: `The manager on ${nodeName(node)} is not running: ${error}.`,
         remedies: [`'journalctl -u skep' on ${nodeName(node)}`, `'skep node demote ${nodeName(node)}'`],
         sinceMs: changedAtMs(node),
       };
     },
   },
   "network-warning": {
-    about: "A node reports a fault of its overlay networks or published ports.",
+    about: "A node reports an error in its overlay networks or published ports.",
     find(node, swarm) {
       const all = networkWarnings(node).filter(
         (warning) => conflictingPortIn(warning) === undefined && !isLostBehindNat(node, warning, swarm),
@@ -124,7 +125,7 @@ export const nodeKinds = {
       const more = all.length > warningsShownMax ? `; and ${all.length - warningsShownMax} more` : "";
       return {
         severity: "failure",
-        message: `The network of ${nodeName(node)} has a fault: ${all.slice(0, warningsShownMax).join("; ")}${more}.`,
+        message: `The network on ${nodeName(node)} has a problem: ${all.slice(0, warningsShownMax).join("; ")}${more}.`,
         remedies: [
           `'skep node inspect --pretty ${nodeName(node)}', and see 'Node warnings' in docs/guides/networks.md`,
         ],
@@ -134,24 +135,24 @@ export const nodeKinds = {
   },
   ...pathKinds,
   "port-conflict": {
-    about: "Another program of a node listens on a published port, and keeps its clients.",
+    about: "Another program on a node listens on a published port, and receives the connections meant for the service.",
     find: (node, { view }) => portConflicts(node, view),
   },
   "no-overlay": {
-    about: "A node takes no part in overlay networks and in the routing mesh.",
+    about: "A node cannot join overlay networks or the routing mesh.",
     find(node) {
       const missing = overlayFault(node);
       if (!missing || isDown(node)) return undefined;
       return {
         severity: "failure",
-        message: `${nodeName(node)} takes no part in overlay networks: ${missing}.`,
+        message: `${nodeName(node)} cannot join overlay networks: ${missing}.`,
         remedies: overlayRemedies(node, missing),
         sinceMs: changedAtMs(node),
       };
     },
   },
   "legacy-bridge": {
-    about: "A node has a bridge of an earlier release.",
+    about: "A node has a network bridge created by an older Skep version.",
     find(node) {
       const [notice] = node.description?.overlay?.warnings?.notices ?? [];
       if (notice === undefined || isDown(node)) return undefined;
@@ -174,7 +175,7 @@ export const nodeKinds = {
       return {
         severity: hasExpired ? "failure" : "warning",
         message: `The certificate of ${name} ${hasExpired ? "expired" : "expires"} at ${new Date(endMs).toISOString()}, and was not renewed.`,
-        remedies: [`'journalctl -u skep' on ${name} to see why`, `join ${name} again`],
+        remedies: [`'journalctl -u skep' on ${name} to see why`, `rejoin ${name} to the swarm`],
         sinceMs: endMs - overdueMs,
       };
     },
@@ -192,8 +193,8 @@ function overlayRemedies(node: Node, missing: string): Finding["remedies"] {
     const move = `if ${name} has a new address, start its daemon once with '--advertise-addr NEW-ADDRESS'`;
     return [move, `give ${name} the address ${lost} again`, ...upgrade];
   }
-  if (missing.endsWith("is no IPv4 address")) return ["upgrade Skep on all nodes"];
-  return [`'skep doctor' on ${name} names what to install or change; then restart its daemon`];
+  if (missing.endsWith("is not an IPv4 address")) return ["upgrade Skep on all nodes"];
+  return [`'skep doctor' on ${name} shows what to install or change; then restart its daemon`];
 }
 
 /** Whether the node is down. A node that is down reports nothing, so its last reports may be out of date. */

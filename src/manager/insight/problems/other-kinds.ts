@@ -17,7 +17,7 @@ import { webhookProblemKinds } from "./webhook-kinds.js";
 
 export const volumeKinds = {
   "volume-lost": {
-    about: "The home of a volume is down, has left the swarm or lacks the data.",
+    about: "The home node of a volume is down, has left the swarm or is missing the data.",
     find(record, { view }) {
       const home = view.table("node").get(record.Home?.ID ?? "")?.status;
       const since =
@@ -30,11 +30,11 @@ export const volumeKinds = {
     find: (record) => volumeFinding(record, "left behind", "failure", record.Warning && Date.parse(record.Warning.At)),
   },
   "volume-move-failed": {
-    about: "A volume could not move to another node.",
+    about: "A volume could not be moved to another node.",
     find: (record) => volumeFinding(record, "failed move", "warning", record.Failure && Date.parse(record.Failure.At)),
   },
   "volume-anonymous": {
-    about: "An anonymous volume lies below a volume, so its files neither move nor get into a backup.",
+    about: "An anonymous volume is mounted inside another volume, so its files are neither moved nor backed up.",
     find: (record) => volumeFinding(record, "anonymous volume", "failure", undefined),
   },
   ...splitVolumeKinds,
@@ -61,12 +61,12 @@ export const swarmKinds = {
   ...drillKinds,
   ...massFailureKinds,
   "two-managers": {
-    about: "The swarm has two managers, so it stops when either fails.",
+    about: "The swarm has two managers, so it loses quorum when either fails.",
     find: (_, { managers }) =>
       managers.size === 2
         ? {
             severity: "warning",
-            message: "Two managers are worse than one, because both must run.",
+            message: "Two managers are worse than one, because the swarm loses quorum if either fails.",
             remedies: ["promote a third node", "demote one manager"],
           }
         : undefined,
@@ -81,7 +81,7 @@ export const swarmKinds = {
   },
   ...webhookProblemKinds,
   "migration-unfinished": {
-    about: "A migration from Docker's swarm mode has begun, and has not ended.",
+    about: "A migration from Docker's swarm mode has started but is not finished.",
     find(_, { view }) {
       const message = migrationText(view);
       if (message === undefined) return undefined;
@@ -89,7 +89,7 @@ export const swarmKinds = {
     },
   },
   "migration-conflict": {
-    about: "Docker's swarm runs a service beside Skep.",
+    about: "A migrated service is running in both Docker Swarm and Skep.",
     find(_, { view }) {
       const conflicts = migrationConflicts(view);
       if (conflicts.length === 0) return undefined;

@@ -18,10 +18,10 @@ export function portConflicts(node: Node, view: View): readonly Finding[] {
     return {
       key: port,
       severity: "failure",
-      message: `On ${name}, another program holds port ${port} and keeps its clients. They do not reach ${service}.`,
+      message: `On ${name}, another program is using port ${port}. Connections to it do not reach ${service}.`,
       remedies: [
         `'ss -l${isUdp ? "u" : "t"}np sport = ${number}' on ${name} to find the program, and stop it`,
-        `publish ${service} on another port, or only on an address that the program leaves free`,
+        `publish ${service} on another port, or only on an address that the program does not use`,
       ],
     };
   });

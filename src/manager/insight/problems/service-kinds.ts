@@ -67,7 +67,7 @@ export const serviceKinds = {
       const failures = facts.failures.filter((each) => !ofUpdate.includes(each));
       const worst = failures.find(({ Recovered }) => !Recovered) ?? failures[0];
       if (worst === undefined || isJob(spec)) return undefined;
-      const more = failures.length > 1 ? " Other slots have failed too." : "";
+      const more = failures.length > 1 ? " Other replicas have failed too." : "";
       return {
         severity: severityOf(facts),
         message: `${countText(facts)} ${failureText(worst)}${more}`,
@@ -78,17 +78,17 @@ export const serviceKinds = {
   },
   "tasks-unhealthy": {
     about:
-      "Tasks with the label `skep.unhealthy=keep` are unhealthy, or somebody has paused the containers of tasks. They stay, and get no traffic.",
+      "Tasks with the label `skep.unhealthy=keep` are unhealthy, or someone has paused the containers of tasks. They are not replaced, and receive no traffic.",
     find(facts, swarm) {
       const found = healthFinding(facts, swarm, "unhealthy");
       if (found === undefined) return undefined;
       const { name } = facts.service;
       return {
         severity: severityOf(facts),
-        message: `${countText(facts)} ${found.who} unhealthy, and without traffic: ${found.cause}.`,
+        message: `${countText(facts)} ${found.who} unhealthy and receiving no traffic: ${found.cause}.`,
         remedies: [
           unpauseRemedy(found.first, swarm) ?? `'skep service logs ${name}' to find the cause`,
-          `'skep service update --force ${name}' for new tasks`,
+          `'skep service update --force ${name}' to replace the tasks`,
         ],
         sinceMs: found.sinceMs,
       };
@@ -101,21 +101,21 @@ export const serviceKinds = {
       if (found === undefined) return undefined;
       return {
         severity: severityOf(facts),
-        message: `${found.who} not probed: ${found.cause}.`,
+        message: `${found.who} not being probed: ${found.cause}.`,
         remedies: ["'skep doctor' to check the node"],
         sinceMs: found.sinceMs,
       };
     },
   },
   "tasks-exiting": {
-    about: "The program of a service keeps exiting with 0, and is started again.",
+    about: "The program of a service keeps exiting with code 0 and being restarted.",
     find(facts, { view, nowMs }) {
       const { name } = facts.service;
       const last = lastExit(facts, nowMs);
       if (last === undefined) return undefined;
       return {
         severity: "warning",
-        message: `${countText(facts)} ${slotName(view, name, last)} exits with 0 and starts again.`,
+        message: `${countText(facts)} ${slotName(view, name, last)} keeps exiting with code 0 and restarting.`,
         remedies: [
           "keep the program in the foreground",
           `'skep service update --restart-condition on-failure ${name}' to run it once`,
@@ -125,16 +125,16 @@ export const serviceKinds = {
     },
   },
   "tasks-unschedulable": {
-    about: "No node can take a task, or its network has no free address.",
+    about: "No node can run a task, or its network has no free address.",
     find: (facts, swarm) => waitFinding(facts, swarm, (task) => blockOf(task, swarm) === "room"),
   },
   "data-unavailable": {
-    about: "A task waits for data that is out of its reach.",
+    about: "A task is pending because its volume is unavailable.",
     find: (facts, swarm) => waitFinding(facts, swarm, (task) => blockOf(task, swarm) === "data"),
   },
   "replicas-missing": {
     about:
-      "A service lacks tasks for another reason, such as a node that does not start them, or a pull or a start that has taken five minutes.",
+      "A service is missing tasks for another reason, such as a node that does not start them, or a pull or a start that has taken five minutes.",
     find(facts, swarm) {
       const { service, spec, running, waiting, failures } = facts;
       if (!activityOf(service).startsTasks || failures.some(({ Recovered }) => !Recovered)) return undefined;
@@ -162,7 +162,7 @@ export const serviceKinds = {
       return {
         severity: isUnplaced ? "warning" : severityOf(facts),
         message: isUnplaced
-          ? `${service.name} runs nowhere, because no node matches it.`
+          ? `${service.name} has no tasks, because no node meets its placement requirements.`
           : `${countText(facts)}${Error ? ` The last error: ${Error}.` : ""}`,
         ...helpFor(facts, swarm),
         sinceMs,
@@ -170,7 +170,7 @@ export const serviceKinds = {
     },
   },
   "tasks-not-stopping": {
-    about: "A task still runs a minute after the end of its grace period.",
+    about: "A task is still running a minute after the end of its stop grace period.",
     find({ service, tasks }, { view, nowMs }) {
       const dueMs = (task: Task): number => millis(task.meta?.updatedAt) + stopTimeoutMs(taskSpecOf(view, task));
       const isKept = (task: Task): boolean =>
@@ -182,7 +182,7 @@ export const serviceKinds = {
       const node = hostname(view, task.nodeId);
       return {
         severity: "warning",
-        message: `${slotName(view, service.name, task)} on ${node} was told to stop, and still runs.`,
+        message: `${slotName(view, service.name, task)} on ${node} was told to stop, but is still running.`,
         remedies: [`'journalctl -u skep' on ${node} to see why`, `restart the engine of ${node}`],
         sinceMs: dueMs(task),
       };
@@ -202,7 +202,7 @@ export const serviceKinds = {
         message: `The ${isRollback ? "rollback" : "update"} of ${name} is paused: ${update.message}.${cause}`,
         ...(failure && { includes: "tasks-failing" }),
         remedies: [
-          `'skep service update ${name}' with a correction`,
+          `'skep service update ${name}' with a fix`,
           ...(isRollback || !canRollBack(view, facts.service) ? [] : [`'skep service rollback ${name}'`]),
         ],
         sinceMs: millis(update.startedAt),
@@ -210,7 +210,8 @@ export const serviceKinds = {
     },
   },
   "update-rolled-back": {
-    about: "An update has failed, and the service went back to its previous spec. The next update or deploy ends this.",
+    about:
+      "An update has failed, and the service was rolled back to its previous spec. The next update or deploy clears this problem.",
     find({ service: { name, updateStatus: update, rolledBack } }) {
       const isBack = update?.state === UpdateState.ROLLBACK_STARTED || update?.state === UpdateState.ROLLBACK_COMPLETED;
       if (!isBack || !rolledBack?.isAutomatic) return undefined;
@@ -223,7 +224,8 @@ export const serviceKinds = {
     },
   },
   "canary-without-traffic": {
-    about: "Canaries have got none of their service's traffic for a minute, or Skep cannot tell whether they have.",
+    about:
+      "Canaries have received none of their service's traffic for a minute, or Skep cannot tell whether they have.",
     find({ service, warnings }) {
       const note = warnings.find(({ Reason }) => Reason === trafficNoteOf(service)?.reason);
       if (note === undefined) return undefined;
@@ -236,7 +238,7 @@ export const serviceKinds = {
     },
   },
   "job-failed": {
-    about: "The last run of a job has failed or timed out, or its tasks fail now.",
+    about: "The last run of a job has failed or timed out, or its tasks are failing.",
     find(facts) {
       const { service, spec } = facts;
       if (!isJob(spec)) return undefined;
@@ -255,7 +257,7 @@ export const serviceKinds = {
     },
   },
   "service-warning": {
-    about: "A feature warns about a service: a skipped run, an autoscaler at its maximum, an old secret and the like.",
+    about: "A service has a warning, such as a skipped run, an autoscaler at its maximum or an outdated secret.",
     find(facts, swarm) {
       const { service, warnings } = facts;
       const notes = warnings
@@ -265,7 +267,7 @@ export const serviceKinds = {
             key: `${Feature}.${Reason}`,
             severity: "warning",
             message: `${service.name}: ${Message}`,
-            remedies: [`'skep service explain ${service.name}' for more`],
+            remedies: [`'skep service explain ${service.name}' for details`],
             sinceMs: Date.parse(At),
           }),
         );
@@ -287,7 +289,7 @@ export const serviceKinds = {
     },
   },
   "admin-socket": {
-    about: "Tasks hold the socket of the engine or of Skep, and the label `skep.socket` does not ask for that.",
+    about: "Tasks mount the engine's or Skep's API socket, but the label `skep.socket` does not declare that access.",
     find({ service }, { view }) {
       const socket = adminSocketOf(view, service);
       if (socket === undefined || socket.IsIntended) return undefined;
@@ -360,7 +362,7 @@ function countText(facts: ServiceFacts): string {
     waiting: waiting.length,
     failing: countFailing(failures, facts.failuresLeftOut),
     restarted,
-    "on silent nodes": facts.tasks.filter(isDeferred).length,
+    "on unresponsive nodes": facts.tasks.filter(isDeferred).length,
   });
   const tasks = isJob(spec)
     ? plural(running, "task")
@@ -460,7 +462,7 @@ function waitFinding(facts: ServiceFacts, swarm: SwarmFacts, isMeant: (task: Tas
 
 function helpFor({ service }: ServiceFacts, { view, nowMs }: SwarmFacts): Pick<Finding, "remedies" | "hints"> {
   return {
-    remedies: [`'skep service explain ${service.name}' for more`],
+    remedies: [`'skep service explain ${service.name}' for details`],
     hints: () => explain(view, service.id, nowMs).WouldHelp,
   };
 }
@@ -468,6 +470,6 @@ function helpFor({ service }: ServiceFacts, { view, nowMs }: SwarmFacts): Pick<F
 function failureRemedy(service: string, { GivenUp, Error, Node }: ExplainedFailure): string {
   if (GivenUp) return `'skep service update --force ${service}' to start it again`;
   if (isNodeNetworkError(Error)) return `'skep doctor' on ${Node} to check its network`;
-  if (Error.endsWith(unhealthyError)) return `'skep service explain ${service}' to see the output of the healthcheck`;
+  if (Error.endsWith(unhealthyError)) return `'skep service explain ${service}' to see the output of the health check`;
   return `'skep service logs ${service}' to find the cause`;
 }

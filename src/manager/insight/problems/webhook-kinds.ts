@@ -8,12 +8,12 @@ import type { Finding, ProblemKinds } from "./kind.js";
 
 export const webhookProblemKinds = {
   "notify-failing": {
-    about: "The webhook does not take the messages about problems.",
-    find: (_, { view }) => webhookFinding(view, "notify", "Notifications do not reach the webhook"),
+    about: "Problem notifications cannot be delivered to the webhook.",
+    find: (_, { view }) => webhookFinding(view, "notify", "Notifications cannot be delivered to the webhook"),
   },
   "monitor-failing": {
-    about: "The outside monitor does not take the swarm's requests.",
-    find: (_, { view }) => webhookFinding(view, "monitor", "Requests do not reach the monitor"),
+    about: "Heartbeat requests cannot be delivered to the external monitor.",
+    find: (_, { view }) => webhookFinding(view, "monitor", "Heartbeats cannot be delivered to the monitor"),
   },
 } satisfies ProblemKinds<Cluster>;
 

@@ -50,11 +50,12 @@ export function closedRouteOf(view: View, service: Service, nowMs: number): Clos
       const isOverdue = nowMs - statusAtMs(task) >= waitMs;
       // slow-starts.ts has the text for an overdue task with data.
       if (isOverdue ? isStartingWithData(task, spec) : idleSeconds === 0) return [];
-      const remedy = listening.length > 0 ? closedPortRemedy(ports, listening) : "The program listens on no port yet.";
+      const remedy =
+        listening.length > 0 ? closedPortRemedy(ports, listening) : "The program is not listening on any port yet.";
       const cause = isTlsOnly
         ? `${tlsOnlyText(ports)}.`
-        : `does not answer on port ${ports.join(", ")} of ${httpRoutes.name}. ${remedy}`;
-      const text = `${slotName(view, service.name, task)} gets no requests, because it ${cause}`;
+        : `does not respond on port ${ports.join(", ")} of ${httpRoutes.name}. ${remedy}`;
+      const text = `${slotName(view, service.name, task)} receives no requests, because it ${cause}`;
       return { text, isOverdue, sinceMs: statusAtMs(task) };
     });
   return found.find(({ isOverdue }) => isOverdue) ?? found[0];
@@ -63,7 +64,7 @@ export function closedRouteOf(view: View, service: Service, nowMs: number): Clos
 /** For a label that an earlier release stored. */
 export function idleHttpLabelText(spec: ServiceSpec): string | undefined {
   if (spec.sites !== undefined || httpRoutes.of(spec) === undefined) return undefined;
-  return `The label ${httpRoutes.name} comes from an earlier release, and has no effect until an update passes its checks. To see what it lacks, remove the label and add it again.`;
+  return `The label ${httpRoutes.name} comes from an older Skep version, and has no effect until an update passes validation. To see the validation error, remove the label and add it again.`;
 }
 
 export function siteForecast(draft: View, service: Service): Note | undefined {

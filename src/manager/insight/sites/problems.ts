@@ -12,7 +12,8 @@ import { proxyOffRemedy, SiteJudge } from "./sites.js";
 
 export const siteKinds = {
   "site-not-served": {
-    about: "A route gets no request, because another service has it, or because no node can run the proxy.",
+    about:
+      "A route receives no requests, because another service has the same route, or because no node can run the proxy.",
     find: (facts, swarm) => siteFindings(facts, swarm, ["conflict", "no-proxy"]),
   },
   "site-unreachable": {
@@ -20,7 +21,7 @@ export const siteKinds = {
     find: (facts, swarm) => siteFindings(facts, swarm, ["unreachable"]),
   },
   "site-errors": {
-    about: "The last requests to a site, or most of its recent requests, got a 5xx or no answer.",
+    about: "The last requests to a site, or most of its recent requests, got a 5xx or no response.",
     // The counts are those of the whole service.
     find: (facts, swarm) => siteFindings(facts, swarm, ["answers", "errors"]).slice(0, 1),
   },
@@ -30,7 +31,7 @@ export const siteKinds = {
   },
   "site-route-closed": {
     about:
-      "A protected path answers 404, because its password or address list is gone, or a port that leads to it is closed.",
+      "A protected path returns 404, because its password or allowlist no longer exists, or a published port that would bypass the access rule is blocked.",
     find: ({ service }, swarm) => judgeOf(swarm).protection.findingsOf(service),
   },
   "site-port-closed": {
@@ -44,7 +45,7 @@ export const siteKinds = {
       return {
         severity,
         message: closed.text,
-        remedies: [`mend the program or the label skep.http, and update ${service.name}`],
+        remedies: [`fix the program or the label skep.http, and update ${service.name}`],
         sinceMs: closed.sinceMs,
       };
     },
@@ -53,13 +54,13 @@ export const siteKinds = {
 
 export const proxyKinds = {
   "proxy-failed": {
-    about: "The proxy of a node serves no site, or not their newest change.",
+    about: "The proxy of a node is not serving sites, or has an outdated configuration.",
     find(node, { proxies }) {
       const fault = proxies?.faultOf(node.id);
       if (!fault) return undefined;
       return {
         severity: "failure",
-        message: `The proxy on ${nodeName(node)} fails: ${fault}`,
+        message: `The proxy on ${nodeName(node)} is failing: ${fault}`,
         remedies: [`'skep doctor' on ${nodeName(node)}`, proxyOffRemedy(node)],
       };
     },
@@ -84,7 +85,7 @@ function siteFindings(
       if (Fault === undefined || !kinds.includes(Fault.Kind)) return [];
       return {
         severity: State === "failed" ? "failure" : "warning",
-        message: `${URL} does not work: ${Fault.Reason}.`,
+        message: `${URL} is not working: ${Fault.Reason}.`,
         remedies: [Fault.Remedy ?? "'skep site ls'"],
         key: URL,
       };

@@ -61,8 +61,8 @@ export class ProtectionJudge {
     if (lacking === undefined) return undefined;
     const { label, open, noun } = lacking.guard;
     return {
-      reason: `it answers 404, because the ${noun} of ${lacking.route} is gone`,
-      remedy: `set the label ${label.name} on ${service.name}; ${open} opens the route`,
+      reason: `it returns 404, because the ${noun} of ${lacking.route} no longer exists`,
+      remedy: `set the label ${label.name} on ${service.name}; ${open} makes the route public`,
     };
   }
 
@@ -77,10 +77,13 @@ export class ProtectionJudge {
       const holder = this.#rows.get(first.route)?.service ?? service.name;
       return {
         severity: isWhole ? "failure" : "warning",
-        message: `${key} answers 404, because ${holder} protected it with ${labels}, and ${service.name} does not.`,
+        message: `${key} returns 404, because ${holder} protected it with ${labels}, and ${service.name} does not.`,
         remedies: isWhole
-          ? [`set ${labels} on ${service.name}`, `to open it, set ${opening} on ${service.name}`]
-          : [`give ${key} a protected service again`, `to open it, give ${service.name} that route and ${opening}`],
+          ? [`set ${labels} on ${service.name}`, `to make it public, set ${opening} on ${service.name}`]
+          : [
+              `route ${key} to a protected service again`,
+              `to make it public, give ${service.name} that route and ${opening}`,
+            ],
         key,
       };
     });
@@ -91,10 +94,10 @@ export class ProtectionJudge {
       .map(
         ({ targetPort }): Finding => ({
           severity: "warning",
-          message: `The published port ${targetPort} of ${service.name} is closed, because it has a protected route.`,
+          message: `The published port ${targetPort} of ${service.name} is blocked, because it would bypass the access rule of a route.`,
           remedies: [
             `'skep service update --publish-rm ${targetPort} ${service.name}'`,
-            "open the route with none or all",
+            "make the route public with skep.http.password=none or skep.http.allow=all",
           ],
           key: `port ${targetPort}`,
         }),
@@ -115,7 +118,7 @@ export function protectionForecast(draft: View, service: Service): readonly stri
   return routesOf(spec).flatMap((route) => {
     const guards = guardsAt(rows, spec, route).map(({ guard, value, route: owner }) => {
       if (owner !== routeKey(route)) return `the ${guard.noun} of ${owner}`;
-      return guard.key === "password" ? `a password from secret ${value}` : "an address list";
+      return guard.key === "password" ? `a password from secret ${value}` : "an allowlist";
     });
     return guards.length > 0 ? `${routeKey(route)} has ${guards.join(" and ")}.` : [];
   });

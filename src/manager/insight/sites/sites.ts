@@ -176,11 +176,11 @@ export class SiteJudge {
     const inARow = requests?.failedInARow(id, newestMs + handOverMs / 2) ?? 0;
     const remedy = `'skep service logs ${name}', and check that the route's port speaks plain HTTP`;
     if (inARow >= failedInARowMax)
-      return fault("failed", "answers", `the last requests to ${name} all got a 5xx or no answer`, remedy);
+      return fault("failed", "answers", `the last requests to ${name} all got a 5xx or no response`, remedy);
     const withinMs = Math.min(recentMs, this.#nowMs - newestMs - handOverMs);
     const { errors = 0, requests: all = 0 } = requests?.recentOf(id, withinMs) ?? {};
     if (errors === 0 || (errors < all && (errors < recentErrorsMax || 2 * errors < all))) return undefined;
-    return fault("degraded", "errors", `most requests to ${name} get a 5xx or no answer`, remedy);
+    return fault("degraded", "errors", `most requests to ${name} get a 5xx or no response`, remedy);
   }
 }
 
@@ -205,7 +205,7 @@ function conflictOf({ claims }: Site, claim: ServiceClaim): Judgement | undefine
 
 function certificateJudgement({ status, failure, isRetried }: CertificateState): Judgement | undefined {
   if (status === "pending" || (status === "expired" && isRetried))
-    return fault("pending", "wait", "waits for its certificate");
+    return fault("pending", "wait", "waiting for its certificate");
   if (status !== "failed" && status !== "expired") return undefined;
   const state = status === "failed" ? "it has no certificate" : "its certificate has expired";
   const remedy = failure?.remedy ?? "'skep system status'";
@@ -213,17 +213,17 @@ function certificateJudgement({ status, failure, isRetried }: CertificateState):
 }
 
 function proxyJudgement(states: readonly ProxyState[] | undefined): Judgement | undefined {
-  if (states === undefined) return fault("pending", "wait", "only the leader knows the proxies");
+  if (states === undefined) return fault("pending", "wait", "only the leader knows the status of the proxies");
   if (states.length === 0) {
     const remedy =
-      "'skep system status' says why a node has no overlay networks; also look for the node label skep.http=off";
+      "'skep system status' shows why a node has no overlay networks; also look for the node label skep.http=off";
     return fault("failed", "no-proxy", "no node can run the proxy", remedy);
   }
   const waiting = states.filter(({ state }) => state === "waiting" || state === "stale");
-  if (waiting.length > 0) return fault("pending", "wait", `waits for the proxy on ${namesOf(waiting)}`);
+  if (waiting.length > 0) return fault("pending", "wait", `waiting for the proxy on ${namesOf(waiting)}`);
   const failed = states.filter(({ state }) => state === "failed");
   if (failed[0] === undefined) return undefined;
-  const reason = `the proxy fails on ${plural(failed.length, "node")} (${namesOf(failed)}): ${failed[0].fault}`;
+  const reason = `the proxy is failing on ${plural(failed.length, "node")} (${namesOf(failed)}): ${failed[0].fault}`;
   const state = failed.length === states.length ? "failed" : "degraded";
   return fault(state, "proxy", reason, proxyOffRemedy(failed[0].node));
 }
@@ -245,7 +245,7 @@ function reachJudgement(
   }
   const waiting = states.filter(({ reach }) => reach !== undefined);
   if (waiting.length === 0) return undefined;
-  return fault("pending", "wait", `waits for the proxy on ${namesOf(waiting)} to reach ${service}`);
+  return fault("pending", "wait", `waiting for the proxy on ${namesOf(waiting)} to reach ${service}`);
 }
 
 /** A node of 0.4 lets its programs reach every port of a task that has a host port. @compat 0.4 */
@@ -269,10 +269,10 @@ function absenceJudgement(absent: readonly AbsentProxy[], isGuarded: boolean): J
   if (node === undefined) return undefined;
   const reasons = [
     silent.length > 0 &&
-      `${namesOf(silent)} did not confirm it, and may serve ${isGuarded ? "it without its newest rules" : "old routes or none"}`,
+      `${namesOf(silent)} did not confirm the configuration, and may serve ${isGuarded ? "the site without its latest access rules" : "old routes or none"}`,
     unable.length > 0 && `${namesOf(unable)} cannot run the proxy, which needs overlay networks`,
   ];
-  const remedy = `'skep node ls' says what is wrong with ${nodeName(node)}; ${proxyOffRemedy(node)}`;
+  const remedy = `'skep node ls' shows what is wrong with ${nodeName(node)}; ${proxyOffRemedy(node)}`;
   return fault("degraded", "unconfirmed", reasons.filter(Boolean).join("; "), remedy);
 }
 
@@ -281,7 +281,7 @@ function namesOf(some: readonly { readonly node: Node }[]): string {
 }
 
 export function proxyOffRemedy(node: Node): string {
-  return `if no site's name points at ${nodeName(node)}: 'skep node update --label-add skep.http=off ${nodeName(node)}'`;
+  return `if no site's domain name resolves to ${nodeName(node)}: 'skep node update --label-add skep.http=off ${nodeName(node)}'`;
 }
 
 function targetJudgement(target: SiteRoute | undefined): Judgement | undefined {

@@ -80,9 +80,13 @@ function judge(context: ServiceContext, status: UpdateStatus, wanted: number, ru
   });
   if (status.isPausedByUser)
     return write({}, canaryNote("waiting", "paused", "No canary is started or promoted while the update is paused."));
-  const choice = `'skep service promote ${name}' continues the update, 'skep service rollback ${name}' ends it`;
+  const choice = `'skep service promote ${name}' continues the update, 'skep service rollback ${name}' cancels it`;
   if (wanted === 0) {
-    const note = canaryNote("waiting", "no-slot", "No canary can start, because no task fits the new spec's nodes.");
+    const note = canaryNote(
+      "waiting",
+      "no-slot",
+      "No canary can start, because no task can be placed on a node that matches the new spec.",
+    );
     return write({ state: UpdateState.PAUSED, message: `no canary can start: ${choice}` }, note);
   }
   const updating = { state: UpdateState.UPDATING };
@@ -92,12 +96,12 @@ function judge(context: ServiceContext, status: UpdateStatus, wanted: number, ru
   const dueMs = Math.max(...running.map(statusAtMs)) + waitMs;
   const leftMs = Math.max(0, waitMs - Math.min(...running.map((task) => context.ageMs(task, statusAtMs(task)))));
   const run = `${canariesText(wanted)} ${wanted === 1 ? "runs" : "run"}`;
-  const asName = `${run} beside the old tasks, as ${canaryName(name)}.`;
+  const asName = `${run} alongside the old tasks, as ${canaryName(name)}.`;
   const needsTraffic = canaryTraffic.of(context.spec) !== "optional";
   const trafficNote = needsTraffic ? trafficNoteOf(context.service) : undefined;
   if (promoteAfterMs === undefined) {
     if (leftMs > 0) return write({ ...updating, message: run }, trafficNote, leftMs);
-    const note = canaryNote("waiting", "awaiting-promotion", `${asName} The update waits for a user.`);
+    const note = canaryNote("waiting", "awaiting-promotion", `${asName} The update is waiting for manual promotion.`);
     return write({ state: UpdateState.PAUSED, message: `${run}: ${choice}` }, trafficNote ?? note);
   }
   const healthyFor = healthyText(context.spec);

@@ -51,7 +51,7 @@ function lostCapability(node: Node, { taskSpec, isInOverlay }: PlacedTask): stri
   if (lacking.length > 0) return `assigned node no longer allows ${lacking.join(", ")}`;
   // The task would count as running, but no other node could reach it.
   const missing = isInOverlay && node.description?.overlay?.missing;
-  return missing ? `assigned node no longer takes part in overlay networks: ${missing}` : "";
+  return missing ? `assigned node no longer supports overlay networks: ${missing}` : "";
 }
 
 /** The tasks that break constraints or reservations. If resources do not suffice, the newest tasks go. */

@@ -41,7 +41,7 @@ export function judgeDrain(context: ServiceContext, task: Task, slot: readonly T
   const name = node?.description?.hostname || task.nodeId;
   return {
     kind: "replace",
-    reason: `node ${name} is drained, and no replacement ran within ${durationText(timeoutMs)}`,
+    reason: `node ${name} is drained, and no replacement was running within ${durationText(timeoutMs)}`,
   };
 }
 

@@ -100,7 +100,7 @@ export function isOverdue(task: Task): boolean {
 /** `task web.3 made no progress for 10m: no suitable node (…)` */
 export function overdueText(context: ServiceContext, task: Task): string {
   if (isUnhealthy(task)) return `task ${slotName(context, task)} is ${task.status?.err}`;
-  const reason = task.wait?.reason || task.status?.err || task.status?.message || "no word from its node";
+  const reason = task.wait?.reason || task.status?.err || task.status?.message || "no status report from its node";
   const siteMs = siteDeadlineOf(context, task);
   if (siteMs !== undefined)
     return `task ${slotName(context, task)} ${siteFaultText(context, task, Math.round(siteMs / 1000), reason)}`;
@@ -117,8 +117,8 @@ function siteFaultText(context: ServiceContext, task: Task, seconds: number, rea
   const instead = closed.listening.length > 0 ? `, only on ${closed.listening.join(", ")}` : "";
   const idleSeconds = closedRouteWaitOf(task, context.spec, context.isDown())?.idleSeconds;
   const isMeasured = closed.idleSeconds !== undefined || closed.isStalled;
-  const when = idleSeconds && isMeasured ? `and did no more work for ${idleSeconds}s` : `within ${seconds}s`;
-  return `did not listen on ${closed.ports.join(", ")} ${when}${instead}: check the port of ${httpRoutes.name}, or give a slow program a healthcheck with a start period`;
+  const when = idleSeconds && isMeasured ? `and was idle for ${idleSeconds}s` : `within ${seconds}s`;
+  return `did not listen on ${closed.ports.join(", ")} ${when}${instead}: check the port of ${httpRoutes.name}, or give a slow-starting program a health check with a start period`;
 }
 
 /** A task's time to make progress. It includes the start period, as a container is STARTING until it is healthy. */

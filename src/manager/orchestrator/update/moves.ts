@@ -19,7 +19,7 @@ export function failedMove(context: ServiceContext, slots: readonly SlotProgress
   for (const { slot } of slots) {
     const volume = excludedVolume(context, slot);
     if (volume?.failure === undefined || volume.move !== undefined || millis(volume.failure.at) < startedMs) continue;
-    return `volume ${volume.id} cannot move: ${volume.failure.message}`;
+    return `volume ${volume.id} cannot be moved: ${volume.failure.message}`;
   }
   return undefined;
 }

@@ -43,23 +43,23 @@ const kinds = {
   },
   socket: {
     usage: "socket=viewer|deployer|admin",
-    help: "A task's socket with this role or a lower role; docker.sock is admin",
+    help: "An API socket for tasks with this role or a lower role; docker.sock is admin",
     accepts: (value) => socketRoles.includes(value),
     isRoot: (value) => value === "admin",
   },
-  "host-network": { usage: "host-network", help: "The network host", isRoot: always },
+  "host-network": { usage: "host-network", help: "The host network", isRoot: always },
   "network-options": {
     usage: "network-options",
-    help: "Networks with another driver than overlay, chosen subnets or driver options",
+    help: "Networks with a driver other than overlay, custom subnets or driver options",
     isRoot: always,
   },
   port: {
     usage: "port=NUMBER",
-    help: "Publish a port of the swarm, or a port below 1024 other than 80 and 443",
+    help: "Publish a port that the swarm itself uses, or a port below 1024 other than 80 and 443",
     accepts: (value) => /^[1-9]\d*$/.test(value) && Number(value) <= portMax,
     isRoot: never,
   },
-  devices: { usage: "devices", help: "Devices of the host", isRoot: always },
+  devices: { usage: "devices", help: "Host devices", isRoot: always },
   gpus: { usage: "gpus", help: "GPUs", isRoot: never },
   "cap-add": {
     usage: "cap-add=NAME",
@@ -80,32 +80,32 @@ const kinds = {
   },
   prometheus: {
     usage: "prometheus=URL",
-    help: "Scale by queries that the leader sends to this server",
+    help: "Autoscale on Prometheus queries that the leader sends to this server",
     accepts: (value) => /^https?:\/\/[^\s@?#]+$/.test(value) && URL.canParse(value),
     isRoot: never,
   },
   site: {
     usage: "site=NAME",
-    help: "A site with this name; *.example.com covers all names below it, and * all names",
+    help: "A site with this name; *.example.com covers all its subdomains, and * all names",
     accepts: (value) => value === "*" || siteName(value) === value,
     isRoot: never,
   },
   certificate: {
     usage: "certificate=NAME",
-    help: "Replace this secret of your own while it is the certificate of sites of others",
+    help: "Replace this secret in your stacks while other stacks' sites use it as their certificate",
     accepts: isName,
     isRoot: never,
   },
   previews: {
     usage: "previews=NUMBER",
-    help: `Previews of each pattern at a time, up to ${previewsMax}`,
+    help: `Maximum number of concurrent previews per pattern, up to ${previewsMax}`,
     accepts: (value) => /^[1-9]\d*$/.test(value) && Number(value) <= previewsMax,
     isRoot: never,
   },
-  network: { usage: "network=NAME", help: "Join a network of others", accepts: isName, isRoot: never },
-  volume: { usage: "volume=NAME", help: "Mount a volume of others", accepts: isName, isRoot: never },
-  secret: { usage: "secret=NAME", help: "Use a secret of others", accepts: isName, isRoot: never },
-  config: { usage: "config=NAME", help: "Use a config of others", accepts: isName, isRoot: never },
+  network: { usage: "network=NAME", help: "Join a network outside your stacks", accepts: isName, isRoot: never },
+  volume: { usage: "volume=NAME", help: "Mount a volume outside your stacks", accepts: isName, isRoot: never },
+  secret: { usage: "secret=NAME", help: "Use a secret outside your stacks", accepts: isName, isRoot: never },
+  config: { usage: "config=NAME", help: "Use a config outside your stacks", accepts: isName, isRoot: never },
 } as const satisfies Record<string, GrantKind>;
 
 type GrantName = keyof typeof kinds;
@@ -121,7 +121,7 @@ const grantLengthMax = 512;
 /** @throws SwarmError InvalidArgument that names the first wrong grant, and the right form */
 export function validateGrants(grants: readonly string[]): void {
   if (grants.length > grantsMax)
-    throw new SwarmError("InvalidArgument", `${grants.length} grants are given, and the limit is ${grantsMax}`);
+    throw new SwarmError("InvalidArgument", `${grants.length} grants are given, but the limit is ${grantsMax}`);
   for (const grant of grants) {
     const fault = faultOf(grant, grants);
     if (fault)
@@ -130,7 +130,7 @@ export function validateGrants(grants: readonly string[]): void {
 }
 
 function faultOf(grant: string, all: readonly string[]): string | undefined {
-  if (grant.length > grantLengthMax) return `a grant has at most ${grantLengthMax} characters`;
+  if (grant.length > grantLengthMax) return `a grant can have at most ${grantLengthMax} characters`;
   const [name, value] = split(grant);
   const kind = grantKinds.get(name);
   if (kind === undefined) return `use ${[...grantKinds.values()].map(({ usage }) => usage).join(", ")}`;
@@ -142,7 +142,7 @@ function faultOf(grant: string, all: readonly string[]): string | undefined {
 function bindFault(path: string, all: readonly string[]): string | undefined {
   if (dockerSocketPaths.includes(path)) return "use socket=viewer, socket=deployer or socket=admin";
   const outer = all.find((other) => other.startsWith("bind=/") && `bind=${path}`.startsWith(`${other}/`));
-  return outer && `a task with ${outer} could replace this path with a link to any other path`;
+  return outer && `a task with ${outer} could replace this path with a symlink to any other path`;
 }
 
 /** The grants among these that let their holder become root on a host. */

@@ -126,7 +126,7 @@ function logTemplateNeeds({ options }: LogDriver): readonly Need[] {
   return Object.entries(options).flatMap(([key, text]) =>
     needIf(
       text.replace(ownLogValue, "_").includes("{{"),
-      `a template beyond names and ids, such as {{.Name}}, in the log option ${key}`,
+      `a template other than a name or ID, such as {{.Name}}, in the log option ${key}`,
       undefined,
     ),
   );
@@ -143,7 +143,7 @@ function logDriverNeeds({ name, options }: LogDriver): readonly Need[] {
 const attachmentFields: Decisions<NetworkAttachmentConfig> = {
   target(id, { network }) {
     const { name = "", predefined, nodeLocal } = network(id) ?? {};
-    if (predefined && name === "host") return [{ what: "the network host", grant: "host-network" }];
+    if (predefined && name === "host") return [{ what: "the host network", grant: "host-network" }];
     const isOfHost = predefined ? name !== "none" : nodeLocal !== undefined;
     return needIf(isOfHost, `the hosts' network ${name}`, `network=${name}`);
   },
@@ -178,11 +178,11 @@ function ulimitNeeds({ name, soft, hard }: Ulimit): readonly Need[] {
 /** An id, or its start, names any image of a node, also an untagged stage of a build. */
 function imageNeeds(image: string, id: RegExp): readonly Need[] {
   return [
-    ...needIf(id.test(image), `the image id ${truncate(image, 19)}, in place of a name with a tag,`, undefined),
+    ...needIf(id.test(image), `the image id ${truncate(image, 19)}, instead of a name with a tag,`, undefined),
     // Control decides on a stored image by its row, which an engine's own name for it does not lead to.
     ...needIf(
       isNameOfStoredImage(image) && !isStoredImage(image),
-      `the nodes' own name ${truncate(image, 60)} of a stored image`,
+      `the internal name ${truncate(image, 60)} of a stored image`,
       undefined,
     ),
   ];
@@ -239,7 +239,7 @@ function isReplaced(spec: ServiceSpec, mount: Mount): boolean {
 const privilegeFields: Decisions<Privileges> = {
   credentialSpec: (spec) => needIf(Object.values(spec).some(Boolean), "a credential spec", "privileged"),
   selinuxContext: (context) => needIf(Object.values(context).some(Boolean), "an SELinux context", "privileged"),
-  seccomp: ({ mode }) => needIf(mode !== SeccompMode.DEFAULT, "another seccomp profile", "privileged"),
+  seccomp: ({ mode }) => needIf(mode !== SeccompMode.DEFAULT, "a custom seccomp profile", "privileged"),
   apparmor: ({ mode }) => needIf(mode !== ApparmorMode.DEFAULT, "a container without AppArmor", "privileged"),
   noNewPrivileges: harmless,
 };
@@ -249,7 +249,7 @@ const likeAllowance =
   (allowance: Allowance, what: string, grant: Grant) =>
   (_: unknown, { spec }: Context): readonly Need[] =>
     needIf(allowancesOf(spec).includes(allowance), what, grant);
-const deviceNeeds = likeAllowance("devices", "a device of the host", "devices");
+const deviceNeeds = likeAllowance("devices", "a host device", "devices");
 const gpuNeeds = likeAllowance("gpus", "a GPU", "gpus");
 
 const hostAccessFields: Decisions<HostAccess> = {
@@ -328,7 +328,7 @@ const networkFields: Decisions<NetworkSpec, undefined> = {
   ipamDriver: (name) => needIf(name !== "" && name !== "default", "an IPAM driver", "network-options"),
   ipamOptions: (options) => needIf(!isEmpty(options), "an IPAM option", "network-options"),
   // A chosen subnet takes the traffic for those addresses from each container that joins the network.
-  ipam: (configs) => needIf(configs.length > 0, "a chosen subnet", "network-options"),
+  ipam: (configs) => needIf(configs.length > 0, "a custom subnet", "network-options"),
 };
 
 function isEmpty(record: object): boolean {

@@ -35,16 +35,16 @@ function parse(fields: readonly string[]): CronPattern | string {
   if (/^(CRON_)?TZ=/.test(text)) return "the time zone belongs in the label skep.cron.timezone";
   if (text.startsWith("@")) {
     if (!/^@(yearly|annually|monthly|weekly|daily|midnight|hourly)$/.test(text))
-      return "the known names are @hourly, @daily, @weekly, @monthly and @yearly";
+      return "the supported shortcuts are @hourly, @daily, @weekly, @monthly and @yearly";
   } else {
     // Croner would read a text with a colon as a single date.
     const [stray] = /[^\w*,/#? -]/.exec(text) ?? [];
-    if (stray !== undefined) return `it has the character ${JSON.stringify(stray)}`;
+    if (stray !== undefined) return `it contains the invalid character ${JSON.stringify(stray)}`;
     if (fields.length < 5 || fields.length > 6) return "it needs 5 fields, or 6 with the seconds first";
   }
   const cron = new Cron(text, { utcOffset: 0, mode: "5-or-6-parts", sloppyRanges: true });
   const next = (localMs: number): number => cron.nextRun(new Date(localMs))?.getTime() ?? Number.POSITIVE_INFINITY;
-  if (!Number.isFinite(next(Date.UTC(2000, 0)))) return "no day matches it";
+  if (!Number.isFinite(next(Date.UTC(2000, 0)))) return "it never matches any date";
   return {
     text,
     hasFixedHours: text !== "@hourly" && !/^[*?]/.test(fields.at(-4) ?? ""),

@@ -65,7 +65,7 @@ export function startRun(job: ScheduledJob, dueMs: number | undefined, inputs: R
 
 export function queueRun(job: ScheduledJob, dueMs: number, inputs: RunInputs): ScheduledJob {
   const runs = [...job.schedule.runs, JobRun.fromPartial({ state: "queued", dueAt: wallTime(dueMs) })];
-  const message = `The run of ${timeIn(job, dueMs)} is queued until run ${job.jobStatus?.iteration} ends.`;
+  const message = `The run scheduled for ${timeIn(job, dueMs)} is queued until run ${job.jobStatus?.iteration} ends.`;
   return withAction(withRuns(job, runs, inputs), "queued", message, inputs);
 }
 
@@ -147,7 +147,7 @@ export function omitRuns(job: ScheduledJob, omission: Omission, inputs: RunInput
   const entry = JobRun.fromPartial({ state, message, dueAt: wallTime(fromMs), ...lastDue });
   const which = lastDue
     ? `The runs from ${timeIn(job, fromMs)} to ${timeIn(job, lastMs)} were`
-    : `The run of ${timeIn(job, fromMs)} was`;
+    : `The run scheduled for ${timeIn(job, fromMs)} was`;
   const recorded = withRuns(job, [...(isSameRow ? others.slice(0, -1) : others), entry], inputs);
   const note = { kind: "warning", reason: state, message: `${which} ${state}: ${message}.` } as const;
   return withCronNote(recorded, note, inputs.nowMs);

@@ -171,7 +171,7 @@ export class Attachments implements NetworkAttacher {
 
   #newRequest(asked: AddressRequest): Request {
     if (Object.keys(this.#report?.attachments ?? {}).length >= attachmentsMax) {
-      const full = `plain containers of this node have ${attachmentsMax} addresses in overlay networks`;
+      const full = `standalone containers on this node already have the maximum of ${attachmentsMax} addresses in overlay networks`;
       throw new SwarmError("ResourceExhausted", `${full}: remove stopped containers`);
     }
     return { key: newId(this.#modules.random), spec: AttachmentSpec.fromPartial(asked) };
@@ -222,6 +222,6 @@ export class Attachments implements NetworkAttacher {
 }
 
 function unanswered(network: string): SwarmError {
-  const why = `no manager gave an address within ${addressMs / 1000} s`;
+  const why = `no manager allocated an IP address within ${addressMs / 1000} s`;
   return new SwarmError("Unavailable", `Could not attach to network ${network}: ${why}`);
 }

@@ -41,7 +41,7 @@ export class HostKernel implements Kernel {
       try {
         await runTrials();
         this.#isClaimed ||= await claimNetworks();
-        if (!this.#isClaimed) return unable("another daemon on this host looks after its overlay networks");
+        if (!this.#isClaimed) return unable("another daemon on this host already manages its overlay networks");
         await execute(removeSpareBridge);
         this.#addresses = "";
         const [network, encryption] = await Promise.all([hostNetwork(dataPath), this.#wireguard.probe()]);

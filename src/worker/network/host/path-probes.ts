@@ -74,7 +74,7 @@ export class PathProbeSockets {
       child.send("next", () => undefined);
     });
     const [code] = await once(child, "exit");
-    if (code !== 0) throw new Error(`no socket opens in the namespace ${balancerNamespace}`);
+    if (code !== 0) throw new Error(`cannot open a socket in the namespace ${balancerNamespace}`);
   }
 }
 

@@ -39,13 +39,13 @@ const trials: readonly (() => Promise<void>)[] = [
       ].join(""),
     });
     if (tried.code !== 0)
-      throw new Error(`nft refuses the rules that overlay networks need: ${firstLine(tried.stderr)}`);
+      throw new Error(`nft rejects the rules that overlay networks need: ${firstLine(tried.stderr)}`);
   },
   async () => {
     const kind = `type vxlan id ${probeVni} dstport ${defaultUdpPort} nolearning proxy`;
     await removeTrialDevice();
     const added = await execute({ command: ["ip", "link", "add", probeLink, ...kind.split(" ")] });
-    if (added.code !== 0) throw new Error(`the kernel makes no VXLAN device: ${firstLine(added.stderr)}`);
+    if (added.code !== 0) throw new Error(`the kernel cannot create a VXLAN device: ${firstLine(added.stderr)}`);
   },
 ];
 

@@ -77,7 +77,7 @@ async function wayToAdd(exists: boolean): Promise<Batch | undefined> {
   if ((await findPrograms("wireguard-go")).length > 0) return startUserspaceDevice;
   if (!tried) return undefined;
   throw new Error(
-    `the kernel makes no WireGuard device, and wireguard-go is not installed: ${firstLine(tried.stderr)}`,
+    `the kernel cannot create a WireGuard device, and wireguard-go is not installed: ${firstLine(tried.stderr)}`,
   );
 }
 

@@ -32,13 +32,13 @@ export class ChangeOver {
 
   /** A warning for each legacy bridge that is left. */
   get warnings(): readonly string[] {
-    const remedy = "drain this node, remove the network's plain containers here, and make the node active again";
+    const remedy = "drain this node, remove the network's standalone containers here, and make the node active again";
     const due = new Set(this.due);
     return this.#legacy
       .filter((network) => !due.has(network))
       .map(
         ({ head }) =>
-          `network ${head.name} has the bridge of an earlier release, which hides ${head.subnet} from the host: ${remedy}`,
+          `network ${head.name} has a bridge created by an older Skep version, which makes ${head.subnet} unreachable from the host: ${remedy}`,
       );
   }
 

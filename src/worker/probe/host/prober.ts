@@ -82,11 +82,11 @@ export class Prober {
     };
     const watchdog = setInterval(() => {
       if (this.#pending.size === 0) return;
-      if (++silentSeconds > patienceSeconds) end(`the helper for probes did not answer for ${patienceSeconds} s`);
+      if (++silentSeconds > patienceSeconds) end(`the probe helper process did not respond for ${patienceSeconds} s`);
       else helper.stdin?.write("\n");
     }, 1_000).unref();
     helper.on("error", (error) => end(startFault(error)));
-    helper.on("close", () => end(`the helper for probes has ended${stderr && `: ${stderr.split("\n")[0]}`}`));
+    helper.on("close", () => end(`the probe helper process has exited${stderr && `: ${stderr.split("\n")[0]}`}`));
     helper.stdin?.on("error", () => undefined);
     helper.stderr?.on("data", (chunk) => (stderr ||= String(chunk).slice(0, 200)));
     if (helper.stdout) {
@@ -115,7 +115,7 @@ export class Prober {
 }
 
 function startFault({ code, message }: NodeJS.ErrnoException): string {
-  return code === "ENOENT" ? "perl is not installed" : `the helper for probes did not start: ${message}`;
+  return code === "ENOENT" ? "perl is not installed" : `the probe helper process did not start: ${message}`;
 }
 
 /** model/access/redact-errors.ts lists the reasons of failures, so that viewers can read them. */

@@ -64,7 +64,7 @@ export class Control {
   async ask(command: string): Promise<string> {
     const [kind, answer] = [command.split(" ", 2).join(" "), await this.#send(command)];
     if (answers[kind]?.test(answer)) return answer;
-    this.unexpected = `haproxy answers '${kind}' with ${JSON.stringify(truncate(answer.trim(), 100))}`;
+    this.unexpected = `haproxy responded to '${kind}' with ${JSON.stringify(truncate(answer.trim(), 100))}`;
     throw new Error(this.unexpected);
   }
 
@@ -81,7 +81,7 @@ export class Control {
         if (!isWhole && this.isOpen) return;
         clearInterval(timer);
         if (isWhole) resolve(this.#text.slice(0, -prompt.length));
-        else reject(new Error(`haproxy ${this.isFrozen ? `did not answer for ${patienceSeconds} s` : "has ended"}`));
+        else reject(new Error(`haproxy ${this.isFrozen ? `did not respond for ${patienceSeconds} s` : "has ended"}`));
       };
       if (this.isOpen) this.#socket.write(`${command}\n`);
       else this.#onInput();

@@ -187,7 +187,7 @@ export class Haproxy implements Proxy {
     }
     this.#disobeys = program.stamp;
     await this.#enforce(withoutGuardedSites(set), reload);
-    throw new Error(`${fault}, so the protected sites are closed there: install another version of haproxy`);
+    throw new Error(`${fault}, so the protected sites are blocked on that node: install another version of haproxy`);
   }
 
   /** Reloads with the rules that the program can enforce. */
@@ -228,11 +228,11 @@ export class Haproxy implements Proxy {
     if (output !== undefined && takenPortText(output) === undefined) {
       if (await this.#findRefused(usable(), facts, { program, root, processes, signal })) output = await tryStart();
     }
-    if (output !== undefined) throw new Error(takenPortText(output) ?? `haproxy does not start: ${alertOf(output)}`);
+    if (output !== undefined) throw new Error(takenPortText(output) ?? `haproxy failed to start: ${alertOf(output)}`);
     const reasons = new Map(set.certificates.map(({ id, pem }) => [id, this.#refused.get(pem)]));
     const refused = sites.flatMap(({ name, certificateId }) => {
       const reason = reasons.get(certificateId);
-      return reason === undefined ? [] : [[name, `haproxy refuses the certificate, so replace it: ${reason}`] as const];
+      return reason === undefined ? [] : [[name, `haproxy rejects the certificate, so replace it: ${reason}`] as const];
     });
     return { ...faults, ...Object.fromEntries(refused) };
   }

@@ -91,7 +91,7 @@ export class Processes {
   /** Makes the process that has started in this folder the current one, once it answers. */
   async replace(folder: string): Promise<void> {
     const control = await Control.open(join(folder, controlFile), this.#onEnd);
-    if (!control) throw new Error("haproxy ended right after its start");
+    if (!control) throw new Error("haproxy exited immediately after starting");
     await control.ask("prompt");
     const pid = infoOf(await control.ask("show info"), "Pid");
     const before = this.#current;
@@ -135,7 +135,7 @@ export class Processes {
 
   /** Runs a command in the current process. Rejects when there is none. */
   async #ask(command: string): Promise<string> {
-    if (!this.#current?.control) throw new Error("haproxy does not run");
+    if (!this.#current?.control) throw new Error("haproxy is not running");
     return await this.#current.control.ask(command);
   }
 

@@ -41,7 +41,7 @@ export async function findProgram(folders: readonly string[], signal: AbortSigna
   const stamp = await stampOf(path);
   const { output } = await run([path, "-vv"], "/", signal);
   const [, major, minor] = /version (\d+)\.(\d+)/.exec(output) ?? [];
-  if (major === undefined) throw new Error(`${path} does not run: ${output.trim() || "it gave no reason"}`);
+  if (major === undefined) throw new Error(`${path} failed to run: ${output.trim() || "it gave no reason"}`);
   const version = Number(major) * 100 + Number(minor);
   if (version < 204) {
     throw new Error(`haproxy ${major}.${minor} is too old: install version 2.4 or newer`);

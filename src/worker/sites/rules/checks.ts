@@ -10,7 +10,7 @@ export function enforceable(set: SiteSet, knowsBcrypt: boolean): { set: SiteSet;
   const faults: [string, string][] = [];
   const sites = set.sites.map((site) => {
     const reason = site.routes.map(({ serviceId }) => reasons.get(serviceId)).find(Boolean);
-    if (reason) faults.push([site.name, `the site is closed there, because ${reason}`]);
+    if (reason) faults.push([site.name, `the site is blocked on that node, because ${reason}`]);
     return reason ? { ...site, routes: [] } : site;
   });
   const rules = set.rules?.filter(({ serviceId }) => !reasons.get(serviceId));
@@ -22,7 +22,7 @@ function faultOf({ serviceId, passwords, headers, page }: ProxyRules, knowsBcryp
     return "the node cannot read its rules: upgrade that node";
   if (passwords === undefined) return undefined;
   if (typeof parsePasswords(passwords) === "string") return "it has no users: update its label skep.http.password";
-  return knowsBcrypt ? undefined : "its haproxy cannot check bcrypt passwords: install the distribution's package";
+  return knowsBcrypt ? undefined : "its haproxy cannot verify bcrypt passwords: install the distribution's package";
 }
 
 /** Writes a line for each site that keeps visitors out: its name, and how it does. */

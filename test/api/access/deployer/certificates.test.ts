@@ -58,7 +58,7 @@ describe(...needs(["openssl"], "a deployer's secret that is a certificate"), () 
     expect(await stranger(rotate, secret())).toMatchObject(refused("tls_site"));
     const Secrets = [{ SecretID: renewed.json["ID"], SecretName: "tls_site", File: { Name: "key" } }];
     expect(await job("POST /services/create", service("tls_reader", { Secrets }))).toMatchObject(
-      refused("more rights"),
+      refused("more permissions"),
     );
     expect(await job("POST /skep/v1/sites/shop.test/retry")).toMatchObject(refused("admin"));
   });
@@ -73,7 +73,7 @@ describe(...needs(["openssl"], "a deployer's secret that is a certificate"), () 
     ];
     expect(await weak("POST /services/create", job)).toMatchObject(refused(grant));
     expect(await strong("POST /services/create", job)).toMatchObject(accepted);
-    expect(await update(weak, service("tls_job"))).toMatchObject(refused("more rights"));
+    expect(await update(weak, service("tls_job"))).toMatchObject(refused("more permissions"));
   });
 });
 

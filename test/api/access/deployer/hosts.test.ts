@@ -120,10 +120,10 @@ describe("a service", () => {
       ["", "json-file"].map((name) => ["in the log option tag", logTag(tag, name)]),
     ),
     ...[`sha256:${"ab".repeat(32)}`, "sha256:a", "0123456789ab"].map((Image): [string, object] => [
-      "in place of a name with a tag,",
+      "instead of a name with a tag,",
       app({ Image }),
     ]),
-    ["in place of a name with a tag,", mount({ Type: "image", Source: "ab" })],
+    ["instead of a name with a tag,", mount({ Type: "image", Source: "ab" })],
   ])("needs an admin for %s", async (what, spec) => {
     const { ci } = await twoStacks();
     expect(await ci("POST /services/create", spec)).toMatchObject(refused(`${what} needs the role admin`));
@@ -188,12 +188,12 @@ describe("a network", () => {
   test.each<[object, string]>([
     [{ Driver: "macvlan", Scope: "swarm", Options: { parent: "eth0" } }, "needs the grant network-options"],
     [{ Driver: "bridge", Scope: "swarm" }, "needs the grant network-options"],
-    [{ IPAM: { Config: [{ Subnet: "192.168.1.0/24" }] } }, "a chosen subnet needs the grant network-options"],
+    [{ IPAM: { Config: [{ Subnet: "192.168.1.0/24" }] } }, "a custom subnet needs the grant network-options"],
     [{ Options: { "com.docker.network.driver.overlay.vxlanid_list": "5" } }, "needs the grant network-options"],
     [{ Labels: { ...inStack("shop"), "skep.network": "a" } }, "needs the role admin"],
-    [{ Driver: "bridge" }, "a network of one host needs the role admin"],
-    [{ Driver: "plugin" }, "a network of one host needs the role admin"],
-    [{ ConfigOnly: true }, "a network of one host needs the role admin"],
+    [{ Driver: "bridge" }, "creating a local network needs the role admin"],
+    [{ Driver: "plugin" }, "creating a local network needs the role admin"],
+    [{ ConfigOnly: true }, "creating a local network needs the role admin"],
   ])("reaches no host, case %#", async (fields, text) => {
     const { ci, writer, store, engineChanges } = await twoStacks();
     const plugins: readonly { type: string; name: string }[] = ["macvlan", "bridge"].map((name) => ({
@@ -246,7 +246,10 @@ describe("a volume that a node has already", () => {
       const { admin, ci, worker, store } = await twoStacks();
       worker.unanswered = { kind, message: "no answer" };
       const request = () => ci("POST /services/create", app(volume("shop_data")));
-      expect(await request()).toMatchObject({ status: 503, message: expect.stringContaining("h2 gave no list") });
+      expect(await request()).toMatchObject({
+        status: 503,
+        message: expect.stringContaining("h2 did not list its volumes"),
+      });
       const version = store.table("node").get(workerId)?.meta?.version;
       await admin(`POST /nodes/h2/update?version=${version}`, { Role: "worker", Availability: "drain" });
       expect(await request()).toMatchObject(accepted);

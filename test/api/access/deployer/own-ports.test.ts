@@ -7,16 +7,16 @@ const publishing = (PublishedPort: number, Protocol: string, PublishMode: string
   service("shop_web", {}, {}, { EndpointSpec: { Ports: [{ PublishedPort, TargetPort: 80, Protocol, PublishMode }] } });
 
 test.each([
-  [2374, "tcp", "host", "the pulls of stored images"],
-  [2374, "tcp", "ingress", "the pulls of stored images"],
+  [2374, "tcp", "host", "pulling stored images"],
+  [2374, "tcp", "ingress", "pulling stored images"],
   [2377, "tcp", "ingress", "the managers"],
   [4789, "udp", "host", "overlay networks"],
   [4790, "udp", "ingress", "overlay networks"],
-  [5300, "udp", "host", "the name server"],
+  [5300, "udp", "host", "the DNS server"],
 ])("nobody can publish %i/%s in %s mode, which is kept for %s", async (port, protocol, mode, use) => {
   const { admin, deployer, update } = await twoStacks();
   for (const client of [admin, await deployer(["shop"], `port=${port}`)])
-    expect((await update(client, publishing(port, protocol, mode))).message).toContain(`is kept for ${use}`);
+    expect((await update(client, publishing(port, protocol, mode))).message).toContain(`is reserved for ${use}`);
 });
 
 test("the same number is free with another protocol", async () => {

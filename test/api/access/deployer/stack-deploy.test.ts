@@ -45,7 +45,7 @@ test("deploys, replaces a service with a job, and prunes", async () => {
 
 test.each([
   ["last: {image: a, volumes: [/etc:/etc]}", "", "needs the grant bind=/etc"],
-  ["last: {image: a, networks: {default: {aliases: [blog_web]}}}", "", "names the service blog_web"],
+  ["last: {image: a, networks: {default: {aliases: [blog_web]}}}", "", "refers to the service blog_web"],
   ["last: {image: a, networks: [blog_net]}", "networks: {blog_net: {external: true}}", "network=blog_net"],
   [
     "last: {image: a, networks: [lan]}",
@@ -54,8 +54,8 @@ test.each([
   ],
   ["last: {image: a, configs: [c]}", "configs: {c: {name: plain, content: a}}", "must start with shop_"],
   ["last: {image: a, configs: [c]}", "configs: {c: {name: blog_conf, content: conf}}", "belongs to the stack blog"],
-  ["agent: {image: a, deploy: {mode: replicated-job}}", "", "shop_agent has more rights than you"],
-  ["last: {image: a}", "", "shop_agent has more rights than you", "--prune"],
+  ["agent: {image: a, deploy: {mode: replicated-job}}", "", "shop_agent has more permissions than you"],
+  ["last: {image: a}", "", "shop_agent has more permissions than you", "--prune"],
 ])("a refusal leaves the swarm as it was, case %#", async (services, rest, text, ...flags) => {
   const { create, deploy, objects } = await start();
   await create("service", service("shop_agent", privileged));

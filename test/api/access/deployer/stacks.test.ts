@@ -152,7 +152,7 @@ describe("names and labels", () => {
 
   test("no label moves an object out of its stack", async () => {
     const { ci, update, store, shop } = await twoStacks();
-    const refusal = refused("a change of the stack of");
+    const refusal = refused("changing the stack of");
     const version = store.table("secret").get(shop.secret)?.meta?.version;
     for (const Labels of [{}, inStack("blog")]) {
       expect(await update(ci, service("shop_web", {}, {}, { Labels }))).toMatchObject(refusal);
@@ -203,13 +203,13 @@ describe("names and labels", () => {
   });
 
   test.each<[object, object, string | undefined]>([
-    [{}, joins("shop_net", "blog_web"), "names the service blog_web"],
-    [{}, joins("shop_net", "Tasks.BLOG_web.proxy"), "names the service blog_web"],
+    [{}, joins("shop_net", "blog_web"), "refers to the service blog_web"],
+    [{}, joins("shop_net", "Tasks.BLOG_web.proxy"), "refers to the service blog_web"],
     [{}, joins("shop_net", "blog_later"), "belongs to the stack blog"],
-    [{ Hostname: "blog_web" }, joins("shop_net"), "names the service blog_web"],
+    [{ Hostname: "blog_web" }, joins("shop_net"), "refers to the service blog_web"],
     [{ Hostname: '{{if .Task.ID}}{{"b"}}{{end}}' }, joins("shop_net"), "the template in the hostname"],
-    [{}, joins("proxy", "cache"), "which blog_redis has in the shared network proxy"],
-    [{}, joins("proxy", "example.com"), "could hide a domain"],
+    [{}, joins("proxy", "cache"), "which blog_redis already uses in the shared network proxy"],
+    [{}, joins("proxy", "example.com"), "could shadow a domain"],
     [{}, joins("proxy", "redis", "mine"), undefined],
     [{ Hostname: "{{.Node.Hostname}}" }, joins("proxy"), undefined],
     [{}, joins("shop_net", "cache", "example.com"), undefined],
@@ -232,7 +232,7 @@ describe("names and labels", () => {
 });
 
 describe.each([[["shop"]], [[]]])("a service with more rights than a deployer of %j", (stacks) => {
-  const moreRights = refused("has more rights than you: privileged mode needs the grant privileged");
+  const moreRights = refused("has more permissions than you: privileged mode needs the grant privileged");
   const ofService = confined.filter(
     ({ path, object, permission }) => path.includes("{id}") && object === "service" && permission !== "logs",
   );
@@ -266,7 +266,9 @@ describe.each([[["shop"]], [[]]])("a service with more rights than a deployer of
     const client = await deployer(stacks);
     const { message } = await client("POST /services/create", service("shop_a", uses, joins("shop_net")));
     for (const grant of ["secret=shop_key", "config=shop_conf", "volume=shop_bin", "network=shop_net"])
-      expect(message).toContain(`of the service shop_agent, which has more rights than you, needs the grant ${grant}`);
+      expect(message).toContain(
+        `of the service shop_agent, which has more permissions than you, needs the grant ${grant}`,
+      );
     const rotation = await client("POST /skep/v1/configs/shop_conf/rotate?except=shop_agent", { Data: btoa("b") });
     expect(rotation).toMatchObject(moreRights);
     expect(await client("POST /skep/v1/volumes/shop_bin/forget")).toMatchObject(moreRights);
@@ -336,7 +338,7 @@ test("beside a manager of 0.4, a stop and a run are refused, and a restart works
   const { writer, ci } = await twoStacks();
   await writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 4 }));
   for (const path of ["stacks/shop/stop", "services/shop_web/run"])
-    expect((await ci(`POST /skep/v1/${path}`, {})).message).toContain("needs a newer Skep on every manager");
+    expect((await ci(`POST /skep/v1/${path}`, {})).message).toContain("needs a newer Skep version on every manager");
   expect(await ci("POST /skep/v1/stacks/shop/restart")).toMatchObject(accepted);
 });
 

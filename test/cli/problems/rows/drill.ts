@@ -3,7 +3,7 @@ import type { Rows } from "../rows.js";
 
 export const rows: Rows = {
   drill: {
-    says: "This swarm is a drill.",
+    says: "This swarm is a recovery drill.",
     cause: ({ tx }) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, isDrill: true })),
   },
 };

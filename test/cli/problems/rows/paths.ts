@@ -19,14 +19,14 @@ function describeNodes({ tx }: Scene, prefix: string, more: (peer: string) => De
 
 export const rows: Rows = {
   "traffic-readable": {
-    says: "is readable on its way: WireGuard gets no answer on 4790/udp.",
+    says: "is not encrypted: WireGuard gets no response on 4790/udp.",
     cause: (scene) => describeNodes(scene, "203.0.113", (peer) => ({ readable: { hosts: [peer] } })),
   },
   "nodes-behind-nat": {
     says: "and they are all behind NAT.",
     cause: (scene) =>
       describeNodes(scene, "192.168.1", (peer) => ({
-        warnings: { texts: [lostPathWarning(peer, 4790), `${lostSitesText}a.test get no answer`] },
+        warnings: { texts: [lostPathWarning(peer, 4790), `${lostSitesText}a.test get no response`] },
       })),
   },
 };

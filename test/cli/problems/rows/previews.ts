@@ -5,9 +5,9 @@ import type { Rows } from "../rows.js";
 
 export const rows: Rows = {
   "preview-not-removed": {
-    says: "The removal of shop-pr-1 waits: h2 does not answer.",
+    says: "The removal of shop-pr-1 is blocked: h2 is not responding.",
     cause({ tx, nowMs }) {
-      const removal = { since: wallTime(nowMs), obstacle: "h2 does not answer" };
+      const removal = { since: wallTime(nowMs), obstacle: "h2 is not responding" };
       tx.put("stack", StackRecord.fromPartial({ id: "shop-pr-1", preview: { removal } }));
     },
   },

@@ -147,7 +147,7 @@ async function restoreUnnamed(app: Installation): Promise<void> {
     expect((await app.problems()).join()).toContain("without its data"),
   );
   const { code, stdout, stderr } = await app.trySkep("backup restore --all --yes");
-  const [, remedy] = /to take the backup: skep (.+)/.exec(stdout + stderr) ?? [];
+  const [, remedy] = /to restore the backup: skep (.+)/.exec(stdout + stderr) ?? [];
   expect([code, remedy], stdout + stderr).toEqual([1, expect.any(String)]);
   await app.skep(`${remedy} --yes`);
 }

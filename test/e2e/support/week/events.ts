@@ -79,7 +79,7 @@ export async function rebootDuringPausedUpdate(week: Week): Promise<void> {
   const { code, stdout, stderr } = await week.first.attempt("skep service update --args false shop_search");
   expect([code, stdout + stderr]).toEqual([1, expect.stringContaining("paused")]);
   week.problems = ["update-paused shop_search", ...week.problems];
-  week.dueWarnings = ["shop_search was changed by hand, and this deploy replaces that: command"];
+  week.dueWarnings = ["shop_search was changed manually, and this deploy overwrites those changes: command"];
   await rebootAll(week, "orderly");
 }
 

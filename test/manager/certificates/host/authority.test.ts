@@ -146,7 +146,9 @@ describe(...needs(["pebble", "openssl"], "against a strict authority"), () => {
     const [without, wrong] = [await start([shop], ""), await start([shop], `kid-1 ${"x".repeat(43)}`)];
     for (const { elect } of [without, wrong]) elect();
     expect((await without.settled())[0]?.remedy).toContain("--acme-eab-secret");
-    expect((await wrong.settled())[0]?.reason).toMatch(/^the authority refuses: external account binding(?!.*xxx)/);
+    expect((await wrong.settled())[0]?.reason).toMatch(
+      /^the certificate authority rejected the order: external account binding(?!.*xxx)/,
+    );
   });
 
   test("an authority without renewal information gets no `replaces`, also through HTTPS_PROXY", async () => {

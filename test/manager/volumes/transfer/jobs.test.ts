@@ -81,7 +81,7 @@ test("after a long silence the leader fails the step, and the node ends it", asy
   const result = run(scan);
   await clock.advance(1_500);
   state.isConnected = false;
-  expect(await clock.finish(result, 22_000)).toContain("node h2 did not answer for 20 s");
+  expect(await clock.finish(result, 22_000)).toContain("node h2 did not respond for 20 s");
   expect(state.scans[0]?.aborted).toBe(false);
   await clock.advance(10_000);
   expect(state.scans[0]?.aborted).toBe(true);

@@ -205,7 +205,7 @@ describe(...needs(["haproxy"], "a site is closed"), () => {
     await serve(sites);
     await listen(createServer(), httpsPort);
     await expect(serve([...sites, site("c.test", [route(port, { isPlain: false })])], withPassword)).rejects.toThrow(
-      "holds port",
+      "is using port",
     );
     expect([await status("a.test"), await status("b.test")]).toEqual([404, 200]);
     await serve(sites);
@@ -218,7 +218,7 @@ describe(...needs(["haproxy"], "a site is closed"), () => {
     const script = `#!/bin/sh\n[ "$1" = -D ] && sed -i 's/[$]2y/$9z/' "$3"\nexec ${programPath("haproxy")} "$@"\n`;
     writeFileSync(join(dirname(root), "haproxy"), script, { mode: 0o755 });
     programFolders.push(dirname(root));
-    expect(await serve(sites, withPassword)).toEqual({ "a.test": expect.stringContaining("cannot check bcrypt") });
+    expect(await serve(sites, withPassword)).toEqual({ "a.test": expect.stringContaining("cannot verify bcrypt") });
     expect([await status("a.test"), await status("b.test")]).toEqual([404, 200]);
   });
 
@@ -241,7 +241,8 @@ describe(...needs(["haproxy"], "a site is closed"), () => {
 
   test("and the fault is told while HAProxy refuses its commands", async () => {
     const { serve, sites, status, install, pids } = await startRefusing();
-    const fault = /haproxy answers '\w+ map' with "Unknown map identifier.*the protected sites are closed there/;
+    const fault =
+      /haproxy responded to '\w+ map' with "Unknown map identifier.*the protected sites are blocked on that node/;
     await expect(serve(sites, withPassword)).rejects.toThrow(fault);
     const before = await pids();
     await expect(serve(sites, withPassword)).rejects.toThrow(fault);
@@ -254,10 +255,10 @@ describe(...needs(["haproxy"], "a site is closed"), () => {
 
   test("by the end of a process that refuses to close it", async () => {
     const { serve, sites, status, httpsPort, port } = await startRefusing();
-    await expect(serve(sites)).rejects.toThrow("haproxy answers");
+    await expect(serve(sites)).rejects.toThrow("haproxy responded to");
     await listen(createServer(), httpsPort);
     const next = [...sites, site("c.test", [route(port, { isPlain: false, serviceId: "other" })])];
-    await expect(serve(next, withPassword)).rejects.toThrow("holds port");
+    await expect(serve(next, withPassword)).rejects.toThrow("is using port");
     // The kernel closes a killed process's sockets after it has freed its memory. Meanwhile it resets a connection.
     await expect(status("a.test")).rejects.toThrow(/ECONNREFUSED|ECONNRESET|socket hang up/);
     await expect.poll(() => status("a.test").catch(String)).toContain("ECONNREFUSED");

@@ -87,7 +87,7 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
     const other = createServer();
     await listen(other, httpsPort);
     const sites = [site("a.test", [route(port, { isPlain: false })])];
-    await expect(serve(sites)).rejects.toThrow(`another program holds port ${httpsPort}: stop`);
+    await expect(serve(sites)).rejects.toThrow(`another program is using port ${httpsPort}: stop`);
     expect((await get("a.test")).body).toBe("a");
     await once(other.close(), "close");
     await serve(sites);
@@ -144,7 +144,7 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
     });
     await upgrade(proxy);
     install("/bin/false");
-    await expect(proxy.serve(set, never)).rejects.toThrow("haproxy does not run");
+    await expect(proxy.serve(set, never)).rejects.toThrow("haproxy is not running");
     proxy.watch(() => {}, AbortSignal.abort());
     await upgrade(newDaemon());
     isOver = true;

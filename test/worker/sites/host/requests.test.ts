@@ -132,8 +132,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
     );
     const faults = await serve([...sites, site("c.test", [route(port, { path: "/a b" })])], { certificates });
     expect(faults).toEqual({
-      "bad.test": expect.stringContaining("haproxy refuses the certificate"),
-      "junk.test": expect.stringContaining("haproxy refuses the certificate"),
+      "bad.test": expect.stringContaining("haproxy rejects the certificate"),
+      "junk.test": expect.stringContaining("haproxy rejects the certificate"),
       "c.test": 'this node cannot serve the route "/a b"',
     });
     expect(seen(await get("b.test", "/", { sni: "b.test" }))["x-forwarded-proto"]).toBe("https");

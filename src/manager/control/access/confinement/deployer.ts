@@ -52,7 +52,7 @@ export class Deployer extends Reach {
   requireRunning(spec: ServiceSpec): void {
     const subject = `service ${spec.annotations?.name}`;
     this.requireStack(subject, stackOf(spec));
-    requireGrants(this.#needsOf(spec), this.rights, `${subject} has more rights than you: `);
+    requireGrants(this.#needsOf(spec), this.rights, `${subject} has more permissions than you: `);
   }
 
   /** As `requireSpec`, for a spec that is not validated yet. */
@@ -100,7 +100,7 @@ export class Deployer extends Reach {
       !managesStack(this.rights, stack) ||
       unmetNeeds(this.#needsOf(specOf(this.view, service)), this.rights).length > 0;
     const user = certificateUsers(this.view, { kind: "secret", name: secret }).find(isOfOthers)?.service.name;
-    const what = `a change of the secret ${secret}, which is the certificate of service ${user},`;
+    const what = `changing the secret ${secret}, which is the certificate of service ${user},`;
     requireGrants(needIf(user !== undefined, what, `certificate=${secret}`), this.rights);
   }
 
@@ -109,12 +109,12 @@ export class Deployer extends Reach {
     const mountsFolder = ({ task }: ServiceSpec): boolean =>
       task?.container?.mounts.some(({ source }) => source === name) ?? false;
     if (isBindFolder(name)) {
-      requireGrants([{ what: `the folder ${name}`, grant: `bind=${name}` }], this.rights);
+      requireGrants([{ what: `the directory ${name}`, grant: `bind=${name}` }], this.rights);
       return this.#requireUsers(`folder ${name}`, this.usersOf(mountsFolder));
     }
     this.#requireUsers(`volume ${name}`, this.usersOf(usesVolume(wholeVolume(exactly(name)))));
     const owner = otherOwner(this, exactly(name));
-    requireGrants(needIf(owner !== undefined, `a change of the volume ${name} ${owner}`, undefined), this.rights);
+    requireGrants(needIf(owner !== undefined, `changing the volume ${name} ${owner}`, undefined), this.rights);
   }
 
   /** Checks the rights to all volumes of a group. Volumes that tasks use together move together. */
@@ -132,7 +132,7 @@ export class Deployer extends Reach {
     for (const spec of users) {
       const user = `${subject} is in use by service ${spec.annotations?.name}, which`;
       this.requireStack(user, stackOf(spec));
-      requireGrants(this.#needsOf(spec), this.rights, `${user} has more rights than you: `);
+      requireGrants(this.#needsOf(spec), this.rights, `${user} has more permissions than you: `);
     }
   }
 
@@ -147,7 +147,7 @@ export class Deployer extends Reach {
     this.requireStack(`${kind} ${name}`, before.stack);
     if (stack !== before.stack)
       throw permissionDenied(
-        `a change of the stack of ${kind} ${name} needs a deployer of all stacks`,
+        `changing the stack of ${kind} ${name} needs the role deployer for all stacks`,
         "outside-stacks",
       );
   }
@@ -209,7 +209,7 @@ export class Deployer extends Reach {
     const [current] = versionsOf(this.view, "secret", secret);
     if (current === undefined) return [];
     const toRead = this.#sharingNeeds("secret", secret, stackOf(current.spec), usesPayload("secret", secret));
-    const what = `the secret ${secret}, which is no certificate for all of these sites,`;
+    const what = `the secret ${secret}, which is not a valid certificate for all of these sites,`;
     return needIf(unmetNeeds(toRead, this.rights).length > 0, what, undefined);
   }
 

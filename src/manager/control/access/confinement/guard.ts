@@ -38,7 +38,7 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
   stack: (deployer, _, after) => after && checkStackRecord(deployer, after),
   certificate(_, before, after) {
     if (!onlyEndsWait(before, after))
-      throw permissionDenied("a change of a certificate needs the role admin", "needs-role-admin");
+      throw permissionDenied("changing a certificate needs the role admin", "needs-role-admin");
   },
   secret: payloadRule("secret"),
   config: payloadRule("config"),
@@ -64,7 +64,7 @@ export function guardedFor(asked: Rights, credentialId: string, tx: Transaction)
   const rights = tx.table("credential").get(credentialId)?.rights ?? asked;
   function check<T extends TableName>(table: T, id: string, after: Rows[T] | undefined): void {
     const rule: Rule<Rows[T]> | undefined = rules[table];
-    if (rule === undefined) throw permissionDenied(`a change of a ${table} needs the role admin`, "needs-role-admin");
+    if (rule === undefined) throw permissionDenied(`changing a ${table} needs the role admin`, "needs-role-admin");
     rule(new Deployer(tx, rights), tx.table(table).get(id), after);
   }
   return {
@@ -87,7 +87,7 @@ export function guardedFor(asked: Rights, credentialId: string, tx: Transaction)
       tx.delete(table, id);
     },
     setStatus() {
-      throw permissionDenied("a change of a task needs the role admin", "needs-role-admin");
+      throw permissionDenied("changing a task needs the role admin", "needs-role-admin");
     },
   };
 }
@@ -111,7 +111,7 @@ function payloadRule(kind: PayloadKind): Rule<Payload> {
     const setting = kind === "secret" && settingUsing(deployer.view.cluster?.spec, name);
     if (setting && before?.number !== after?.number)
       throw permissionDenied(
-        `secret ${name} holds ${setting === "acme-eab" ? "the account binding" : "a webhook"} of the swarm, so it needs the role admin`,
+        `secret ${name} holds ${setting === "acme-eab" ? "the ACME account binding" : "a webhook"} of the swarm, so it needs the role admin`,
         "needs-role-admin",
       );
     // Only the labels of a stored version change, unless it gets a new number.

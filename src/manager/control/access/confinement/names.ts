@@ -88,18 +88,18 @@ function dnsConflict(reach: Reach, spec: ServiceSpec, networkId: string, name: N
   const isShortName = spec.annotations?.name.startsWith(`${stackOf(spec)}_${name.head}`);
   const named = specNamed(reach, service);
   if (named && !managesStack(reach.rights, stackOf(named)) && (isShared || !isShortName))
-    return `which names the service ${service} outside your stacks`;
+    return `which refers to the service ${service} outside your stacks`;
   // The rest of a pattern is the name of a node, an id or a number. So only its head can name a stack.
   const isOwn = ownStackOf(reach, name) !== undefined;
   const rival = rivalFor(reach, exactly(isOwn ? name.head : head));
   if (rival !== undefined) return `which belongs to the stack ${rival}`;
   if (!isShared || isOwn) return undefined;
-  if (patternText(name).includes(".")) return `which could hide a domain in the shared network ${network.name}`;
+  if (patternText(name).includes(".")) return `which could shadow a domain in the shared network ${network.name}`;
   if (isShortName) return undefined;
   const [holder] = reach.usersOf(
     (other) => !managesStack(reach.rights, stackOf(other)) && namesIn(other, networkId).includes(head),
   );
-  return holder && `which ${holder.annotations?.name} has in the shared network ${network.name}`;
+  return holder && `which ${holder.annotations?.name} already uses in the shared network ${network.name}`;
 }
 
 function namesIn({ task }: ServiceSpec, networkId: string): readonly string[] {

@@ -52,7 +52,7 @@ export class Reach {
     if (this.manages(stack)) return;
     this.#refuseByPattern(`you may not deploy or change the stack ${stack}`, stack);
     throw permissionDenied(
-      `you may not deploy or change the stack ${stack}: you need the role deployer for that stack, and have it for ${this.stacksText}`,
+      `you may not deploy or change the stack ${stack}: you need the role deployer for that stack, but have it only for ${this.stacksText}`,
       "outside-stacks",
     );
   }
@@ -60,8 +60,8 @@ export class Reach {
   #refuseByPattern(fact: string, stack = ""): void {
     const [pattern] = patternsFor(this.rights.stacks, stack);
     if (pattern === undefined) return;
-    const rule = `${pattern} covers only stacks that 'skep stack deploy --expires' has made`;
-    throw permissionDenied(`${fact}, which is no preview: ${rule}`, "outside-stacks");
+    const rule = `${pattern} covers only stacks created with 'skep stack deploy --expires'`;
+    throw permissionDenied(`${fact}, which is not a preview: ${rule}`, "outside-stacks");
   }
 
   requireStack(subject: string, stack: string | undefined): void {
@@ -69,7 +69,7 @@ export class Reach {
     this.#refuseByPattern(`${subject} belongs to the stack ${stack}`, stack);
     const [place, needed] = stack === undefined ? ["no stack", "all stacks"] : [`the stack ${stack}`, "that stack"];
     throw permissionDenied(
-      `${subject} belongs to ${place}: you need the role deployer for ${needed}, and have it for ${this.stacksText}`,
+      `${subject} belongs to ${place}: you need the role deployer for ${needed}, but have it only for ${this.stacksText}`,
       "outside-stacks",
     );
   }
@@ -92,7 +92,7 @@ export class Reach {
     if (users.some((spec) => surelyUses(spec) && managesStack(this.rights, stackOf(spec)) && !isStronger(spec)))
       return undefined;
     const stronger = users.find(isStronger);
-    return stronger && `of the service ${stronger.annotations?.name}, which has more rights than you,`;
+    return stronger && `of the service ${stronger.annotations?.name}, which has more permissions than you,`;
   }
 
   /** The stacks of others that have an object or a credential. */

@@ -18,7 +18,7 @@ export function sharedSiteNeeds(view: View, spec: ServiceSpec): readonly Need[] 
     if (own.some((each) => routeKey(each) === routeKey(claim))) return [];
     const hasName = own.some(({ name }) => name === claim.name);
     const rival = others.find(({ name }) => (hasName ? name === claim.name : namesOverlap(name, claim.name)));
-    const what = `the route ${routeKey(claim)}, beside the site ${rival?.name} ${ownerText(rival?.stack)},`;
+    const what = `the route ${routeKey(claim)}, which overlaps the site ${rival?.name} ${ownerText(rival?.stack)},`;
     return needIf(rival !== undefined, what, undefined);
   });
 }

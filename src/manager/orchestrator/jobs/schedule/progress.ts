@@ -114,7 +114,7 @@ function lostResult(context: ServiceContext, lost: readonly Task[]): RunResult {
   const names = nodes.map((node) => (node ? nodeName(node) : "a removed node")).sort();
   return {
     state: "lost",
-    message: `no report from ${listSome(names, namesMax)}, and restart condition none allows no second attempt`,
+    message: `no status from ${listSome(names, namesMax)}, and restart condition none does not allow a retry`,
   };
 }
 

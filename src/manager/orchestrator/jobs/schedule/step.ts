@@ -23,7 +23,7 @@ import type { RunProgress } from "./progress.js";
 
 /** If the clock is further behind the handled times, the schedule continues from it. Two leaders differ by less. */
 const clockSkewMaxMs = 60_000;
-const drillText = "the swarm is a drill";
+const drillText = "the swarm is a recovery drill";
 
 export interface StepInputs extends RunInputs {
   /** Every due time is skipped, so the end of the drill makes up for none. */
@@ -39,7 +39,7 @@ export function nextStep(job: ScheduledJob, inputs: StepInputs): ScheduledJob {
   const marked = run ? markRunLost(job, run.loss, inputs) : job;
   if (marked !== job) return marked;
   if (run !== undefined && settings.timeoutMs !== undefined && run.ageMs >= settings.timeoutMs) {
-    const message = `it reached its time limit of ${humanDuration(settings.timeoutMs).toLowerCase()}`;
+    const message = `it timed out after ${humanDuration(settings.timeoutMs).toLowerCase()}`;
     return endRun(job, { state: "timed-out", message }, inputs);
   }
   const queued = runIn(job, "queued");
@@ -84,7 +84,7 @@ function handleDue(job: ScheduledJob, dueMs: number, inputs: StepInputs): Schedu
   if (settings.overlap === "replace")
     return endRun(job, { state: "replaced", message: "the next run was due" }, inputs);
   if (settings.overlap === "queue" && runIn(job, "queued") === undefined) return queueRun(handled, dueMs, inputs);
-  return omit("skipped", dueMs, `run ${job.jobStatus?.iteration} had not ended`);
+  return omit("skipped", dueMs, `run ${job.jobStatus?.iteration} had not finished`);
 }
 
 function handleClockStep(job: ScheduledJob, inputs: StepInputs): ScheduledJob {

@@ -42,7 +42,7 @@ export async function connectToNameServer(onEnd: () => void, signal: AbortSignal
   if ((await link.ask<Hello>({ kind: "hello" })).release === release) return link;
   link.close();
   // The old process keeps answering with its last names, and the caller tries again.
-  throw new Error("the name server of another release did not start its successor");
+  throw new Error("the DNS server of another Skep version did not start its replacement");
 }
 
 class Link implements NameLink {
@@ -81,7 +81,7 @@ class Link implements NameLink {
     clearInterval(timer);
     if (line?.value !== undefined) return JSON.parse(line.value) as Reply;
     this.close();
-    const what = seconds < patienceSeconds ? "has ended" : `did not answer for ${patienceSeconds} s`;
+    const what = seconds < patienceSeconds ? "has ended" : `did not respond for ${patienceSeconds} s`;
     throw new Error(`the process ${processTitle} ${what}`);
   }
 }

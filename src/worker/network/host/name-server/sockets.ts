@@ -137,7 +137,7 @@ function openInBalancer(): Promise<readonly Handle[]> {
     });
     child.on("close", () => {
       for (const handle of handles) handle.close();
-      reject(new Error(stderr.trim().split("\n")[0] || `no socket within ${openMs / 1000} s`));
+      reject(new Error(stderr.trim().split("\n")[0] || `timed out after ${openMs / 1000} s`));
     });
   });
 }
