@@ -42,7 +42,8 @@ export function readAccessVariable(value: string): AccessFile {
   if (isTcpHost(host) && ca && cert && key)
     return { hosts: [host, ...otherManagers(meta, host)], texts: { ca, cert, key } };
   throw new CliError(
-    "SKEP_ACCESS is not a whole credential: it must hold the output of 'skep access create --env', or the credential's file in base64",
+    "SKEP_ACCESS is incomplete or invalid: " +
+      "it must contain the output of 'skep access create --env', or the credential file in base64",
   );
 }
 

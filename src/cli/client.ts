@@ -121,7 +121,10 @@ export class Client {
     if (status >= 400 && headers["api-version"] === undefined) {
       // Skep has refused the credential. Only the answer to a GET has the reason.
       if (headers["skep-error"] !== undefined) await this.get("/_ping", { isExact: true });
-      throw new DaemonError(status, `${this.options.host} answered ${status} when it was asked for its API version`);
+      throw new DaemonError(
+        status,
+        `cannot get the API version of ${this.options.host}: it responded with status ${status}`,
+      );
     }
     const pinned = this.world.env["DOCKER_API_VERSION"];
     const offered = headers["api-version"] ?? "1.24";
@@ -161,7 +164,7 @@ export function unlessNotFound<T>(answer: Promise<T>): Promise<T | undefined> {
 const jsonHeader = { "Content-Type": "application/json" };
 
 async function readBodyText(response: HttpResponse): Promise<string> {
-  const tooLong = () => new CliError(`the daemon's answer is longer than ${answerBytesMax} bytes`);
+  const tooLong = () => new CliError(`the daemon's response is longer than ${answerBytesMax} bytes`);
   return (await readAll(response.body, answerBytesMax, tooLong)).toString();
 }
 
@@ -169,7 +172,7 @@ function parseAnswer(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new CliError(`the daemon's answer is not JSON: ${text.slice(0, 200).trim()}`, 1, error);
+    throw new CliError(`the daemon's response is not JSON: ${text.slice(0, 200).trim()}`, 1, error);
   }
 }
 

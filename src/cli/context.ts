@@ -65,7 +65,7 @@ function failingClient(error: unknown, world: World): Client {
 /** The client for SKEP_ACCESS. An empty value fails, or a CI job without its secret would act as a local admin. */
 function accessClient(value: string, world: World): Client {
   if (value === "")
-    return failingClient(new CliError("SKEP_ACCESS is empty: give it a credential, or unset it"), world);
+    return failingClient(new CliError("SKEP_ACCESS is empty: set it to a credential, or unset it"), world);
   try {
     const {
       hosts: [host = "", ...others],
@@ -108,7 +108,8 @@ export async function readContext(name: string, world: World): Promise<Endpoint>
   const meta = tryParseJson(text);
   const endpoint = field(field(meta, "Endpoints"), "docker");
   const host = field(endpoint, "Host");
-  if (typeof host !== "string") throw new CliError(`context ${JSON.stringify(name)}: ${file} names no Docker endpoint`);
+  if (typeof host !== "string")
+    throw new CliError(`context ${JSON.stringify(name)}: ${file} does not define a Docker endpoint`);
   const files: Record<string, string> = {};
   for (const kind of ["ca", "cert", "key"]) {
     const path = `${folder}/tls/${id}/docker/${kind}.pem`;

@@ -42,7 +42,7 @@ function sshAddress(host: string): Address {
 function tcpAddress(host: string, rest: string, tls: TlsFiles | undefined): Address {
   const [, bracketed, plain, port] = /^(?:\[([0-9a-fA-F:.%]+)\]|([^:/[\]]*))(?::(\d{1,5}))?\/?$/.exec(rest) ?? [];
   const name = bracketed ?? plain;
-  if (name === undefined) throw badHost(host, "wanted tcp://HOST:PORT");
+  if (name === undefined) throw badHost(host, "expected tcp://HOST:PORT");
   const number = port === undefined ? (tls === undefined ? defaultPort : defaultTlsPort) : Number(port);
   if (number < 1 || number > 65_535) throw badHost(host, "the port is not between 1 and 65535");
   return { kind: "tcp", host: name === "" ? "localhost" : name, port: number, ...(tls === undefined ? {} : { tls }) };

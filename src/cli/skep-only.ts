@@ -11,6 +11,6 @@ export async function requireSkep(client: Client, world: World): Promise<void> {
   if (isSkep) return;
   throw new CliError(
     "this is a Docker Engine, not Skep.\n" +
-      "Start 'skep daemon' on this host, or name its socket: -H unix:///run/skep/skep.sock (or SKEP_HOST)",
+      "Start 'skep daemon' on this host, or specify its socket: -H unix:///run/skep/skep.sock (or SKEP_HOST)",
   );
 }

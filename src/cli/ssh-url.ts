@@ -12,9 +12,9 @@ export function parseSshUrl(url: string): SshUrl {
   const [, login, bracketed, plain, port, path = ""] =
     /^ssh:\/\/(?:([^/]*)@)?(?:\[([\da-fA-F:.]+)\]|([^:/]*))(?::(\d{1,5}))?(\/.*)?$/s.exec(url) ?? [];
   const host = bracketed ?? plain;
-  if (host === undefined || !isSshHost(host)) throw new Error("wanted ssh://[USER@]HOST[:PORT]");
+  if (host === undefined || !isSshHost(host)) throw new Error("expected ssh://[USER@]HOST[:PORT]");
   const user = login?.replaceAll("%40", "@");
-  if (user?.includes(":") === true) throw new Error("an address cannot contain a password; ssh asks for it");
+  if (user?.includes(":") === true) throw new Error("an address cannot contain a password; ssh will prompt for it");
   if (user !== undefined && !/^\w[\w.@+-]*$/.test(user))
     throw new Error("the user name may contain only letters, digits and . _ - + @");
   if (port !== undefined && (Number(port) < 1 || Number(port) > 65_535))

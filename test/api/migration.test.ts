@@ -38,7 +38,7 @@ beforeEach(async () => {
 afterEach(() => fixture.close());
 
 test("a migration does not begin on Docker's VXLAN port, with an old manager or agent, or beside another migration", async () => {
-  expect((await post("services", { Spec })).text).toContain("no move from Docker's swarm mode is under way");
+  expect((await post("services", { Spec })).text).toContain("no migration from Docker Swarm is in progress");
   await changeCluster({ dataPathPort: 4789 });
   expect((await begin()).text).toContain("both swarms use 4789/udp");
   await changeCluster({ dataPathPort: 4791, level: 2 });
@@ -54,7 +54,7 @@ test("a migration does not begin on Docker's VXLAN port, with an old manager or 
 test.each([
   [{ Homes: [{ Slot: 1, NodeID: "nobody" }] }, "node nobody not found"],
   [{ Homes: [{ Slot: 0, NodeID: workerId }] }, "begin with 1"],
-  [{ Homes: [1, 1].map((Slot) => ({ Slot, NodeID: workerId })) }, "named twice"],
+  [{ Homes: [1, 1].map((Slot) => ({ Slot, NodeID: workerId })) }, "listed twice"],
   [{ Finished: true }, "restart policy"],
   [{ Spec: { ...Spec, Name: "" } }, "ame"],
 ])("an import with %j is refused, and leaves nothing", async (fields, text) => {
@@ -77,7 +77,7 @@ test("the hold is outside the spec, a switch is all or nothing, and the end leav
   const release = (...names: string[]) => post("switch", { Services: names.map((ID) => ({ ID, Held: false })) });
   expect((await release("db", "plain")).text).toContain("plain was not imported");
   expect((await post("switch", { Services: [{ ID: "db", Ports: "closed" }] })).text).toContain("held, rules or open");
-  expect((await post("end")).text).toContain("services are held: db");
+  expect((await post("end")).text).toContain("services have not been started in Skep: db");
   await release("db");
   await describeNode(workerId, { dockerSwarm: { isMember: true, conflicts: [] } });
   expect((await post("end")).text).toContain("engines are in a Docker swarm");
@@ -97,7 +97,7 @@ test("the journal keeps JSON by key, compares versions, and is bounded", async (
   expect(listed.json).toEqual([{ Key: "a", Version, Value: { n: 1 } }]);
   expect((await post(`journal/a?version=${String(Version)}`, { n: 2 })).status).toBe(200);
   expect((await post("journal/a%20b")).status).toBe(400);
-  expect((await post("journal/big", { text: "ü".repeat(300_000) })).text).toContain("may have 524288");
+  expect((await post("journal/big", { text: "ü".repeat(300_000) })).text).toContain("the limit is 524288");
   await fixture.ask("DELETE", "/skep/v1/move/journal/a");
   expect((await fixture.ask("GET", "/skep/v1/move/journal")).json).toMatchObject([{ Key: "b", Value: [1] }]);
 });

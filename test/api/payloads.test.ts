@@ -38,7 +38,7 @@ describe.each(["secret", "config"] as const)("a %s", (kind) => {
     const second = await skep(`${kind} rotate -d key -`, "two");
     expect(await skep(`${kind} ls --format {{.ID}},{{.Name}},{{.Labels}}`)).toBe(`${second},key,a=b`);
     expect(await history()).toBe("2:web\n1:-");
-    expect(await skep(`${kind} rotate -d key -`, "two")).toBe(`${second}\n${kind} key has this content already`);
+    expect(await skep(`${kind} rotate -d key -`, "two")).toBe(`${second}\n${kind} key already has this content`);
     expect(await skep(`${kind} rollback -d key`)).toBe(first);
     expect(await skep(`${kind} prune key`)).toBe(second);
     await expect(skep(`${kind} rollback key`)).rejects.toThrow("does not have a previous version");
@@ -60,7 +60,7 @@ describe.each(["secret", "config"] as const)("a %s", (kind) => {
     await skep(`${kind} rotate -d key -`, "two");
     await skep("service rollback -d web");
     await skep("service scale -d web=2");
-    expect(await skep(`${kind} prune key`)).toBe("version 1 of key stays: it is in use by web");
+    expect(await skep(`${kind} prune key`)).toBe("version 1 of key was not removed: it is in use by web");
     await expect(skep(`${kind} rm key`)).rejects.toThrow("is in use by the following service: web");
     await skep(`service update -d --${kind}-rm key web`);
     await skep(`${kind} rm key`);

@@ -103,7 +103,7 @@ test("follows across elections and a frozen leader, without gaps or duplicates",
   const { exit, out, err } = await following.end();
   expect([exit, out]).toEqual([0, "NAME\ns2\ns3\ns4\ns5\ns6\ns7\ns8\n"]);
   expect(err).toBe(
-    "WARNING: the swarm has no leader, so the newest records may be missing\nWARNING: the leader does not answer\n",
+    "WARNING: the swarm has no leader, so the newest records may be missing\nWARNING: the leader is not responding\n",
   );
 });
 

@@ -75,7 +75,7 @@ describe("Docker's contexts", () => {
   it.each([
     [{ context: "a", host: ["ssh://x"] }, {}, "cannot specify both --host and --context"],
     [{ context: "gone" }, {}, 'context "gone": context not found'],
-    [{ context: "a" }, { [`/d/contexts/meta/${idOf("a")}/meta.json`]: "[]" }, "names no Docker endpoint"],
+    [{ context: "a" }, { [`/d/contexts/meta/${idOf("a")}/meta.json`]: "[]" }, "does not define a Docker endpoint"],
   ])("refuses %j", async (flags, files, text) => {
     await expect(chooseClient(flags, worldWith({}, files))).rejects.toThrow(text);
   });

@@ -105,7 +105,7 @@ describe("an invalid answer", () => {
     [500, { message: "boom" }, "Error response from daemon: boom\n"],
     [502, undefined, "Error response from daemon: request returned 502 and no message\n"],
     [500, '{"message":5}', 'Error response from daemon: {"message":5}\n'],
-    [200, "not json", "the daemon's answer is not JSON: not json\n"],
+    [200, "not json", "the daemon's response is not JSON: not json\n"],
     [
       503,
       { message: 'Use "docker swarm init" or "docker swarm join" to connect' },
@@ -142,7 +142,7 @@ describe("versions", () => {
     });
     expect(await runCli(["service", "update", "--label-add", "a=b", "web"], world)).toBe(1);
     expect(paths).toEqual(["/_ping"]);
-    expect(world.err()).toContain("answered 502 when it was asked for its API version");
+    expect(world.err()).toContain("responded with status 502");
   });
 
   it("uses the lower of both versions, an old version if the daemon names none, or the pinned version", async () => {

@@ -163,7 +163,7 @@ describe("service explain", () => {
         "Update paused: update paused due to failure or early termination of task t1 (1 of 3 done, 1 failed).",
         "  Next: it stays paused.",
         "… and 3 more tasks are waiting.",
-        "web.1 failed 4 times, last on h1 at 12:00:31 UTC (10 seconds ago): task: non-zero exit (137). It will be started again at 12:00:49 UTC (in 8 seconds). 1 attempt left.",
+        "web.1 failed 4 times, last on h1 at 12:00:31 UTC (10 seconds ago): task: non-zero exit (137). It will be restarted at 12:00:49 UTC (in 8 seconds). 1 attempt left.",
         "web.2 was rejected on h1 at 2026-11-19 12:00:41 UTC (24 hours ago): no such image. Its restart policy allows no more restarts: 'skep service update --force web' starts it again.",
         "… and 1 more slot is failing.",
         "No task on h2, h3 and 3 more: its availability is drain.",
@@ -237,8 +237,8 @@ describe("service plan", () => {
         "  update-delay   5s → 10s",
         "  publish        +8080:80/tcp (host)",
         "  label team     (none) → web",
-        "3 tasks would be replaced, one at a time, 10s apart, each new task starting before the old task stops; at least 3 stay running. h2 has room for the extra task (memory 1.1 of 2.0 GiB free); h1 too.",
-        "Rolls back automatically if more than 25 % fail within 30s of their start. Nothing was changed. Run 'skep service update …' with the same flags to do it.",
+        "3 tasks would be replaced, one at a time, 10s apart, each new task starting before the old task stops; at least 3 stay running. h2 has capacity for the extra task (memory 1.1 of 2.0 GiB free); h1 too.",
+        "Rolls back automatically if more than 25 % fail within 30s of their start. Nothing was changed. Run 'skep service update …' with the same flags to apply the changes.",
         "",
       ].join("\n"),
     );
@@ -276,7 +276,7 @@ describe("service plan", () => {
     );
     expect(reply.calls).toHaveLength(1);
     expect(reply.out).toBe(
-      "web would be created with 3 tasks.\nThe new tasks would be placed: 2 on h1, 1 on h2.\nNothing was changed. Leave out --plan to do it.\n",
+      "web would be created with 3 tasks.\nThe new tasks would be placed: 2 on h1, 1 on h2.\nNothing was changed. Run the command without --plan to apply the changes.\n",
     );
   });
 
@@ -291,7 +291,7 @@ describe("service plan", () => {
     };
     const reply = await run(["service", "plan", "--force", "web"], { ...answers, "POST /skep/services/plan": waiting });
     expect(reply.out.split("\n").slice(1, 6)).toEqual([
-      "1 task would wait: no suitable node (max replicas per node limit exceed; scheduling constraints not satisfied on 1 node).",
+      "1 task would stay pending: no suitable node (max replicas per node limit exceed; scheduling constraints not satisfied on 1 node).",
       "  h2      constraint ok                                         port: 8080/tcp is held by old-web.1",
       '  host3   constraint: node.labels.disk is "hdd", wanted "ssd"   port ok',
       "WARNING: 1 new task would have no suitable node and stay pending.",
@@ -350,7 +350,7 @@ describe("system status", () => {
     ];
     const Tasks = { Running: 41, Pending: 4, Failing: 1, FailingSince: "2026-11-20T12:00:01Z", Waiting };
     expect(statusText({ Node, Tasks, Warnings: [] }, Date.parse(at)).split("\n")[1]).toBe(
-      "tasks   41 running · 4 pending (2 in the scheduler, oldest 41 seconds; 1 on their nodes, oldest 10 seconds; 1 until they are started again, oldest 1 second) · 1 failing (oldest 40 seconds)",
+      "tasks   41 running · 4 pending (2 in the scheduler, oldest 41 seconds; 1 on their nodes, oldest 10 seconds; 1 until they are restarted, oldest 1 second) · 1 failing (oldest 40 seconds)",
     );
   });
 });

@@ -43,7 +43,7 @@ describe("service logs", () => {
   });
 
   it.each([
-    ["--until 5 -f", "--until and --follow exclude each other"],
+    ["--until 5 -f", "--until and --follow cannot be used together"],
     ["--since 1h --until 2h", "--until must not be before --since"],
     ["--until yesterday", 'invalid value for "until"'],
   ])("refuses %s", async (flags, text) => {
@@ -93,7 +93,7 @@ describe("service logs", () => {
       [frame(3, "Error grabbing logs: gone\n")],
       "error from daemon in stream: Error grabbing logs: gone\n",
     ],
-    ["a malformed stream", [new TextEncoder().encode("hello, this is text")], /^the log stream is broken/],
+    ["a malformed stream", [new TextEncoder().encode("hello, this is text")], /^the log stream is corrupt/],
     ["a line without its ids", [frame(1, "plain text\n")], /^missing context in log line/],
   ])("fails at %s", async (_, parts, text) => {
     const { world } = logWorld(parts);
@@ -117,7 +117,7 @@ describe("service logs", () => {
     });
     expect(await runCli(["service", "logs", "-f", "web"], world)).toBe(1);
     expect(world.out()).toMatch(/^web\.\?\.task1@h1 +\| one\n$/);
-    expect(world.err()).toMatch(/the log stream is broken/);
+    expect(world.err()).toMatch(/the log stream is corrupt/);
     expect(stream?.aborted).toBe(true);
   });
 

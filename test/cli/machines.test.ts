@@ -107,11 +107,11 @@ describe("choosing a package", () => {
   it.each([
     [`r/${names[0]}`, "arm64", undefined, folder(), "h needs skep-VERSION-linux-arm64.tar.gz, which is not in r/"],
     ["r", "arm64", "deb", folder(), "h needs skep_VERSION_arm64.deb"],
-    [undefined, "amd64", undefined, folder(), "name it or its folder with --release"],
+    [undefined, "amd64", undefined, folder(), "specify the package or its directory with --release"],
     ["r", "amd64", undefined, {}, "--release needs the release's checksums: open r/SHA256SUMS"],
-    ["r/other.deb", "amd64", undefined, folder(), "lists no release named other.deb"],
+    ["r/other.deb", "amd64", undefined, folder(), "has no checksum for a package named other.deb"],
     ["r", "amd64", undefined, { ...folder(), [`r/${names[0]}`]: "cut" }, "does not match its checksum"],
-    ["r", "amd64", undefined, folder([...names, "skep-1.1.0-linux-amd64.tar.gz"]), "several releases for amd64"],
+    ["r", "amd64", undefined, folder([...names, "skep-1.1.0-linux-amd64.tar.gz"]), "several packages for amd64"],
   ])("refuses %s for %s and %s", async (path, arch, kind, files, message) => {
     await expect(choose(path, arch, kind, files)).rejects.toThrow(message);
   });

@@ -58,7 +58,10 @@ test("an interrupted deploy leaves no service without tasks, and the next one wa
   expect(await deploy(web, "", { interruptAtMs: 5_000 })).toMatchObject({ exit: 130 });
   expect(await inspect("web")).toBeUndefined();
   const running = taskIds("web-pre-start-1");
-  expect(await deploy(web)).toMatchObject({ exit: 0, out: expect.stringContaining("waits for shop_web-pre-start-1") });
+  expect(await deploy(web)).toMatchObject({
+    exit: 0,
+    out: expect.stringContaining("waiting for shop_web-pre-start-1"),
+  });
   expect(taskIds("web-pre-start-1")).toEqual(running);
 });
 

@@ -16,7 +16,7 @@ test("an unreadable login file is reported without its content, and a missing fi
   expect(await sentFor({})).toEqual({ auth: {}, err: "" });
   expect(await sentFor({ "/c/config.json": '{"auths":{"r.example:5000":{"auth":"YTpzZWNyZXQ="' })).toEqual({
     auth: {},
-    err: "WARNING: Error loading config file: /c/config.json is not valid JSON; no login is sent\n",
+    err: "WARNING: Error loading config file: /c/config.json is not valid JSON; no credentials are sent\n",
   });
 });
 
@@ -48,7 +48,7 @@ test("DOCKER_AUTH_CONFIG wins for its registries, and the file serves the others
   expect((await sent(auths("other.example", "env"))).auth).toEqual(login("file"));
   expect(await sent('{"auths":secret')).toEqual({
     auth: login("file"),
-    err: "WARNING: DOCKER_AUTH_CONFIG is not valid JSON; its logins are not sent\n",
+    err: "WARNING: DOCKER_AUTH_CONFIG is not valid JSON; its credentials are not sent\n",
   });
 });
 

@@ -173,8 +173,8 @@ describe("system status", () => {
         "swarm   q7d8e9f0a1b2 · 3 managers (leader h1, term 4, 12,408 entries, snapshot at 10,000) · 5 nodes, 1 down",
         "        manager h2 (10.0.0.2:2377) unreachable since 09:20:11",
         "tasks   41 running · 2 pending (2 in the scheduler, oldest 41 seconds) · 0 failing",
-        "this node   h1 · manager and worker · engine 20.10.24 answers in 3 ms · certificate until 2027-02-18 · VXLAN ok, nft not installed",
-        "health  unknown: the leader is of an earlier release, or does not answer",
+        "this node   h1 · manager and worker · engine 20.10.24 responds in 3 ms · certificate valid until 2027-02-18 · VXLAN ok, nft not installed",
+        "health  unknown: the leader runs an older version of Skep or is not responding",
         "WARNING: two managers can lose none",
         "",
       ].join("\n"),
@@ -197,11 +197,11 @@ describe("system status", () => {
     expect(Node.State).toBe("active");
     const { out } = await run(["system", "status"], { transport: daemon(() => answer(200, alone)) });
     expect(out).toBe(
-      "swarm   this node is not part of a swarm (inactive)\nthis node   h9 · engine at unix:///x does not answer: ENOENT\n",
+      "swarm   this node is not part of a swarm (inactive)\nthis node   h9 · engine at unix:///x is not responding: ENOENT\n",
     );
     const locked = { ...alone, Node: { ...alone.Node, State: "locked" } };
     const told = await run(["system", "status"], { transport: daemon(() => answer(200, locked)) });
-    expect(told.out).toContain("this node is locked, and starts no containers until 'skep swarm unlock'");
+    expect(told.out).toContain("this node is locked, and cannot start containers until you run 'skep swarm unlock'");
   });
 
   it("shows a worker's membership", async () => {

@@ -36,7 +36,9 @@ test("the deploy ends with 1 and rolls nothing back, one problem names the choic
   const { exit, err } = await deploy(2);
   expect(exit).toBe(1);
   expect(err).toContain("It may be migrating its data, so Skep does not interrupt it.");
-  expect(err).toContain("--rollback-on-failure: nothing was rolled back, because shop_git may be upgrading its data");
+  expect(err).toContain(
+    "--rollback-on-failure: nothing was rolled back, because shop_git is still starting and may be migrating its data",
+  );
   expect(err).not.toContain("check the target port");
   expect(problems()).toEqual([["site-port-closed", expect.stringContaining("skep service rollback shop_git")]]);
 

@@ -75,7 +75,7 @@ test.each(losing)("a deploy is refused if %s", async (_, before, after) => {
   const { cluster, stack, stopped } = await running(before);
   const { version } = cluster.store;
   const { exit, err } = await stack("deploy --timeout 1m", after);
-  expect(err).toMatch(/would stop running tasks, but no node can take 1 new task of shop_[ab]/);
+  expect(err).toMatch(/would stop running tasks, but no node can run 1 new task of shop_[ab]/);
   expect([exit, cluster.store.version]).toEqual([1, version]);
   expect((await stack("plan", after)).out).toContain(`The deploy would be refused:\n${err}`);
   await stack("deploy --force --timeout 1m", after);

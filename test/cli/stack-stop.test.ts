@@ -192,5 +192,8 @@ test("a stop during a start wins", async () => {
   const starting = await begin("stack start shop");
   await pass(5_000);
   await ok("stack stop shop");
-  expect([(await starting.end()).err, onNodes()]).toEqual([expect.stringContaining("was stopped meanwhile"), []]);
+  expect([(await starting.end()).err, onNodes()]).toEqual([
+    expect.stringContaining("was stopped by another command"),
+    [],
+  ]);
 });

@@ -19,7 +19,7 @@ describe("a replacement that no node can take", () => {
   test.each([
     ["an allowance", web(""), web("devices: ['/dev/null:/dev/thing']"), "", "--allow devices"],
     ["a constraint", web(""), web(`deploy: {${nowhere}}`), "", "--label-add disk=ssd"],
-    ["memory", web(""), web("mem_reservation: 900g"), "", "no node can take 1 new task of shop_web"],
+    ["memory", web(""), web("mem_reservation: 900g"), "", "no node can run 1 new task of shop_web"],
     [
       "one of two",
       web("scale: 2"),
@@ -166,8 +166,8 @@ test("existing networks with other options share one warning", async () => {
   const file = (a: string, b: string) => `${web("networks: [a, b, c]")}networks: {a: {${a}}, b: {${b}}, c: }`;
   await stack("deploy -d", file("", ""));
   expect((await stack("plan", file("internal: true", "attachable: true, labels: [x=y]"))).err).toBe(
-    "WARNING: compose.yaml:3: networks.a: the network shop_a exists and keeps its own internal. " +
-      "Rename it to get a new network. Likewise: shop_b (attachable, labels)\n",
+    "WARNING: compose.yaml:3: networks.a: the network shop_a already exists, so changes to its internal. " +
+      "Rename it to create a new network. Likewise: shop_b (attachable, labels)\n",
   );
 });
 

@@ -33,8 +33,8 @@ describe.each([false, true])("waiting, with an older leader: %s", (isOlderLeader
     ["--mode replicated-job --replicas 2 a true", 0, "job complete"],
     ["--restart-condition none a true", 0, "verify: Service ID completed"],
     ["--mode global --restart-condition none a true", 0, "verify: Service ID completed"],
-    ["--restart-max-attempts 1 a true", 1, "starts no more tasks: exits with 0"],
-    ["--restart-condition none a false", 1, "starts no more tasks: task: non-zero exit (1)"],
+    ["--restart-max-attempts 1 a true", 1, "allows no more restarts: exits with 0"],
+    ["--restart-condition none a false", 1, "allows no more restarts: task: non-zero exit (1)"],
     ["a false", 1, "keep failing: task: non-zero exit (1)"],
     ["a true", 1, "keep failing: exits with 0"],
     ["--constraint node.labels.disk==ssd a", 1, "has made no progress for 5 minutes"],
@@ -115,7 +115,7 @@ describe("deploy", () => {
       create service shop_web
         shop_web would be created with 2 tasks.
         The new tasks would be placed: 1 on w1, 1 on w2.
-      Nothing was changed. Run 'skep stack deploy' with the same flags to do it.
+      Nothing was changed. Run 'skep stack deploy' with the same flags to apply the changes.
       "
     `);
     expect(await deploy(shop)).toMatchInlineSnapshot(`
@@ -126,8 +126,8 @@ describe("deploy", () => {
       Creating secret shop_key
       Creating service shop_db
       shop_db: 0/1 running
-      shop_migrate: not created yet, waits for shop_db
-      shop_web: not created yet, waits for shop_migrate
+      shop_migrate: not created yet, waiting for shop_db
+      shop_web: not created yet, waiting for shop_migrate
       shop_db: 0/1 running, starting on w1
       Creating service shop_migrate
       shop_db: 1/1 running, verifying
@@ -163,7 +163,7 @@ describe("deploy", () => {
           image                          web:1 → web:2
         2 tasks would be replaced, one at a time, each old task stopping before the new task starts; at least 1 stay running.
         The new tasks would be placed: 1 on w1, 1 on w2.
-      Nothing was changed. Run 'skep stack deploy' with the same flags to do it.
+      Nothing was changed. Run 'skep stack deploy' with the same flags to apply the changes.
       "
     `);
     expect(await deploy(changed)).toMatchObject({
@@ -180,8 +180,8 @@ describe("deploy", () => {
     expect((await deploy(broken)).err).toMatchInlineSnapshot(`
       "the deploy of shop failed:
         shop_migrate: failed: task: non-zero exit (1)
-        shop_web: not created yet, waits for shop_migrate
-      The state of shop now:
+        shop_web: not created yet, waiting for shop_migrate
+      Current state of shop:
         shop_db: 1 task of release 1
         shop_migrate: not completed in release 1
       No release has converged yet. See 'skep service explain shop_migrate', then deploy again.
@@ -252,7 +252,9 @@ describe("deploy", () => {
   test("removes a service only with --prune, and frees its port for another service", async () => {
     const { deploy, containersOf } = await start();
     await deploy(fileOf("old: {image: a, ports: [80:80]}"), "-d");
-    expect((await deploy(fileOf("new: {image: a}"), "-d")).err).toContain("shop_old is not in the file: --prune");
+    expect((await deploy(fileOf("new: {image: a}"), "-d")).err).toContain(
+      "shop_old is not in the Compose file: use --prune",
+    );
     expect(await deploy(fileOf("new: {image: a, ports: [80:80]}"), "--prune")).toMatchObject(success);
     expect([containersOf("old").length, containersOf("new").length]).toEqual([0, 1]);
   });
@@ -280,7 +282,7 @@ describe("deploy", () => {
   test("names the services that Ctrl-C leaves out", async () => {
     const { skep } = await start();
     expect(await skep("stack deploy shop", { files: { "compose.yaml": shop }, interruptAtMs: 1000 })).toMatchObject({
-      ...failure("shop_web: not created yet, waits for shop_migrate"),
+      ...failure("shop_web: not created yet, waiting for shop_migrate"),
       exit: 130,
     });
   });

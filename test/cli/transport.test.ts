@@ -69,7 +69,9 @@ describe("HTTP over a unix socket", () => {
     const address = { kind: "unix", path: path.join(folder, "s.sock") } as const;
     const call = { method: "GET", headers: {} };
     const send = httpTransport();
-    await expect(send(address, { ...call, path: "/silent", silenceMaxMs: 100 })).rejects.toThrow(/^no answer for /);
+    await expect(send(address, { ...call, path: "/silent", silenceMaxMs: 100 })).rejects.toThrow(
+      /^timed out: no response for /,
+    );
     const quick = await send(address, { ...call, path: "/", silenceMaxMs: 100 });
     for await (const _ of quick.body) continue;
     expect(await send(address, { ...call, path: "/slow" })).toMatchObject({ status: 201 });

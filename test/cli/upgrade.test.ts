@@ -122,15 +122,15 @@ describe("swarm upgrade", () => {
 
   it.each([
     [{ isDown: true }, "it is down"],
-    [{ isConnected: false }, "it has no session with a manager"],
-    [{ lag: 1 }, "its manager has not caught up"],
-    [{ crashes: true }, "it does not keep running"],
-    [{ isStale: true }, "skep.service runs another program"],
+    [{ isConnected: false }, "it is not connected to a manager"],
+    [{ lag: 1 }, "it has not caught up with the leader's Raft log"],
+    [{ crashes: true }, "its daemon does not stay running"],
+    [{ isStale: true }, "skep.service is not running the newly installed binary"],
   ])("stops at a node that is %j afterwards", async (flaw, reason) => {
     const swarm = swarmOf("m1 m2 m3 w1", (name) => Object.assign(swarm.host(name), flaw));
     const { code, err } = await swarm.upgrade();
     expect([code, swarm.installed]).toEqual([1, ["m2"]]);
-    expect(err).toContain(`m2 did not come back: ${reason}`);
+    expect(err).toContain(`m2 did not become ready after the upgrade: ${reason}`);
     expect(err).toContain("Unchanged: m3, m1, w1.");
   });
 
@@ -145,7 +145,7 @@ describe("swarm upgrade", () => {
     const swarm = swarmOf(names);
     if (down) swarm.host(down).isDown = true;
     const flags = down && `--skip ${down}`;
-    expect((await swarm.upgrade(flags)).out.includes("no quorum")).toBe(asks);
+    expect((await swarm.upgrade(flags)).out.includes("loses quorum")).toBe(asks);
     expect(swarm.installed.length === 0).toBe(asks);
     expect((await swarm.upgrade(flags, "y")).code).toBe(0);
     expect(swarm.installed).toContain("m1");
@@ -161,9 +161,9 @@ describe("swarm upgrade", () => {
   });
 
   it.each([
-    [{ isDown: true }, "", "w1: it is down. Repair it, or add --skip w1"],
-    [{ isConnected: false }, "", "w1: it has no session with a manager"],
-    [{ id: "other" }, "", "w1: ssh://w1 is another node. Name its login with --ssh w1="],
+    [{ isDown: true }, "", "w1: it is down. Fix the node, or add --skip w1"],
+    [{ isConnected: false }, "", "w1: it is not connected to a manager"],
+    [{ id: "other" }, "", "w1: ssh://w1 connects to a different node. Specify its SSH address with --ssh w1="],
     [{ pid: 0 }, "", "w1: systemd does not run its daemon"],
     [{ version: "10.0.0" }, "", "w1 runs 10.0.0, which is newer than 2.0.0"],
     [{ version: "0.1.0" }, "", "w1 runs Skep 0.3 or older, which cannot run beside 2.0.0. Upgrade all nodes to 0.4"],

@@ -67,7 +67,7 @@ test("top marks a canary, and promotes only the release whose plan it showed", a
   const outdated = await plan("P");
   expect(outdated.plan[0]).toContain("app:2");
   await release("app:3");
-  await expect(cluster.do(outdated.apply())).rejects.toThrow("was changed after the plan");
+  await expect(cluster.do(outdated.apply())).rejects.toThrow("has changed since the plan");
   await cluster.do((await plan("P")).apply());
   await cluster.advance(30_000);
   expect(screen(["enter"])).not.toContain("[canary]");
@@ -91,7 +91,7 @@ test("top lists the runs of a job. It starts no run beside a run that works, and
   const job = await withService({ mode: "replicated-job", labels: { "skep.cron": "@yearly" } });
   await job.skep("job run -d app");
   expect(await job.runs()).toMatch(/^RUN .*\n1 +manual .* running/);
-  await expect(job.plan("R")).rejects.toThrow("run 1 of app has not ended");
+  await expect(job.plan("R")).rejects.toThrow("run 1 of app is still in progress");
   await expect((await withService({})).plan("R")).rejects.toThrow("is not a job");
 });
 

@@ -75,13 +75,13 @@ test("a failing service shows its error and the time of the next attempt", async
   const cluster = await SimCluster.start({ hosts: 1 });
   await cluster.do(cluster.user.create({ name: "web", sim: "exit=3@1s", restartDelayMs: 4_000, maxAttempts: 5 }));
   await cluster.eventually("it failed twice", () => cluster.tasks("web").length >= 3);
-  await cluster.eventually("it waits", () => / has been waiting to be started again /.test(explained(cluster)));
+  await cluster.eventually("it waits", () => / has been waiting to be restarted /.test(explained(cluster)));
   const text = explained(cluster);
   expect(text).toMatch(
-    /\nweb\.1 has been waiting to be started again since .*, until \d\d:\d\d:\d\d UTC \(in \d+ seconds?\) at the latest: its restart delay/,
+    /\nweb\.1 has been waiting to be restarted since .*, until \d\d:\d\d:\d\d UTC \(in \d+ seconds?\) at the latest: its restart delay/,
   );
   expect(text).toMatch(
-    /\nweb\.1 failed \d times, last on w1 at .*: task: non-zero exit \(3\)\. It will be started again at .* \(in \d+ seconds?\)\. \d attempts? left\.\n/,
+    /\nweb\.1 failed \d times, last on w1 at .*: task: non-zero exit \(3\)\. It will be restarted at .* \(in \d+ seconds?\)\. \d attempts? left\.\n/,
   );
 });
 
@@ -100,7 +100,7 @@ describe("a container that was killed earlier", () => {
   test("does not count as a failure of a healthy update", async () => {
     const cluster = await recovered();
     await cluster.do(cluster.user.setImage("web", "nginx:2"));
-    await cluster.eventually("the update is under way", () => explained(cluster).includes("Update under way"));
+    await cluster.eventually("the update is under way", () => explained(cluster).includes("Update in progress"));
     await cluster.throughout(
       "no failure is named",
       () => !/failing|restarted|failed on/.test(explained(cluster)),
@@ -146,7 +146,7 @@ test("a plan takes a few sentences, and matches the later outcome", async () => 
     "3 tasks would be replaced, one at a time, 10s apart, each old task stopping before the new task starts; at least 2 stay running.\n" +
       "The new tasks would be placed: 1 on w1, 1 on w2, 1 on w3.\n" +
       "Pauses if a task fails within 5s of its start. Nothing was changed. " +
-      "Run 'skep service update …' with the same flags to do it.\n",
+      "Run 'skep service update …' with the same flags to apply the changes.\n",
   );
   await cluster.do(cluster.user.update("web", change));
   await cluster.throughout("two run", () => cluster.running("web").length >= 2, 60_000);

@@ -99,7 +99,7 @@ test("a deploy to a staged service replaces its containers and starts none, and 
   await cluster.throughout("web does not run", () => cluster.running("web").length === 0, 20_000);
   const skep = commandLineOf(cluster);
   expect((await skep("service ls")).out).toMatch(/agent +global +0\/3 \(held\)[^]*web +replicated +0\/2 \(held\)/);
-  expect((await skep("service explain web")).out).toContain("no deploy starts it: 'skep move start'");
+  expect((await skep("service explain web")).out).toContain("a deploy will not start it. Run'skep move start'");
   const scaled = await skep("service scale web=3");
   expect(scaled.exit).toBe(1);
   expect(scaled.err).toContain("service web is held");
@@ -182,7 +182,7 @@ test("a task waits for Docker's container on its volume, which Skep leaves alone
   await switchTo("db", { isStaged: false });
   await cluster.advance(40_000);
   expect(await docker.state()).toBe("running");
-  expect(cluster.tasks("db")[0]?.status?.err).toContain("of Docker's swarm still writes to data");
+  expect(cluster.tasks("db")[0]?.status?.err).toContain("of the Docker swarm still writes to data");
   await docker.stop();
   await until("db", "Running", 1);
 });
@@ -197,7 +197,9 @@ test("nodes remove Docker's later containers, also after a restart without a lea
   const allowed = [await dockerTask("w1", "logs", "logs"), await dockerTask("w1", "other", "other")];
   await cluster.advance(2_000);
   expect(await elsewhere.state()).toBeUndefined();
-  expect(conflicts()).toEqual([expect.stringContaining("On w2, Docker's swarm tried to start a task beside db")]);
+  expect(conflicts()).toEqual([
+    expect.stringContaining("On w2, Docker Swarm tried to start a task that conflicts with db"),
+  ]);
 
   cluster.host("w1").killDaemon();
   const renamed = await dockerTask("w1", "copy", "data");

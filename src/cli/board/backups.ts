@@ -24,7 +24,9 @@ export function backupRemarks(status: BackupStatus): readonly string[] {
 
 /** Says what the swarm does not do at present. Empty: it makes and tests its backups. */
 export function backupsWarning({ State, Verify = "restore" }: BackupList): string {
-  if (State === "off") return "The swarm makes no backups. 'skep backup init TARGET' turns them on.";
-  if (State === "suspended") return "The backups are suspended. 'skep backup ls' says why, and how to resume them.";
-  return Verify === "restore" ? "" : "The restore tests are off. 'skep backup update --verify restore' turns them on.";
+  if (State === "off") return "Backups are not configured. Run 'skep backup init TARGET' to enable them.";
+  if (State === "suspended") return "Backups are suspended. Run 'skep backup ls' to see why and how to resume them.";
+  return Verify === "restore"
+    ? ""
+    : "Restore tests are disabled. Run 'skep backup update --verify restore' to enable them.";
 }

@@ -53,7 +53,8 @@ async function preparePromotion({ id }: Change, client: Client): Promise<Prepare
   return {
     plan: [
       `  image   ${familiarImage(Spec.TaskTemplate.ContainerSpec?.Image ?? "")}`,
-      `${Running} of ${Wanted} canaries run. They would become replicas, and the update would replace the other tasks.`,
+      `${Running} of ${Wanted} canaries are running. ` +
+        "They would become regular replicas, and the update would replace the other tasks.",
     ],
     apply: () => postIfUnchanged(service, `/skep/v1/services/${service.ID}/promote`, client),
   };
@@ -68,7 +69,9 @@ async function prepareRun({ id }: Change, modules: CommandContext): Promise<Prep
   if (Labels?.["skep.cron"] === undefined) return prepareService({ kind: "restart", id }, modules);
   const { LastRun } = await readHistory(service.ID, client);
   if (LastRun !== undefined && LastRun.EndedAt === undefined)
-    throw new CliError(`run ${LastRun.Number} of ${Name} has not ended: wait, or use 'skep job run --replace ${Name}'`);
+    throw new CliError(
+      `run ${LastRun.Number} of ${Name} is still in progress: wait, or use 'skep job run --replace ${Name}'`,
+    );
   return {
     plan: [
       `Run ${(LastRun?.Number ?? service.JobStatus?.JobIteration.Index ?? 0) + 1} would start now. The schedule would stay as it is.`,
@@ -80,7 +83,7 @@ async function prepareRun({ id }: Change, modules: CommandContext): Promise<Prep
 /** Posts unless the spec has changed. These routes take no version, so the board compares the spec itself. */
 async function postIfUnchanged({ ID, Spec }: Service, path: string, client: Client): Promise<readonly string[]> {
   if (!isDeepStrictEqual((await client.get<Service>(`/services/${ID}`)).Spec, Spec))
-    throw new CliError(`service ${Spec.Name} was changed after the plan: make a new plan`);
+    throw new CliError(`service ${Spec.Name} has changed since the plan was shown: review a new plan`);
   await client.post(path);
   return [];
 }
@@ -106,7 +109,7 @@ async function prepareService(change: Change, { client, world }: CommandContext)
 function updateFlagsFor({ kind, value = "" }: Change): UpdateValues {
   if (kind === "restart") return { force: true };
   if (kind !== "image") return {};
-  if (value.trim() === "") throw new CliError("the image is empty: name an image, such as nginx:1.29");
+  if (value.trim() === "") throw new CliError("no image specified: enter one, such as nginx:1.29");
   return { image: value.trim() };
 }
 
@@ -116,7 +119,7 @@ async function prepareNode({ kind, id }: Change, client: Client): Promise<Prepar
   const effects =
     kind === "drain"
       ? drainLines(await client.get<DrainPlan>(`/skep/v1/nodes/${ID}/drain-plan`))
-      : ["The node would take new tasks, waiting tasks and tasks of global services. Running tasks would not move."];
+      : ["The node would accept new tasks, pending tasks and tasks of global services. Running tasks would not move."];
   return {
     plan: [`  availability   ${Spec.Availability} → ${Availability}`, ...effects],
     async apply() {
@@ -127,5 +130,7 @@ async function prepareNode({ kind, id }: Change, client: Client): Promise<Prepar
 }
 
 function drainLines(plan: DrainPlan): readonly string[] {
-  return plan.Services.length === 0 ? ["The node has no tasks, and would get none."] : nodePlanLines(plan);
+  return plan.Services.length === 0
+    ? ["The node has no tasks, and no new tasks would be scheduled on it."]
+    : nodePlanLines(plan);
 }

@@ -112,8 +112,8 @@ const taskStateLabels: Partial<Record<TaskOverview["State"], string>> = {
 /** Empty for a state that is worth no event. */
 function taskStateLabel(task: TaskOverview | undefined): string {
   if (task === undefined) return "";
-  if (liveState(task) === "unhealthy") return "turned unhealthy";
-  return task.State === "pending" && task.Error ? "must wait" : (taskStateLabels[task.State] ?? "");
+  if (liveState(task) === "unhealthy") return "became unhealthy";
+  return task.State === "pending" && task.Error ? "is pending" : (taskStateLabels[task.State] ?? "");
 }
 
 function taskNote(board: Board, task: TaskOverview, others: number): EventNote {

@@ -69,7 +69,7 @@ export class BoardFeed {
         if (isRefusal(error)) waitMs = refusedRetryMs;
         const failure = isNotFound(error) ? new CliError(unsupportedDaemonText) : error;
         if (this.#board.atMs === 0 || this.#signal.aborted) throw failure;
-        return failure instanceof CliError ? failure.message : `The connection broke: ${messageOf(failure)}.`;
+        return failure instanceof CliError ? failure.message : `The connection was lost: ${messageOf(failure)}.`;
       });
       const stale = end ?? noLeader;
       if (this.#board.atMs === 0) throw new CliError(stale);
@@ -103,7 +103,7 @@ export class BoardFeed {
       }
       return stale ? undefined : "The leader has stepped down.";
     } catch (error) {
-      throw signal.aborted ? new CliError("The leader does not answer.") : error;
+      throw signal.aborted ? new CliError("The leader is not responding.") : error;
     } finally {
       this.#signal.removeEventListener("abort", close);
       close();
@@ -154,4 +154,5 @@ function isRefusal(error: unknown): boolean {
 }
 
 const noLeader = "The swarm has no leader. 'skep system status' shows which managers are missing.";
-const unsupportedDaemonText = "A manager runs a release of Skep without the board. Upgrade the managers first.";
+const unsupportedDaemonText =
+  "A manager runs a version of Skep that does not support the dashboard. Upgrade the managers first.";

@@ -81,7 +81,7 @@ export function volumeProblem(volume: VolumeOverview): Problem {
     kind: "volume",
     id: ID,
     health: volumeHealth(volume),
-    title: `${Name}: ${volume.State === "warning" ? "a task may lack its data" : volumeState(volume)}.`,
+    title: `${Name}: ${volume.State === "warning" ? "a task may be missing its data" : volumeState(volume)}.`,
     reasons: Problems.map(({ Message }) => Message),
     wouldHelp: [...new Set(Problems.flatMap(({ WouldHelp }) => WouldHelp))],
   };

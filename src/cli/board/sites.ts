@@ -13,7 +13,7 @@ export function routesOf({ sites }: Board, serviceId?: string): readonly SiteRou
 
 export function noSitesText({ sites }: Board): string {
   return sites
-    ? "No service has a site. The label skep.http gives it one."
+    ? "No sites are configured. Add the label skep.http to a service to route a domain to it."
     : "The leader has not listed the sites yet.";
 }
 

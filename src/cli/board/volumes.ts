@@ -31,7 +31,7 @@ export function* volumeNotes(
 ): Generator<readonly [health: Health, text: string, storedMs?: number]> {
   if (Move && Move.StartedAt !== old?.Move?.StartedAt && Move.To.ID !== Home?.ID)
     yield ["busy", `is moving to ${Move.To.Hostname}`, parseTimeMs(Move.StartedAt)];
-  if (Home?.ID !== old?.Home?.ID) yield Home ? ["ok", `has its home on ${Home.Hostname}`] : ["idle", "has no home"];
+  if (Home?.ID !== old?.Home?.ID) yield Home ? ["ok", `is stored on ${Home.Hostname}`] : ["idle", "has no home node"];
   if (Failure && Failure.At !== old?.Failure?.At)
     yield ["warning", `could not move: ${Failure.Message}`, parseTimeMs(Failure.At)];
   if (Warning && Warning.At !== old?.Warning?.At)

@@ -58,7 +58,8 @@ class TrailReader {
 
   async readAll(signal: AbortSignal): Promise<void> {
     await this.#read(signal).catch(needsNewerManagers("skep audit"));
-    if (this.#cursor === undefined) throw new CliError("the answer ended before the trail did: try again");
+    if (this.#cursor === undefined)
+      throw new CliError("the response ended before the whole audit log was received: try again");
   }
 
   /** Continues at the cursor after each break. It gives up only if the daemon refuses the request. */
@@ -83,7 +84,7 @@ class TrailReader {
     const { client, world } = this.#context;
     const query = this.#cursor === undefined ? this.#query : { ...this.#query, tail: undefined, after: this.#cursor };
     const connection = new AbortController();
-    const close = (): void => connection.abort(new CliError("the leader does not answer"));
+    const close = (): void => connection.abort(new CliError("the leader is not responding"));
     let heardAtMs = world.monotonic();
     const watch = async (): Promise<void> => {
       while (world.monotonic() - heardAtMs < silenceMaxMs) await world.sleep(1_000, connection.signal);
@@ -99,7 +100,10 @@ class TrailReader {
       for await (const lines of splitLines(body)) {
         for (const line of lines.map((each) => JSON.parse(each) as AuditLine)) {
           if ("Cursor" in line) {
-            if (line.Missed) world.stderr.write(`WARNING: the trail has dropped ${plural(line.Missed, "record")}\n`);
+            if (line.Missed)
+              world.stderr.write(
+                `WARNING: skipped ${plural(line.Missed, "record")} that the audit log no longer retains\n`,
+              );
             if (records.length > 0 || this.#cursor === undefined) world.stdout.write(this.#render(records));
             [this.#cursor, records] = [line.Cursor, []];
           } else records.push(line);

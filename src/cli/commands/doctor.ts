@@ -89,7 +89,7 @@ function port(name: string, value: number | undefined): number | undefined {
 }
 
 function subnet(value: string): string {
-  if (parseCidr(value)?.bits !== 32) throw new Error("wanted an IPv4 subnet, such as 10.128.0.0/9");
+  if (parseCidr(value)?.bits !== 32) throw new Error("expected an IPv4 subnet, such as 10.128.0.0/9");
   return value;
 }
 

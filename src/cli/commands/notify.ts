@@ -4,7 +4,10 @@ import { type Noun, noArguments, verb } from "../command.js";
 import { needsNewerManagers } from "../errors.js";
 import { withSlowNotice } from "../slow-notice.js";
 
-const results = { notify: "The webhook took a sample message.", monitor: "The monitor took a request." };
+const results = {
+  notify: "The webhook accepted the test notification.",
+  monitor: "The uptime monitor accepted the test ping.",
+};
 
 const test = verb({
   name: "test",

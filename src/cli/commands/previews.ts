@@ -59,5 +59,8 @@ export async function removePreview(
   };
   const obstacle = detaches ? undefined : await withSlowNotice(`the removal of ${stack}`, follow(), world);
   if (obstacle)
-    world.stderr.write(`WARNING: the leader removes the rest of ${stack} later: ${escapeControls(obstacle)}\n`);
+    world.stderr.write(
+      "WARNING: " +
+        `the removal of ${stack} is incomplete and will continue in the background: ${escapeControls(obstacle)}\n`,
+    );
 }

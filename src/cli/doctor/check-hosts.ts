@@ -31,20 +31,21 @@ export async function checkHosts(
   options: CheckOptions,
   world: World,
 ): Promise<readonly Finding[]> {
-  if (targets.length > hostsMax) throw new CliError(`at most ${hostsMax} hosts can be checked together: name fewer`);
+  if (targets.length > hostsMax)
+    throw new CliError(`at most ${hostsMax} hosts can be checked at once: specify fewer hosts`);
   const unreachable: Finding[] = [];
   const answers = await mapAtMost(targets, hostsAtOnce, async (target): Promise<Reached[]> => {
     try {
       const facts = await gather(target, options.dataDir ?? "/var/lib/skep", world);
       const found = skepOf(facts)?.status.Node.NodeID;
       if (target.nodeId === undefined || found === undefined || found === target.nodeId) return [{ target, facts }];
-      throw new CliError(`${target.machine.name} is another node, ${found}`);
+      throw new CliError(`${target.machine.name} connects to a different node (${found})`);
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
       const verdict = failure(
         "no-shell",
         error.message,
-        "Check that ssh logs in there. With --all, --ssh NODE=URL names another login",
+        "Check that you can log in to the host with ssh. With --all, use --ssh NODE=URL to set a node's SSH address",
       );
       unreachable.push({ Host: target.name ?? target.machine.name, Check: "access", ...verdict });
       return [];
@@ -70,7 +71,7 @@ async function probe(reached: readonly Reached[], options: CheckOptions): Promis
 export async function checkThroughApi(client: Client): Promise<readonly Finding[]> {
   const skep = await skepFacts(client);
   const Host = skep.status.Node.Hostname;
-  const message = "Over TCP, only the daemon's own knowledge can be checked";
+  const message = "Host checks were skipped: over TCP, only the status that the daemon reports is available";
   return [
     { Host, Check: "access", ...warning("no-shell", message, "Use -H ssh://USER@HOST, or add --all") },
     ...daemon({ skep, hasCertificates: true }, [skep]).map((verdict) => ({

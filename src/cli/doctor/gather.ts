@@ -46,12 +46,12 @@ export async function gather({ machine, name }: Target, dataDir: string, world: 
   const first = await run(true);
   const result = first.code === noRootCode ? await run(false) : first;
   const system = readSystem(result);
-  if (system === undefined) throw new CliError(result.stderr.trim() || `sh ended with code ${result.code}`);
+  if (system === undefined) throw new CliError(result.stderr.trim() || `sh exited with code ${result.code}`);
   return { ...system, name: name ?? (hasFailed(skep) ? system.hostname : skep.status.Node.Hostname), engine, skep };
 }
 
 export async function skepFacts(client: Client): Promise<SkepFacts> {
-  if (!(await client.negotiate()).isSkep) throw new CliError("this is a Docker Engine: name Skep's socket with -H");
+  if (!(await client.negotiate()).isSkep) throw new CliError("this is a Docker Engine: specify Skep's socket with -H");
   const [status, info] = await Promise.all([client.get<SystemStatus>("/skep/v1/status"), client.get<Info>("/info")]);
   if (status.Node.State !== "active") return { status, info, networks: [], nodes: [] };
   // The status says why a manager cannot answer these.
@@ -77,7 +77,7 @@ async function ask<T>(client: Client, question: (client: Client) => Promise<T>):
   try {
     return await question(client.until(signal));
   } catch (error) {
-    if (signal.aborted) return { error: `no answer within ${answerMs / 1_000} s`, isAbsent: false };
+    if (signal.aborted) return { error: `no response within ${answerMs / 1_000} s`, isAbsent: false };
     if (!(error instanceof CliError)) throw error;
     const code = isRecord(error.cause) ? error.cause["code"] : undefined;
     return { error: messageOf(error), isAbsent: code === "ENOENT" || code === "ECONNREFUSED" };

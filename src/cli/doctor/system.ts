@@ -150,7 +150,7 @@ function linesOf(text = ""): readonly string[] {
 
 /** The error in a trial's output. A failed trial ends with a line of one blank, whatever it said before. */
 function trialError(said: string): string {
-  return /(^|\n) \n$/.test(said) ? (linesOf(said.trim())[0] ?? "it gave no reason") : "";
+  return /(^|\n) \n$/.test(said) ? (linesOf(said.trim())[0] ?? "no error message") : "";
 }
 
 function objectsIn<T>(text: string | undefined): readonly T[] | undefined {

@@ -28,7 +28,7 @@ export function parseGpus(text: string): readonly DeviceRequest[] {
   }
   const [count, devices, driver, capabilities, options] = gpuKeys.map((key) => fields.get(key));
   if (count !== undefined && devices !== undefined) {
-    throw new Error(`give either a count or devices; a list of devices needs quotes: '"device=0,2"'`);
+    throw new Error("specify either a count or devices; a list of devices needs quotes: '\"device=0,2\"'");
   }
   const Count = gpuCount(count ?? "1");
   if (Count === 0) return [];

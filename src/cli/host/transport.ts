@@ -29,7 +29,7 @@ export function httpTransport(tunnel?: Machines["tunnel"]): HttpTransport {
 
   async function direct(address: Address, signal: AbortSignal | undefined): Promise<Direct> {
     if (address.kind !== "ssh") return address;
-    if (tunnel === undefined) throw new Error("this transport has no ssh");
+    if (tunnel === undefined) throw new Error("this transport does not support SSH");
     return { kind: "unix", path: await tunnel(address, signal) };
   }
 }
@@ -89,7 +89,9 @@ function send(
       resolve(toHttpResponse(incoming));
     });
     outgoing.on("error", reject);
-    outgoing.on("timeout", () => outgoing.destroy(new Error(`no answer for ${Math.round(silenceMaxMs / 1000)} s`)));
+    outgoing.on("timeout", () =>
+      outgoing.destroy(new Error(`timed out: no response for ${Math.round(silenceMaxMs / 1000)} s`)),
+    );
     if (upload === undefined) outgoing.end(body);
     else pipeline(Readable.from(upload), outgoing, (error) => error && reject(error));
   });

@@ -78,7 +78,8 @@ export async function loadedImage(
   const facts = isRecord(result) ? result : {};
   // The id is the digest of the config or of the manifest, depending on the image store.
   const ids = [facts["containerimage.config.digest"], facts["containerimage.digest"]].filter(isDigest);
-  if (ids.length === 0) throw new CliError(`buildx did not name the image of ${key}. Install a newer buildx.`);
+  if (ids.length === 0)
+    throw new CliError(`buildx did not report the image it built for ${key}. Install a newer buildx.`);
   return docker.inspect([...new Set(ids)]);
 }
 

@@ -27,11 +27,13 @@ export async function findBases(builds: Builds, world: World): Promise<{ bases: 
   const visit = async (build: StackBuild, path: readonly StackBuild[]): Promise<void> => {
     if (found.has(build)) return;
     if (path.includes(build))
-      throw new CliError(`the builds need each other's images: ${[...path, build].map(({ key }) => key).join(" -> ")}`);
+      throw new CliError(`circular dependency between builds: ${[...path, build].map(({ key }) => key).join(" -> ")}`);
     const { bases, stages } = await basesOf(build, builds, world);
     const stage = stages.find((name) => bases.has(name));
     if (stage)
-      clash = `the Dockerfile of ${build.key} has a stage named ${stage}, like the image of ${bases.get(stage)?.key}`;
+      clash =
+        `the Dockerfile of ${build.key} has a stage named ${stage}, ` +
+        `which is also the image name of ${bases.get(stage)?.key}`;
     for (const base of [...bases.values(), ...namedBases(build, builds.all)]) await visit(base, [...path, build]);
     found.set(build, bases);
   };
@@ -93,7 +95,9 @@ async function dockerfileOf(build: StackBuild, others: readonly StackBuild[], wo
   const base = others.find(({ isWanted, namesImage }) => isWanted && namesImage);
   if (base)
     world.stderr.write(
-      `WARNING: the Dockerfile of ${build.key} is in a repository. If it uses ${base.images[0]}, add 'additional_contexts: { "${base.images[0]}": "service:${base.key}" }' to its build.\n`,
+      `WARNING: the Dockerfile of ${build.key} is in a remote repository, so its base images cannot be detected. ` +
+        `If it uses ${base.images[0]}, add 'additional_contexts: ` +
+        `{ "${base.images[0]}": "service:${base.key}" }' to its build.\n`,
     );
   return "";
 }

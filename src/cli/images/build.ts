@@ -64,13 +64,13 @@ export async function buildImages(request: BuildRequest, docker: DockerCli, cont
     const builder = buildx ? { buildx, exportsFolders: true } : await findBuilder(docker, clash);
     return attempt(builder, former).catch(async (error: unknown) => {
       if (error instanceof SourceLost) {
-        context.world.stderr.write(`Building again: ${error.message}\n`);
+        context.world.stderr.write(`Rebuilding: ${error.message}\n`);
         memory.layers.clear();
         return attempt(builder);
       }
       const present = buildx && error instanceof BuildFailed ? await findBuilder(docker) : builder;
       if (present.buildx === builder.buildx && present.exportsFolders === builder.exportsFolders) throw error;
-      context.world.stderr.write("Building again: the builder has changed\n");
+      context.world.stderr.write("Rebuilding: the builder has changed\n");
       return attempt(present);
     });
   });

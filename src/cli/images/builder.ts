@@ -43,9 +43,12 @@ async function missingPart(docker: DockerCli): Promise<string | undefined> {
     docker.output(["docker-buildx", "version"]).catch(ignoreCliError),
   ]);
   if (plugin.stdout.startsWith("buildah"))
-    return "the build needs Docker, because Podman has no 'buildx bake'. Or build with Podman, and send the image with 'skep image push'.";
+    return (
+      "the build needs Docker, because Podman has no 'buildx bake'. " +
+      "Alternatively, build with Podman and upload the image with 'skep image push'."
+    );
   if (engine.code !== 0)
-    return `the build needs a Docker Engine: ${engine.stderr}\nStart one, or name one with --build-host.`;
+    return `the build needs a Docker Engine: ${engine.stderr}\nStart one, or specify one with --build-host.`;
   if (plugin.code === 0 || alone?.code === 0) return undefined;
   return "the build needs Docker's buildx plugin. Install the package docker-buildx-plugin (Docker's repository) or docker-buildx (Debian, Ubuntu, Homebrew).";
 }

@@ -66,7 +66,7 @@ export class DockerCli {
   async inspect(names: readonly string[]): Promise<LocalImage> {
     const { images, stderr } = await this.#inspect(names);
     if (images[0]) return images[0];
-    throw new SourceLost(stderr || `cannot read the engine's answer about the image ${names[0]}`);
+    throw new SourceLost(stderr || `cannot parse the Docker Engine's response for image ${names[0]}`);
   }
 
   /** Those of the images that the engine has. Never rejects. */

@@ -65,12 +65,12 @@ async function readManifest(folder: string): Promise<unknown> {
     if (digest === undefined || other !== undefined) break;
     path = blobPath(folder, digest);
   }
-  throw damaged("its index does not name exactly one image");
+  throw damaged("its index does not list exactly one image");
 }
 
 async function layerBlob(path: string): Promise<SourceBlob> {
   const length = (await stat(path).catch(() => undefined))?.size;
-  if (!length) throw new SourceLost("the leader lacks a layer that the builder did not export");
+  if (!length) throw new SourceLost("a layer is missing from both the builder's export and the leader's image store");
   async function* gzip(onRead: (bytes: number) => void): AsyncGenerator<Uint8Array> {
     const stream = createReadStream(path, { highWaterMark: chunkBytes });
     for await (const chunk of stream as AsyncIterable<Buffer>) {

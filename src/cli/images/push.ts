@@ -88,7 +88,8 @@ export class Push {
         for (const digest of await this.#missing(opened.digests)) missing.add(digest);
       for (const digest of opened.digests.filter(isWanted)) {
         const blob = await opened.blob(digest);
-        if (blob === undefined) throw new LayerLost("the engine's archive or the leader lacks a layer of the image");
+        if (blob === undefined)
+          throw new LayerLost("a layer of the image is missing from the engine's archive or the leader's image store");
         uploads.set(digest, { blob, image });
       }
     }
@@ -167,9 +168,9 @@ export class Push {
   /** The error for incomplete copies. The only manager with the blobs may have died. Then the push begins again. */
   async #copyFailure({ Copies }: StoredImage, pushed: PushedImage): Promise<CliError> {
     const lines = Copies.flatMap(({ Complete, Hostname, Error }) =>
-      Complete ? [] : `\n  ${escapeControls(`${Hostname}: ${Error || "it has not finished its copy"}`)}`,
+      Complete ? [] : `\n  ${escapeControls(`${Hostname}: ${Error || "replication has not finished"}`)}`,
     );
-    const text = `the image ${pushed.name} has not reached a majority of the managers:${lines.join("")}`;
+    const text = `the image ${pushed.name} has not been replicated to a majority of the managers:${lines.join("")}`;
     const missing = await this.#missing(this.#digestsOf(pushed));
     return missing.size > 0 ? new LayerLost(text) : new CliError(text);
   }

@@ -76,7 +76,8 @@ export class SavedImage implements OpenImage {
     const { buffer } = await this.#file.read(Buffer.alloc(4), 0, Math.min(4, span.length), span.offset);
     if (buffer.readUInt32BE() === 0x28b52ffd)
       throw new CliError(
-        "a layer of the image is packed with zstd, which a push cannot read: let 'skep stack deploy' build it, or use a base image with gzip layers",
+        "a layer of the image is compressed with zstd, which 'skep image push' does not support: " +
+          "let 'skep stack deploy' build it, or use a base image with gzip layers",
       );
     const isGzip = buffer.readUInt16BE() === 0x1f8b;
     const gzip = (onRead: (bytes: number) => void): AsyncIterable<Uint8Array> => {
@@ -127,7 +128,7 @@ export class SavedImage implements OpenImage {
     const list = tryParseJson((await this.#bytesOf("manifest.json")).toString());
     const [manifest] = Array.isArray(list) ? (list as unknown[]) : [];
     const { Config: configPath, Layers: paths } = isRecord(manifest) ? manifest : ({} as Record<string, unknown>);
-    if (typeof configPath !== "string") throw damaged("its manifest.json names no config");
+    if (typeof configPath !== "string") throw damaged("its manifest.json does not reference a config");
     const bytes = await this.#bytesOf(configPath);
     const config = tryParseJson(bytes.toString());
     const root = isRecord(config) ? config["rootfs"] : undefined;
@@ -141,7 +142,7 @@ export class SavedImage implements OpenImage {
 
   #bytesOf(path: string): Promise<Buffer> {
     const span = this.#find(path);
-    if (span === undefined) throw damaged(`it lacks ${JSON.stringify(path.slice(0, 100))}`);
+    if (span === undefined) throw damaged(`it does not contain ${JSON.stringify(path.slice(0, 100))}`);
     return readAll(
       this.#chunks(span, () => {}),
       jsonBytesMax,
@@ -160,7 +161,7 @@ export class SavedImage implements OpenImage {
     for (let done = 0; done < length; ) {
       const wanted = Math.min(chunkBytes, length - done);
       const { buffer, bytesRead } = await this.#file.read(Buffer.allocUnsafe(wanted), 0, wanted, offset + done);
-      if (bytesRead === 0) throw damaged("it ends too early");
+      if (bytesRead === 0) throw damaged("it is truncated");
       done += bytesRead;
       onRead(done);
       yield buffer.subarray(0, bytesRead);

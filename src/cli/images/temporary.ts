@@ -32,5 +32,8 @@ export async function fullFolderText(folder: string): Promise<string> {
 }
 
 function spoolText(reason: string): string {
-  return `cannot keep the image's layers in ${temporaryFolder()}: ${reason}. Set TMPDIR to a folder with more space.`;
+  return (
+    `cannot store the image's layers in ${temporaryFolder()}: ${reason}. ` +
+    "Set TMPDIR to a directory with more free space."
+  );
 }

@@ -54,7 +54,7 @@ export async function planDaemon(machine: Machine, flags: InstallFlags, releases
     );
   if (installation.hasCommand) return { step: "start" };
   if (flags["no-install"] === true)
-    throw new CliError(`Skep is not installed on ${machine.name}: install it, or leave out --no-install`);
+    throw new CliError(`Skep is not installed on ${machine.name}: install it, or omit --no-install`);
   return { step: "install", found: await releases.packageFor(machine.name, installation) };
 }
 

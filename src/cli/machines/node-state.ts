@@ -8,7 +8,7 @@ export function nodeObstacle(node: Node): string | undefined {
   if (Status.State !== "ready") return `it is ${Status.State}${Status.Message ? ` (${Status.Message})` : ""}`;
   if (Spec.Role !== "manager" && ManagerStatus === undefined) return undefined;
   const broken = managerErrorOf(node);
-  if (broken !== undefined) return `its manager is broken (${broken})`;
+  if (broken !== undefined) return `its manager component has failed (${broken})`;
   if (ManagerStatus === undefined) return "it is not a manager yet";
   return ManagerStatus.Reachability === "reachable" ? undefined : `its manager is ${ManagerStatus.Reachability}`;
 }

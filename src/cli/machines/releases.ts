@@ -50,11 +50,13 @@ export class Releases {
     if (offer === undefined) {
       const wanted = kinds[0] === "deb" ? `skep_VERSION_${arch}.deb` : `skep-VERSION-linux-${arch}.tar.gz`;
       const remedy =
-        this.#path === undefined ? ": name it or its folder with --release" : `, which is not in ${this.#path}`;
+        this.#path === undefined
+          ? ": specify the package or its directory with --release"
+          : `, which is not in ${this.#path}`;
       throw new CliError(`${host} needs ${wanted}${remedy}`);
     }
     if (this.#path !== undefined && offers.some((each) => each !== offer && each.kind === offer.kind))
-      throw new CliError(`${this.#path} has several releases for ${arch}: name one file with --release`);
+      throw new CliError(`${this.#path} contains several packages for ${arch}: specify one file with --release`);
     const loading = this.#loaded.get(offer) ?? offer.load();
     this.#loaded.set(offer, loading);
     return loading;
@@ -104,7 +106,8 @@ async function filesAt(path: string, world: World): Promise<readonly Offer[]> {
     const kind = tarball === undefined ? "deb" : "tarball";
     offers.push({ name, kind, arch, load: () => readPackage(file, kind, sum.toLowerCase(), world) });
   }
-  if (isFile && offers.length === 0) throw new CliError(`${sumsFile} lists no release named ${basename(path)}`);
+  if (isFile && offers.length === 0)
+    throw new CliError(`${sumsFile} has no checksum for a package named ${basename(path)}`);
   return offers;
 }
 

@@ -60,7 +60,7 @@ export async function installPackage(machine: Machine, found: Package): Promise<
 /** Asks a host, because this machine may have no program that opens a .deb. */
 export async function readBuild(machine: Machine, found: Package): Promise<Build> {
   const build = parseBuild(await send(machine, found, describe, `unpacking ${found.name}`));
-  if (build === undefined) throw new CliError(`${found.name} is no release of Skep`);
+  if (build === undefined) throw new CliError(`${found.name} is not a Skep package`);
   return build;
 }
 

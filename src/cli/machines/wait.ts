@@ -15,7 +15,7 @@ export async function waitUntilClear(
 ): Promise<string | undefined> {
   const deadline = world.monotonic() + timeoutMs;
   const signal = AbortSignal.timeout(Math.ceil(Math.min(timeoutMs, 2 ** 31 - 1)));
-  let last = "it does not answer";
+  let last = "it is not responding";
   for (;;) {
     const reason = await obstacle(signal).catch((error: unknown) => {
       if (signal.aborted) return last;

@@ -74,7 +74,8 @@ export async function describeUnfinished(
     causes.push(`  ${listSome(names, namesMax)}: ${status}`, ...cause);
     outputs.push(...(brief?.outputs ?? []));
     // A rollback could start the old release on data that is half upgraded.
-    if (verdict?.StartsWithData) fixes.unshift(`Follow the start with 'skep service logs -f ${name}'. It goes on.`);
+    if (verdict?.StartsWithData)
+      fixes.unshift(`The service is still starting. Follow it with 'skep service logs -f ${name}'.`);
     else if (brief?.fix) fixes.push(brief.fix);
     leftOut -= group.length;
   }

@@ -65,7 +65,7 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
     return [`  ${listSome(urls, urlsMax)}: ${escapeControls(fault?.Reason ?? "")}`, ...remedy];
   });
   const subject = broken.length === 1 ? "a site does" : "sites do";
-  const others = groups.length > causesMax ? " ('skep site ls' has all of them)" : "";
+  const others = groups.length > causesMax ? " ('skep site ls' lists them all)" : "";
   throw new CliError([`the services are deployed, but ${subject} not work${others}:`, ...lines].join("\n"));
 }
 

@@ -55,7 +55,7 @@ export function statusText(verdict: Convergence): string {
 /** The text of a state in which the number of tasks says nothing. */
 function fixedText({ State, Reason, Update, Error }: Convergence): string | undefined {
   if (Reason === "port-closed" || Reason === "slow-start") return escapeControls(Error ?? "");
-  if (Reason === "held") return "held, so it does not run in Skep: 'skep move start' releases it";
+  if (Reason === "held") return "held by the migration from Docker Swarm: run 'skep move start' to start it in Skep";
   if (Reason === "update-paused" || Update?.Canary || Update?.State === "rollback_started")
     return escapeControls(Update?.Message ?? "");
   if (State === "failed" && Update?.State === "rollback_completed")

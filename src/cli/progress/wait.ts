@@ -120,11 +120,12 @@ function failureOf(name: string, now: Convergence, isOver: boolean): string | un
   const error = escapeControls(now.Error ?? "");
   if (Reason === "port-closed" || Reason === "slow-start")
     return `service ${name} has not converged: ${error}\n${backgroundNotice}`;
-  if (Reason === "held") return `service ${name} is held: 'skep move start' releases it`;
+  if (Reason === "held")
+    return `service ${name} is held by the migration from Docker Swarm: run 'skep move start' to start it in Skep`;
   if (Reason === "update-paused")
     return `service ${Update?.State?.startsWith("rollback") ? "rollback" : "update"} paused: ${Update?.Message ?? ""}`;
   if (State === "failed" && !Update?.Canary)
-    return `service ${name} has failed, and its restart policy starts no more tasks: ${error}`;
+    return `service ${name} has failed, and its restart policy allows no more restarts: ${error}`;
   const advice = `${backgroundNotice}\nUse \`skep service explain ${name}\` to see why.`;
   if (now.CrashLoop)
     return `service ${name} has not converged, because its tasks keep failing${error ? `: ${error}` : "."}\n${advice}`;

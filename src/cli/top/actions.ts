@@ -72,7 +72,7 @@ function onService(
     case "H":
       return Stack
         ? open(state, { kind: "releases", name: Stack })
-        : { ...state, notice: span(`${name} belongs to no stack, so it has no releases.`, "warning") };
+        : { ...state, notice: span(`${name} is not part of a stack, so it has no releases.`, "warning") };
     case "b":
       return open(state, planAction({ kind: "rollback", id }, name));
     default:

@@ -58,7 +58,8 @@ export function problemLines({ health, title, reasons, wouldHelp }: Problem, wid
 }
 
 function volumeLines({ volumes, atMs }: Board): readonly Line[] {
-  if (volumes.size === 0) return [[span("No volume has a home. 'skep volume ls' lists the volumes of all nodes.")]];
+  if (volumes.size === 0)
+    return [[span("No volume is assigned to a node. Run 'skep volume ls' to list the volumes of all nodes.")]];
   const rows = byName(volumes.values());
   const ifBackedUp = (cell: string): readonly string[] => (rows.some(({ Backup }) => Backup) ? [cell] : []);
   const cells = rows.map((row) => [

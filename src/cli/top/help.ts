@@ -11,11 +11,11 @@ const keys = [
   ["enter, esc", "open the selected row, go back"],
   ["/", "filter; esc clears the filter"],
   ["o", "sort once by name, state, cpu or memory"],
-  ["a", "show ended tasks too"],
-  ["p, e, v", "all problems, all events, the homes of volumes"],
+  ["a", "also show stopped tasks"],
+  ["p, e, v", "all problems, all events, volume locations"],
   ["w, B", "all sites, the backups"],
   ["i", "inspect, with labels and environment"],
-  ["l", "follow the log; left and right move along long lines"],
+  ["l", "follow the log; left and right scroll long lines"],
   ["x", "open a shell in a task"],
   ["s, u", "scale the service, update its image"],
   ["r, b", "restart the service, roll it back"],
@@ -29,7 +29,7 @@ const keys = [
 export const keyHelp: readonly Line[] = [
   ...keys.map(([key, effect]) => [span(key.padEnd(14), "key"), span(effect)]),
   [],
-  [span("Each change shows its plan first, and waits for y.")],
+  [span("Each change shows its plan first. Press y to confirm.")],
   [
     mark("ok", " running  "),
     mark("busy", " changing  "),

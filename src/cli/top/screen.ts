@@ -183,6 +183,6 @@ function reasonLines({ board, problems }: Content, id: string | undefined, { row
       : own.map(({ health, title, reasons }) => [mark(health, ` ${title} `), span(reasons[0] ?? "")]);
   return [
     ...brief.slice(0, Math.max(0, rows - 1)),
-    [span("  p", "key"), span(" shows all reasons, and what would help", "idle")],
+    [span("  p", "key"), span(" shows all causes and suggested fixes", "idle")],
   ];
 }

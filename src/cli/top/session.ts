@@ -144,7 +144,7 @@ export class Session {
   async #shell({ target, name }: Extract<Effect, { kind: "shell" }>): Promise<void> {
     this.#shellInput = new PassThrough();
     this.#display.close();
-    const greeting = span(`Shell in ${name}. 'exit' returns to the board.`, "title");
+    const greeting = span(`Shell in ${name}. Type 'exit' to return to the dashboard.`, "title");
     this.#modules.world.stdout.write(`${paint([greeting], this.#size.columns, this.#capabilities)}\r\n`);
     await runShell(target, this.#shellInput, this.#modules).catch((error: unknown) =>
       this.#showNotice(`the shell in ${name} failed`, messageOf(error)),

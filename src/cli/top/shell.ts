@@ -23,5 +23,5 @@ export async function runShell(
   const args = [target, "sh", "-c", "if command -v bash >/dev/null; then bash; else sh; fi; exit 0"];
   const code = await exec.run({ flags: {}, args, client, world, help: { page: "", usage: "" } });
   if (notStarted.includes(code))
-    throw new CliError("The task cannot run 'sh'. 'skep service exec' runs other programs.");
+    throw new CliError("The task cannot run 'sh'. Use 'skep service exec' to run another command.");
 }

@@ -42,16 +42,19 @@ export class AccessGuard {
     }
     const hasCookie = headers.cookie?.split("; ").some((cookie) => isSame(cookie, this.#cookie));
     if (hasCookie && url.startsWith(this.#base)) return { kind: "allowed", path: url.slice(this.#base.length) };
-    return { kind: "refused", reason: "The token is missing or used. Open the last address that 'skep ui' printed." };
+    return {
+      kind: "refused",
+      reason: "The login token is missing or was already used. Open the latest URL that 'skep ui' printed.",
+    };
   }
 
   #crossOriginReason({ method, headers }: Request): string | undefined {
     const { host = "", origin, "sec-fetch-site": site = "none" } = headers;
     const hosts = ["127.0.0.1", "localhost"].map((name) => new URL(`http://${name}:${this.#port}`).host);
-    if (!hosts.includes(host)) return `The board answers only as ${hosts.join(" and ")}.`;
+    if (!hosts.includes(host)) return `The dashboard only accepts requests for ${hosts.join(" and ")}.`;
     const isOwnOrigin = origin === undefined ? method === "GET" : origin === `http://${host}`;
     if (isOwnOrigin && (site === "none" || site === "same-origin")) return undefined;
-    return "The board does not answer other sites. Paste its address into the address bar.";
+    return "The dashboard rejects cross-site requests. Paste its URL into the address bar.";
   }
 }
 

@@ -53,7 +53,7 @@ function contentOf(base64: string): Pick<PayloadDetails, "text" | "note"> {
   const text = data.toString("utf8", 0, contentBytesMax).replaceAll("\r\n", "\n");
   if (text === hiddenValue) return { note: "Your role cannot read the content of this config." };
   if (data.length <= contentBytesMax) return { text };
-  return { text, note: "This is only the beginning. 'skep config inspect --pretty' shows the whole content." };
+  return { text, note: "The content is truncated. Run 'skep config inspect --pretty' to see all of it." };
 }
 
 /** Newest first. */

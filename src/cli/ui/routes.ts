@@ -54,7 +54,7 @@ export class Routes {
     const file = this.#options.files.get(path || "index.html");
     try {
       if (request.method !== "GET" && !this.#options.access.allowsChanges) {
-        sendText(response, 403, "The board is read-only. Start it with 'skep ui --allow-changes'.");
+        sendText(response, 403, "The dashboard is read-only. Start it with 'skep ui --allow-changes'.");
       } else if (file) response.writeHead(200, { "Content-Type": file.type }).end(file.bytes);
       else await this.#call(path, request, response);
     } catch (error) {
@@ -144,7 +144,7 @@ export class Routes {
 
   #apply(id: string): Promise<readonly string[]> {
     const prepared = this.#plans.get(id);
-    if (prepared === undefined) throw new CliError("This plan was applied already, or is too old. Make a new plan.");
+    if (prepared === undefined) throw new CliError("This plan has expired or was already applied. Create a new plan.");
     this.#plans.delete(id);
     return prepared.apply();
   }

@@ -39,11 +39,13 @@ export async function runUi(
       else if (verdict.kind === "allowed") void routes.answer(verdict.path, request, response);
       else {
         response.writeHead(303, verdict.headers).end();
-        world.stdout.write(`A browser has opened the board. For another browser use ${gate.address}\n`);
+        world.stdout.write(`The dashboard was opened in a browser. For another browser use ${gate.address}\n`);
       }
     });
     const rights = rightsText(allowsChanges, identity);
-    world.stdout.write(`Open this address. It works once.\n\n    ${gate.address}\n\n${rights} Ctrl-C stops it.\n`);
+    world.stdout.write(
+      `Open this single-use URL in a browser:\n\n    ${gate.address}\n\n${rights} Press Ctrl-C to stop it.\n`,
+    );
     const forget = world.onInterrupt(() => stop.abort());
     await once(stop.signal, "abort");
     forget();
@@ -55,16 +57,18 @@ export async function runUi(
 }
 
 function rightsText(allowsChanges: boolean, identity: Identity | undefined): string {
-  if (!allowsChanges) return "The board is read-only.";
-  if (identity?.Role === "viewer") return "The board is read-only, because you have the role viewer.";
-  return isAdmin(identity) ? "The board can change the swarm." : "The board can change the services that you manage.";
+  if (!allowsChanges) return "The dashboard is read-only.";
+  if (identity?.Role === "viewer") return "The dashboard is read-only, because you have the viewer role.";
+  return isAdmin(identity)
+    ? "The dashboard can change the swarm."
+    : "The dashboard can change the services that you manage.";
 }
 
 async function listen(server: Server, port: number): Promise<number> {
   try {
     await once(server.listen(port, "127.0.0.1"), "listening");
   } catch (error) {
-    throw new CliError(`${messageOf(error)}. Choose another --port, or leave the flag out.`);
+    throw new CliError(`${messageOf(error)}. Choose another --port, or omit the flag to use a free port.`);
   }
   return (server.address() as AddressInfo).port;
 }

@@ -57,7 +57,7 @@ async function refuseSharedDataPath(call: LeaderCall): Promise<void> {
   if (!swarm?.NodeID || port !== (swarm.Cluster?.DataPathPort || usualDataPathPort)) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `both swarms use ${port}/udp for overlay networks: create Skep's swarm again with another --data-path-port`,
+    `both swarms use ${port}/udp for overlay networks: recreate the Skep swarm with another --data-path-port`,
   );
 }
 
@@ -117,7 +117,7 @@ async function putEntry({ control, request, id, query }: LeaderCall): Promise<Ap
   try {
     JSON.parse(value);
   } catch {
-    throw invalid("an entry of the journal must be one JSON value");
+    throw invalid("a journal entry must be a single JSON value");
   }
   const seen = query.get("version") === "" ? undefined : query.version("entry");
   return jsonText(toJson({ Version: await control.migration.putEntry(request.id, id, value, seen) }));

@@ -28,14 +28,14 @@ export function backFindings(groups: readonly GroupRecord[], journal: Journal, s
     ...group.services.flatMap(({ id, name, skepSpec }): Finding[] => {
       const now = skepSpecs.get(name);
       if (!dockerIds.has(id) && now && group.state === "skep")
-        return [blocks(`${name} was removed in Docker, and would run nowhere: remove it in Skep, too`)];
+        return [blocks(`${name} was removed in Docker, so it cannot be rolled back: remove it in Skep too`)];
       if (group.state !== "skep" || skepSpec === undefined || !dockerIds.has(id)) return [];
-      if (now === undefined) return [differs(`${name} was removed in Skep, and runs again in Docker`)];
+      if (now === undefined) return [differs(`${name} was removed in Skep, but will run again in Docker`)];
       // The values may be passwords.
       const fields = differences(skepSpec, now).map(({ Field }) =>
         Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, ""),
       );
-      return fields.length === 0 ? [] : [differs(`${name} loses its changes in Skep: ${listSome(fields, 8)}`)];
+      return fields.length === 0 ? [] : [differs(`${name} will lose the changes made in Skep: ${listSome(fields, 8)}`)];
     }),
     ...added.flatMap((spec) => addedFindings(spec, group, networkNames)),
     ...gainedFindings(gains, group),
@@ -46,16 +46,31 @@ function addedFindings(spec: ServiceSpec, group: GroupRecord, networkNames: Read
   const data = new Set(group.services.flatMap((service) => dataOf(service.spec)));
   const shared = dataOf(spec).find((source) => data.has(source));
   if (shared !== undefined)
-    return [blocks(`${spec.Name} writes ${shared} in Skep, and Docker would write it, too: remove ${spec.Name}`)];
+    return [
+      blocks(
+        `${spec.Name} writes to ${shared} in Skep, and Docker would also write to it after the rollback: ` +
+          `remove ${spec.Name}`,
+      ),
+    ];
   const networks = new Set(group.networkIds.map((id) => networkNames.get(id)));
   const isConnected = networkTargets(spec).some((id) => networks.has(networkNames.get(id) ?? id));
   if (isConnected && group.stopsFirst)
-    return [blocks(`${spec.Name} keeps a fixed subnet of ${group.name} in Skep: remove ${spec.Name}`)];
+    return [
+      blocks(
+        `${spec.Name} still uses a fixed subnet of group ${group.name} in Skep, which Docker needs back: ` +
+          `remove ${spec.Name}`,
+      ),
+    ];
   const stack = spec.Labels?.[stackLabel];
   const isInStack =
     stack !== undefined && group.services.some((service) => service.spec.Labels?.[stackLabel] === stack);
   return isConnected || isInStack
-    ? [differs(`${spec.Name} is new. It stays in Skep, and no longer reaches ${group.name}`)]
+    ? [
+        differs(
+          `${spec.Name} was created after the migration. ` +
+            `It stays in Skep and will no longer be able to reach ${group.name}`,
+        ),
+      ]
     : [];
 }
 
@@ -77,7 +92,10 @@ function gainedFindings(gains: readonly Gain[], group: GroupRecord): Finding[] {
     .filter(({ source }) => data.has(source))
     .filter(({ service }) => !(group.serviceIds.includes(service.id) && (group.stopsFirst || service.single)))
     .map(({ service, source }) =>
-      blocks(`${service.name} now writes ${source} in Skep, and Docker would write it, too: remove that mount`),
+      blocks(
+        `${service.name} now writes to ${source} in Skep, and Docker would also write to it after the rollback: ` +
+          "remove that mount",
+      ),
     );
 }
 

@@ -48,7 +48,7 @@ export async function startCluster(
   const members = await withRepeatedNotice("installing and starting Skep on the nodes", starting, world);
   if (installs > 0) world.stdout.write(`Installed Skep on ${plural(installs, "node")}.\n`);
   const skep = await withRepeatedNotice(
-    "joining the nodes to Skep's swarm",
+    "joining the nodes to the Skep swarm",
     formSwarm(plan, members, hosts.first, world),
     world,
   );
@@ -66,7 +66,7 @@ export async function startCluster(
     return { dockerId, skepId, hostname, address, availability };
   });
   if (records.length > 0)
-    world.stdout.write(`Skep runs on ${plural(members.length, "node")}, beside Docker's swarm.\n`);
+    world.stdout.write(`Skep runs on ${plural(members.length, "node")}, alongside Docker Swarm.\n`);
   const kept = earlier.filter(({ dockerId }) => !records.some((record) => record.dockerId === dockerId));
   return { ...known, dockerId: plan.swarmId, nodes: [...kept, ...records] };
 }
@@ -107,7 +107,7 @@ async function findOrInit(
   first: MigrationHost,
 ): Promise<Member> {
   const own = members.find(({ host }) => host === first);
-  if (own === undefined) throw new CliError("this manager is not a ready node of Docker's swarm");
+  if (own === undefined) throw new CliError("this manager is not a ready node of the Docker swarm");
   const locked = members.find(({ info }) => info.LocalNodeState === "locked");
   if (locked) throw new CliError(`Skep is locked on ${nameOf(locked)}: run skep swarm unlock there`);
   const sponsor = [own, ...members].find(({ info }) => info.ControlAvailable);
@@ -182,7 +182,7 @@ async function untilReady(
   const late = await pollUntil(firstLate, (found) => !found, { world, timeoutMs: readyMaxMs });
   if (late === undefined) return ids;
   throw new CliError(
-    `${late.name} did not become ready in Skep: ${late.why}\nRun skep doctor, and then this command again.`,
+    `${late.name} did not become ready in Skep: ${late.why}\nRun skep doctor, then run this command again.`,
   );
 }
 

@@ -26,7 +26,7 @@ export async function connect(
   const { client, world } = context;
   const machine = url === undefined ? machineOf(client, world) : machineAt(url, world);
   if (machine === undefined)
-    throw new CliError("a move cannot use a tcp:// address: name a manager as ssh://USER@HOST");
+    throw new CliError("migration does not support tcp:// addresses: specify a manager as ssh://USER@HOST");
   // DOCKER_HOST usually names the old swarm's engine.
   const given = url === undefined ? await client.negotiate().catch(ignoreCliError) : undefined;
   const first = await hostOf(machine, given?.isSkep === false ? { engine: client } : given && { skep: client });
@@ -41,10 +41,12 @@ export async function connect(
     if (id === own) return first;
     const name = escapeControls(hostname);
     const node = all.find(({ ID }) => ID === id);
-    if (node === undefined) throw new CliError(`node ${name} is no longer in Docker's swarm`);
+    if (node === undefined) throw new CliError(`node ${name} is no longer in the Docker swarm`);
     const host = await hostOf(machineOfNode(node, machine, flags, world));
     if ((await swarmInfo(host.engine)).NodeID === id) return host;
-    throw new CliError(`${host.machine.name} is not the node ${name}: name its host with --ssh ${id}=ssh://USER@HOST`);
+    throw new CliError(
+      `${host.machine.name} is not the node ${name}: specify that node's SSH address with --ssh ${id}=ssh://USER@HOST`,
+    );
   };
   return {
     first,

@@ -55,7 +55,7 @@ export async function startCopied(
   if (late.length > 0) throw new CliError(shown(`${listSome(late, 5)} did not start: run skep service explain`));
   const isAll = Services.every(({ ID, Held }) => !Held || ids.has(ID));
   world.stdout.write(
-    `Skep runs ${plural(chosen.length, "service")}.${isAll ? " End the move: skep move finish." : ""}\n`,
+    `Skep runs ${plural(chosen.length, "service")}.${isAll ? " To complete the migration, run 'skep move finish'." : ""}\n`,
   );
   return 0;
 }

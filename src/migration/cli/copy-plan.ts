@@ -46,19 +46,21 @@ function onlyOne<T>([node, other]: readonly T[], name: string, side: string): T 
 export function copyFindings(plan: MigrationPlan, pairs: NodePairs, present: readonly Service[]): readonly Finding[] {
   const taken = new Set(present.map(({ Spec }) => Spec.Name?.toLowerCase()));
   const unpaired = new Map(plan.nodes.filter(({ id }) => !pairs.has(id)).map((node) => [node.id, node]));
-  const remedy = ({ hostname }: PlannedNode) => `name its replacement with --node ${hostname}=NEW`;
+  const remedy = ({ hostname }: PlannedNode) => `specify its replacement with --node ${hostname}=NEW`;
   return [
     ...plan.services.flatMap(({ name, spec }) => [
       ...(taken.has(name.toLowerCase())
-        ? [blocks(`service ${name}: the new swarm has a service of this name: remove it`)]
+        ? [blocks(`service ${name}: the new swarm already has a service with this name: remove it`)]
         : []),
       ...constrainedNodeIds(spec)
         .flatMap((id) => unpaired.get(id) ?? [])
-        .map((node) => blocks(`service ${name}: a constraint has the id of node ${node.hostname}: ${remedy(node)}`)),
+        .map((node) =>
+          blocks(`service ${name}: a placement constraint refers to the ID of node ${node.hostname}: ${remedy(node)}`),
+        ),
     ]),
     ...[...unpaired.values()]
       .filter(({ labels }) => Object.keys(labels).length > 0)
-      .map((node) => differs(`no new node gets the labels of ${node.hostname}: ${remedy(node)}`)),
+      .map((node) => differs(`the labels of ${node.hostname} are not copied to any new node: ${remedy(node)}`)),
   ];
 }
 
@@ -94,7 +96,7 @@ export function dataRows(
           );
           return [
             service.name,
-            `${isBind(mount) ? "folder" : "volume"} ${old}${old === renamed ? "" : ` as ${renamed}`}`,
+            `${isBind(mount) ? "directory" : "volume"} ${old}${old === renamed ? "" : ` as ${renamed}`}`,
             from,
             to,
           ];
@@ -112,6 +114,6 @@ export function unplaced(serviceIds: ReadonlyMap<string, string>, tasks: readonl
   );
   return [...serviceIds].flatMap(([name, id]) => {
     const [task] = waiting.get(id) ?? [];
-    return task ? differs(`service ${name} has no node yet: ${task.Status.Err ?? task.Status.State}`) : [];
+    return task ? differs(`service ${name} cannot be scheduled yet: ${task.Status.Err ?? task.Status.State}`) : [];
   });
 }

@@ -68,7 +68,8 @@ export async function copySwarm(
   );
   const rows = dataRows(plan, pairs, nodes, serviceIds, tasks).map((cells) => cells.map(shown).join("\t"));
   world.stdout.write(
-    `Copied and verified ${plural(plan.secrets.length, "secret")}. Skep holds ${plural(plan.services.length, "service")}.\n` +
+    `Copied and verified ${plural(plan.secrets.length, "secret")}. ` +
+      `Created ${plural(plan.services.length, "service")} in Skep, not yet started.\n` +
       findingLines(unplaced(serviceIds, tasks)) +
       (rows.length > 0
         ? `Stop these services in Docker, then copy their data:\n${alignTable(["SERVICE\tDATA\tFROM\tTO", ...rows])}`

@@ -20,7 +20,7 @@ export const copy = verb({
   },
   async run({ flags, args: [from, to], ...context }) {
     const skep = to === undefined ? context.client : machineAt(to, context.world).skep();
-    if (!(await skep.negotiate()).isSkep) throw new CliError("name a manager of the new Skep swarm as ssh://NEW");
+    if (!(await skep.negotiate()).isSkep) throw new CliError("specify a manager of the new Skep swarm as ssh://NEW");
     const { copySwarm } = await import("./copy-swarm.js");
     return copySwarm(await connect(from, flags, context), skep, flags, context.world);
   },
@@ -28,6 +28,6 @@ export const copy = verb({
 
 function parsePair(text: string): readonly [string, string] {
   const [, old, replacement] = /^([^=]+)=(.+)$/s.exec(text) ?? [];
-  if (old === undefined || replacement === undefined) throw new Error("wanted OLD=NEW, with hostnames or ids");
+  if (old === undefined || replacement === undefined) throw new Error("expected OLD=NEW, with hostnames or node IDs");
   return [old, replacement];
 }

@@ -39,26 +39,31 @@ export async function goBack(
   const [begun, docker] = await Promise.all([findMigration(hosts), swarmInfo(engine)]);
   const before = begun?.journal;
   if (!docker.ControlAvailable || (before && docker.Cluster?.ID !== before.swarm.dockerId))
-    throw new CliError("this host is not a manager of the Docker swarm that was moved, so no service can go back");
+    throw new CliError(
+      "this host is not a manager of the Docker swarm that was migrated, so services cannot be rolled back from here",
+    );
   if (before === undefined) {
     const parked = (await engine.get<Service[]>("/services")).filter(({ Spec }) => isParked(Spec));
     if (parked.length > 0)
       throw new CliError(
-        `Docker has ${plural(parked.length, "parked service")}, but no Skep manager with their journal answers here: start Skep, or name another manager`,
+        `Docker has ${plural(parked.length, "parked service")} (scaled to zero by a migration), ` +
+          "but no Skep manager with the record of that migration is reachable on this host: " +
+          "start Skep, or specify another manager",
       );
-    world.stdout.write("No group has moved.\n");
+    world.stdout.write("No service group has been migrated.\n");
     return;
   }
   const copied = await skep.get<JournalEntry[]>("/skep/v1/move/journal", { query: { key: copiedKey } });
   if (copied.length > 0)
     throw new CliError(
-      "skep move finish has begun to dissolve Docker's swarm: run it again, and then skep move reopen",
+      "cannot roll back, because 'skep move finish' has started removing hosts from the Docker swarm: " +
+        "run it again, then run 'skep move reopen'",
     );
   const chosen = selectGroups(before.groups, names).filter(({ state }) => state !== "docker");
   const findings = await findingsFor(chosen, before, hosts);
   world.stdout.write(findingLines(findings));
   if (findings.some(({ level }) => level === "blocks"))
-    throw new CliError("The way back is blocked. Nothing was changed.");
+    throw new CliError("The rollback to Docker Swarm is blocked. Nothing was changed.");
   const settled = chosen.filter((group) => !isUnderway(group));
   if (settled.length > 0) await requireConsent(`Return ${plural(chosen.length, "group")} to Docker?`, flags, world);
   const writer = await JournalWriter.takeOver(skep, "back");
@@ -76,13 +81,17 @@ export async function goBack(
   const isComplete = await runSwitches(switches, migration, async () => undefined, flags);
   if (switches.length > 0 || journal.groups.some(({ state }) => state === "docker"))
     await settleNodes(migration, flags);
-  if (!isComplete) throw new CliError("Not all groups are back. See skep move status, and run skep move back again.");
+  if (!isComplete)
+    throw new CliError(
+      "Some service groups were not rolled back. Check 'skep move status', then run 'skep move back' again.",
+    );
   const left = journal.groups.filter(
     (group) => group.state === "skep" && !switches.some((groupSwitch) => groupSwitch.group === group),
   );
   world.stdout.write(
     left.length === 0
-      ? "Docker's swarm runs all services. Deploy to Docker from now on. Move again: skep move start.\n"
+      ? "All services are back in Docker Swarm. Deploy to Docker from now on. " +
+          "To migrate again, run 'skep move start'.\n"
       : `Skep still has ${plural(left.length, "group")}. Deploy the others to Docker from now on.\n`,
   );
 }

@@ -79,7 +79,8 @@ export class JournalWriter {
   /** @throws TakenOver */
   async check(): Promise<void> {
     const [entry] = await this.#skep.get<JournalEntry[]>(path, { query: { key: "command" } });
-    if (entry?.Version !== this.#version) throw new TakenOver("another skep move command has taken over");
+    if (entry?.Version !== this.#version)
+      throw new TakenOver("another 'skep move' command has taken over the migration");
   }
 
   async putSwarm(swarm: SwarmRecord): Promise<void> {

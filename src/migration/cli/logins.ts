@@ -63,7 +63,7 @@ export async function findLogins(
     domain,
     answers: await askRegistry(all, undefined, options.engine, world),
   }));
-  const registries = await withRepeatedNotice("asking the registries for the images", asking, world);
+  const registries = await withRepeatedNotice("checking access to the images in their registries", asking, world);
   const logins = new Map<string, AuthConfig>();
   const findings: Finding[] = [];
   for (const { domain, answers } of registries) {
@@ -212,7 +212,7 @@ function findingsFor(
       ? [
           {
             level: "differs",
-            text: `${names(local)} cannot be pulled now, and runs only on nodes that have it`,
+            text: `${names(local)} cannot be pulled now, so it can only run on nodes that already have it`,
           } as const,
         ]
       : []),

@@ -85,7 +85,8 @@ class Payloads {
     const rotation = await this.#skep.post<Rotation>(path, { query, body: { Templating: {}, ...spec } });
     if (!this.#isCopy || !rotation.Changed) return rotation;
     throw new CliError(
-      `Skep has a ${this.#kind} ${shown(name)} with other content: remove it there, or rename Docker's`,
+      `Skep already has a ${this.#kind} ${shown(name)} with different content: ` +
+        "remove it in Skep, or rename the one in Docker",
     );
   }
 }

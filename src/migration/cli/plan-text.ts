@@ -28,7 +28,7 @@ export function planText(plan: MigrationPlan): string {
       ...members.map((service) => [service.name, interruptionOf(service, group, restarting, hostnames)]),
       ...[...new Set(group.containers.map(({ name }) => name))].map((name) => [
         name,
-        "a plain container; is reconnected",
+        "standalone container; will be reconnected",
       ]),
     ].map((cells, at) => [at === 0 ? group.name : "", ...cells].map(shown).join("\t"));
   });
@@ -55,25 +55,25 @@ function interruptionOf(
 ): string {
   if (service.job) return service.job === "finished" ? "none; has finished, and does not run again" : "a running job";
   if (service.spec.Mode.Replicated?.Replicas === 0) return "none; has no tasks";
-  if (stopsFirst) return `the group stops first, for its fixed subnet${dataText(service, hostnames)}`;
+  if (stopsFirst) return `the whole group stops first, because it has a fixed subnet${dataText(service, hostnames)}`;
   if (service.single) return `one restart${dataText(service, hostnames) || `; ${reasons[service.single]}`}`;
   if (restarting.length === 0) return "none";
   return `while ${listSome(restarting, 3)} ${restarting.length === 1 ? "restarts" : "restart"}`;
 }
 
 const reasons = {
-  volume: "it writes a volume",
+  volume: "it writes to a volume",
   "bind mount": "it has a writable bind mount",
   "host port": "it uses the host's ports",
-  "one replica": "its one replica updates stop-first",
+  "one replica": "its only replica uses stop-first updates",
   job: "it is a job",
-  chosen: "--single names it",
+  chosen: "it was specified with --single",
 } as const;
 
 function dataText({ spec, homes }: PlannedService, hostnames: ReadonlyMap<string, string>): string {
   const data = writtenMounts(spec)
     .filter((mount) => !isDockerSocket(mount))
-    .map((mount) => `${isBind(mount) ? "folder" : "volume"} ${mount.Source}`);
+    .map((mount) => `${isBind(mount) ? "directory" : "volume"} ${mount.Source}`);
   if (data.length === 0) return "";
   const nodes = [...new Set(homes.map(({ nodeId }) => hostnames.get(nodeId) ?? nodeId))];
   return `; stays ${nodes.length > 0 ? `on ${listSome(nodes, 3)} ` : ""}with ${listSome(data, 2)}`;

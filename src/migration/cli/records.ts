@@ -50,15 +50,18 @@ export function startFindings(
         ? []
         : [
             blocks(
-              `${names} came to Docker after the group ${parent} had moved: remove it there, and deploy it to Skep`,
+              `${names} was created in Docker after the group ${parent} was migrated: ` +
+                "remove it there, and deploy it to Skep",
             ),
           ]),
       ...services
         .filter(({ name }) => free.has(name))
-        .map(({ name }) => blocks(`Skep runs a service ${name} already: remove it from one of the swarms`)),
+        .map(({ name }) => blocks(`Skep already runs a service named ${name}: remove it from one of the swarms`)),
       ...services.flatMap(({ name, job, running, spec }): Finding[] => {
         const replicas = spec.Mode.Replicated?.Replicas ?? 0;
-        const text = `${name} runs only ${running} of ${replicas} tasks in Docker: the move waits for no more`;
+        const text =
+          `${name} runs only ${running} of ${replicas} tasks in Docker: ` +
+          "the migration will wait for only that many in Skep";
         return job === undefined && running < replicas ? [{ level: "differs", group, text }] : [];
       }),
     ];

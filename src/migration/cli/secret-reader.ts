@@ -139,9 +139,11 @@ async function importImage(engine: Client): Promise<string> {
     { query, headers, upload: singleChunk(new Uint8Array(1024)) },
     "POST",
   );
-  const answer = (await readAll(body, 1024 * 1024, () => new CliError("the engine's answer is too long"))).toString();
+  const answer = (
+    await readAll(body, 1024 * 1024, () => new CliError("the Docker Engine's response is too large"))
+  ).toString();
   const id = /sha256:[0-9a-f]{64}/.exec(answer)?.[0];
-  if (id === undefined) throw new CliError(`the engine made no image for reading the secrets: ${shown(answer)}`);
+  if (id === undefined) throw new CliError(`cannot create the helper image that reads the secrets: ${shown(answer)}`);
   return id;
 }
 
@@ -204,7 +206,7 @@ async function readFile(container: string, engine: Client): Promise<Buffer> {
 /** Checks a value by an update, which Docker accepts only with the stored data, or with none. */
 async function verify({ ID, Spec }: Payload, value: Buffer, docker: Client): Promise<void> {
   const wrong = new CliError(
-    `the value that was read for secret ${shown(Spec.Name ?? "")} is not the one that Docker has`,
+    `the value that was read for secret ${shown(Spec.Name ?? "")} does not match the one stored in Docker`,
   );
   if (value.length === 0) throw wrong;
   const path = `/secrets/${segment(ID)}`;

@@ -76,7 +76,7 @@ export async function runSwitches(
   const forget = world.onInterrupt(() => {
     forget();
     isStopping = true;
-    progress.warn("Finishing the groups that are on their way. Press Ctrl-C again to stop now, and resume later.");
+    progress.warn("Finishing the groups that are in progress. Press Ctrl-C again to stop now, and resume later.");
   });
   const switchGroup = async ({ group, direction }: GroupSwitch, onWatch: () => void): Promise<boolean> => {
     if (isStopping && !isUnderway(group)) return false;

@@ -27,8 +27,11 @@ export async function showStatus(hosts: MigrationHosts, world: World): Promise<v
   const services = ControlAvailable ? await engine.get<Service[]>("/services") : [];
   if (begun === undefined) {
     if (services.some(({ Spec }) => isParked(Spec)))
-      throw new CliError("Docker has parked services, but no Skep manager with their journal answers here");
-    world.stdout.write("No move is in progress.\n");
+      throw new CliError(
+        "Docker has parked services (scaled to zero by a migration), " +
+          "but no Skep manager with the record of that migration is reachable on this host",
+      );
+    world.stdout.write("No migration is in progress.\n");
     return;
   }
   const tasks = ControlAvailable ? await engine.get<Task[]>("/tasks") : [];
@@ -43,10 +46,13 @@ export async function showStatus(hosts: MigrationHosts, world: World): Promise<v
     world.stdout.write(`${pausedText}\n`);
   const warnings = [
     ...(active.length > 0
-      ? [`Docker starts tasks on ${listSome(active, 5)}, so a service that is created again there can write moved data`]
+      ? [
+          `Docker Swarm can still start tasks on ${listSome(active, 5)}, ` +
+            "so a service that is redeployed there could write to migrated data",
+        ]
       : []),
     ...revivedIn(groups, docker).map(
-      ({ name }) => `${name} runs in Skep, but is not parked in Docker: run skep move start`,
+      ({ name }) => `${name} runs in Skep, but is not parked (scaled to zero) in Docker: run skep move start`,
     ),
     ...begun.status.Nodes.flatMap(({ Hostname, Conflicts }) => Conflicts.map((text) => `${Hostname}: ${text}`)),
   ];
@@ -98,13 +104,17 @@ function skepText(service: MigrationService | undefined): string {
 
 function adviceFor(groups: readonly GroupRecord[], { Services }: MigrationStatus): string {
   if (groups.some(isUnderway))
-    return "If no command is running, services may be down. Resume: skep move start. Undo: skep move back.";
+    return (
+      "If no 'skep move' command is running, services may be down. " +
+      "Run 'skep move start' to resume, or 'skep move back' to roll back."
+    );
   if (groups.length === 0)
     return Services.length === 0 || Services.some(({ Held }) => Held)
-      ? "Go on: skep move start."
-      : "End the move: skep move finish.";
-  if (groups.every(({ state }) => state === "skep")) return "Undo: skep move back. Keep: skep move finish.";
+      ? "To continue, run 'skep move start'."
+      : "To complete the migration, run 'skep move finish'.";
+  if (groups.every(({ state }) => state === "skep"))
+    return "Run 'skep move finish' to complete the migration, or 'skep move back' to roll back.";
   return groups.some(({ state }) => state === "skep")
-    ? "Go on: skep move start. Undo: skep move back."
-    : "Go on: skep move start.";
+    ? "Run 'skep move start' to continue, or 'skep move back' to roll back."
+    : "To continue, run 'skep move start'.";
 }

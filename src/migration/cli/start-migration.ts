@@ -51,7 +51,9 @@ export async function startMigration(run: Run): Promise<number> {
   const [begun, docker] = await Promise.all([findMigration(hosts), swarmInfo(hosts.first.engine)]);
   if (begun && !begun.journal && docker.LocalNodeState === "inactive") return startCopied(begun.status, run);
   if (begun && docker.Cluster && docker.Cluster.ID !== begun.status.DockerClusterID)
-    throw new CliError("Skep has begun to move another Docker swarm than the one that this engine is in now");
+    throw new CliError(
+      "a migration is already in progress from a different Docker swarm than the one this engine now belongs to",
+    );
   const isComplete = (await resume(begun?.journal, run)) && (await migrateFurther(run));
   return conclude(isComplete, run);
 }
@@ -102,19 +104,19 @@ async function migrateFurther(run: Run): Promise<boolean> {
   const chosen = groups.map(({ name }) => name);
   const plan = { ...surveyed.plan, findings: findings.filter(({ group }) => !group || chosen.includes(group)) };
   world.stdout.write(`Docker swarm: ${summaryOf(plan)}.\n${planText({ ...plan, groups })}`);
-  if (blocking(plan).length > 0) throw new CliError("The move is blocked. Nothing was changed.");
-  await requireConsent(`Move ${plural(groups.length, "group")} into Skep?`, run.flags, world);
+  if (blocking(plan).length > 0) throw new CliError("The migration is blocked. Nothing was changed.");
+  await requireConsent(`Migrate ${plural(groups.length, "group")} to Skep?`, run.flags, world);
   const swarm = await startCluster(plan, begun?.journal?.swarm, run);
   const migration = await openMigration(swarm, run);
   // The question may have been open for long, and another command may have run meanwhile.
   const journal = await readJournal(migration.skep);
   if (migratedGroups(journal).length !== migrated.length)
-    throw new CliError("another command has moved groups meanwhile: run this command again");
+    throw new CliError("another command has migrated service groups in the meantime: run this command again");
   await migration.journal.putSwarm(swarm);
   await storeLogins(surveyed.logins, migration.skep);
   const ids = await withRepeatedNotice("copying secrets, configs and networks", copyObjects(plan, migration), world);
   if (plan.secrets.length > 0) world.stdout.write(`Copied and verified ${plural(plan.secrets.length, "secret")}.\n`);
-  await withRepeatedNotice("writing the journal", recordGroups(plan, records, journal, migration), world);
+  await withRepeatedNotice("writing the migration journal", recordGroups(plan, records, journal, migration), world);
   const switches = records.map((group): GroupSwitch => ({ group, direction: "forward" }));
   const importer: Importer = (services) => createStaged(services, ids, migration.skep);
   return withPausedNodesActive(migration, () => runSwitches(switches, migration, importer, run.flags));
@@ -152,7 +154,7 @@ async function withPausedNodesActive<T>({ swarm, skep }: Migration, work: () => 
 async function conclude(isComplete: boolean, run: Run): Promise<number> {
   const { hosts, world } = run;
   const journal = await readJournal(hosts.first.skep);
-  if (journal === undefined) throw new CliError("the journal of the move is gone");
+  if (journal === undefined) throw new CliError("the migration journal no longer exists");
   const migration = await openMigration(journal.swarm, run);
   const paused = journal.swarm.nodes.filter(({ availability }) => availability === "pause");
   await mapAtMost(paused, callsAtOnce, ({ skepId }) => updateNode(migration.skep, skepId, { Availability: "pause" }));
@@ -167,18 +169,22 @@ async function conclude(isComplete: boolean, run: Run): Promise<number> {
   await (left + added.length === 0 ? migration.changeNodes(() => "drain") : settleNodes(migration, run.flags));
   if (!isComplete)
     throw new CliError(
-      `${plural(left, "group")} did not move. See skep move status. Try again: skep move start. Undo: skep move back.`,
+      `${plural(left, "group")} could not be migrated. Check 'skep move status', ` +
+        "then run 'skep move start' to retry or 'skep move back' to roll back.",
     );
   if (added.length > 0) {
     world.stdout.write(
-      `${shown(listSome(added, 5))} came to Docker meanwhile, and did not move: run skep move start again.\n`,
+      `${shown(listSome(added, 5))} appeared in Docker during the migration and was not migrated: ` +
+        "run 'skep move start' again.\n",
     );
     return 0;
   }
   world.stdout.write(
     left === 0
-      ? "Deploy to Skep from now on. Undo: skep move back. Keep: skep move finish.\n"
-      : `Deploy the moved groups to Skep from now on. Docker still has ${plural(left, "group")}. Undo: skep move back.\n`,
+      ? "Deploy to Skep from now on. Run 'skep move finish' to complete the migration, " +
+          "or 'skep move back' to roll back.\n"
+      : `Deploy the migrated groups to Skep from now on. Docker still has ${plural(left, "group")}. ` +
+          "To roll back, run 'skep move back'.\n",
   );
   return 0;
 }

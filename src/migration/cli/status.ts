@@ -15,7 +15,7 @@ export const status = verb({
     const { args, flags, world } = invocation;
     const { url, names } = splitArguments(args);
     if (names.length > 0)
-      throw new CliError(escapeControls(`invalid host ${JSON.stringify(names[0])}: write ssh://USER@HOST`));
+      throw new CliError(escapeControls(`invalid host ${JSON.stringify(names[0])}: expected ssh://USER@HOST`));
     const { showStatus } = await import("./show-status.js");
     await showStatus(await connect(url, flags, invocation), world);
   },

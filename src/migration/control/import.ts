@@ -70,7 +70,7 @@ function homesOf(view: View, { spec, homes }: ImportRequest): readonly SlotHome[
     if (nodeId === "") throw invalid(`Homes: slot ${slot} needs a NodeID`);
     return { slot: isJob(spec) ? slot + 1 : slot, nodeId: findNode(view, nodeId).id };
   });
-  if (new Set(given.map(({ slot }) => slot)).size < given.length) throw invalid("Homes: a slot is named twice");
+  if (new Set(given.map(({ slot }) => slot)).size < given.length) throw invalid("Homes: a slot is listed twice");
   return given.sort((a, b) => a.slot - b.slot);
 }
 

@@ -32,8 +32,11 @@ export class MigrationControl {
       const under = cluster.moveIn?.dockerClusterId;
       if (under === dockerClusterId) return "";
       if (under !== undefined)
-        throw new SwarmError("AlreadyExists", `a move from the Docker swarm ${under} is under way: finish it first`);
-      requireWritable(tx, "cluster.moveIn", "a move from Docker's swarm mode");
+        throw new SwarmError(
+          "AlreadyExists",
+          `a migration from the Docker swarm ${under} is in progress: finish it first`,
+        );
+      requireWritable(tx, "cluster.moveIn", "a migration from Docker Swarm");
       requireNewAgents(tx);
       tx.put("cluster", { ...cluster, moveIn: { dockerClusterId, startedAt: this.#now() } });
       return "";
@@ -83,7 +86,7 @@ export class MigrationControl {
     const { writes } = this.#modules;
     while (await writes.step(dropSome));
     await writes.once(requestId, (tx) => {
-      if (dropSome(tx)) throw new SwarmError("Aborted", "another command still writes to the move: try again");
+      if (dropSome(tx)) throw new SwarmError("Aborted", "another command is still updating the migration: try again");
       const { moveIn, ...cluster } = clusterOf(tx);
       if (moveIn) tx.put("cluster", cluster);
       return "";
@@ -109,10 +112,13 @@ function dropSome(tx: Transaction): boolean {
 function requireEndable(view: View): void {
   const refuse = (names: readonly string[], text: string): void => {
     if (names.length === 0) return;
-    throw new SwarmError("FailedPrecondition", `the move cannot end while ${text}: ${listSome(names, namesMax)}`);
+    throw new SwarmError(
+      "FailedPrecondition",
+      `the migration cannot finish while ${text}: ${listSome(names, namesMax)}`,
+    );
   };
   const staged = [...view.table("service").all()].filter(isStaged).map(({ name }) => name);
-  refuse(staged, "services are held");
+  refuse(staged, "services have not been started in Skep");
   const members = [...view.table("node").all()].filter(({ description }) => description?.dockerSwarm?.isMember);
   refuse(members.map(nodeName), "engines are in a Docker swarm");
 }

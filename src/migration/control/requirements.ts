@@ -6,7 +6,7 @@ import { agentCan, type View } from "../../store/index.js";
 
 export function requireMigration({ cluster }: View): void {
   if (cluster?.moveIn) return;
-  throw new SwarmError("FailedPrecondition", "no move from Docker's swarm mode is under way: run 'skep move start'");
+  throw new SwarmError("FailedPrecondition", "no migration from Docker Swarm is in progress: run 'skep move start'");
 }
 
 /** Refuses nodes that are too old. A node without an engine has never had a session, and has no containers. */
@@ -15,6 +15,7 @@ export function requireNewAgents(view: View): void {
   if (old.length === 0) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `a move from Docker's swarm mode needs a newer Skep on every node: upgrade ${listSome(old.map(nodeName), 10)} first`,
+    "a migration from Docker Swarm needs a newer Skep on every node: " +
+      `upgrade ${listSome(old.map(nodeName), 10)} first`,
   );
 }

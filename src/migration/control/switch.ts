@@ -51,7 +51,7 @@ export function switchServices(tx: Transaction, requests: readonly SwitchRequest
 function importedOf({ name, imported }: Service, { isExclusive }: SwitchRequest): ImportedService {
   if (imported) return { ...imported, isExclusive: isExclusive ?? imported.isExclusive };
   if (isExclusive !== undefined) return { isHeld: false, ports: ImportedPorts.OPEN, isExclusive, homes: [] };
-  throw new SwarmError("FailedPrecondition", `service ${name} was not imported from Docker's swarm`);
+  throw new SwarmError("FailedPrecondition", `service ${name} was not imported from the Docker swarm`);
 }
 
 function presentHomes(homes: readonly SlotHome[], tasks: readonly Task[]): readonly SlotHome[] {

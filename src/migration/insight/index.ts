@@ -10,11 +10,13 @@ import { conflictText, dockerConflictsOf } from "../model/index.js";
 const listedMax = 10;
 
 const movingText =
-  "Services are moving in from Docker's swarm mode: see 'skep move status', and end the move with 'skep move finish'.";
+  "A migration from Docker Swarm is in progress: see 'skep move status', and complete it with 'skep move finish'.";
 
 const portNotes: Readonly<Partial<Record<ImportedPorts, string>>> = {
-  [ImportedPorts.HELD]: "Its published ports do not lead to Skep's tasks.",
-  [ImportedPorts.RULES]: "Its published ports lead IPv4 clients to Skep's tasks, and Skep holds no socket on them.",
+  [ImportedPorts.HELD]: "Its published ports are not routed to Skep's tasks.",
+  [ImportedPorts.RULES]:
+    "Its published ports route IPv4 clients to Skep's tasks through firewall rules only; " +
+    "Skep is not listening on them.",
 };
 
 /** Undefined: there is nothing to say. A service that was never imported may have conflicts, too. */
@@ -22,7 +24,7 @@ export function explainMigration(view: View, service: Service): Explanation["Mov
   if (view.cluster?.moveIn === undefined) return undefined;
   const { imported, endpoint, name } = service;
   const Notes = [
-    isStaged(service) && `It is ${stagedText}, and no deploy starts it: 'skep move start' releases it.`,
+    isStaged(service) && `It is ${stagedText}, so a deploy will not start it. Run 'skep move start' to start it.`,
     imported && endpoint?.ports.length && portNotes[imported.ports],
   ].filter((note) => typeof note === "string");
   const Conflicts = conflicts(view, (_, service) => service === name);
@@ -35,7 +37,9 @@ export function migrationWarnings(view: View, ownNodeId: string | undefined): re
   const staged = [...view.table("service").all()].filter(isStaged).map(({ name }) => name);
   return [
     movingText,
-    ...(staged.length > 0 ? [`Held services do not run in Skep: ${listSome(staged.sort(), listedMax)}.`] : []),
+    ...(staged.length > 0
+      ? [`These services are held by the migration and not yet running in Skep: ${listSome(staged.sort(), listedMax)}.`]
+      : []),
     ...conflicts(view, (nodeId) => nodeId !== ownNodeId),
   ];
 }

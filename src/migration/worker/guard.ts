@@ -124,7 +124,7 @@ export class DockerSwarmGuard implements OutsideWriters {
       if (data === undefined) continue;
       return {
         message: `waiting for ${docker.name} to stop, because it still writes to ${data}`,
-        err: `container ${docker.name} of Docker's swarm still writes to ${data}: stop its service in Docker`,
+        err: `container ${docker.name} of the Docker swarm still writes to ${data}: stop its service in Docker`,
       };
     }
     return undefined;
@@ -210,7 +210,9 @@ export class DockerSwarmGuard implements OutsideWriters {
     // @log A migrated service was restarted in the Docker swarm, and its container ran. Check the service's data.
     this.#modules.log.error("a container of Docker's swarm ran beside Skep's service", { container: name, service });
     const written = data === undefined ? "the service's data" : dataName(data);
-    const text = `Docker's container ${name} ran beside ${service} until Skep killed it. Both may have written to ${written}: check it. ${remedy}`;
+    const text =
+      `Docker's container ${name} ran at the same time as ${service} until Skep killed it. ` +
+      `Both may have written to ${written}: check the data for corruption. ${remedy}`;
     if (!this.#overlaps.has(service)) this.#overlaps.set(service, text);
     this.#publish();
   }
@@ -220,10 +222,14 @@ export class DockerSwarmGuard implements OutsideWriters {
     const messages = new Map(this.#overlaps);
     const add = (service: string, text: string): unknown => messages.has(service) || messages.set(service, text);
     for (const service of this.#stillRunning)
-      add(service, `Docker's swarm still runs ${service}, which must run in only one swarm. ${remedy}`);
+      add(service, `Docker Swarm still runs ${service}, which must run in only one swarm. ${remedy}`);
     for (const [service, atMs] of this.#removedAtMs) {
       if (this.#modules.clock.monotonic() - atMs > reportMs) this.#removedAtMs.delete(service);
-      else add(service, `Docker's swarm tried to start a task beside ${service}, and Skep removed it. ${remedy}`);
+      else
+        add(
+          service,
+          `Docker Swarm tried to start a task that conflicts with ${service}, and Skep removed it. ${remedy}`,
+        );
     }
     const conflicts = [...messages].slice(0, conflictsMax).map(([service, message]) => ({ service, message }));
     if (deepEqual(conflicts, this.#conflicts)) return;

@@ -5,7 +5,7 @@ import { runCli } from "../../../src/cli/index.js";
 import { answer, daemon, fakeWorld } from "../support/world.js";
 
 test.each([
-  ["service exec web -it sh", "options go before the name of the service"],
+  ["service exec web -it sh", "options go before the service name"],
   ["service exec -it web sh", "the input device is not a TTY"],
   ["service exec web sh", "service exec needs a newer Skep"],
   ["registry ls", "registry ls needs a newer Skep"],

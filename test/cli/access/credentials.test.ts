@@ -28,7 +28,7 @@ describe("SKEP_ACCESS", () => {
           return String(error);
         }
       };
-      expect(outcome()).toMatch(/^tcp:|^CliError: SKEP_ACCESS is not a whole credential: [\w '-]+, [\w ']+$/);
+      expect(outcome()).toMatch(/^tcp:|^CliError: SKEP_ACCESS is incomplete or invalid: [\w '-]+, [\w ']+$/);
     };
     const changes = fc.array(fc.tuple(place, fc.nat(255)), { maxLength: 100, size: "max" });
     fc.assert(fc.property(fc.oneof(place, fc.constant(archive.length)), changes, isHandled), {
@@ -48,7 +48,7 @@ describe("SKEP_ACCESS", () => {
       port: 2375,
     });
     const damaged = await chooseClient({}, fakeWorld({ env: { ...env, SKEP_ACCESS: "ci.dockercontext" }, transport }));
-    await expect(damaged.get("/services")).rejects.toThrow("not a whole credential");
+    await expect(damaged.get("/services")).rejects.toThrow("incomplete or invalid");
     const empty = await chooseClient({}, fakeWorld({ env: { ...env, SKEP_ACCESS: "" }, transport }));
     await expect(empty.get("/services")).rejects.toThrow("SKEP_ACCESS is empty");
   });

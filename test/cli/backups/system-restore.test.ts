@@ -78,13 +78,15 @@ test("takes the newest state, only reads the target, and names the next steps", 
   const { exit, out, state, methods } = await restore(`${target} --recovery-key-file recovery.key`);
   expect([exit, state, methods]).toEqual([0, "day 2", ["snapshots", "readStream"]]);
   expect(out.split("\n").filter((line) => line.includes("# for"))).toEqual([
-    "     a node with node.hostname==h2    # for db, as on h2",
-    "     skep node update --label-add disk=ssd NODE    # for db, as on h2",
+    "     a node with node.hostname==h2    # for db, previously on h2",
+    "     skep node update --label-add disk=ssd NODE    # for db, previously on h2",
   ]);
   expect(out).toMatch(
     /from 2026-11-02T00:00:00Z.*skep backup restore --all.*skep backup init s3:\S+ --env-file keys\.env/s,
   );
-  expect(out).toMatch(/surviving worker.*asks before it takes the target.*DNS records.*skep access create/s);
+  expect(out).toMatch(
+    /surviving worker.*asks for confirmation before it takes over the target.*DNS records.*skep access create/s,
+  );
   expect(out).not.toMatch(/SKEPKEY|hidden/);
 });
 
@@ -114,7 +116,7 @@ test.each([
   ["no keys for the bucket", url, key, "needs AWS_ACCESS_KEY_ID"],
   ["another folder", `${url}/other --env-file keys.env`, key, "other"],
   ["a time before the first backup", `${target} --at 2026-01-01`, key, "the oldest snapshot of the swarm's state"],
-  ["a target's flag for a file", "unlock.key --at 1h", "", "--at applies to a backup target"],
+  ["a target's flag for a file", "unlock.key --at 1h", "", "--at only applies when restoring from a backup target"],
 ])("refuses %s, and restores nothing", async (_, flags, stdin, reason) => {
   expect(await restore(flags, { stdin })).toMatchObject({ exit: 1, err: expect.stringContaining(reason), state: "" });
 });

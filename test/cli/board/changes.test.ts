@@ -42,7 +42,7 @@ test.each([
   ["scale", "3x", "invalid replicas value 3x"],
   ["scale", "", "invalid replicas value"],
   ["scale", "99999999999", "exceeds the limit"],
-  ["image", " ", "the image is empty"],
+  ["image", " ", "no image specified"],
   ["rollback", "", "does not have a previous spec"],
 ] as const)("%s %j is refused", async (kind, value, message) => {
   await expect((await withWeb()).prepare(kind, value)).rejects.toThrow(message);
@@ -62,7 +62,7 @@ test("the plan of a drain says which tasks move, stop and wait", async () => {
     "  availability   active → drain",
     "agent is global, so 1 task would stop without a replacement.",
     "api would move 1 task to h1.",
-    expect.stringMatching(/^WARNING: 1 task of api would wait: no suitable node/),
+    expect.stringMatching(/^WARNING: 1 task of api would stay pending: no suitable node/),
   ]);
   await drain.apply();
   expect(await client.get("/nodes/h2")).toMatchObject({ Spec: { Availability: "drain" } });

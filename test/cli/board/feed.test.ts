@@ -76,7 +76,7 @@ test("a lost node and a stuck task are problems and events within 200 ms", async
     },
   ]);
   expect(feed.board.events.slice(0, 2).map(({ name, text }) => `${name} ${text}`)).toEqual([
-    "web task web.1 must wait: no suitable node",
+    "web task web.1 is pending: no suitable node",
     "h2 is down",
   ]);
 });
@@ -87,7 +87,7 @@ test("a silent leader makes the board stale, and the next connection drops the r
   link.isSilent = true;
   await writer.update((tx) => tx.delete("task", "t2"));
   await clock.advance(3_100);
-  expect([feed.board.stale, feed.board.tasks.size]).toEqual(["The leader does not answer.", 2]);
+  expect([feed.board.stale, feed.board.tasks.size]).toEqual(["The leader is not responding.", 2]);
   link.isSilent = false;
   await clock.advance(500);
   expect([feed.board.stale, feed.board.tasks.size, feed.board.events]).toEqual(["", 1, events]);

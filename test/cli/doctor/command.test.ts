@@ -54,15 +54,15 @@ test("a good host without Skep passes", async () => {
     "HOST      CHECK      RESULT    DETAILS
     h1        engine     ok        Docker Engine 28.5.1
     h1        programs   ok        ip, nft, iptables, nsenter, conntrack, perl, rsync, tar, find
-    h1        kernel     ok        Linux 6.1.0 has vxlan
+    h1        kernel     ok        Linux 6.1.0 supports vxlan
     h1        ports      ok        Free: 2377/tcp, 4789/udp. No other host was probed
     h1        mtu        ok        MTU 1450
-    h1        firewall   ok        No forward chain drops Skep's traffic, and no rule names an overlay address
-    h1        sites      ok        No site is served here. Sites need the program haproxy
-    h1        clock      ok        No other host was there to compare with
+    h1        firewall   ok        No forward chain drops Skep's traffic, and no rule refers to an overlay address
+    h1        sites      ok        No site is served here. The reverse proxy for sites requires haproxy, which is not installed
+    h1        clock      ok        There was no other host to compare the clock with
     h1        disk       ok        5 GiB free for /var/lib/skep
-    h1        routes     ok        No route clashes with the swarm's addresses
-    h1        swarm      ok        Skep does not run here
+    h1        routes     ok        No route conflicts with the swarm's addresses
+    h1        swarm      ok        Skep is not running on this host
     0 failures, 0 warnings. Nothing was changed.
     "
   `);
@@ -76,10 +76,10 @@ test("a failure ends with 1, and its text cannot steer the terminal", async () =
   });
   expect(out).toMatchInlineSnapshot(`
     "HOST      CHECK     RESULT    DETAILS
-    h1        kernel    FAILURE   The kernel lacks vxlan: Unknown\\x1b[2J type
+    h1        kernel    FAILURE   The kernel does not support vxlan: Unknown\\x1b[2J type
                                   Remedy: Run 'modprobe -a vxlan'. If that fails, install the kernel's modules and reboot
-    h1        ports     FAILURE   Another program holds port 2377/tcp
-                                  Remedy: Stop the program that 'ss -ltnp sport = 2377' names, or choose another port with swarm init --listen-addr
+    h1        ports     FAILURE   Another process is using port 2377/tcp
+                                  Remedy: Stop the program that 'ss -ltnp sport = 2377' shows, or choose another port with swarm init --listen-addr
     2 failures, 0 warnings. Nothing was changed.
     "
   `);
@@ -93,7 +93,7 @@ test("a warning ends with 0, and JSON has one finding on each line", async () =>
     Check: "clock",
     Severity: "warning",
     Code: "clock-unsynchronized",
-    Message: "No time server sets the clock",
+    Message: "The clock is not synchronized with NTP",
     Remedy: "Turn on time synchronization: timedatectl set-ntp true",
   });
   expect(code).toBe(0);
@@ -169,7 +169,7 @@ test("over TCP it reports what the daemon knows", async () => {
 test.each([
   ["--tcp-port 70000", "--tcp-port must be between 1 and 65535"],
   ["--udp-port 0", "--udp-port must be between 1 and 65535"],
-  ["--addr-pool 10.0.0.0", "wanted an IPv4 subnet"],
+  ["--addr-pool 10.0.0.0", "expected an IPv4 subnet"],
   ["--data-dir data", "--data-dir must be an absolute path"],
   ["--ssh h2=ssh://h2", "--ssh needs --all"],
   ["--format {{.Host", "template"],

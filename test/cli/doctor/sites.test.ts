@@ -14,9 +14,11 @@ test("a gap is a failure only on a node with sites", () => {
   };
   expect(faultsOf([goodHost(1, gaps)])).toEqual([]);
   expect(faultsOf([goodHost(1, { ...gaps, nft: withSites })])).toEqual([
-    "h1 failure program-missing: Sites need the program haproxy | Run: apt-get install haproxy",
-    expect.stringContaining("port-taken: Sites need port 80/tcp, which another program holds"),
-    expect.stringMatching(/tcp-blocked: Sites need port 443\/tcp, .* iptables -I INPUT -p tcp --dport 443 -j ACCEPT/),
+    "h1 failure program-missing: The reverse proxy for sites requires haproxy, which is not installed | Run: apt-get install haproxy",
+    expect.stringContaining("port-taken: The reverse proxy needs port 80/tcp, which another process is using"),
+    expect.stringMatching(
+      /tcp-blocked: The reverse proxy needs port 443\/tcp, .* iptables -I INPUT -p tcp --dport 443 -j ACCEPT/,
+    ),
   ]);
   expect(faultsOf([goodHost(1, { ...gaps, nft: withSites, hasProxy: true })]).join()).not.toContain("port-taken");
 });
@@ -25,8 +27,8 @@ test("a host that joins a swarm with sites needs haproxy, and gets one command f
   const programs = new Set([...goodHost(1).programs].filter((name) => name !== "rsync"));
   expect(faultsOf([goodHost(1, { programs, boundPorts: new Set(["80/tcp"]) })], { joinsSites: true })).toEqual([
     expect.stringContaining("warning program-missing: The program rsync"),
-    "h1 failure program-missing: Sites need the program haproxy | Run: apt-get install rsync haproxy",
-    expect.stringContaining("warning port-taken: Sites need port 80/tcp"),
+    "h1 failure program-missing: The reverse proxy for sites requires haproxy, which is not installed | Run: apt-get install rsync haproxy",
+    expect.stringContaining("warning port-taken: The reverse proxy needs port 80/tcp"),
   ]);
 });
 

@@ -106,7 +106,7 @@ describe("a mistyped tag", () => {
 
 test.each([
   ["login", "The registry needs a login for reg.test/db:3, or has no such repository: unauthorized"],
-  ["silent", "The registry does not answer for reg.test/db:3: Get"],
+  ["silent", "The registry did not respond for reg.test/db:3: Get"],
 ] as const)("a registry fault of the kind %s is named, the nodes try, and the task stays", async (fault, line) => {
   const { stack, fail, running } = await start();
   await stack("deploy", db);
@@ -156,7 +156,9 @@ describe("a new build of the same tag", () => {
       restarts,
       !restarts,
     ]);
-    expect(err).toMatch(warns ? /^WARNING: shop_db has data, and restarts only because .* reg.test\/db:2\. / : /^$/);
+    expect(err).toMatch(
+      warns ? /^WARNING: shop_db is stateful, and will restart only because .* reg.test\/db:2\. / : /^$/,
+    );
   });
 
   test("gets no warning if the file restarts the service anyway", async () => {
@@ -170,7 +172,9 @@ describe("a new build of the same tag", () => {
     const { stack, load } = await start();
     await load("reg.test/db:2");
     await stack("deploy", `${db}, pull_policy: missing`);
-    expect((await stack("deploy", db)).err).toContain("only because it changes from the node's copy of reg.test/db:2");
+    expect((await stack("deploy", db)).err).toContain(
+      "only because its image changes from the node's local copy of reg.test/db:2",
+    );
   });
 
   test("stays away when pull_policy: missing is added, and comes with --resolve-image always", async () => {

@@ -35,7 +35,7 @@ test("a layer that the managers have is not kept", async () => {
 test("a layer in zstd is refused by name", async () => {
   const packed = Buffer.from("28b52ffd00", "hex");
   const saved = await read(await savedImage([packed]));
-  await expect(saved.blob(digestOf(packed))).rejects.toThrow("packed with zstd");
+  await expect(saved.blob(digestOf(packed))).rejects.toThrow("compressed with zstd");
   await saved.close();
 });
 

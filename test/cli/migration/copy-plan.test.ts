@@ -20,8 +20,8 @@ test("a taken name and a constraint without a new node block", () => {
   const plan = planOf({ services: [service("web"), pinned("a", "idh1"), pinned("b", "idh2")], isCopy: true });
   const findings = copyFindings(plan, pairNodes(nodes, fresh, []), [service("Web") as unknown as Service]);
   expect(findings.map(({ level, text }) => `${level} ${text}`)).toEqual([
-    "blocks service web: the new swarm has a service of this name: remove it",
-    "blocks service b: a constraint has the id of node h2: name its replacement with --node h2=NEW",
+    "blocks service web: the new swarm already has a service with this name: remove it",
+    "blocks service b: a placement constraint refers to the ID of node h2: specify its replacement with --node h2=NEW",
   ]);
 });
 
@@ -43,9 +43,11 @@ test("the list of data names each slot's volume with its old and its new node", 
     "db | volume db1 | h1 | n2",
     "db | volume db2 | h2 | no node yet",
     "logs | volume on-h3 as on-n3 | h3 | n3",
-    "agent | folder /srv | its nodes | its nodes",
+    "agent | directory /srv | its nodes | its nodes",
   ]);
-  expect(unplaced(ids, tasks).map(({ text }) => text)).toEqual(["service db has no node yet: no suitable node"]);
+  expect(unplaced(ids, tasks).map(({ text }) => text)).toEqual([
+    "service db cannot be scheduled yet: no suitable node",
+  ]);
 });
 
 test("after a failed call no further call begins, and the running calls end first", async () => {

@@ -63,7 +63,7 @@ test("back is blocked while a migrated service has gained the group's volume in 
   for (const names of [["db"], []]) {
     const { exit, out, writes } = await swarms.run("back", { names });
     expect([exit, writes]).toEqual([1, []]);
-    expect(out).toContain("Blocks   backup now writes data in Skep");
+    expect(out).toContain("Blocks   backup now writes to data in Skep");
   }
   await swarms.skep("service update -d --mount-rm /data backup");
   await swarms.cluster.advance(15_000);

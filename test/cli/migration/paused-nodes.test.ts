@@ -22,12 +22,14 @@ test("the nodes are paused from the first group with data until the last such gr
   const swarms = await migrated("web");
   expect(availabilities(swarms)).toEqual(active);
   const { out } = await swarms.run("start", { names: ["db"] });
-  expect(out).toMatch(/^Warning {2}Docker's nodes are paused while Skep has the data of db, queue.*--keep-active$/m);
-  expect(out).toContain("Docker restarts and updates no task meanwhile");
+  expect(out).toMatch(
+    /^Warning {2}the Docker Swarm nodes will be paused to protect the migrated data of db, queue.*--keep-active$/m,
+  );
+  expect(out).toContain("Docker will not restart or update any task while they are paused");
   expect(await swarms.run("status")).toMatchObject({ out: expect.stringContaining("nodes are paused"), err: "" });
   expect([availabilities(swarms), swarms.sides()["queue"]]).toEqual([paused, "docker"]);
   await swarms.run("start");
-  expect((await swarms.run("back", { names: ["queue"] })).out).toContain("Docker's nodes are paused");
+  expect((await swarms.run("back", { names: ["queue"] })).out).toContain("The Docker Swarm nodes are paused");
   expect([availabilities(swarms), swarms.sides()["queue"]]).toEqual([paused, "docker"]);
   await swarms.run("back", { names: ["db"] });
   expect([availabilities(swarms), [...swarms.harms]]).toEqual([active, []]);
@@ -37,7 +39,7 @@ test("--keep-active gives the nodes back to Docker's groups, and the status name
   const swarms = await migrated("db");
   expect((await swarms.run("start", { names: ["db"], flags: { "keep-active": true } })).exit).toBe(0);
   expect(availabilities(swarms)).toEqual(active);
-  expect((await swarms.run("status")).err).toContain("Docker starts tasks on m1, w1, w2");
+  expect((await swarms.run("status")).err).toContain("Docker Swarm can still start tasks on m1, w1, w2");
 });
 
 test.each([
@@ -53,7 +55,10 @@ test.each([
     ["start", ["db"]],
   ] as const) {
     const { exit, err } = await swarms.run(verb, { names, flags: { yes: true, "keep-active": true } });
-    expect([exit, err]).toEqual([1, expect.stringContaining(`${name} in Docker would write the data of db in Skep`)]);
+    expect([exit, err]).toEqual([
+      1,
+      expect.stringContaining(`${name} in Docker would write to the data of db in Skep`),
+    ]);
   }
   await swarms.cluster.advance(3000);
   expect([swarms.docker.starts.get(name), availabilities(swarms), swarms.sides()["web"]]).toEqual([
@@ -83,7 +88,7 @@ test("a job that a deploy has started again keeps the nodes paused", async () =>
   await swarms.run("start");
   swarms.docker.update("dump", job);
   await swarms.cluster.advance(1000);
-  expect((await swarms.run("back")).err).toContain("dump in Docker would write the data of db in Skep");
+  expect((await swarms.run("back")).err).toContain("dump in Docker would write to the data of db in Skep");
   expect(swarms.docker.starts.get("dump")).toBe(1);
 });
 

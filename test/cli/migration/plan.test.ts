@@ -36,12 +36,12 @@ describe("exclusive services", () => {
     const plan = planOf({ services, choices: { single: ["a"], twice: ["b", "c"] } });
     expect(plan.services.map(({ single }) => single)).toEqual(["chosen", undefined, "host port"]);
     expect(blocking(plan).map(({ text }) => text)).toEqual([
-      "service c: a host port cannot run twice: leave out --twice",
+      "service c: a host port cannot run in both swarms at once: omit --twice",
     ]);
     expect(() => planOf({ services, choices: { twice: ["x\x1b"] } })).toThrow(
       "--twice: the Docker swarm has no service x\\x1b",
     );
-    expect(() => planOf({ services, choices: { twice: ["a"], single: ["a"] } })).toThrow("both name a");
+    expect(() => planOf({ services, choices: { twice: ["a"], single: ["a"] } })).toThrow("cannot both be used for a");
   });
 });
 
@@ -101,10 +101,10 @@ describe("groups", () => {
         services: [service("a", { networks: ["n"] })],
         networks: [network("n", [subnet])],
         host: { containers },
-      }).findings.filter(({ text }) => text.includes("plain containers"));
+      }).findings.filter(({ text }) => text.includes("standalone containers"));
     expect(warningsIn("10.0.1.0/24")).toEqual([]);
     expect(warningsIn("172.30.0.0/24")).toEqual([
-      { level: "warns", group: "a", text: expect.stringContaining("also one from --ip: tool.") },
+      { level: "warns", group: "a", text: expect.stringContaining("including those set with --ip: tool.") },
     ]);
   });
 
@@ -214,7 +214,7 @@ describe("findings", () => {
     ["plugin services are not supported", one({ task: { Runtime: "plugin", ContainerSpec: undefined } })],
     ["label skep.data must be", one({ spec: { Labels: { "skep.data": "keep" } } })],
     ["network idgone not found", one({ networks: ["gone"] })],
-    ["secret s: Skep refuses it: secret drivers", { secrets: [{ Spec: { Name: "s", Driver: { Name: "vault" } } }] }],
+    ["secret s: Skep rejects it: secret drivers", { secrets: [{ Spec: { Name: "s", Driver: { Name: "vault" } } }] }],
     ["one subnet for each IP version", { networks: [network("n", ["172.30.0.0/24", "172.30.1.0/24"])] }],
     ["node h1 has the address 192.168.1.1", { networks: [network("n", ["192.168.1.0/24"])] }],
     [
@@ -223,20 +223,20 @@ describe("findings", () => {
     ],
     ["delete the anonymous volume at /data: ", one({ mounts: [volume("")] }, volumeAt("/data"))],
     ["at /var/lib/db (a VOLUME of the image)", one({ mounts: [volume("v")] }, volumeAt("/var/lib/db"))],
-    ["depends on the node's id", one({ mounts: [volume("v-{{ .Node.ID }}")] })],
-    ["depends on the node's id", one({ mounts: [volume("v-{{.Task.Slot}}")], spec: { Mode: { Global: {} } } })],
-    ["depends on the service's id", one({ mounts: [bind("/srv/{{.Service.ID}}")] })],
+    ["depends on the node ID", one({ mounts: [volume("v-{{ .Node.ID }}")] })],
+    ["depends on the node ID", one({ mounts: [volume("v-{{.Task.Slot}}")], spec: { Mode: { Global: {} } } })],
+    ["depends on the service ID", one({ mounts: [bind("/srv/{{.Service.ID}}")] })],
     [
       "scale it to 3",
       one({ mounts: [volume("v{{.Task.Slot}}")] }, { tasks: [task("a", 1, "h1"), task("a", 3, "h2")] }),
     ],
-    ["the job still runs", one({ spec: { Mode: { GlobalJob: {} } } }, { tasks: [task("a", undefined, "h1")] })],
+    ["the job is still running", one({ spec: { Mode: { GlobalJob: {} } } }, { tasks: [task("a", undefined, "h1")] })],
     ["Docker is updating it", one({ row: { UpdateStatus: { State: "updating" } } })],
     ["its update is paused", one(paused, { tasks: [task("a", 1, "h1")] })],
     ["publishes 2378/tcp", one({ row: { Endpoint: { Ports: [{ Protocol: "tcp", PublishedPort: 2378 }] } } })],
     ["node h1 is down", { nodes: [node("h1", { Status: { State: "down" } })] }],
     ["node h1: no ssh", { host: { failure: "no ssh" } }],
-    ["leave no private addresses", { host: { routes: ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"] } }],
+    ["leave no private address range", { host: { routes: ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"] } }],
     [
       "volume v: a, b use it on different nodes",
       {
@@ -255,20 +255,20 @@ describe("findings", () => {
       "write its data at the same time",
       one({ mounts: [volume("v", { Target: "/data/" })] }, { ...volumeAt("/data"), choices: { twice: ["a"] } }),
     ],
-    ["depends on the task's id", one({ mounts: [volume("{{.Task.Name}}")] })],
-    ["no node for 1 slot", one({ replicas: 0, mounts: [volume("v")] })],
+    ["depends on the task ID", one({ mounts: [volume("{{.Task.Name}}")] })],
+    ["no record of the node for 1 slot", one({ replicas: 0, mounts: [volume("v")] })],
     ["node.id constraints of a", one({ ...paused, task: { Placement: { Constraints: ["node.id == idh1"] } } })],
-    ["managers are not locked", { settings: { EncryptionConfig: { AutoLockManagers: true } } }],
+    ["autolock is not carried over", { settings: { EncryptionConfig: { AutoLockManagers: true } } }],
   ])("differs: %s", (text, parts) => {
     expect(textsOf(parts, "blocks")).toEqual([]);
     expect(textsOf(parts, "differs")).toContainEqual(expect.stringContaining(text));
   });
 
-  test("only a group with a UDP ingress port is told that its switch is unproven", () => {
+  test("only a group with a UDP ingress port is told that its switch is untested", () => {
     const withPort = (name: string, PublishMode: string, Protocol = "udp") =>
       service(name, { row: { Endpoint: { Ports: [{ PublishMode, Protocol }] } } });
     const services = [withPort("a", "ingress"), withPort("b", "host"), withPort("c", "ingress", "tcp")];
-    expect(textsOf({ services }, "warns")).toEqual([expect.stringMatching(/^group a: .* unproven/)]);
+    expect(textsOf({ services }, "warns")).toEqual([expect.stringMatching(/^group a: .* untested/)]);
   });
 
   test("a finding blocks only its own group", () => {
@@ -330,9 +330,9 @@ test("the text shows each interruption, and no control character", () => {
     shop      shop_db      one restart; stays on h1\\x1b[2J  x\\x0a with volume shop_data
               shop_web     while shop_db restarts
     Differs  new subnets from 10.128.0.0/9: n
-    Differs  nodes use 2378/tcp and 4791/udp instead of Docker's ports, also after the move
-    Warning  Docker's nodes are paused while Skep has the data of shop_db. A group that stays in Docker keeps running, but Docker restarts and updates none of its tasks: move all groups, or pass --keep-active
-    Blocks   service site_front: Skep refuses it: ContainerSpec: invalid bind mount source, must be an absolute path: \\x07
+    Differs  nodes use 2378/tcp and 4791/udp instead of Docker's ports, during and after the migration
+    Warning  the Docker Swarm nodes will be paused to protect the migrated data of shop_db. A group that stays in Docker keeps running, but Docker will not restart or update its tasks: migrate all groups, or pass --keep-active
+    Blocks   service site_front: Skep rejects it: ContainerSpec: invalid bind mount source, must be an absolute path: \\x07
     "
   `);
 });

@@ -17,7 +17,9 @@ async function migratedDatabase(): Promise<TwoSwarms> {
 test("a parked service without its journal blocks all groups", () => {
   const db = old.service("db");
   const plan = old.planOf({ services: [{ ...db, Spec: parkedSpec(db.Spec as never, 2) }, old.service("web")] });
-  expect(blocking(plan)).toEqual([{ level: "blocks", text: expect.stringContaining("an earlier move has parked db") }]);
+  expect(blocking(plan)).toEqual([
+    { level: "blocks", text: expect.stringContaining("an earlier migration parked db") },
+  ]);
 });
 
 test("finish accepts a service that had completed, and names a service that did not migrate", () => {
@@ -41,5 +43,5 @@ test("back changes nothing after an interrupted finish", async () => {
   await swarms.cluster.do(transportOf(swarms.cluster, false)({ kind: "unix", path: "m1" }, request as never));
   const { exit, err, writes } = await swarms.run("back");
   expect([exit, writes]).toEqual([1, []]);
-  expect(err).toContain("skep move finish has begun");
+  expect(err).toContain("'skep move finish' has started");
 });

@@ -82,7 +82,9 @@ describe("copying a secret", () => {
     const { result, called } = copy({
       "POST /secrets/old/update": [400, { message: "only updates to Labels are allowed" }],
     });
-    await expect(result).rejects.toThrow("the value that was read for secret pw is not the one that Docker has");
+    await expect(result).rejects.toThrow(
+      "the value that was read for secret pw does not match the one stored in Docker",
+    );
     expect(called("POST /secrets/create")).toEqual([]);
   });
 
@@ -107,7 +109,7 @@ describe("copying a secret", () => {
 
   test("never changes a secret of another cluster", async () => {
     const { result, called } = copy(present("2026-03-01T00:00:00Z"), true);
-    await expect(result).rejects.toThrow("Skep has a secret pw with other content");
+    await expect(result).rejects.toThrow("Skep already has a secret pw with different content");
     expect(called("POST /skep/").map(({ call }) => call)).toEqual(["POST /skep/v1/secrets/pw/rotate?dryRun=true"]);
   });
 });
@@ -150,8 +152,12 @@ describe("logins", () => {
     const found = await findLogins(plan, { engine: client, without: [] }, world);
     expect(found.findings.map(({ level, text, group }) => [level, group, text])).toEqual([
       ["blocks", "s2", "ghcr.io/acme/b needs a login: run docker login ghcr.io, or pass --no-login ghcr.io"],
-      ["differs", undefined, "docker.io/built/here cannot be pulled now, and runs only on nodes that have it"],
-      ["differs", undefined, "gone.test/c cannot be pulled now, and runs only on nodes that have it"],
+      [
+        "differs",
+        undefined,
+        "docker.io/built/here cannot be pulled now, so it can only run on nodes that already have it",
+      ],
+      ["differs", undefined, "gone.test/c cannot be pulled now, so it can only run on nodes that already have it"],
     ]);
     expect([found.logins.size, calls.filter(({ call }) => call.includes("nginx"))]).toEqual([0, []]);
   });

@@ -45,7 +45,7 @@ test("engine 29's swap settings reach Skep, and return to Docker", async () => {
 
 describe("a slow move says what it does every 10 s", () => {
   test.each([
-    ["/swarm/join", "err", /^still joining the nodes to Skep's swarm \(30 s\)$/m],
+    ["/swarm/join", "err", /^still joining the nodes to the Skep swarm \(30 s\)$/m],
     ["/networks/create", "err", /^still copying secrets, configs and networks \(30 s\)$/m],
     ["/move/services", "out", /^shop {2}creating the services in Skep \(\d\d s\)$/m],
   ] as const)("while %s takes long", async (slowPath, stream, line) => {
@@ -67,14 +67,16 @@ test("a swarm migrates and goes back, and each command does nothing the second t
   const swarms = await TwoSwarms.start(both);
   swarms.docker.node("w2").Spec.Labels = { disk: "ssd" };
   const original = specsOf(swarms);
-  expect((await swarms.run("status")).out).toBe("No move is in progress.\n");
-  expect(await swarms.run("back")).toMatchObject({ exit: 0, out: "No group has moved.\n", writes: [] });
+  expect((await swarms.run("status")).out).toBe("No migration is in progress.\n");
+  expect(await swarms.run("back")).toMatchObject({ exit: 0, out: "No service group has been migrated.\n", writes: [] });
 
   const migrated = await swarms.run("start");
   expect(migrated).toMatchObject({ exit: 0, err: "" });
   expect(migrated.out).toMatch(/^site {2}moved$/m);
   expect(migrated.out).toMatch(/^shop {2}moved; 3 services were down, shop_\w+ the longest: [12] s$/m);
-  expect(migrated.out).toMatch(/Deploy to Skep from now on. Undo: skep move back. Keep: skep move finish.\n$/);
+  expect(migrated.out).toMatch(
+    /Deploy to Skep from now on\. Run 'skep move finish' to complete the migration, or 'skep move back' to roll back.\n$/,
+  );
   await expectAllIn(swarms, "skep");
   expect(swarms.memberships).toEqual([
     "m1 /swarm/init 192.168.0.1:2378",
@@ -92,7 +94,7 @@ test("a swarm migrates and goes back, and each command does nothing the second t
       " shop_shard parked 3/3",
       " shop_web parked 2/2",
       "site in Skep site_front parked 2/2",
-      "Undo: skep move back. Keep: skep move finish.\n",
+      "Run 'skep move finish' to complete the migration, or 'skep move back' to roll back.\n",
     ].join("\n"),
   );
   const changes = ({ writes }: { writes: string[] }) => writes.filter((write) => !write.includes("/journal/command"));
@@ -128,7 +130,7 @@ describe("a group that does not become healthy", () => {
     const original = specsOf(swarms);
     const { exit, out, err } = await swarms.run("start", { flags });
     expect(exit).toBe(1);
-    expect(err).toMatch(/^db +did not move: starting db in Skep took more than 10 seconds \(.*non-zero exit \(3\)/m);
+    expect(err).toMatch(/^db +did not move: starting db in Skep timed out after 10 seconds \(.*non-zero exit \(3\)/m);
     expect(out).toMatch(/^db +is back in Docker/m);
     await expectAllIn(swarms, "docker");
     expect(specsOf(swarms)).toEqual(original);
@@ -139,13 +141,13 @@ describe("a group that does not become healthy", () => {
     const swarms = await TwoSwarms.start(database({ Labels: { "skep.sim": "fail=create" } }));
     const { exit, err, writes } = await swarms.run("start", { flags });
     expect([exit, writes.filter((write) => write.startsWith("docker"))]).toEqual([1, []]);
-    expect(err).toContain("preparing db in Skep took more than 10 seconds");
+    expect(err).toContain("preparing db in Skep timed out after 10 seconds");
   });
 
   test("starts on neither side while its old container is still stopping", async () => {
     const swarms = await TwoSwarms.start(database());
     swarms.docker.exitMs = 15_000;
-    expect((await swarms.run("start", { flags })).err).toContain("stopping db in Docker took more than 10 seconds");
+    expect((await swarms.run("start", { flags })).err).toContain("stopping db in Docker timed out after 10 seconds");
     await expectAllIn(swarms, "docker");
   });
 
@@ -153,7 +155,10 @@ describe("a group that does not become healthy", () => {
     const swarms = await TwoSwarms.start(site);
     await swarms.run("start");
     swarms.docker.broken.add("site_front");
-    expect(await swarms.run("back", { flags })).toMatchObject({ exit: 1, err: /starting site_front in Docker took/ });
+    expect(await swarms.run("back", { flags })).toMatchObject({
+      exit: 1,
+      err: expect.stringContaining("starting site_front in Docker timed out"),
+    });
     expect((await swarms.run("status")).out).toContain("going back");
     expect(await swarms.run("start")).toMatchObject({ exit: 0 });
     expect([...swarms.interrupted]).toEqual([]);
@@ -176,7 +181,7 @@ describe("a deploy to Docker's swarm", () => {
     const swarms = await TwoSwarms.start(database());
     const onWrite = (write: string) => void (write.includes("/move/services") && swarms.docker.update("db", deployed));
     const { exit, err } = await swarms.run("start", { onWrite });
-    expect([exit, err]).toEqual([1, expect.stringContaining("db was changed in Docker during the move")]);
+    expect([exit, err]).toEqual([1, expect.stringContaining("db was changed in Docker during the migration")]);
     await expectAllIn(swarms, "docker");
     expect(swarms.docker.service("db").Spec).toEqual(deployed);
   });
@@ -185,7 +190,10 @@ describe("a deploy to Docker's swarm", () => {
     const swarms = await TwoSwarms.start(database());
     const onWrite = (write: string) => void (write.includes('"Held":false') && swarms.docker.update("db", deployed));
     const { exit, err } = await swarms.run("start", { onWrite });
-    expect([exit, err]).toEqual([0, expect.stringContaining("somebody changed db in Docker, and it is parked again")]);
+    expect([exit, err]).toEqual([
+      0,
+      expect.stringContaining("db was changed in Docker after its migration. The change was discarded"),
+    ]);
     await expectAllIn(swarms, "skep");
   });
 
@@ -195,7 +203,7 @@ describe("a deploy to Docker's swarm", () => {
     swarms.docker.update("db", deployed);
     await expectAllIn(swarms, "skep");
     expect((await swarms.run("status")).err).toBe(
-      "WARNING: db runs in Skep, but is not parked in Docker: run skep move start\n",
+      "WARNING: db runs in Skep, but is not parked (scaled to zero) in Docker: run skep move start\n",
     );
     expect((await swarms.run("back")).exit).toBe(0);
     await expectAllIn(swarms, "docker");
@@ -204,7 +212,9 @@ describe("a deploy to Docker's swarm", () => {
   test("of a new service during the migration is named, and the next start migrates it", async () => {
     const swarms = await TwoSwarms.start(database());
     const onWrite = (write: string) => void (write.includes("/kill") && swarms.docker.addService(service("late")));
-    expect((await swarms.run("start", { onWrite })).out).toContain("late came to Docker meanwhile, and did not move");
+    expect((await swarms.run("start", { onWrite })).out).toContain(
+      "late appeared in Docker during the migration and was not migrated",
+    );
     await swarms.cluster.advance(3000);
     expect(swarms.sides()).toEqual({ db: "skep", late: "none" });
     expect((await swarms.run("start")).exit).toBe(0);
@@ -216,7 +226,10 @@ describe("a deploy to Docker's swarm", () => {
     await swarms.run("start", { names: ["shop"] });
     swarms.docker.addService(service("extra", { task: { Networks: [{ Target: swarms.docker.networks[0]?.Id }] } }));
     const { exit, out } = await swarms.run("start");
-    expect([exit, out]).toEqual([1, expect.stringContaining("extra came to Docker after the group shop had moved")]);
+    expect([exit, out]).toEqual([
+      1,
+      expect.stringContaining("extra was created in Docker after the group shop was migrated"),
+    ]);
   });
 });
 
@@ -231,7 +244,7 @@ describe("the way back", () => {
     swarms.dataHosts.set("db.1", target);
     swarms.harms.clear();
     const { exit, out } = await swarms.run("back");
-    expect([exit, out]).toEqual([0, expect.stringContaining("Differs  db loses its changes in Skep: Env\n")]);
+    expect([exit, out]).toEqual([0, expect.stringContaining("Differs  db will lose the changes made in Skep: Env\n")]);
     await expectAllIn(swarms, "docker");
   });
 
@@ -241,7 +254,7 @@ describe("the way back", () => {
     await swarms.skep("service create -d --no-resolve-image --name backup --mount src=data,dst=/data app:1");
     const { exit, out, writes } = await swarms.run("back");
     expect([exit, writes]).toEqual([1, []]);
-    expect(out).toContain("Blocks   backup writes data in Skep");
+    expect(out).toContain("Blocks   backup writes to data in Skep");
   });
 
   test("never starts a slot on another node while its own node has no room, also after a kill", async () => {

@@ -191,7 +191,9 @@ test("without a leader the status gives no number", async () => {
   const { node, client } = await healthySwarm();
   node.ownControl = undefined;
   const status = await client.get<SystemStatus>("/skep/v1/status");
-  expect(statusText(status, 0)).toContain("health  unknown: the leader is of an earlier release, or does not answer");
+  expect(statusText(status, 0)).toContain(
+    "health  unknown: the leader runs an older version of Skep or is not responding",
+  );
   const { Leader: _, ...Swarm } = ownStatus.Swarm;
   expect(statusText({ ...status, Swarm }, 0)).toContain("health  unknown: there is no leader");
 });

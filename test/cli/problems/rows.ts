@@ -77,7 +77,7 @@ export const rows = {
       putWeb(scene, withData({}));
     },
   },
-  "migration-unfinished": { says: "Services are moving in", cause: beginMigration },
+  "migration-unfinished": { says: "A migration from Docker Swarm is in progress", cause: beginMigration },
   "migration-conflict": {
     says: "On h2, Docker runs web too.",
     cause(scene) {

@@ -65,7 +65,7 @@ describe.each([
 });
 
 function withoutLog(lines: readonly string[]): readonly string[] {
-  return lines.filter((line) => !/^(The last (log lines|healthcheck) of | {2}\| |$)/.test(line));
+  return lines.filter((line) => !/^(The last (log lines|health check) of | {2}\| |$)/.test(line));
 }
 
 describe("a correct deploy has no warning and no problem", () => {

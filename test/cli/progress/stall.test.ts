@@ -115,7 +115,7 @@ describe("a command keeps waiting for", () => {
 
   it.each([
     [40_000, ""],
-    [12 * minute, "The last healthcheck of web.3 on h3 failed with exit code 127:\n  | curl: not found\n"],
+    [12 * minute, "The last health check of web.3 on h3 failed with exit code 127:\n  | curl: not found\n"],
   ])("a start of %i ms, and shows a long failing healthcheck once", async (startMs, err) => {
     const Healthcheck = { ExitCode: 127, Output: ["curl: not found"] };
     const outputs = [{ Task: "web.3", TaskID: "t3", Node: "h3", Healthcheck, Log: ["starting"] }];

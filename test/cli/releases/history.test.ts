@@ -98,13 +98,13 @@ test("a failed deploy ends with the release of each service, the sites and the w
   const pausing = withPolicy("order: start-first, failure_action: pause");
   await release(["db: {image: a}", `web: {image: a, ${pausing}}`, "worker: {image: a}"]);
   const { err } = await deploy(["db: {image: a}", `web: {image: b, ${crash}, ${pausing}}`, "worker: {image: b}"]);
-  expect(err.slice(err.indexOf("The state of"))).toMatchInlineSnapshot(`
-    "The state of shop now:
+  expect(err.slice(err.indexOf("Current state of"))).toMatchInlineSnapshot(`
+    "Current state of shop:
       shop_db: 1 task of release 1
       shop_web: 1 task of release 1, no task of release 2
       shop_worker: 1 task of release 2
-      http://shop.test answers
-    To go back to release 1, run: skep stack rollback shop
+      http://shop.test is available
+    To roll back to release 1, run: skep stack rollback shop
     "
   `);
 });
@@ -113,7 +113,7 @@ test("a failed deploy that changed only the replicas names the way back", async 
   const { release, deploy } = await startShop();
   await release(["web: {image: a}"]);
   expect((await deploy(["web: {image: a, deploy: {replicas: 2}}"], "--timeout=1s")).err).toContain(
-    "To go back to release 1",
+    "To roll back to release 1",
   );
 });
 
@@ -121,7 +121,7 @@ test("a failed deploy says that the site is down", async () => {
   const { release, deploy } = await startShop();
   const pausing = withPolicy("order: stop-first, failure_action: pause");
   await release([`web: {image: a, ${pausing}}`]);
-  expect((await deploy([`web: {image: b, ${crash}, ${pausing}}`])).err).toContain("http://shop.test does not answer");
+  expect((await deploy([`web: {image: b, ${crash}, ${pausing}}`])).err).toContain("http://shop.test is unavailable");
 });
 
 test("the way further back skips a release that was taken back", async () => {
@@ -140,7 +140,7 @@ test("after a service has rolled itself back, `stack rollback` does not go back 
     "is on release 2, the last that converged. See 'skep service explain shop_web'",
   );
   expect((await ok("stack rollback shop")).out).toContain(
-    "is on release 2, the last that converged.\nTo see a way further back, run: skep stack rollback --plan --to 1 shop",
+    "is on release 2, the last that converged.\nTo preview a rollback to an earlier release, run: skep stack rollback --plan --to 1 shop",
   );
   expect([image("web"), await history()]).toEqual(["b", ["3|rolled back|web", "2 *|converged|web", "1|converged|web"]]);
 });

@@ -15,7 +15,7 @@ test("the second deploy waits, and names the first", async () => {
   const first = await beginDeploy(slow("a"));
   await pass(1_000);
   expect((await release(quick("b"))).err).toBe(
-    "Waiting: stack shop is locked for the deploy of 9f3c2ab by local. 'skep stack cancel shop' ends it.\n",
+    "Waiting: stack shop is locked for the deploy of 9f3c2ab by local. Run 'skep stack cancel shop' to cancel it.\n",
   );
   expect((await first.end()).exit).toBe(0);
   expect([image("db"), image("web")]).toEqual(["b", "b"]);
@@ -26,7 +26,9 @@ test("--timeout bounds the wait", async () => {
   const { beginDeploy, deploy, pass } = await startShop();
   await beginDeploy(slow("a"));
   await pass(1_000);
-  expect((await deploy(quick("b"), "--timeout=10s")).err).toContain("gave up after 10 seconds, and changed nothing");
+  expect((await deploy(quick("b"), "--timeout=10s")).err).toContain(
+    "timed out after 10 seconds waiting for the stack's lock, and changed nothing",
+  );
 });
 
 // https://github.com/helm/helm/issues/10323, https://github.com/coollabsio/coolify/issues/6414

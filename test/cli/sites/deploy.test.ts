@@ -43,7 +43,7 @@ test("a route stays with its old service if the new service does not run", async
   const { cluster, deploy } = await start();
   await deploy(routed("old"));
   const failing = routed("new").replace("image: a", "image: a, command: 'false'");
-  expect((await deploy("old: {image: a}", failing)).err).toContain("shop_old: not updated yet, waits for shop_new");
+  expect((await deploy("old: {image: a}", failing)).err).toContain("shop_old: not updated yet, waiting for shop_new");
   expect(cluster.running("shop_old")).toHaveLength(1);
   expect((await deploy("old: {image: a}", routed("new"))).out).toContain("https://a.test is served by shop_new");
 });

@@ -154,7 +154,7 @@ test("a deploy that waits for the stop of an old task does not call its site fai
   const { exit, err } = await skep("service update --force web");
   expect([exit, err]).toEqual([
     0,
-    expect.stringMatching(/Requests to http:..a.test wait for the new task.*init: true/s),
+    expect.stringMatching(/Requests to http:..a.test are queued until the new task is ready.*init: true/s),
   ]);
   expect(err).not.toContain("is failed");
 });

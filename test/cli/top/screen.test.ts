@@ -64,7 +64,7 @@ test("a node with more tasks than columns shows their counts", async () => {
 
 test("v lists the homes of volumes by name, and escape returns", async () => {
   const board = await boardOf("web");
-  expect(shown(board, after(board, "v"))).toContain("No volume has a home.");
+  expect(shown(board, after(board, "v"))).toContain("No volume is assigned to a node.");
   const [Home, To] = [
     { ID: "n1", Hostname: "h1", State: "ready" } as const,
     { ID: "n2", Hostname: "h2", State: "ready" } as const,

@@ -75,7 +75,7 @@ test("a config shows its text, or says why it does not", async () => {
   };
   expect(await content("text")).toEqual(["port = 80\n", undefined]);
   expect(await content("binary")).toEqual([undefined, "The content is not text. It has 2 bytes."]);
-  expect(await content("long")).toEqual(["x".repeat(20), expect.stringContaining("only the beginning")]);
+  expect(await content("long")).toEqual(["x".repeat(20), expect.stringContaining("is truncated")]);
   becomeViewer();
   expect(await content("text")).toEqual([undefined, "Your role cannot read the content of this config."]);
 });

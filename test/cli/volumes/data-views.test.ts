@@ -34,12 +34,12 @@ describe("service plan", () => {
       "WARNING: The volume data would be left behind on w1. db.1 would start on w2 without that data.",
     ],
     ["pin", "--mount-add src=other,dst=/d", "The volume data would stay on w1, and db.1 would no longer use it."],
-    ["pin", "--mount-add src=other,dst=/d", "The volume other has no home yet."],
+    ["pin", "--mount-add src=other,dst=/d", "The volume other has no home node yet."],
     ["follow", "--constraint-add node.hostname==w2", "The volume data would be copied from w1 to w2."],
     [
       "follow",
       "--constraint-add node.hostname==w9",
-      "WARNING: The volume data cannot leave w1: no other node can take it",
+      "WARNING: The volume data cannot be moved off w1: no other node can take it",
     ],
     ["pin", "--replicas 0", "The volume data would stay on w1, and db.1 would no longer use it."],
   ])("under %s, %s", async (policy, flags, sentence) => {
@@ -78,7 +78,7 @@ describe("node update", () => {
       agent is global, so 1 task would stop without a replacement.
       db would move 1 task to w2.
       WARNING: The volume data would be left behind on w1. db.1 would start on w2 without that data.
-      Nothing was changed. Leave out --plan to do it.
+      Nothing was changed. Run the command without --plan to apply the changes.
       "
     `);
     expect(cluster.store.version).toBe(version);
@@ -88,9 +88,9 @@ describe("node update", () => {
     const { skep, out } = await start("pin");
     expect(await out("node update --plan --label-rm disk w1")).toMatchInlineSnapshot(`
       "  label disk   ssd → (none)
-      WARNING: 1 task of db would wait: waiting for its data (volume data is on w1, but node.labels.disk is not set, wanted "ssd").
+      WARNING: 1 task of db would stay pending: waiting for its data (volume data is on w1, but node.labels.disk is not set, wanted "ssd").
       WARNING: db.1 would not run. It would wait for the volume data on w1.
-      Nothing was changed. Leave out --plan to do it.
+      Nothing was changed. Run the command without --plan to apply the changes.
       "
     `);
     expect(await out("node update --plan --label-add a=b w1")).toContain("No task would leave the node.");
@@ -102,8 +102,8 @@ describe("node update", () => {
     expect(await out("node update --plan --availability drain w1")).toMatchInlineSnapshot(`
       "  Availability   active → drain
       db would move 1 task to w2.
-      The volume data would be copied from w1 to w2. db.1 would stop only for the last pass.
-      Nothing was changed. Leave out --plan to do it.
+      The volume data would be copied from w1 to w2. db.1 would stop only during the final sync.
+      Nothing was changed. Run the command without --plan to apply the changes.
       "
     `);
     expect((await skep("node update --availability drain w1")).err).toContain("will be copied from w1 to w2");
@@ -120,8 +120,8 @@ describe("node update", () => {
     await out("node update --label-rm disk w2");
     expect(await out("node update --plan --availability drain w1")).toMatchInlineSnapshot(`
       "  Availability   active → drain
-      WARNING: The volume data cannot leave w1: no other node can take it (m1: it is drained; w2: node.labels.disk is not set, wanted "ssd", for db; w3: node.labels.disk is not set, wanted "ssd", for db). db.1 would keep running there unchanged.
-      Nothing was changed. Leave out --plan to do it.
+      WARNING: The volume data cannot be moved off w1: no other node can take it (m1: it is drained; w2: node.labels.disk is not set, wanted "ssd", for db; w3: node.labels.disk is not set, wanted "ssd", for db). db.1 would keep running there unchanged.
+      Nothing was changed. Run the command without --plan to apply the changes.
       "
     `);
     await out("node update --availability drain w1");
@@ -191,7 +191,7 @@ describe("a task that started without its data", () => {
 
   test("is a problem until a user dismisses it", async () => {
     const { out, problems } = await leftBehind();
-    expect(await problems()).toEqual(["x data: a task may lack its data."]);
+    expect(await problems()).toEqual(["x data: a task may be missing its data."]);
     expect(await out("service explain db")).toMatchInlineSnapshot(`
       "db: 1 of 1 task running. Nothing is waiting.
       Data (policy prefer): volume data is on w2.
@@ -260,7 +260,7 @@ describe("system status", () => {
     const Data = summarizeData((await start("pin")).cluster.store)?.summary;
     const text = (more: object) =>
       statusText({ Data: { ...Data, ...more }, Warnings: [], Node: { Engine: {} } } as unknown as SystemStatus, 0);
-    expect(text({})).toContain("backups are off: 'skep backup init TARGET'");
+    expect(text({})).toContain("backups are off: run 'skep backup init TARGET'");
     expect(text({ BackupsOn: true }) + text({ BackupsOn: undefined })).not.toContain("backups");
   });
 

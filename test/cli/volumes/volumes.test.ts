@@ -171,7 +171,7 @@ describe("prune", () => {
   test("lists the copies, and removes nothing without a yes", async () => {
     const { skep, namesOn } = await withCopies();
     expect((await skep("volume prune")).out).toMatchInlineSnapshot(`
-      "WARNING! This will delete these copies for good:
+      "WARNING! This will permanently delete these volume copies:
       VOLUME NAME            NODE      STATE        SIZE      LAST WRITE
       data                   w2        stale        N/A       
       data.skep-aside-1      w2        set aside    N/A       
@@ -217,8 +217,10 @@ describe("forget", () => {
     const { skep, down, row, idOf } = await withDatabase();
     await down("w1");
     const declined = await skep("volume forget data");
-    expect(declined).toMatchObject(failure("data keeps its home"));
-    expect(declined.out).toContain("gives up the data of data on w1 (down). The next task of db starts empty.");
+    expect(declined).toMatchObject(failure("data remains assigned to its node"));
+    expect(declined.out).toContain(
+      "abandons the data of data on w1 (down). The next task of db will start with an empty volume.",
+    );
     expect(row()?.home).toBe(idOf("w1"));
     expect(await skep("volume forget data", { stdin: "y" })).toMatchObject({ exit: 0 });
     expect(row()).toMatchObject({ home: "", stale: [idOf("w1")] });

@@ -103,7 +103,9 @@ describe("access create", () => {
     expect((await skep(first, `access create --role admin -o ${file} a`)).err).toContain("already exists");
     await expect(createSecretFile(file, Buffer.from("other"))).rejects.toThrow("EEXIST");
     expect(readFileSync(file, "utf8")).toBe("mine");
-    expect((await skep(first, `access create --role admin -o ${file}.d/x a`)).err).toContain("was not kept");
+    expect((await skep(first, `access create --role admin -o ${file}.d/x a`)).err).toContain(
+      "the new credential was revoked",
+    );
     expect((await skep(first, "access ls -q")).out).toBe("");
   });
 
@@ -147,7 +149,7 @@ describe("access create", () => {
 
   test("warns of a grant that equals root", async () => {
     const { err } = await skep(first, "access create --env --role deployer --grant privileged --grant port=80 ci");
-    expect(err).toContain("WARNING: ci can become root on the nodes through: privileged\n");
+    expect(err).toContain("WARNING: ci can gain root access to the nodes through these grants: privileged\n");
   });
 
   test("needs the role admin, as do ls and revoke", async () => {
@@ -230,7 +232,7 @@ describe("access update", () => {
     expect(await skep(first, "access update --grant-add host-network --stack-add blog ci")).toEqual({
       exit: 0,
       out: "ci\n",
-      err: "WARNING: ci can become root on the nodes through: host-network\n",
+      err: "WARNING: ci can gain root access to the nodes through these grants: host-network\n",
     });
     expect(await skep(ci.variable, `${create} shop_a a`)).toMatchObject({ exit: 0 });
     expect(events.destroyed).toBe(false);

@@ -88,7 +88,7 @@ onRealHosts(...needs(["ssh", "sshd", "script", "curl"], "skep -H ssh://"), () =>
   test.each([
     [
       "ssh://guest@h1",
-      /^permission denied .* at ssh:\/\/guest@h1: log in as root, or add the user to the group docker/,
+      /^permission denied .* at ssh:\/\/guest@h1: log in as root, or add the user to the docker group/,
     ],
     ["ssh://h1/run/none.sock", /^Cannot connect to the Skep daemon at ssh:.*\. Is the skep daemon running\?\n$/],
     ["ssh://h1:23", /^Cannot connect to ssh:\/\/h1:23: ssh: connect to host 10.30.0.1 port 23: Connection refused\n$/],

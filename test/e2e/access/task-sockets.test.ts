@@ -134,7 +134,9 @@ onRealHosts(...needs(["traefik", "prometheus"], "sockets with a role", { timeout
     const isPlaced = async () => (await manager.containers()).some(({ name }) => name.includes("portal"));
     await eventually(isPlaced, { what: "portal runs", withinMs, everyMs: 250 });
     const doctor = await manager.skep(["doctor", "--quiet"], { mayFail: true, timeoutMs: withinMs });
-    expect(doctor.stdout.match(/.*admin socket.*/g)).toEqual([expect.stringContaining(`portal.1 on ${manager.name}`)]);
+    expect(doctor.stdout.match(/.*(admin|mounted) socket.*/g)).toEqual([
+      expect.stringContaining(`portal.1 on ${manager.name}`),
+    ]);
   });
 });
 

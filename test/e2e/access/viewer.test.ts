@@ -94,7 +94,7 @@ onRealHosts("a viewer", () => {
     );
     expect(await viewer.skep(["swarm", "join-token", "worker"], { mayFail: true })).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining("need the role admin"),
+      stderr: expect.stringContaining("require the admin role"),
     });
   });
 });

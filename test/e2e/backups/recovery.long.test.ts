@@ -205,7 +205,7 @@ onRealHosts("a swarm with backups", { timeout: 2 * timeoutMs }, () => {
         return engine(h(3), "volume", "rm", "notes");
       });
       const { code, text } = await attempt("backup restore --all --yes");
-      expect([code, text]).toEqual([1, expect.stringMatching(/notes is not restored: its backup is a dump.*forget/s)]);
+      expect([code, text]).toEqual([1, expect.stringMatching(/notes was not restored: its backup is a dump.*forget/s)]);
       expect(await attempt("backup restore notes")).toMatchObject({ code: 0, stdout: "one\ntwo\n" });
       await skep("service rm notes");
       await skep("volume forget --yes notes");
@@ -248,7 +248,7 @@ onRealHosts("a swarm with backups", { timeout: 2 * timeoutMs }, () => {
       await skep("node update --label-add disk=ssd h3");
       expect(await attempt("backup restore --all", { input: "n\n" })).toMatchObject({
         code: 1,
-        text: expect.stringContaining("Is h2 switched off?"),
+        text: expect.stringContaining("Is h2 powered off?"),
       });
       expect(await volumesOn(h(3))).not.toContain("shop_data");
       await skep("backup restore --all", { input: "y\n" });

@@ -28,6 +28,6 @@ onRealHosts(...needs(["ssh", "sshd"], "doctor before the swarm"), () => {
 
     expect(await complaints()).toEqual([]);
     await world.internet.closePort(world.host(2), "2377/tcp");
-    expect(await complaints()).toEqual(["h1 cannot reach 203.0.113.2:2377/tcp: the packets are lost on the way"]);
+    expect(await complaints()).toEqual(["h1 cannot reach 203.0.113.2:2377/tcp: the packets are dropped in transit"]);
   });
 });

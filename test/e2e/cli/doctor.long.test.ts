@@ -53,7 +53,7 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "s
     const before = await sh(h2, state);
     const { code, faults, text } = await doctor(urls);
     expect({ code, faults }).toEqual({ code: 0, faults: [] });
-    expect(text("h2", "ports")).toContain("10.30.0.2 gets 2377/tcp and 4789/udp from 2 hosts");
+    expect(text("h2", "ports")).toContain("10.30.0.2 is reachable on 2377/tcp and 4789/udp from 2 hosts");
     expect(text("h2", "mtu")).toContain("Packets of 1500 bytes arrive");
     expect(text("h2", "kernel")).toContain("vxlan, bridge, veth, nftables");
     expect(await sh(h2, state)).toBe(before);
@@ -75,8 +75,12 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "s
       "h3 failure tcp-blocked",
     ]);
     expect(code).toBe(1);
-    expect(text("h1", "udp-blocked")).toMatch(/^h3 cannot reach 10.30.0.1:4791\/udp: the packets are lost on the way/);
-    expect(text("h1", "mtu-path")).toMatch(/1500 bytes from h2 are lost, and those of 1400 bytes arrive.*mtu=1400/);
+    expect(text("h1", "udp-blocked")).toMatch(
+      /^h3 cannot reach 10.30.0.1:4791\/udp: the packets are dropped in transit/,
+    );
+    expect(text("h1", "mtu-path")).toMatch(
+      /1500 bytes from h2 are dropped, but packets of 1400 bytes arrive.*mtu=1400/,
+    );
     expect(text("h2", "tcp-blocked")).toMatch(/^h1, h3 cannot.*firewall of h2.*ufw allow 2378\/tcp/);
     expect(text("h2", "udp-blocked")).toContain("ufw allow 4791/udp");
     expect(text("h3", "tcp-blocked")).toContain("iptables -I INPUT -p tcp --dport 2378 -j ACCEPT");
@@ -107,7 +111,7 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "s
       "h3 failure route-overlaps-reserved",
       "ssh://root@10.30.0.1:9 failure no-shell",
     ]);
-    expect(text("h1", "port-taken")).toContain("Another program holds port 2377/tcp");
+    expect(text("h1", "port-taken")).toContain("Another process is using port 2377/tcp");
     expect(text("h2", "clock-skew")).toContain("3 hours ahead");
     expect(text("h2", "disk-full")).toContain("10 MiB free for /run/data/it's $(here)");
     expect(text("h3", "forward-closed")).toContain("inet mine passing");
@@ -124,9 +128,9 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "s
     await expect.poll(() => sh(h1, "nft list set ip skep peers 2>&1 || true"), patiently).toContain("10.30.0.2");
     const { code, faults, text } = await doctor(["--all", "ssh://root@h3"], ["-H", "ssh://root@h1"]);
     expect({ code, faults }).toEqual({ code: 0, faults: [] });
-    expect(text("h1", "ports")).toContain("gets 2377/tcp and 4800/udp from 2 hosts");
-    expect(text("h2", "ports")).toContain("gets 4800/udp from 2 hosts");
-    expect((await local(h2)).text("h2", "ports")).toContain("reaches 1 further manager");
+    expect(text("h1", "ports")).toContain("is reachable on 2377/tcp and 4800/udp from 2 hosts");
+    expect(text("h2", "ports")).toContain("is reachable on 4800/udp from 2 hosts");
+    expect((await local(h2)).text("h2", "ports")).toContain("reaches 1 other manager");
   });
 
   test("names a firewall rule for overlay addresses until the rule of its remedy exists", async () => {
@@ -138,8 +142,8 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "s
     await sh(h1, "nft add rule inet mine f ip saddr 10.0.7.0/24 ip daddr 192.0.2.9 drop");
     const { code, faults, text } = await local(h1);
     expect({ code, faults }).toEqual({ code: 1, faults: Array(2).fill("h1 failure rule-names-overlay") });
-    expect(text("h1", "firewall")).toMatch(/-d 10.0.0.0\/8.*names the network.*'-d 169.254.208.0\/20 -m conntrack/);
-    expect(text("h1", "firewall")).toMatch(/nft chain inet mine f' names the network app.*169.254.202.2/);
+    expect(text("h1", "firewall")).toMatch(/-d 10.0.0.0\/8.*refers to the network.*'-d 169.254.208.0\/20 -m conntrack/);
+    expect(text("h1", "firewall")).toMatch(/nft chain inet mine f' refers to the network app.*169.254.202.2/);
     await sh(h1, "iptables -I DOCKER-USER -d 169.254.208.0/20 -m conntrack --ctstate NEW -j deny");
     await sh(h1, "nft add rule inet mine f ip saddr 169.254.202.2 ip daddr 192.0.2.9 ct state new drop");
     expect((await local(h1)).faults).toEqual([]);

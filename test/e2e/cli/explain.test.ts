@@ -27,7 +27,7 @@ onRealHosts("service explain", () => {
     await expect
       .poll(() => explain("sick"), patiently)
       .toMatch(
-        /unhealthy container.*\nThe last healthcheck of sick\.1 on h2 failed with exit code \d+:\n {2}\| .*curl: not found\n/,
+        /unhealthy container.*\nThe last health check of sick\.1 on h2 failed with exit code \d+:\n {2}\| .*curl: not found\n/,
       );
   });
 

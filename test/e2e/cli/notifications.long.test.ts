@@ -41,7 +41,10 @@ onRealHosts("notifications", () => {
       expect(await skep("notify test")).toMatchObject({ code: 1, stderr: expect.stringContaining("(ECONNREFUSED)") });
       expect(await skep("secret rotate hook -", "http://127.0.0.1:8099/PLANTED\r\n")).toMatchObject({ code: 0 });
       await hosts.host(1).docker(["swarm", "update", "--task-history-limit", "4"], { to: "skep" });
-      expect(await skep("notify test")).toMatchObject({ code: 0, stdout: expect.stringContaining("took a sample") });
+      expect(await skep("notify test")).toMatchObject({
+        code: 0,
+        stdout: expect.stringContaining("accepted the test notification"),
+      });
       expect(await skep("secret rm hook")).toMatchObject({ code: 1, stderr: expect.stringContaining("in use") });
 
       await hosts.host(2).killDaemon();

@@ -124,7 +124,7 @@ onRealHosts(...needs(["tmux"], "skep top"), () => {
 
   test("a node is drained after its plan, and made active again", async () => {
     await tmux.press("Tab", "d");
-    await tmux.shows("WARNING: 1 task of web would wait");
+    await tmux.shows("WARNING: 1 task of web would stay pending");
     await tmux.press("y");
     await tmux.shows(/○ h1 +drain/);
     await tmux.press("d");

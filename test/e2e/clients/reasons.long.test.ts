@@ -82,7 +82,9 @@ onRealHosts("a task that cannot be placed", () => {
     ]);
     expect(plan.stdout).toContain("  replicas     1 → 2\n");
     expect(plan.stdout).toContain("  constraint   -node.labels.zone==a\n");
-    expect(plan.stdout).toContain("Nothing was changed. Run 'skep service update …' with the same flags to do it.\n");
+    expect(plan.stdout).toContain(
+      "Nothing was changed. Run 'skep service update …' with the same flags to apply the changes.\n",
+    );
     expect(await version()).toBe(before);
 
     await skep().skep(command.split(" ").slice(1));

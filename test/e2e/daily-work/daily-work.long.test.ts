@@ -149,7 +149,7 @@ onRealHosts(...needs(["postgres", "restic", "weed"], "daily work"), () => {
       "skep service create -d --no-resolve-image --name shop_crash -l com.docker.stack.namespace=shop --constraint node.role==worker postgres:17 false",
     );
     const SESSION = "stty rows 31 cols 91; $SKEP service run shop_crash sh; echo code $?";
-    const keys = `${seen("\\$ ", "screen")}; echo 'A=kept; stty size; id -u'; ${seen("Connecting again", "screen")}; for _ in $(seq 100); do grep -q 'is kept' screen && break; echo 'echo is $A'; sleep 1; done; echo 'exit 3'; ${seen("code", "screen")}`;
+    const keys = `${seen("\\$ ", "screen")}; echo 'A=kept; stty size; id -u'; ${seen("Reconnecting", "screen")}; for _ in $(seq 100); do grep -q 'is kept' screen && break; echo 'echo is $A'; sleep 1; done; echo 'exit 3'; ${seen("code", "screen")}`;
     const session = shell(`{ ${keys}; } | script -qfc "$SESSION" /dev/null | tee screen`, { env: { SESSION } });
     await shell(seen("999", "screen"));
     await restartDaemon(worker, "SIGTERM");
@@ -175,7 +175,7 @@ onRealHosts(...needs(["postgres", "restic", "weed"], "daily work"), () => {
   test("run: a second server cannot write the files of the running database", long, async () => {
     expect(await attempt(`skep service run shop_db ${bin()}/postgres`)).toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/Read-only file system.*can only read \/var\/lib\/postgresql\/data/s),
+      stderr: expect.stringMatching(/Read-only file system.*has read-only access to \/var\/lib\/postgresql\/data/s),
     });
     expect(await sql("select count(*) from orders")).toBe("3");
   });
@@ -234,7 +234,10 @@ onRealHosts(...needs(["postgres", "restic", "weed"], "daily work"), () => {
     await restartDaemon(await leaderOf(hosts, door), "SIGKILL");
     await expect.poll(() => output(psql()), patient).toBe("3");
     await shell(psql("-c 'create table go ()'"));
-    expect(await running).toMatchObject({ code: 255, stderr: expect.stringContaining("went on and exited with 3") });
+    expect(await running).toMatchObject({
+      code: 255,
+      stderr: expect.stringContaining("kept running and exited with 3"),
+    });
     await shell("skep service restart shop_db");
     expect(await output(psql())).toBe("3");
     await shell(`kill ${pid}`);

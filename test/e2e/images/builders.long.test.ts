@@ -154,7 +154,7 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
       for (const harm of [() => rmSync(list), () => writeFileSync(list, '{"layers":{"\0'), loseLargeLayers]) {
         harm();
         const { exported, stderr } = await shop.deploy();
-        expect([exported > largeBytes, stderr.includes("Building again")]).toEqual([true, false]);
+        expect([exported > largeBytes, stderr.includes("Rebuilding")]).toEqual([true, false]);
       }
     });
 
@@ -177,7 +177,7 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
       const { cli, said } = await startSlowDeploy("4");
       loseLargeLayers();
       await eventually(() => !cli.isAlive, { what: "the deploy ends", withinMs });
-      expect(said()).toMatch(/Building again: the leader lacks a layer[^]*sent \d parts, 2.9 MiB/);
+      expect(said()).toMatch(/Rebuilding: a layer is missing from both[^]*sent \d parts, 2.9 MiB/);
       await runsNow("4");
     });
 
@@ -201,7 +201,7 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
       await project.exec(["docker", "-H", engine, "buildx", "--builder=default", "build", "-o", output, "base"]);
       await h2.exec(["docker", "buildx", "prune", "-af"]);
       const push = await project.skep(["image", "push", "--build-host", engine, `zstd-${kind}`], { mayFail: true });
-      expect(push.stderr).toContain("packed with zstd");
+      expect(push.stderr).toContain("compressed with zstd");
       await deploy();
       await shows("web", `zstd ${kind}`);
     });
@@ -295,7 +295,7 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
       await project.exec(["docker", "buildx", "use", "default"]);
     }
     expect((await h1.skep(["service", "inspect", `${stack}_web`])).stdout).toMatch(/amd64[^]*arm64/);
-    expect((await deploy()).stderr).toContain("Building again: the builder has changed");
+    expect((await deploy()).stderr).toContain("Rebuilding: the builder has changed");
   });
 
   test("a deployer's context does not become the builder", async () => {
@@ -321,7 +321,7 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
       .exec(["docker", "build", "--platform", "linux/riscv64", "-t", "other", "."]);
     const push = async () => (await project.skep(["image", "push", "other"])).stderr;
     expect(await push()).toMatch(
-      /is for linux\/riscv64, so no node can run it. Build it with --platform linux[^]*reading the image/,
+      /was built for linux\/riscv64, so no node can run it. Build it with --platform linux[^]*reading the image/,
     );
     expect(await push()).not.toContain("reading the image");
   });

@@ -178,9 +178,9 @@ describe.skipIf(!hasRelease(fourthRelease))("over ssh", { timeout: slowMs }, () 
 
       await expect.poll(nodes, { timeout: 60_000 }).toContain("Unreachable");
       const again = await skep(["swarm", "upgrade", "--release", broken]);
-      expect(again.stderr).toContain(`Repair it, or add --skip h${failed}`);
+      expect(again.stderr).toContain(`Fix the node, or add --skip h${failed}`);
       const skipping = await skep(["swarm", "upgrade", "--release", broken, "--skip", `h${failed}`]);
-      expect([skipping.code, skipping.stdout]).toEqual([1, expect.stringContaining("The swarm has no quorum while")]);
+      expect([skipping.code, skipping.stdout]).toEqual([1, expect.stringContaining("The swarm loses quorum while")]);
       const others = (all: readonly string[]) => all.filter((_, at) => at !== failed - 1);
       expect(others(await pids())).toEqual(others(before));
     });

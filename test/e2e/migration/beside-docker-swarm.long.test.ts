@@ -164,7 +164,7 @@ test("a released task waits while Docker's task writes its volume", async () => 
   await switchTo("shop_db", { Held: false });
   await soon("the task says why it waits", async () => {
     const { stdout } = await h1.skep(["service", "ps", "--no-trunc", "shop_db"]);
-    return stdout.includes("of Docker's swarm still writes to shop_data");
+    return stdout.includes("of the Docker swarm still writes to shop_data");
   });
   expect(writers()).toHaveLength(2);
   await park("shop_db");
@@ -201,7 +201,7 @@ test("a service that is created again in the old swarm loses its containers, and
   console.info(`${await counter("removed")} containers removed, ${started} had started, ${others} had written`);
   expect(started).toBeGreaterThanOrEqual(others);
   expect(await containers(h2, "shop_db", "skep")).toHaveLength(1);
-  const text = started > 0 ? "Both may have written" : "Docker's swarm tried to start a task beside shop_db";
+  const text = started > 0 ? "Both may have written" : "Docker Swarm tried to start a task that conflicts with shop_db";
   for (const [host, command] of [
     [h1, "service explain shop_db"],
     [h1, "system status"],

@@ -133,7 +133,7 @@ onRealHosts("before a move", () => {
         /network two: .* one subnet for each IP version/,
         /network underlay: .* has the address 10\.30\.0\.1/,
         /network sealed: .* WireGuard is missing on h1, h2/,
-        /service by-id: .* depends on the node's id/,
+        /service by-id: .* depends on the node ID/,
         /service anonymous: .* anonymous volume at \/cache:/,
         /service db: .* \/var\/lib\/db \(a VOLUME of the image\)/,
         /127\.0\.0\.1:5000\/private needs a login/,
@@ -162,7 +162,7 @@ onRealHosts("before a move", () => {
 
     test("says what is wrong with a host that is no manager", async () => {
       expect((await migration("check ssh://root@h2")).stderr).toContain("is a worker");
-      expect((await migration("check ssh://root@h3")).stderr).toContain("in no swarm");
+      expect((await migration("check ssh://root@h3")).stderr).toContain("not part of a swarm");
     });
   });
 
@@ -233,8 +233,8 @@ onRealHosts("before a move", () => {
     test("the next run copies each secret byte for byte, and leaves nothing behind", async () => {
       const { code, stdout, stderr } = await migration(copy, login);
       expect([code, stderr], stdout).toEqual([0, ""]);
-      expect(stdout).toContain("Copied and verified 105 secrets. Skep holds 4 services.\n");
-      expect(stdout).toMatch(/^Differs +service db has no node yet: /m);
+      expect(stdout).toContain("Copied and verified 105 secrets. Created 4 services in Skep, not yet started.\n");
+      expect(stdout).toMatch(/^Differs +service db cannot be scheduled yet: /m);
       expect(stdout).toMatch(/^shop +volume shop +h2 +h3$/m);
       const { http } = hosts.host(3).daemon;
       for (const name of values.keys()) {

@@ -38,7 +38,9 @@ afterAll(() => hosts?.end());
 
 test("finish refuses to lose a service that was deployed to the old swarm, and asks before it leaves", async () => {
   await docker.docker(`${create} --name late busybox sleep 3000`);
-  expect((await migration("finish", "--yes")).stderr).toContain("services that are not parked: late");
+  expect((await migration("finish", "--yes")).stderr).toContain(
+    "services that are not parked (migrated and scaled to zero): late",
+  );
   await docker.docker("service rm late");
   expect((await migration("finish")).stderr).toContain("Nothing was changed");
   expect(await swarmStates()).toEqual(["active", "active", "active"]);
@@ -72,7 +74,7 @@ test("finish loses no request, resumes without a quorum, migrates plain containe
   for (const name of ["tool", "stopped"])
     await soon(`${name} reaches db`, async () => (await engine(h2, `exec ${name} timeout 5 wget -qO- db`)) === "hush");
   await soon("the alias resolves", () => engine(h2, "exec stopped ping -c 1 helper"));
-  expect((await migration("finish", "--yes")).stdout).toBe("No move is under way.\n");
+  expect((await migration("finish", "--yes")).stdout).toBe("No migration is in progress.\n");
   await engine(h2, "rm -f tool stopped");
 }, 300_000);
 

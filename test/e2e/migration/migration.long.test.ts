@@ -287,7 +287,7 @@ onRealHosts(
       const requests = await startRequests(h2, `${h1.address}:8081`);
       const { stdout, stderr } = await migration("back");
       console.info(stdout, stderr);
-      expect(stdout.match(/^Differs.*/gm)).toEqual(["Differs  shop_db loses its changes in Skep: Labels.new"]);
+      expect(stdout.match(/^Differs.*/gm)).toEqual(["Differs  shop_db will lose the changes made in Skep: Labels.new"]);
       await expectAllIn("docker");
       await requests.next(5);
       expect([await requests.end(), readFileSync(join(h1.folder, "ingress.log"), "utf8")]).toEqual([[], ""]);

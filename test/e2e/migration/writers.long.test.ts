@@ -61,7 +61,9 @@ onRealHosts(...needs(["sshd"], "deploys to a swarm that has moved in part", { ti
   afterAll(() => hosts?.end());
 
   test("the first group with data pauses Docker's nodes, and the other services keep running", async () => {
-    expect(await succeed("start", "db")).toMatch(/^Warning {2}Docker's nodes are paused while Skep has the data/m);
+    expect(await succeed("start", "db")).toMatch(
+      /^Warning {2}the Docker Swarm nodes will be paused to protect the migrated data/m,
+    );
     expect(await availabilities()).toBe("Pause\nPause\n");
     expect(["db", "queue", "agent"].map(logOf)).toEqual([inSkep, "start\n", "start\n"]);
   });
@@ -99,7 +101,10 @@ onRealHosts(...needs(["sshd"], "deploys to a swarm that has moved in part", { ti
     await createOnH2("copy", "db");
     await Promise.all(["db", "copy"].map(findsNoNode));
     const { code, stderr } = await migration("start", "--keep-active", "db");
-    expect([code, stderr]).toEqual([1, expect.stringContaining("copy in Docker would write the data of db in Skep")]);
+    expect([code, stderr]).toEqual([
+      1,
+      expect.stringContaining("copy in Docker would write to the data of db in Skep"),
+    ]);
     expect([await availabilities(), logOf("db")]).toEqual(["Pause\nPause\n", inSkep]);
   });
 

@@ -177,7 +177,7 @@ onRealHosts("rented networks", () => {
       const [h1, h2] = await start({ kind: "cloud" }, { kind: "home" });
       await shell(h2, "ip link set eth0 mtu 1400");
       expect(await formSwarm(world, h1.address, { doors: { h2: "203.0.113.1:2377" } })).toContain(
-        "joins at this host's public address",
+        "must use this host's public address to join",
       );
       await deploy({ web: h2, db: h1 });
       expect(await isReadable(world, h1)).toBe(false);

@@ -50,7 +50,7 @@ onRealHosts("a bad release", () => {
   test.concurrent("is not assumed while a program starts slowly", async () => {
     const check = ["--health-cmd", "ls /tmp/up", "--health-interval", "3s", "--health-start-period", "3m"];
     const { code, stderr } = await create("slow", check, "busybox", "sh", "-c", "sleep 80; touch /tmp/up; sleep 999");
-    expect(stderr).toMatch(/The last healthcheck of slow\.1 .*\n.*\/tmp\/up: No such file/);
+    expect(stderr).toMatch(/The last health check of slow\.1 .*\n.*\/tmp\/up: No such file/);
     expect(code).toBe(0);
   });
 

@@ -109,7 +109,7 @@ onRealHosts(...needs(["docker-buildx", "git", "haproxy", "chromium", "tmux"], "t
     expect([code, stdout, stderr]).toEqual([
       1,
       expect.stringContaining("rollback to 2"),
-      expect.stringContaining("http://shop.test answers"),
+      expect.stringContaining("http://shop.test is available"),
     ]);
     await expectVersion("2");
   });

@@ -147,7 +147,7 @@ onRealHosts("secrets and configs", () => {
     for (const source of [[plain], ["--key-file", keyFile, locked]]) {
       await h2.skep([...restore, ...source]);
       const { stderr } = await h2.skep(["secret", "rotate", "-d", "key", "-"], { input: planted });
-      expect(stderr).toContain("has this content already");
+      expect(stderr).toContain("already has this content");
       await h2.skep(["swarm", "leave", "--force"]);
     }
   });

@@ -56,7 +56,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     await systemd.skep("service", "update", "-d", ...labels.flatMap((label) => ["--label-add", label]), "shop");
     await visitor.untilServed(h1, url);
     await expect.poll(() => h2.daemon.log(50), slowly).toContain("another program is using port 80");
-    expect(await doctor()).toMatch(/FAILURE +Sites need port 80\/tcp, which another program holds/);
+    expect(await doctor()).toMatch(/FAILURE +The reverse proxy needs port 80\/tcp, which another process is using/);
     await other.end("SIGKILL");
     await visitor.untilServed(h2, url);
   });
@@ -112,7 +112,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
   }, async () => {
     await sh(h2, "nft 'add table inet own; add chain inet own in { type filter hook input priority 0; }'");
     await sh(h2, "nft 'add rule inet own in tcp dport { 80, 443 } drop'");
-    expect(await doctor()).toMatch(/port 80\/tcp, which the nft chain inet own in closes/);
+    expect(await doctor()).toMatch(/port 80\/tcp, which the nft chain inet own in blocks/);
     const warned = () => visitor.get(h2, "http://shop.sites.test/").catch(nodeText);
     await expect.poll(warned, slowly).toContain("drops connections to sites on port 80/tcp");
     await sh(h2, "nft delete table inet own");
@@ -121,7 +121,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     await startUfw(h2, documentedPorts("worker", "private"));
     expect(await doctor()).toMatch(/Run: ufw allow 80\/tcp.*Run: ufw allow 443\/tcp/s);
     await sh(h2, "ufw allow 80/tcp; ufw allow 443/tcp");
-    expect(await doctor()).toMatch(/ok +haproxy is installed, and no firewall rule closes/);
+    expect(await doctor()).toMatch(/ok +haproxy is installed, and no firewall rule blocks/);
     await visitor.untilServed(h2, url);
     await sh(h2, "ufw disable");
 
@@ -131,7 +131,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     await h2.startEngine();
     expect(await doctor()).toContain("firewall-cmd --permanent --add-port=443/tcp");
     await sh(h2, "firewall-cmd --permanent --add-port=80/tcp --add-port=443/tcp && firewall-cmd --reload");
-    expect(await doctor()).toMatch(/ok +haproxy is installed, and no firewall rule closes/);
+    expect(await doctor()).toMatch(/ok +haproxy is installed, and no firewall rule blocks/);
     await visitor.untilServed(h2, url);
   });
 

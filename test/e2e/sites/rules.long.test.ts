@@ -119,7 +119,7 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
       "200 404",
       "200 200",
     ]);
-    expect((await skep("site logs")).stderr).toContain("The requests of h2 are missing");
+    expect((await skep("site logs")).stderr).toContain("The access log of node h2 is unavailable");
     expect([await usersReaching(second, name), await usersReaching(second, "open.test")]).toEqual([[], everyone]);
     await expectRenewal();
     const askOldProxy = await keepConnection(second);

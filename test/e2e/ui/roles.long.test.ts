@@ -98,7 +98,7 @@ describe(...needs(["chromium"], "skep ui with a role"), () => {
     const errors = await openAs("root", "--role admin");
     await open("Audit");
     await shows("update service shop_registry", "replicas 1 → 2");
-    await page.getByLabel("Only refusals").check();
+    await page.getByLabel("Only denied requests").check();
     await shows("guest", "Refused");
     expect(await page.innerText("main")).not.toContain("shop_registry");
     await page.setViewportSize({ width: 390, height: 800 });

@@ -44,7 +44,7 @@ onRealHosts(...needs(["chromium"], "skep ui"), () => {
     await shows("no services yet");
     await skep("network create -d overlay front");
     await skep(`${create} web --replicas 3 --network front --label com.docker.stack.namespace=shop web:1`);
-    await shows("3 of 3 running", "Everything runs as asked");
+    await shows("3 of 3 running", "Everything is running");
     await page.keyboard.press("3");
     await shows("shop", "front");
     expect(await page.getByRole("img", { name: "connected" }).count()).toBe(1);
@@ -150,7 +150,7 @@ onRealHosts(...needs(["chromium"], "skep ui"), () => {
     await other.getByRole("link", { name: "History" }).waitFor();
     expect(await other.getByRole("button").count()).toBe(0);
     expect(await readOnly.stop()).toBe(0);
-    await other.getByText("'skep ui' does not answer").waitFor();
+    await other.getByText("'skep ui' is not responding").waitFor();
     await other.close();
   });
 

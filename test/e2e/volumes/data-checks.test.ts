@@ -118,7 +118,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     await s.h(1).skep("stack deploy -c - made".split(" "), { input });
     const [home, old] = [await s.hostOf("made_app"), await idsOf("made_app")];
     expect((await drain(home)).text).toContain(
-      `The folder /srv/made cannot leave ${home.name}: bind folders are never copied`,
+      `The folder /srv/made cannot be moved off ${home.name}: bind folders are never copied`,
     );
     await s.until("the drain is a problem", async () => (await s.record("/srv/made"))?.Problems.length === 1);
     expect(await idsOf("made_app")).toEqual(old);
@@ -145,7 +145,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     const { home, said } = await create("local", binding("local", "/srv/local"));
     const old = await idsOf("local");
     expect((await drain(home)).text).toContain(
-      `The volume local cannot leave ${home.name}: volume local has driver options`,
+      `The volume local cannot be moved off ${home.name}: volume local has driver options`,
     );
     expect(said).toContain("It stays on the node of its first task");
     await s.until("the move is refused", async () => (await s.record("local"))?.Failure);

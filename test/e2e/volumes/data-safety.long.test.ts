@@ -67,7 +67,7 @@ onRealHosts("a database", { timeout: 600_000 }, () => {
       const restore = `volume restore ${db.volume} -i ${archive()} --node ${other.name}`;
       expect(await s.attempt(restore, s.h(1), "n\n")).toEqual({
         code: 1,
-        text: expect.stringContaining(`Is ${home.name} switched off?`),
+        text: expect.stringContaining(`Is ${home.name} powered off?`),
       });
       expect(await db.copies()).toEqual([home.name]);
       await s.skep(`${restore} --yes`);

@@ -133,7 +133,7 @@ onRealHosts(...needs(["restic", "weed", "rsync", "haproxy"], "the judge of data"
     });
     await project.run("skep node update --availability active h1; skep node update --availability pause h2");
     expect(status).toContain("'skep volume convert /srv/mqtt/log'");
-    expect(text + status).not.toMatch(/together with|(remove|fix) the cause/);
+    expect(text + status).not.toMatch(/together with|(remove|fix) the cause|fix the error/);
   });
 
   // https://github.com/coollabsio/coolify/issues/8816

@@ -43,7 +43,7 @@ onRealHosts("skep volume", () => {
     expect((await skep("node update --plan --availability drain h1")).stdout).toContain("would be left behind on h1");
     expect((await skep("node update --availability drain h1")).stderr).toContain("will be left behind on h1");
     await shows("data@h2:warning:50kB", "data@h1:stale:50kB");
-    expect((await skep("top")).stdout).toMatch(/2 problems.*a task may lack its data.*Two managers/s);
+    expect((await skep("top")).stdout).toMatch(/2 problems.*a task may be missing its data.*Two managers/s);
     expect((await skep("system status")).stdout).toContain("1 volume · 0 moving · 1 problem · at risk: db");
   });
 

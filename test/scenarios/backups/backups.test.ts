@@ -106,7 +106,7 @@ describe("backup init", () => {
     expect([failed.exit, w.cluster.store.cluster?.backups]).toEqual([1, undefined]);
     expect(failed.err).toContain("the backup target refuses the keys\nKeep the recovery key");
     w.storage.before = () => {};
-    expect((await w.skep(`backup init ${url}`)).err).toContain("need their recovery key");
+    expect((await w.skep(`backup init ${url}`)).err).toContain("the recovery key is required");
     const wrong = await w.skep(`backup init ${url}`, { stdin: `SKEPKEY-1-${"a".repeat(43)}` });
     expect([wrong.exit, wrong.err]).toEqual([1, expect.stringContaining("the recovery key does not open")]);
     const again = await w.skep(`backup init ${url}`, { stdin: failed.out });
@@ -145,7 +145,10 @@ describe("backup init", () => {
     for (const [place, repository] of first.storage.repositories) second.storage.repositories.set(place, repository);
     second.storage.snapshotCount = 1_000;
     const refused = await second.skep(`backup init ${url}`, { stdin: key });
-    expect([refused.exit, refused.out]).toEqual([1, expect.stringContaining("The target has the backups of a swarm")]);
+    expect([refused.exit, refused.out]).toEqual([
+      1,
+      expect.stringContaining("The target already contains the backups of a swarm"),
+    ]);
     expect((await second.skep(`backup init --yes ${url}`, { stdin: key })).exit).toBe(0);
     await second.cluster.advance(15_000);
     const all = () => [first.snapshots(), first.snapshots("state")];
@@ -343,7 +346,10 @@ describe("faults", () => {
     }
     isDamaged = true;
     const run = await w.skep("backup run --check data");
-    expect([run.exit, run.err]).toEqual([1, expect.stringContaining("the check failed: the repository is damaged")]);
+    expect([run.exit, run.err]).toEqual([
+      1,
+      expect.stringContaining("the integrity check failed: the repository is damaged"),
+    ]);
     for (let day = 0; day < 3; day++) await w.jump(dayMs);
     expect([new Set(calls), await w.problems()]).toEqual([new Set(["check"]), ["backup-check-failed"]]);
     isDamaged = false;
@@ -363,7 +369,7 @@ describe("faults", () => {
     const w = await start();
     await w.init();
     const { exit, err } = await w.skep("backup run data", { interruptAtMs: 300 });
-    expect([exit, err]).toEqual([130, expect.stringContaining("the backups go on")]);
+    expect([exit, err]).toEqual([130, expect.stringContaining("the backups continue in the background")]);
     await w.cluster.advance(10_000);
     expect(w.snapshots()).toHaveLength(2);
   });
@@ -440,7 +446,7 @@ describe("the proof of a backup", () => {
     await w.skep("backup update --verify off");
     await w.init("/mnt/other");
     expect([await w.week(), await w.problems()]).toEqual(["", []]);
-    expect((await w.skep("backup ls")).out).toContain("The restore tests are off");
+    expect((await w.skep("backup ls")).out).toContain("Restore tests are disabled");
   });
 
   test("fails if other files come back, and no backup expires until a test passes", async () => {

@@ -86,7 +86,7 @@ describe("backup restore", () => {
     starts.mockRejectedValue(new SwarmError("InvalidArgument", "the files are too old"));
     expect(await w.skep("backup restore --yes data")).toMatchObject({
       exit: 0,
-      err: expect.stringMatching(/WARNING: the data is restored, but db does not run yet: .*the files are too old/),
+      err: expect.stringMatching(/WARNING: the data is restored, but db is not running yet: .*the files are too old/),
     });
   });
 
@@ -207,13 +207,13 @@ describe("backup restore", () => {
   });
 
   test.each([
-    ["backup restore", "name one volume, or use --all"],
-    ["backup restore data --all", "name one volume, or use --all"],
-    ["backup restore --all --node w1", "--node applies to one volume"],
-    ["backup restore --all --overwrite", "--overwrite applies to one volume"],
-    ["backup restore data --as copy --overwrite", "--overwrite excludes --as"],
+    ["backup restore", "specify one volume, or use --all"],
+    ["backup restore data --all", "specify one volume, or use --all"],
+    ["backup restore --all --node w1", "--node applies to a single volume"],
+    ["backup restore --all --overwrite", "--overwrite applies to a single volume"],
+    ["backup restore data --as copy --overwrite", "--overwrite cannot be used with --as"],
     ["backup restore data --at yesterday", 'invalid --at "yesterday"'],
-    ["backup restore data --snapshot=", "--snapshot needs an ID"],
+    ["backup restore data --snapshot=", "--snapshot requires a snapshot ID"],
     ["backup restore data --snapshot ffff", "no snapshot with the id ffff"],
     ["backup restore data --as data", "must differ"],
     ["backup restore data --as a/b", "invalid volume name"],

@@ -68,7 +68,7 @@ describe.each([
     expect(row().schedule?.runs).toMatchObject([{ state: "failed", exitCode: 3 }, { state: "running" }]);
     expect(notes()).toEqual(["action started", "warning failed"]);
     await until(25);
-    expect((await skep("service explain job")).out).toContain("'skep job run job' starts a new run");
+    expect((await skep("service explain job")).out).toContain("'skep job run job' to start a new run");
     expect((await skep("top")).out).toMatch(/The job job has failed\.\s+Run \d failed/);
     await skep("service update --container-label-add skep.sim=exit=0 job");
     await until(55);
@@ -247,14 +247,16 @@ describe("the command line", () => {
     await until(25);
     expect(notes()).toEqual(["waiting paused"]);
     expect((await skep("job run -d job")).out).toBe("run 1 of job started\n");
-    expect((await skep("job run job")).err).toContain("run 1 of job has not ended");
+    expect((await skep("job run job")).err).toContain("run 1 of job has not finished");
     expect(await skep("job run --replace job")).toMatchObject({
       exit: 1,
       err: expect.stringContaining("run 2 of job failed"),
     });
     expect((await skep("job ls")).out).toMatch(/ago +failed \(7\) +paused/);
     expect((await skep("job history job")).out).toMatch(/\n2 +manual .* 2s +failed +7 .*\n1 +manual .* replaced/);
-    expect((await skep("job logs job 9")).err).toContain("no run 9 of job is kept; kept runs: 2, 1");
+    expect((await skep("job logs job 9")).err).toContain(
+      "run 9 of job is not in the job's history; available runs: 2, 1",
+    );
     await skep("job resume job");
     await until(31);
     expect(runs()).toEqual(["manual replaced", "manual failed", "30 running"]);

@@ -22,7 +22,10 @@ test("a preview takes no port and no room, dies first, and is listed with its en
   db: {image: db, oom_score_adj: 100, deploy: {resources: {limits: {memory: 2G}}}}`;
   await deployed("shop", file);
   const { out, err } = await deployed("--expires 7d shop-pr-1", file);
-  expect([out.split("\n").at(-2), err]).toEqual(["Preview shop-pr-1 expires in 7 days, with its volumes", ""]);
+  expect([out.split("\n").at(-2), err]).toEqual([
+    "Preview shop-pr-1 expires in 7 days, and will then be deleted with its volumes",
+    "",
+  ]);
   const settings = (name: string) => {
     const [service = expect.unreachable()] = cluster.store.table("service").by("name", name);
     const { task, endpoint, annotations } = specOf(cluster.store, service);
@@ -39,7 +42,9 @@ test("a preview takes no port and no room, dies first, and is listed with its en
   expect(settings("shop-pr-1_db")).toEqual([0, undefined, 2 ** 31, 100, "off"]);
   await cluster.advance(minuteMs);
   expect((await ok("stack ls")).out).toBe("NAME        SERVICES\nshop        2\nshop-pr-1   2 (expires in 7 days)\n");
-  expect((await ok("stack history shop-pr-1")).out).toContain("Preview: expires in 7 days, with its volumes.");
+  expect((await ok("stack history shop-pr-1")).out).toContain(
+    "Preview: expires in 7 days. Its volumes are deleted with it.",
+  );
   expect((await deployed("--expires 7d shop-pr-1", file)).out).not.toContain("Updating");
 });
 

@@ -37,10 +37,10 @@ export const create = verb({
   async run({ flags, args: [name = ""], client, world }) {
     if (flags.role === undefined) throw new CliError("--role is required: viewer, deployer or admin");
     if (flags.env && flags.output !== undefined) throw new CliError("use either --env or --output");
-    if (flags.output === "-") throw new CliError("--output needs a file: --env prints the credential");
+    if (flags.output === "-") throw new CliError("--output requires a file name: to print the credential, use --env");
     const file = flags.env ? undefined : (flags.output ?? `${name}.dockercontext`);
     if (file !== undefined && (await world.exists(file)))
-      throw new CliError(`${file} already exists: remove it, or name another file with --output`);
+      throw new CliError(`${file} already exists: remove it, or specify another file with --output`);
     const { publicKey, privateKey } = await newKey();
     const body = {
       Name: name,
@@ -56,7 +56,9 @@ export const create = verb({
       .catch(needsNewerManagers("access create"));
     const asRoot = rootGrants(created.Grants);
     if (asRoot.length > 0)
-      world.stderr.write(`WARNING: ${name} can become root on the nodes through: ${asRoot.join(", ")}\n`);
+      world.stderr.write(
+        `WARNING: ${name} can gain root access to the nodes through these grants: ${asRoot.join(", ")}\n`,
+      );
     const texts = { ca: created.CACertificate, cert: created.Certificate, key: privateKey };
     const archive = encodeAccessFile(name, { hosts: created.Hosts, texts });
     const summary = `Credential ${name} (${created.Role}) is valid until ${created.ExpiresAt.slice(0, 19)}Z at ${created.Hosts[0]}.\n`;
@@ -66,7 +68,8 @@ export const create = verb({
     }
     await writeOrRevoke(file, archive, created.ID, { client, world });
     world.stdout.write(
-      `${summary}Its only key is in ${file}. To use it, run:\n\n    docker context import ${name.replaceAll("@", "-")} ${file}\n\n`,
+      `${summary}The only copy of its private key is in ${file}. To use it, run:\n\n` +
+        `    docker context import ${name.replaceAll("@", "-")} ${file}\n\n`,
     );
   },
 });
@@ -92,8 +95,10 @@ async function writeOrRevoke(
     await world.createSecretFile(file, bytes);
   } catch (error) {
     const outcome = await client.delete(`/skep/v1/access/${id}`).then(
-      () => "the credential was not kept",
-      (failure: unknown) => `run 'skep access revoke ${id}', which failed here: ${messageOf(failure)}`,
+      () => "the new credential was revoked",
+      (failure: unknown) =>
+        `run 'skep access revoke ${id}', ` +
+        `because the new credential could not be revoked automatically: ${messageOf(failure)}`,
     );
     throw new CliError(`${fileErrorText(file, error)}: ${outcome}`);
   }

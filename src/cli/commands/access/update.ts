@@ -34,7 +34,9 @@ export const update = verb({
       .catch(needsNewerManagers("access update"));
     const asRoot = rootGrants(Grants);
     if (asRoot.length > 0)
-      world.stderr.write(`WARNING: ${name} can become root on the nodes through: ${asRoot.join(", ")}\n`);
+      world.stderr.write(
+        `WARNING: ${name} can gain root access to the nodes through these grants: ${asRoot.join(", ")}\n`,
+      );
     world.stdout.write(`${name}\n`);
   },
 });

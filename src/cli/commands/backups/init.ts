@@ -20,7 +20,8 @@ import { readRecoveryKey, readTargetEnv } from "./keys.js";
 const yes = toggle("Do not prompt for confirmation", { short: "y" });
 
 const tokenWarning =
-  "AWS_SESSION_TOKEN expires, usually within hours, and the backups then fail: use lasting keys, or AWS_INSTANCE_ROLE=true";
+  "AWS_SESSION_TOKEN expires, usually within hours, and the backups then fail: " +
+  "use long-term access keys, or AWS_INSTANCE_ROLE=true";
 
 const stepTexts: Readonly<Record<SetupStep, string>> = {
   opening: "opening the target",
@@ -62,23 +63,28 @@ export const init = verb({
     let key = (source.file ?? fromEnv) === undefined ? undefined : await readRecoveryKey(source, world);
     let found = await send(key === undefined ? {} : { RecoveryKey: key }, true);
     if (isFileMissing && found.Use !== "empty")
-      throw new CliError(`${file} does not exist, and the target has repositories that need their own recovery key`);
+      throw new CliError(
+        `${file} does not exist. The target already contains backups, so provide their existing recovery key`,
+      );
     if (found.Use === "locked") {
-      world.stderr.write("The target has repositories already, and needs their recovery key.\n");
+      world.stderr.write("The target already contains backups, so their recovery key is required.\n");
       key = await readRecoveryKey({}, world);
       found = await send({ RecoveryKey: key }, true);
     }
     if (found.Use === "taken" && !flags.yes && !(await confirm(takeOverQuestion(found), world)))
-      throw new CliError("nothing was changed: confirm with --yes, or name another folder of the target");
+      throw new CliError("nothing was changed: confirm with --yes, or use another directory in the target");
     const isNewKey = isFileMissing || (key === undefined && !found.HasKey);
     if (isNewKey) key = await handOutKey(key, file, world);
 
     await send({ ...(key && { RecoveryKey: key }), TakeOver: found.Use === "taken" }, false).catch((error: unknown) => {
-      throw isNewKey ? new CliError(`${messageOf(error)}\nKeep the recovery key: the next try may ask for it.`) : error;
+      throw isNewKey
+        ? new CliError(`${messageOf(error)}\nKeep the recovery key: you may need it when you retry.`)
+        : error;
     });
     world.stdout.write(
       `Backups go to ${base.Target}${key === undefined ? ", with the same recovery key as before" : ""}.\n` +
-        "The first backup has begun. 'skep backup ls' shows it, and names the data that no backup holds.\n",
+        "The first backup has started. " +
+        "Run 'skep backup ls' to see its progress and any data that is not backed up.\n",
     );
   },
 });
@@ -94,9 +100,11 @@ export const off = verb({
       .get<BackupList>("/skep/v1/backups", { query: { names: "-" } })
       .catch(needsNewerManagers("backup off"));
     const question =
-      "WARNING! The swarm makes no more backups, and forgets the recovery key. The backups stay in the target,\n" +
-      "and only your own copy of that key opens them.\nAre you sure you want to continue?";
-    if (State !== "off" && !flags.yes && !(await confirm(question, world))) throw new CliError("the backups stay on");
+      "WARNING! This disables backups and removes the recovery key from the swarm. " +
+      "Existing backups remain in the target,\n" +
+      "but can only be decrypted with your own copy of that key.\nAre you sure you want to continue?";
+    if (State !== "off" && !flags.yes && !(await confirm(question, world)))
+      throw new CliError("cancelled: backups remain enabled");
     await client.post("/skep/v1/backups/off");
     world.stdout.write("Backups are off.\n");
   },
@@ -113,15 +121,15 @@ function checkedAddress(address: string, env: Readonly<Record<string, string>>):
 function takeOverQuestion({ LastWrite }: Partial<BackupTargetUse>): string {
   const when = LastWrite ? `, last saved by ${LastWrite.Hostname} at ${LastWrite.At.slice(0, 19)}Z` : "";
   return (
-    `WARNING! The target has the backups of a swarm${when}.\n` +
-    "If that swarm still runs, it stops making backups. Its backups stay, but 'skep system restore' takes this swarm's state from now on.\n" +
-    "Are you sure you want to continue?"
+    `WARNING! The target already contains the backups of a swarm${when}.\n` +
+    "If that swarm is still running, it will stop making backups. Its existing backups are kept, " +
+    "but 'skep system restore' will use this swarm's state from now on.\nAre you sure you want to continue?"
   );
 }
 
 async function handOutKey(given: string | undefined, file: string | undefined, world: World): Promise<string> {
   const key = given ?? recoveryKeyText(crypto.getRandomValues(new Uint8Array(recoveryKeyBytes)));
-  const advice = "Keep it outside the swarm. Without it, nobody can read the backups after the swarm is lost.";
+  const advice = "Store it outside the swarm. Without it, the backups cannot be decrypted if the swarm is lost.";
   if (file === undefined)
     world.stdout.write(`This is the recovery key. It is shown only once:\n\n    ${key}\n\n${advice}\n`);
   else {
@@ -152,5 +160,5 @@ async function setUp(
   } catch (error) {
     if (error instanceof CliError) throw error;
   }
-  throw new CliError("the connection was lost: 'skep backup ls' shows whether the target is set");
+  throw new CliError("the connection was lost: run 'skep backup ls' to check whether the target was configured");
 }

@@ -36,7 +36,7 @@ export const forget = verb({
   },
   async run({ flags: { generation, yes = false }, args: [volume = ""], client, world }) {
     const [command, context] = ["backup forget", { client, world }];
-    if (volume === "") throw new CliError("the name of a volume must not be empty");
+    if (volume === "") throw new CliError("the volume name must not be empty");
     const all = await keptOf(command, volume, context);
     const named = all.filter(({ Generation }) => generation === undefined || String(Generation) === generation);
     if (named.length === 0)
@@ -44,14 +44,16 @@ export const forget = verb({
         `'skep backup kept' lists no ${generation === undefined ? "backups" : "such --generation"} of ${volume}`,
       );
     for (const { Generation, Needed } of named)
-      if (Needed) world.stderr.write(`Generation ${Generation} stays: ${Needed}.\n`);
+      if (Needed) world.stderr.write(`Generation ${Generation} cannot be deleted: ${Needed}.\n`);
     const rows = named.filter(({ Needed }) => !Needed);
     if (rows.length === 0) throw new CliError("Nothing was deleted.");
     const isLast = rows.length === all.length && rows.some(({ Removed }) => Removed);
     const table = renderListing(listing, rows, { format: undefined, quiet: false });
-    const question = `${table}WARNING! This deletes these backups for good.${isLast ? ` No backup of ${volume} will be left.` : ""}\nAre you sure you want to continue?`;
+    const question =
+      `${table}WARNING! This permanently deletes these ` +
+      `backups.${isLast ? ` No backup of ${volume} will be left.` : ""}\nAre you sure you want to continue?`;
     if (!yes && !(await confirm(question, world)))
-      throw new CliError("Nothing was deleted. A script confirms with --yes.");
+      throw new CliError("Nothing was deleted. Use --yes to skip the confirmation prompt.");
     const query = { generations: rows.map(({ Generation }) => Generation).join(",") };
     await askTarget({ command, method: "POST", path: backupPath(volume, "forget"), query, quiet: true }, context);
     for (const { Generation } of rows) world.stdout.write(`${volume}: deleted generation ${Generation}\n`);

@@ -45,7 +45,9 @@ export async function readRecoveryKey(
     ? await stdin.readSecret("Enter recovery key: ")
     : await readText(stdin.bytes()).catch(fileFailure("standard input"));
   if (typed.trim() !== "") return keyIn(typed, "standard input");
-  throw new CliError("the backups need their recovery key: type it, or name its file with --key-file");
+  throw new CliError(
+    "the recovery key is required to decrypt the backups: enter it at the prompt, or pass its file with --key-file",
+  );
 }
 
 /** Finds the recovery key in a text. People save the key with the text around it. */

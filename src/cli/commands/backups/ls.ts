@@ -30,15 +30,16 @@ function remarksOn(
   { State, Target, Verify = "restore", Backups, Unsaved = [] }: BackupList,
   isForPeople: boolean,
 ): string {
-  if (State === "off") return "\nThe swarm makes no backups. 'skep backup init TARGET' turns them on.\n";
+  if (State === "off") return "\nBackups are not configured. Run 'skep backup init TARGET' to enable them.\n";
   const errors = Backups.flatMap((status) => errorsOf(status).map((text) => `${status.Name}: ${text}`));
   const rows = Unsaved.map(({ Name, Services, Reason }) => [Name, Services.join(","), Reason].join("\t"));
-  const suspended = "The backups are suspended: the swarm was restored, or another swarm has taken the target over.";
+  const suspended =
+    "Backups are suspended because this swarm was restored from a backup, or another swarm has taken over the target.";
   return [
-    State === "suspended" ? `${suspended}\n'skep backup init ${Target ?? "TARGET"}' resumes them.` : "",
+    State === "suspended" ? `${suspended}\nRun 'skep backup init ${Target ?? "TARGET"}' to resume them.` : "",
     errors.join("\n"),
     Backups.flatMap(({ Name, RestoreTestObstacle: why }) => (why ? `${Name}: ${skippedTestText(why)}` : [])).join("\n"),
-    isForPeople && Verify !== "restore" ? `The restore tests are off (--verify ${Verify}).` : "",
+    isForPeople && Verify !== "restore" ? `Restore tests are disabled (--verify ${Verify}).` : "",
     rows.length > 0 ? alignTable(["NOT BACKED UP\tUSED BY\tREASON", ...rows]).trimEnd() : "",
     isForPeople && Target !== undefined ? `Target: ${Target}` : "",
   ]

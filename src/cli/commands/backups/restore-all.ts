@@ -25,7 +25,8 @@ export async function restoreAll(
   if (lost.length + replaced.length === 0) return world.stderr.write("No volume has lost its data.\n");
   const planned = lost.flatMap(({ Name, Plan }) => (Plan ? [{ name: Name, plan: Plan }] : []));
   for (const { name, plan } of planned) {
-    if (!quiet) world.stderr.write(`${name} is lost, and has the ${snapshotText(plan.Snapshot, world.now())}\n`);
+    if (!quiet)
+      world.stderr.write(`${name} is lost, and can be restored from the ${snapshotText(plan.Snapshot, world.now())}\n`);
     warn(plan.Warnings, world);
   }
   await requireHomesOff(
@@ -57,12 +58,15 @@ async function replacedTexts(lost: readonly LostVolume[], { client }: CommandCon
   const { Backups } = await client.get<BackupList>("/skep/v1/backups");
   const lostNames = new Set(lost.map(({ Name }) => Name));
   return Backups.flatMap(({ Name, State }) =>
-    State === "unconfirmed" && !lostNames.has(Name) ? `${Name} is not restored: ${unconfirmedText(Name)}` : [],
+    State === "unconfirmed" && !lostNames.has(Name) ? `${Name} was not restored: ${unconfirmedText(Name)}` : [],
   );
 }
 
 function leftText({ Name, Plan, Message, Steps = [] }: LostVolume, failure: string | undefined): string {
-  const steps = Plan ? ["remove the cause, and run this command again"] : Steps;
+  const steps = Plan ? ["fix the error, and run this command again"] : Steps;
   const lines = steps.map((step, at) => `  ${steps.length > 1 ? `${at + 1}. ` : ""}${step}`);
-  return [`${Name} is not restored: ${Message ?? failure ?? "it was lost meanwhile"}`, ...lines].join("\n");
+  return [
+    `${Name} was not restored: ${Message ?? failure ?? "its data was lost after this command started"}`,
+    ...lines,
+  ].join("\n");
 }

@@ -42,7 +42,10 @@ export async function requireHomesOff(plans: readonly RestorePlan[], yes: boolea
   const names = [...new Set(plans.flatMap(({ SilentHome }) => SilentHome ?? []))];
   if (names.length === 0 || yes) return;
   const hosts = names.join(", ");
-  const question = `WARNING! A home that is down may only be cut off. Then its task still confirms writes, which the restored volume will lack.\n${names.length === 1 ? "Is" : "Are"} ${hosts} switched off?`;
+  const question =
+    "WARNING! A node that is down may still be running behind a network partition. " +
+    "If so, its task keeps accepting writes that will be missing from the restored volume.\n" +
+    `${names.length === 1 ? "Is" : "Are"} ${hosts} powered off?`;
   if (await confirm(question, world)) return;
-  throw new CliError(`Nothing was restored. Switch ${hosts} off, and confirm that with --yes.`);
+  throw new CliError(`Nothing was restored. Power off ${hosts}, then confirm with --yes.`);
 }

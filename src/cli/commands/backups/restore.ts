@@ -52,20 +52,22 @@ export const restore = verb({
     const { all = false, node, overwrite, quiet = false, yes = false } = flags;
     const [volume, as] = [args[0], flags.into ?? flags.as].map((name) => name && dataIdOf(name));
     const into = flags.into === undefined ? undefined : true;
-    if (into && flags.as !== undefined) throw new CliError("--as and --into exclude each other");
-    if (flags.stdout && (as ?? node) !== undefined) throw new CliError("--stdout excludes --as, --into and --node");
+    if (into && flags.as !== undefined) throw new CliError("--as and --into cannot be used together");
+    if (flags.stdout && (as ?? node) !== undefined)
+      throw new CliError("--stdout cannot be used with --as, --into or --node");
     if (overwrite && (flags.stdout || flags.as !== undefined))
-      throw new CliError("--overwrite excludes --as and --stdout");
+      throw new CliError("--overwrite cannot be used with --as or --stdout");
     const context = { client, world };
-    if (all === (volume !== undefined)) throw new CliError("name one volume, or use --all for each lost volume");
+    if (all === (volume !== undefined))
+      throw new CliError("specify one volume, or use --all to restore all lost volumes");
     if (volume === undefined) {
       const given = (["as", "at", "into", "node", "overwrite", "snapshot", "stdout"] as const).find(
         (name) => flags[name] !== undefined,
       );
-      if (given) throw new CliError(`--${given} applies to one volume, and not to --all`);
+      if (given) throw new CliError(`--${given} applies to a single volume and cannot be used with --all`);
       return restoreAll({ quiet, yes }, context);
     }
-    if (volume === "" || as === "") throw new CliError("the name of a volume must not be empty");
+    if (volume === "" || as === "") throw new CliError("the volume name must not be empty");
     const query = { ...snapshotQuery(flags, world.now()), as, into, node, overwrite, dump: flags.stdout };
     const plan = await askTarget<RestorePlan>(
       { command, method: "POST", path: backupPath(volume, "plan"), query, quiet },
@@ -74,10 +76,14 @@ export const restore = verb({
     const chosen = { snapshot: plan.Snapshot.ID };
     warn(plan.Warnings, world);
     if (plan.Node === undefined || flags.stdout) return writeDump(volume, plan, { query: chosen, quiet }, context);
-    const question = `WARNING! This stops the tasks of ${as ?? volume}, and replaces its data on ${plan.Node.Hostname} with the ${snapshotText(plan.Snapshot, world.now())}. The present data is ${overwrite ? "DELETED first" : "set aside"}.\nAre you sure you want to continue?`;
+    const question =
+      `WARNING! This stops the tasks of ${as ?? volume}, ` +
+      `and replaces its data on ${plan.Node.Hostname} with the ${snapshotText(plan.Snapshot, world.now())}. ` +
+      `The current data is ${overwrite ? "DELETED first" : "kept as a set-aside copy"}.\n` +
+      "Are you sure you want to continue?";
     // A user who expects a dump has redirected STDOUT.
     if (plan.Replaces && !yes && !(await confirm(question, { ...world, stdout: world.stderr })))
-      throw new CliError("Nothing was restored. A script confirms with --yes.");
+      throw new CliError("Nothing was restored. Use --yes to skip the confirmation prompt.");
     await requireHomesOff([plan], yes, world);
     const replace = yes || plan.Replaces;
     await restoreSnapshot(
@@ -99,7 +105,8 @@ async function writeDump(
   const { world } = context;
   if (world.stdout.isTerminal && Snapshot.Kind === "dump")
     throw new CliError(
-      `the backup of ${volume} is a dump: redirect STDOUT to a file, or give its service the label skep.backup.load`,
+      `the backup of ${volume} is a database dump: ` +
+        "redirect STDOUT to a file, or set the label skep.backup.load on its service to load it automatically",
     );
   await askTarget({ command, method: "POST", path: backupPath(volume, "dump"), ...options }, context).catch(
     (error: unknown) => {
@@ -107,6 +114,8 @@ async function writeDump(
     },
   );
   world.stderr.write(
-    `Wrote the dump of the ${snapshotText(Snapshot, world.now())} to STDOUT. ${volume} is unchanged until you load the dump. Load it only into an empty database, or let the label skep.backup.load do that.\n`,
+    `Wrote the dump of the ${snapshotText(Snapshot, world.now())} to STDOUT. ` +
+      `${volume} is unchanged until you load the dump. ` +
+      "Load it only into an empty database, or set the label skep.backup.load to have it loaded automatically.\n",
   );
 }

@@ -61,7 +61,7 @@ export const run = verb({
     if (detach) return world.stdout.write(requests.map(({ Name }) => `${Name}\n`).join(""));
     const stop = new AbortController();
     const forget = world.onInterrupt(() =>
-      stop.abort(new CliError("the backups go on: 'skep backup ls' shows them", 130)),
+      stop.abort(new CliError("the backups continue in the background: run 'skep backup ls' to check progress", 130)),
     );
     const failures: string[] = [];
     try {
@@ -88,7 +88,7 @@ function unsavedTexts({ Unsaved = [] }: BackupList): readonly string[] {
   const texts = Unsaved.flatMap(({ Name, Reason, Problem }) =>
     Problem ? `${Name}: not saved, because ${Reason}` : [],
   );
-  return texts.length === 0 ? [] : [...texts, "'skep system status' shows the remedies."];
+  return texts.length === 0 ? [] : [...texts, "Run 'skep system status' for suggested fixes."];
 }
 
 function savedText(last: NonNullable<BackupStatus["Last"]>): string {
@@ -108,7 +108,7 @@ function faultsOf({ Name, State, Error: error, Loss, CheckError, RestoreTestErro
   return [
     ...(State === "unconfirmed" ? [unconfirmedText(Name, Loss)] : []),
     ...(RestoreTestError ? [`the restore test failed: ${RestoreTestError}`] : []),
-    ...(CheckError ? [`the check failed: ${CheckError}`] : []),
+    ...(CheckError ? [`the integrity check failed: ${CheckError}`] : []),
   ];
 }
 
@@ -124,9 +124,9 @@ async function* endedRuns(
     await world.sleep(pollMs, signal);
     const names = [...open.keys()].slice(0, namesMax);
     const { State, Backups } = await statusOf(names, signal, context);
-    if (State !== "on") throw new CliError(`the backups are ${State} now: 'skep backup ls' says more`);
+    if (State !== "on") throw new CliError(`backups are now ${State}: run 'skep backup ls' for details`);
     const gone = names.find((name) => !Backups.some(({ Name }) => Name === name));
-    if (gone !== undefined) throw new CliError(`volume ${gone} has left the swarm`);
+    if (gone !== undefined) throw new CliError(`volume ${gone} no longer exists in the swarm`);
     for (const status of Backups.filter(({ Name, Answered }) => Answered >= (open.get(Name) ?? 0))) {
       open.delete(status.Name);
       // The next bar must not overwrite the line of this outcome.
@@ -156,7 +156,7 @@ async function statusOf(
       signal.throwIfAborted();
       if (!(error instanceof CliError)) throw error;
       if (world.monotonic() >= endMs)
-        throw new CliError(`${error.message}\nThe backups go on when the swarm has a leader.`);
+        throw new CliError(`${error.message}\nThe backups will continue once the swarm has a leader.`);
     }
   }
 }

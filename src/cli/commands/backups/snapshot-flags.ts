@@ -19,8 +19,8 @@ type Given = { readonly [name in keyof typeof snapshotFlags]?: string | undefine
 
 /** The query for a snapshot. It refuses an empty value, as an unset shell variable would choose the latest. */
 export function snapshotQuery({ at, snapshot }: Given, nowMs: number): Query {
-  if (at !== undefined && snapshot !== undefined) throw new CliError("--at and --snapshot exclude each other");
-  if (snapshot === "") throw new CliError("--snapshot needs an ID that 'skep backup snapshots' lists");
+  if (at !== undefined && snapshot !== undefined) throw new CliError("--at and --snapshot cannot be used together");
+  if (snapshot === "") throw new CliError("--snapshot requires a snapshot ID from 'skep backup snapshots'");
   return { snapshot, at: at === undefined ? undefined : (parseAt(at, nowMs) / 1_000).toFixed(3) };
 }
 

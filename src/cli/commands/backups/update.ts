@@ -5,9 +5,9 @@ import { CliError, needsNewerManagers } from "../../errors.js";
 import { oneOf } from "../../flags/basic.js";
 
 const outcomes = {
-  restore: "Each month, Skep restores each latest backup as a test.",
-  read: "Each week, Skep reads a quarter of the backups' data.",
-  off: "Skep checks only the structure of the backups, so damaged data goes unnoticed.",
+  restore: "Skep will test-restore the latest backups every month.",
+  read: "Skep will verify a quarter of the backup data every week.",
+  off: "Skep will check only the structure of the backups, so corrupted data will not be detected.",
 } as const;
 
 export const update = verb({

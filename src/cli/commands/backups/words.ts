@@ -9,8 +9,9 @@ export function pauseText({ Pause, Dump }: NonNullable<BackupStatus["Last"]>): s
 
 export function unconfirmedText(name: string, cause = "the volume was replaced or emptied"): string {
   return (
-    `${cause}, so a restore still takes its earlier data. ` +
-    `'skep backup restore ${shellQuote(name)}' brings that back, and 'skep backup run --accept ${shellQuote(name)}' goes on with the new data`
+    `${cause}, so a restore still uses the backup from before that change. ` +
+    `Run 'skep backup restore ${shellQuote(name)}' to recover the earlier data, ` +
+    `or 'skep backup run --accept ${shellQuote(name)}' if the new data is correct`
   );
 }
 
@@ -30,9 +31,9 @@ export function errorsOf({
 }: BackupStatus): readonly string[] {
   return [
     State === "failed" ? error : undefined,
-    State === "late" && Obstacle ? `the backup is late, because ${Obstacle}` : undefined,
+    State === "late" && Obstacle ? `the backup is overdue, because ${Obstacle}` : undefined,
     State === "unconfirmed" ? unconfirmedText(Name, Loss) : undefined,
-    CheckError && `the check failed: ${CheckError}`,
+    CheckError && `the integrity check failed: ${CheckError}`,
     RestoreTestError && `the restore test failed: ${RestoreTestError}`,
     CleanupError && `old backups were not removed: ${CleanupError}`,
   ].flatMap((text) => text || []);

@@ -5,7 +5,8 @@ import { text, toggle } from "../../flags/basic.js";
 import { confirm } from "../confirm.js";
 
 const question =
-  "WARNING! This will remove all stored images that no service or kept revision names.\nAre you sure you want to continue?";
+  "WARNING! This will remove all stored images not used by a service or by a revision in its history.\n" +
+  "Are you sure you want to continue?";
 
 export const prune = verb({
   name: "prune",

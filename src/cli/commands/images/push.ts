@@ -37,7 +37,9 @@ export const push = verb({
     const others = Platforms.filter((each) => !`${each}/`.startsWith(`${local.platform}/`));
     if (others.length > 0)
       world.stderr.write(
-        `WARNING: ${given} is for ${escapeControls(local.platform)}, so ${others.length === Platforms.length ? "no node can" : "some nodes cannot"} run it. Build it with --platform ${others[0]}.\n`,
+        `WARNING: ${given} was built for ${escapeControls(local.platform)}, ` +
+          `so ${others.length === Platforms.length ? "no node can" : "some nodes cannot"} run it. ` +
+          `Build it with --platform ${others[0]}.\n`,
       );
     const [name, tag] = [reference.path.split("/").at(-1) ?? "", reference.tag ?? "latest"];
     const pushed = await withMemory(stack, world, ({ configs }) => {

@@ -24,7 +24,8 @@ export const logs = verb({
     const kept = Runs.flatMap((run) => run.Number ?? []);
     if (kept.length === 0) throw new CliError(`${name} has not run yet`);
     const number = kept.find((each) => asked === undefined || String(each) === asked);
-    if (number === undefined) throw new CliError(`no run ${asked} of ${name} is kept; kept runs: ${kept.join(", ")}`);
+    if (number === undefined)
+      throw new CliError(`run ${asked} of ${name} is not in the job's history; available runs: ${kept.join(", ")}`);
     const all = await client.get<readonly Task[]>("/tasks", { query: { filters: filtersParam({ service: [ID] }) } });
     const tasks = all
       .filter(

@@ -37,7 +37,7 @@ export const run = verb({
     if (ended.State === "complete") return world.stdout.write(`${subject} completed${message}\n`);
     if (ended.State === "lost")
       throw new CliError(
-        `${subject} is lost${message}\n\`skep job history ${name}\` shows its end once the node reports.`,
+        `${subject} is lost${message}\n\`skep job history ${name}\` will show its result once the node reconnects.`,
       );
     const outcome = ended.State === "failed" ? "failed" : "was stopped";
     throw new CliError(`${subject} ${outcome}${message}\nUse \`skep job logs ${name} ${number}\` to see its output.`);

@@ -52,13 +52,15 @@ export async function addNodes(urls: readonly string[], flags: AddFlags, context
   if (!checksAgain) report(found, "Nothing was changed.", context);
 
   // Hosts join one at a time, because Raft adds one manager at a time.
-  await onEachHost(candidates, (candidate) => bringUp(candidate, context), "Run the same command again to go on.");
+  await onEachHost(candidates, (candidate) => bringUp(candidate, context), "Run the same command again to continue.");
   if (checksAgain) report(await check(), "Skep is installed, but no host has joined.", context);
   for (const { machine } of candidates) await join(machine, managerAddress, flags, context);
   if (flags.role !== "manager") return;
   const managers = (await client.get<readonly Node[]>("/nodes")).filter(({ ManagerStatus }) => ManagerStatus);
   if (managers.length === 2)
-    world.stderr.write("WARNING: Both managers must now run for the swarm to change. Add a third manager.\n");
+    world.stderr.write(
+      "WARNING: With two managers, the swarm loses quorum if either one fails. Add a third manager.\n",
+    );
 }
 
 function checkFlags(flags: AddFlags, hosts: number): void {
@@ -67,7 +69,9 @@ function checkFlags(flags: AddFlags, hosts: number): void {
   parseAvailability(flags.availability);
   for (const name of ["advertise-addr", "data-path-addr"] as const) {
     if (hosts > 1 && parseIpv4(splitHostPort(flags[name] ?? "", 0)?.host ?? "") !== undefined)
-      throw new CliError(`--${name}: several hosts cannot share an address; name an interface, or add one host`);
+      throw new CliError(
+        `--${name}: several hosts cannot share an address; specify an interface, or add one host at a time`,
+      );
   }
 }
 
@@ -75,7 +79,7 @@ function checkFlags(flags: AddFlags, hosts: number): void {
 async function addressOf(client: Client): Promise<string> {
   const { NodeID } = (await client.get<Info>("/info")).Swarm;
   const address = (await client.get<Node>(`/nodes/${segment(NodeID)}`)).ManagerStatus?.Addr;
-  if (address === undefined) throw new CliError("This node is no longer a manager: ask another manager");
+  if (address === undefined) throw new CliError("This node is no longer a manager: run the command on another manager");
   return address;
 }
 
@@ -98,7 +102,7 @@ async function memberOn(
   if (node === undefined)
     throw new CliError(
       `${machine.name} is in another swarm, or was removed from this one. ` +
-        `To stop its tasks and free it, run: skep -H ${machine.name} swarm leave --force`,
+        `To stop its tasks and make it leave that swarm, run: skep -H ${machine.name} swarm leave --force`,
     );
   if (flags.role !== undefined && node.Spec.Role !== flags.role) {
     const command = `skep node ${flags.role === "manager" ? "promote" : "demote"} ${nodeName(node)}`;
@@ -139,7 +143,7 @@ async function findFaults(
     joinsSites: Boolean(sites?.length),
   };
   if (!hasRoot)
-    world.stderr.write("WARNING: The ports of the manager were not probed, because that needs root there.\n");
+    world.stderr.write("WARNING: The manager's ports were not checked, because that requires root on the manager.\n");
   // The problems of the swarm do not hold up a new host, which may be their remedy.
   return (await checkHosts(targets, options, world)).filter(
     ({ Host, Check, Severity, Since }) =>
@@ -151,7 +155,7 @@ async function findFaults(
 function report(findings: readonly Finding[], outcome: string, { world }: CommandContext): void {
   world.stderr.write(findingsText(findings));
   if (hasFailure(findings))
-    throw new CliError(`${outcome} Remove the failures above, or add the hosts with --skip-checks.`);
+    throw new CliError(`${outcome} Fix the failed checks above, or bypass them with --skip-checks.`);
 }
 
 async function bringUp({ machine, plan }: Candidate, { world }: CommandContext): Promise<void> {

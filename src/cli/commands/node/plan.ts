@@ -13,7 +13,7 @@ export function fetchNodePlan(client: Client, { ID }: Node, spec: NodeSpec): Pro
 export function nodePlanLines({ Services, LeftOut, Data = [], DataLeftOut = 0 }: DrainPlan): readonly string[] {
   return [
     ...Services.flatMap((service) => [...serviceLines(service)]),
-    ...(LeftOut === 0 ? [] : [`The plan leaves out ${plural(LeftOut, "task")}.`]),
+    ...(LeftOut === 0 ? [] : [`Not shown in this plan: ${plural(LeftOut, "task")}.`]),
     ...stepLines(Data, DataLeftOut, "would"),
   ];
 }
@@ -23,7 +23,7 @@ function* serviceLines({ Name, Stopped, RunsAtMostOnce, Placed, Unplaced, Reason
   if (places.length > 0) yield `${Name} would move ${places.join(", ")}.`;
   const kind = RunsAtMostOnce ? "runs at most once" : "is global";
   if (Stopped > 0) yield `${Name} ${kind}, so ${plural(Stopped, "task")} would stop without a replacement.`;
-  if (Unplaced > 0) yield `WARNING: ${plural(Unplaced, "task")} of ${Name} would wait: ${Reason}.`;
+  if (Unplaced > 0) yield `WARNING: ${plural(Unplaced, "task")} of ${Name} would stay pending: ${Reason}.`;
 }
 
 /** The data that a change of the node concerns. Ask before the change. */
@@ -40,7 +40,8 @@ export async function removalNotes(client: Client, name: string): Promise<readon
     const lost = Problems.find(({ Kind }) => Kind === "lost home");
     return lost
       ? `WARNING: ${lost.Message} Possible fix: ${lost.WouldHelp.join(", or ")}.`
-      : `WARNING: ${Name} stays on ${Home.Hostname}, and no service names it. 'skep volume rm ${Name}' drops its record.`;
+      : `WARNING: ${Name} stays on ${Home.Hostname}, and no service uses it. ` +
+          `Run 'skep volume rm ${Name}' to remove it from the swarm.`;
   });
 }
 

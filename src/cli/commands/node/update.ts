@@ -75,7 +75,10 @@ function changedSpec(spec: NodeSpec, given: FlagValues<typeof flags>): NodeSpec 
 function planText({ Spec }: Node, spec: NodeSpec, plan: DrainPlan): string {
   const changes = changeLines(differences(Spec, spec), plain);
   const effects = nodePlanLines(plan);
-  const end = changes.length === 0 ? "Nothing would change." : "Nothing was changed. Leave out --plan to do it.";
+  const end =
+    changes.length === 0
+      ? "Nothing would change."
+      : "Nothing was changed. Run the command without --plan to apply the changes.";
   return `${[...changes, ...(effects.length === 0 ? ["No task would leave the node."] : effects), end].join("\n")}\n`;
 }
 

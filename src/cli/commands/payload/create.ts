@@ -24,7 +24,7 @@ export function create(kind: PayloadKind): Verb {
     },
     async run({ flags, args: [name, file], client, world }) {
       const { driver, label = [], "template-driver": templating } = flags;
-      if (file === undefined && !driver) throw new CliError("secret file is required: name a file, or - for STDIN");
+      if (file === undefined && !driver) throw new CliError("secret file is required: specify a file, or - for STDIN");
       const body = {
         Name: name,
         Labels: keyValues(label),

@@ -20,8 +20,8 @@ export function prune(kind: PayloadKind): Verb {
         const { VersionsDeleted } = await client.post<{ readonly VersionsDeleted: readonly string[] }>(path);
         for (const id of VersionsDeleted) world.stdout.write(`${id}\n`);
         for (const kept of old.filter(({ ID }) => !VersionsDeleted.includes(ID))) {
-          const users = kept.Services.join(", ") || "an update that has not ended";
-          world.stderr.write(`version ${kept.Number} of ${name} stays: it is in use by ${users}\n`);
+          const users = kept.Services.join(", ") || "an update in progress";
+          world.stderr.write(`version ${kept.Number} of ${name} was not removed: it is in use by ${users}\n`);
         }
       });
     },

@@ -39,7 +39,9 @@ export function rotate(kind: PayloadKind): Verb {
       const rotation = await client.post<Rotation>(`/skep/v1/${kind}s/${segment(name)}/rotate`, { body });
       const failures = await waitForServices(kind, rotation, invocation);
       if (failures.length === 0) return;
-      throw new CliError(`${failures.join("\n")}\nUse \`skep ${kind} rollback ${name}\` to go back.`);
+      throw new CliError(
+        `${failures.join("\n")}\nUse \`skep ${kind} rollback ${name}\` to restore the previous version.`,
+      );
     },
   });
 }
@@ -74,7 +76,7 @@ async function waitForServices(
   } = invocation;
   const print = (line: string): void => (quiet ? undefined : world.stdout.write(`${line}\n`));
   world.stdout.write(`${rotation.ID}\n`);
-  if (!rotation.Changed) world.stderr.write(`${kind} ${name} has this content already\n`);
+  if (!rotation.Changed) world.stderr.write(`${kind} ${name} already has this content\n`);
   if (detach) return [];
   const failures: string[] = [];
   let isInterrupted = false;

@@ -17,6 +17,6 @@ export const cancel = verb({
     const { Cancelled } = await client
       .post<{ Cancelled: string }>(stackPath(stack, "cancel"))
       .catch(needsNewerManagers("skep stack cancel"));
-    world.stdout.write(`Cancelled ${Cancelled}. The services that it has changed continue their updates.\n`);
+    world.stdout.write(`Cancelled ${Cancelled}. Service updates that it already started will continue.\n`);
   },
 });

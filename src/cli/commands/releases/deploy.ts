@@ -126,7 +126,10 @@ async function rollBack(
   if (good === undefined || good === newest) return [];
   const verdicts = await new ConvergencePoller({ stack }, context).poll();
   const starting = Services.find(({ ID }) => verdicts.get(ID)?.StartsWithData);
-  if (starting) throw new CliError(`nothing was rolled back, because ${starting.Name} may be upgrading its data`);
+  if (starting)
+    throw new CliError(
+      `nothing was rolled back, because ${starting.Name} is still starting and may be migrating its data`,
+    );
   const body = { To: good.Number, Message: `release ${newest?.Number} failed` };
   const request = () => lock.client.post<StackRollback>(stackPath(stack, "rollback"), { body });
   const started = await whenUnlocked(stack, request, undefined, context.world);

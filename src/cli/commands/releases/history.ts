@@ -39,8 +39,8 @@ export const history = verb({
 export function stackHistoryText(stack: string, found: StackHistory, nowMs: number, isWhole = false): string {
   const table = renderListing(listing(stack, nowMs, isWhole), found.Releases, { format: undefined, quiet: false });
   const none =
-    found.Releases.length === 0 ? ["The next 'skep stack deploy' that changes a service makes a release."] : [];
-  const end = found.Preview ? [`Preview: ${stateText(found, nowMs)}, with its volumes.`] : [];
+    found.Releases.length === 0 ? ["The next 'skep stack deploy' that changes a service will create a release."] : [];
+  const end = found.Preview ? [`Preview: ${stateText(found, nowMs)}. Its volumes are deleted with it.`] : [];
   const notes = [...none, ...historyNotes(found), ...end].map((line) => `${escapeControls(line)}\n`);
   return notes.length === 0 ? table : `${table}\n${notes.join("")}`;
 }

@@ -76,7 +76,8 @@ export class StackLock {
     if (isUnchanged && !this.answer.NeedsRelease) return;
     if (services.length + orphans.length > releasedServicesMax)
       return this.#world.stderr.write(
-        `WARNING: a stack of more than ${releasedServicesMax} services gets no release\n`,
+        "WARNING: " +
+          `no release is recorded in the history, because the stack has more than ${releasedServicesMax} services\n`,
       );
     const body: DeployStartRequest = {
       Services: services.map(({ name, action, dependencies }) => ({
@@ -153,11 +154,14 @@ export async function whenUnlocked<T>(
     try {
       return await (told ? retryDuringOutage(request, world) : request());
     } catch (error) {
-      const remedy = hasCode(error, "stack-locked") ? ` 'skep stack cancel ${stack}' ends it.` : "";
+      const remedy = hasCode(error, "stack-locked") ? ` Run 'skep stack cancel ${stack}' to cancel it.` : "";
       if (!remedy && !hasCode(error, "stack-busy")) throw error;
       const text = `${messageOf(error).replace(daemonPrefix, "")}.${remedy}`;
       if (world.monotonic() - startMs >= maxMs)
-        throw new CliError(`gave up after ${humanDuration(maxMs).toLowerCase()}, and changed nothing: ${text}`);
+        throw new CliError(
+          `timed out after ${humanDuration(maxMs).toLowerCase()} waiting for the stack's lock, ` +
+            `and changed nothing: ${text}`,
+        );
       if (text !== told) world.stderr.write(`Waiting: ${text}\n`);
       told = text;
     }

@@ -37,7 +37,7 @@ export async function readState(stack: string, said: string, context: CommandCon
   if (!history?.Releases.length || verdicts === undefined) return { lines: [] };
   const lines = [...serviceLines(history.Services, verdicts), ...fewSiteLines(verdicts, said)];
   return {
-    lines: [`The state of ${stack} now:`, ...lines.map((line) => `  ${line}`)],
+    lines: [`Current state of ${stack}:`, ...lines.map((line) => `  ${line}`)],
     ...wayBack(stack, history, verdicts),
   };
 }
@@ -61,7 +61,7 @@ function fewSiteLines(verdicts: Verdicts, said: string): readonly string[] {
   if (lines.length <= siteLinesMax) return lines;
   const others = routes.slice(siteLinesMax - 1);
   const ready = others.filter(({ State }) => State === "ready").length;
-  return [...lines.slice(0, siteLinesMax - 1), `${others.length} more routes, of which ${ready} answer`];
+  return [...lines.slice(0, siteLinesMax - 1), `${others.length} more routes, of which ${ready} are available`];
 }
 
 function releaseText(number: number): string {
@@ -97,10 +97,10 @@ function routesOf(verdicts: Verdicts): readonly SiteRoute[] {
 
 function siteLine({ URL, State, Fault }: SiteRoute, said = ""): string {
   const words = {
-    ready: "answers",
-    degraded: "answers in part",
+    ready: "is available",
+    degraded: "is partly available",
     pending: "is not ready",
-    failed: "does not answer",
+    failed: "is unavailable",
     stopped: "is stopped",
   };
   const reason = escapeControls(Fault?.Reason ?? "");
@@ -122,10 +122,10 @@ function wayBack(stack: string, { Releases, Services }: StackHistory, verdicts: 
     ({ Result, Number: number }) => Result === "converged" && number < good.Number && !isUndone(number),
   );
   if (!good.Current || !Services.every(isBack))
-    return { wayBack: `To go back to release ${good.Number}, run: skep stack rollback ${stack}` };
+    return { wayBack: `To roll back to release ${good.Number}, run: skep stack rollback ${stack}` };
   const standing = `The stack is on release ${good.Number}, the last that converged.`;
   const works = [...verdicts.values()].every((verdict) => isDeployed(verdict) || verdict.State === "verifying");
   if (earlier === undefined) return { standing };
-  const further = `To see a way further back, run: skep stack rollback --plan --to ${earlier.Number} ${stack}`;
+  const further = `To preview a rollback to an earlier release, run: skep stack rollback --plan --to ${earlier.Number} ${stack}`;
   return works ? { standing, further } : { wayBack: `${standing} ${further}` };
 }

@@ -4,7 +4,7 @@ import { listSome } from "../../../base/index.js";
 import type { StackHistory, StackRelease, StackState } from "../../../docker/index.js";
 import { humanDuration, parseTimeMs } from "../../words.js";
 
-export const holdText = "Deploys with --auto fail until somebody deploys without it.";
+export const holdText = "CI deploys (--auto) will fail until the stack is deployed manually, without --auto.";
 
 /** `41d07e9 +dirty` */
 export function commitText({ Commit = "", Dirty }: StackRelease): string {

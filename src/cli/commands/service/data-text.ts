@@ -14,7 +14,7 @@ export function dataLines({ Policy, Volumes, LeftOut }: ExplainedData): readonly
 }
 
 function placeText({ Name, Home, Loss, Rejoined, Move }: VolumeRecord): string {
-  if (Home === undefined) return `${dataName(Name)} has no home, so its next task starts empty`;
+  if (Home === undefined) return `${dataName(Name)} has no home node, so its next task starts with an empty volume`;
   const place = `${dataName(Name)} ${Loss || Rejoined ? "was" : "is"} on ${Home.Hostname}`;
   if (Move === undefined) return place;
   return Move.To.ID === Home.ID
@@ -34,13 +34,16 @@ function stepLine({ Volume, Task, Effect, From, To, Reason }: DataStep, verb: st
     case "stays":
       return `The ${data} ${verb} stay on ${From}, with ${Task}.`;
     case "copied":
-      return `The ${data} ${verb} be copied from ${From} to ${To}. ${Task} ${verb} stop only for the last pass.`;
+      return `The ${data} ${verb} be copied from ${From} to ${To}. ${Task} ${verb} stop only during the final sync.`;
     case "new":
-      return `The ${data} has no home yet. ${Task} ${verb} use a copy that a node has, or start empty.`;
+      return (
+        `The ${data} has no home node yet. ` +
+        `${Task} ${verb} use an existing copy if a node has one, or start with no data.`
+      );
     case "unused":
       return `The ${data} ${verb} stay on ${From}, and ${Task} ${verb} no longer use it.`;
     case "cannot move":
-      return `WARNING: The ${data} cannot leave ${From}: ${Reason}. ${Task} ${verb} keep running there unchanged.`;
+      return `WARNING: The ${data} cannot be moved off ${From}: ${Reason}. ${Task} ${verb} keep running there unchanged.`;
     case "waits":
       return `WARNING: ${Task} ${verb} not run. It ${verb} wait for the ${data} on ${From}.`;
     case "left behind":

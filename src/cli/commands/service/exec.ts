@@ -36,7 +36,7 @@ export const exec = verb({
     const body = await commandBody(flags, words, world);
     const { rows: h, columns: w } = terminal.size();
     const query = { h, w, by: env["SUDO_USER"] ?? env["USER"] };
-    if (target === "") throw new CliError("the name of the service is empty");
+    if (target === "") throw new CliError("the service name must not be empty");
     const created = await client
       .post<NewExec>(`/skep/v1/services/${segment(target)}/exec`, { body, query })
       .catch(needsNewerManagers("service exec"));
@@ -62,7 +62,6 @@ export async function commandBody(flags: FlagValues<typeof commandFlags>, words:
 function execRequest(words: readonly string[]): readonly string[] {
   const [first = "", ...rest] = words;
   if (first === "--") return rest;
-  if (first.startsWith("-"))
-    throw new CliError(`${first} is not a command: options go before the name of the service`, 125);
+  if (first.startsWith("-")) throw new CliError(`${first} is not a command: options go before the service name`, 125);
   return words;
 }

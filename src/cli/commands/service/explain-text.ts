@@ -113,10 +113,11 @@ function siteLines({ Sites = [], Waits, Failures, Update }: Explanation): readon
   const isReplacing = Failures.length === 0 && (isStopping || isStarting);
   const held = Sites.filter(({ State, Fault }) => isReplacing && State !== "stopped" && Fault?.Kind === "tasks");
   const lines = Sites.map((site) =>
-    held.includes(site) ? `Requests to ${site.URL} wait for the new task.` : siteLine(site),
+    held.includes(site) ? `Requests to ${site.URL} are queued until the new task is ready.` : siteLine(site),
   );
   const hint =
-    "Hint: A program may ignore the stop signal as process 1. With 'init: true' or --init, it stops at once.";
+    "Hint: A program running as PID 1 may ignore the stop signal. " +
+    "Use 'init: true' or --init so that it stops immediately.";
   return held.length > 0 && isStopping ? [...lines, hint] : lines;
 }
 
@@ -145,7 +146,7 @@ export function noteLine({ Feature, Kind, Message, At }: ExplainedNote, nowMs: n
 function outputLines({ Task, Node, Healthcheck, Log, Missing }: TaskOutput): readonly string[] {
   const task = `${Task} on ${Node}`;
   const quoted = (lines: readonly string[]): readonly string[] => lines.map((line) => `  | ${line}`.trimEnd());
-  const check = `The last healthcheck of ${task} failed with exit code ${Healthcheck?.ExitCode}`;
+  const check = `The last health check of ${task} failed with exit code ${Healthcheck?.ExitCode}`;
   return [
     ...(Healthcheck === undefined ? [] : [`${check}${Healthcheck.Output.length === 0 ? " and no output." : ":"}`]),
     ...quoted(Healthcheck?.Output ?? []),
@@ -215,9 +216,9 @@ export function updateLines({
 }
 
 const updateStateTexts: Readonly<Record<string, string>> = {
-  updating: "Update under way",
+  updating: "Update in progress",
   paused: "Update paused",
-  rollback_started: "Rollback under way",
+  rollback_started: "Rollback in progress",
   rollback_paused: "Rollback paused",
   rollback_completed: "Rolled back",
 };
@@ -225,10 +226,10 @@ const updateStateTexts: Readonly<Record<string, string>> = {
 const places: Readonly<Record<ExplainedWait["Stage"], string>> = {
   allocator: "in the allocator",
   scheduler: "in the scheduler",
-  node: "at its node",
-  restart: "to be started again",
+  node: "on its node",
+  restart: "to be restarted",
   predecessor: "for the task it replaces",
-  move: "to be released",
+  move: "to be started by the migration",
 };
 
 export function waitLines(wait: ExplainedWait, nowMs: number, paint: Paint): readonly string[] {
@@ -250,13 +251,13 @@ export function failureLine(
   const code = ExitCode === undefined || Error.includes(String(ExitCode)) ? "" : `, exit code ${ExitCode}`;
   const where = Ended === 1 ? `on ${Node}` : `${Ended} times, last on ${Node}`;
   const givenUp = Job?.Schedule
-    ? `This run does not try it again: 'skep job run ${Name}' starts a new run.`
+    ? `It will not be retried in this run. Use 'skep job run ${Name}' to start a new run.`
     : `Its restart policy allows no more restarts: 'skep service update --force ${Name}' starts it again.`;
   const next = GivenUp
     ? givenUp
     : NextAt === undefined
-      ? "It was started again."
-      : `It will be started again at ${timeText(NextAt, nowMs)}.`;
+      ? "It was restarted."
+      : `It will be restarted at ${timeText(NextAt, nowMs)}.`;
   const words = State === "rejected" ? "was rejected" : State;
   const left = AttemptsLeft === undefined || GivenUp ? "" : ` ${plural(AttemptsLeft, "attempt")} left.`;
   return `${Task} ${words} ${where} at ${timeText(At, nowMs)}: ${Error}${code}. ${next}${left}`;

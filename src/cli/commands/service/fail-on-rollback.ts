@@ -13,7 +13,8 @@ export function onRollbackOf(
   flags: FlagValues<typeof rollbackFlags> & { readonly detach?: boolean },
 ): "explain" | "fail" {
   if (flags["fail-on-rollback"] !== true) return "explain";
-  if (flags.detach === true) throw new CliError("--fail-on-rollback conflicts with --detach, which does not wait");
+  if (flags.detach === true)
+    throw new CliError("--fail-on-rollback conflicts with --detach, which does not wait for the result");
   return "fail";
 }
 

@@ -17,12 +17,12 @@ export async function* logFrames(body: AsyncIterable<Uint8Array>): AsyncGenerato
 
 export function rawFrames(body: AsyncIterable<Uint8Array>): ReturnType<typeof readFrames> {
   return readFrames(body, (_kind, length) => {
-    if (length > frameBytesMax) throw new CliError(`the log stream is broken: a frame of ${length} bytes`);
+    if (length > frameBytesMax) throw new CliError(`the log stream is corrupt: invalid frame size of ${length} bytes`);
   });
 }
 
 function toFrame(kind: number, payload: Uint8Array): LogFrame {
   if (kind === 3) throw new CliError(`error from daemon in stream: ${Buffer.from(payload).toString("utf8").trim()}`);
-  if (kind > 2) throw new CliError(`the log stream is broken: Unrecognized input header: ${kind}`);
+  if (kind > 2) throw new CliError(`the log stream is corrupt: Unrecognized input header: ${kind}`);
   return { stream: kind === 2 ? "stderr" : "stdout", payload };
 }

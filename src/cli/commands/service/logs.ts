@@ -104,7 +104,7 @@ export function logQuery(given: FlagValues<typeof logFlags>, nowMs: number): Que
   const on = (flag: boolean | undefined): 1 | undefined => (flag === true ? 1 : undefined);
   const since = given.since === undefined ? undefined : sinceStamp(given.since, nowMs);
   const until = given.until === undefined ? undefined : sinceStamp(given.until, nowMs, "until");
-  if (until !== undefined && given.follow === true) throw new CliError("--until and --follow exclude each other");
+  if (until !== undefined && given.follow === true) throw new CliError("--until and --follow cannot be used together");
   if (Number(until) > 0 && Number(until) < Number(since)) throw new CliError("--until must not be before --since");
   return {
     details: on(given.raw === true ? given.details : true),

@@ -75,11 +75,11 @@ function countWord(count: number): string {
 
 function capacityText(room: readonly NodeRoom[]): string {
   const [first, ...others] = room;
-  if (first === undefined) return "No node has room for an extra task.";
+  if (first === undefined) return "No node has capacity for an extra task.";
   const shown = others.slice(0, capacityNodesMax).map(({ Hostname }) => Hostname);
   const more = others.length > capacityNodesMax ? " and more" : "";
   const too = shown.length === 0 ? "" : `; ${shown.join(", ")}${more} too`;
-  return `${first.Hostname} has room for the extra task (${first.Says})${too}.`;
+  return `${first.Hostname} has capacity for the extra task (${first.Says})${too}.`;
 }
 
 const capacityNodesMax = 3;
@@ -98,7 +98,7 @@ const placementsShownMax = 10;
 function unplacedLines({ UnplacedWhy: why }: Plan, paint: Paint): readonly string[] {
   if (why === undefined) return [];
   const [, ...table] = waitLines(why, 0, paint);
-  return [`${plural(why.TaskCount, "task")} would wait: ${why.Reason}.`, ...table];
+  return [`${plural(why.TaskCount, "task")} would stay pending: ${why.Reason}.`, ...table];
 }
 
 function failureText({ FailureAction, MaxFailureRatio, Monitor }: PlannedRollout): string {
@@ -127,7 +127,7 @@ function endText(plan: Plan): readonly string[] {
 }
 
 function applyHint({ Action, Name }: Plan): string {
-  if (Action === "create") return "Leave out --plan to do it.";
-  if (Action === "rollback") return `Run 'skep service rollback ${Name}' to do it.`;
-  return `Run 'skep service update …' with the same flags to do it.`;
+  if (Action === "create") return "Run the command without --plan to apply the changes.";
+  if (Action === "rollback") return `Run 'skep service rollback ${Name}' to apply the changes.`;
+  return "Run 'skep service update …' with the same flags to apply the changes.";
 }

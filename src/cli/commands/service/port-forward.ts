@@ -37,7 +37,7 @@ export const portForward = verb({
   offers: { names: ["service"] },
   flags: {},
   async run({ args: [target = "", ...ports], client, world }) {
-    if (target === "") throw new CliError("the name of the service is empty");
+    if (target === "") throw new CliError("the service name must not be empty");
     const forwards = ports.map((text) => ({ target, ...parsePorts(text) }));
     await untilInterrupted(world, async (signal) => {
       // Each connection listens to the signal.
@@ -82,7 +82,7 @@ async function listen(forward: Forward, { client, world }: CommandContext, signa
     carry(socket, forward, client.until(over.signal), fail).then(() => over.abort(), fail);
   });
   server.maxConnections = connectionsMax;
-  server.on("drop", () => warn(`${connectionsMax} connections are open already`));
+  server.on("drop", () => warn(`the limit of ${connectionsMax} open connections has been reached`));
   await once(server.listen({ host: loopback, port: local, signal }), "listening").catch(
     ({ code }: NodeJS.ErrnoException) => {
       throw new CliError(

@@ -55,7 +55,7 @@ function planText({ Moves, Complete, Staying }: PlannedRebalance, isNamed: boole
     Moves.length === 0 ? "No task has to move.\n" : renderListing(listing, Moves, { format: undefined, quiet: false });
   const shown = isNamed ? Staying : Staying.filter(({ Reason }) => Reason !== "balanced" && Reason !== "mode");
   const notes = [
-    ...(Complete ? [] : [`The plan ends after ${plural(Moves.length, "move")}. Run the command again afterwards.`]),
+    ...(Complete ? [] : [`The plan is limited to ${plural(Moves.length, "move")}. Run the command again afterwards.`]),
     ...shown.map(({ Service, Message }) => `${Service} stays: ${Message}.`),
   ];
   return table + notes.map((line) => `${line}\n`).join("");

@@ -28,7 +28,7 @@ async function storedLogin(registry: string, world: World): Promise<AuthConfig |
     const credentials = await world.askCredentialHelper(helper, registry);
     return credentials && authConfigOf(credentials, registry);
   } catch (error) {
-    world.stderr.write(`WARNING: ${messageOf(error)}; no login is sent for ${registry}\n`);
+    world.stderr.write(`WARNING: ${messageOf(error)}; no credentials are sent for ${registry}\n`);
     return undefined;
   }
 }
@@ -37,7 +37,7 @@ function configInEnv(world: World): DockerConfig {
   try {
     return parseConfig(world.env["DOCKER_AUTH_CONFIG"] || "{}");
   } catch {
-    world.stderr.write("WARNING: DOCKER_AUTH_CONFIG is not valid JSON; its logins are not sent\n");
+    world.stderr.write("WARNING: DOCKER_AUTH_CONFIG is not valid JSON; its credentials are not sent\n");
     return {};
   }
 }
@@ -50,7 +50,7 @@ async function readConfig(file: string, world: World): Promise<DockerConfig> {
     const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
     // The parser's error quotes the text, which contains passwords.
     const why = error instanceof SyntaxError ? `${file} is not valid JSON` : fileErrorText(file, error);
-    if (!isAbsent) world.stderr.write(`WARNING: Error loading config file: ${why}; no login is sent\n`);
+    if (!isAbsent) world.stderr.write(`WARNING: Error loading config file: ${why}; no credentials are sent\n`);
     return {};
   }
 }

@@ -118,15 +118,16 @@ export class RunSession {
     const { hasTty } = this.#run;
     const lost = (text: string) => new CliError(`the run was interrupted: ${reason}\n${text}`, connectionLostCode);
     this.#over.signal.throwIfAborted();
-    if (this.#isInputPartial && !hasTty) throw lost("The command was killed, because it had only a part of its input.");
-    this.#context.world.stderr.write(`\nConnecting again: ${reason}\n`);
+    if (this.#isInputPartial && !hasTty) throw lost("The command was killed, because part of its input was lost.");
+    this.#context.world.stderr.write(`\nReconnecting: ${reason}\n`);
     const code = await this.#reattach().catch((error: unknown) => {
       throw lost(
-        `${escapeControls(messageOf(error))}\nThe leader removes a run after ${oneOffLeaseMs / 1000} s without its client.`,
+        `${escapeControls(messageOf(error))}\nThe one-off task is removed ` +
+          `automatically ${oneOffLeaseMs / 1000} s after its client disconnects.`,
       );
     });
     if (hasTty) return code;
-    throw lost(`The command went on and exited with ${code}, but some input or output may be missing.`);
+    throw lost(`The command kept running and exited with ${code}, but some input or output may be missing.`);
   }
 
   async #reattach(): Promise<number> {
@@ -150,7 +151,7 @@ function notStarted(reason: string): CliError {
   const code =
     fault === undefined ? codes.notStarted : fault === "permission denied" ? codes.notExecutable : codes.notFound;
   return new CliError(
-    `the start of the command failed: ${escapeControls(reason.replace("Error response from daemon: ", ""))}`,
+    `the command failed to start: ${escapeControls(reason.replace("Error response from daemon: ", ""))}`,
     code,
   );
 }

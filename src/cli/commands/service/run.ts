@@ -27,7 +27,7 @@ export const run = verb({
     ...commandFlags,
   },
   async run({ flags, args: [service = "", ...words], client, world }) {
-    if (service === "") throw new CliError("the name of the service is empty");
+    if (service === "") throw new CliError("the service name must not be empty");
     const command = await commandBody(flags, words, world);
     const { entrypoint } = flags;
     const replaced =
@@ -49,5 +49,8 @@ export const run = verb({
 
 function readOnlyNotice(paths: readonly string[]): string {
   if (paths.length === 0) return "";
-  return `This run can only read ${escapeControls(paths.join(", "))}, because a service writes there. Stop that service first, or use --share-data if two programs may write those files.\n`;
+  return (
+    `This command has read-only access to ${escapeControls(paths.join(", "))}, because a running service ` +
+    "writes there. To write, stop that service first, or use --share-data if concurrent writes are safe.\n"
+  );
 }

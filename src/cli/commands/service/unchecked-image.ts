@@ -55,7 +55,7 @@ export async function isLocalImage(image: string, reason: string, client: Client
 
 export function uncheckedText(service: string, { image, reason }: UncheckedImage): string {
   const why = truncate(escapeControls(reason.trim()), 300);
-  return `cannot tell whether ${service} runs the newest ${image}, because the registry gave no digest: ${why}`;
+  return `cannot tell whether ${service} runs the newest ${image}, because the registry did not return a digest: ${why}`;
 }
 
 export const loginRemedy = "If the registry needs a login, run 'docker login' and add --with-registry-auth.";

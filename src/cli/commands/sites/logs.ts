@@ -53,7 +53,7 @@ export const logs = verb({
 function gapsOf({ Missing, Truncated }: SiteLog, last: SiteLog | undefined): readonly string[] {
   const fresh = Missing.filter(({ Node }) => !last?.Missing.some((each) => each.Node === Node));
   return [
-    ...fresh.map(({ Node, Reason }) => `The requests of ${Node} are missing: ${Reason}`),
-    ...(last && Truncated ? ["Some requests are left out, because they came too fast."] : []),
+    ...fresh.map(({ Node, Reason }) => `The access log of node ${Node} is unavailable: ${Reason}`),
+    ...(last && Truncated ? ["Some requests are not shown, because the request rate is too high."] : []),
   ];
 }

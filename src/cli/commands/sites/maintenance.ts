@@ -37,7 +37,8 @@ async function untilConfirmed(name: string, { client, world }: Pick<CommandConte
     if (nodes === undefined) return;
     if (world.monotonic() - startMs < confirmMs) continue;
     throw new CliError(
-      `the change is stored, but only ${nodes.Serving} of ${nodes.Wanted} nodes confirm it for ${name}: see 'skep site ls'`,
+      `the change was saved, but only ${nodes.Serving} of ${nodes.Wanted} nodes have applied it to ${name}: ` +
+        "see 'skep site ls'",
     );
   }
 }

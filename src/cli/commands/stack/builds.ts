@@ -52,15 +52,18 @@ export async function withoutMissingSources(
     const present = (await listStackObjects(stack.name, "services", client)).find(
       (each) => objectName(each) === service,
     );
-    const cause = `the folder ${context} does not exist`;
+    const cause = `the build context ${context} does not exist`;
     if (build.namesImage)
       throw new CliError(
-        `cannot build ${service}, which has pull_policy: build, because ${cause}. --no-build deploys without it.`,
+        `cannot build ${service}, which has pull_policy: build, because ${cause}. ` +
+          "Use --no-build to deploy without building.",
       );
     if (present && isStoredImage(imageOf(present.Spec)))
-      throw new CliError(`cannot build ${service}, because ${cause}. With --no-build, the service keeps its image.`);
+      throw new CliError(
+        `cannot build ${service}, because ${cause}. Use --no-build to keep the service's current image.`,
+      );
     world.stderr.write(
-      `WARNING: nothing was built for ${service}, because ${cause}. The nodes must have its image already.\n`,
+      `WARNING: nothing was built for ${service}, because ${cause}. Its image must already exist on the nodes.\n`,
     );
     skipped.add(build);
   }
@@ -87,7 +90,8 @@ export async function planBuilds(
       .catch((error: unknown) => {
         if (!hasCode(error, "unknown-route")) throw error;
         throw new CliError(
-          `the build of ${build.service} needs a newer Skep on the managers. --no-build deploys without it.`,
+          `the build of ${build.service} needs a newer Skep on the managers. ` +
+            "Use --no-build to deploy without building.",
         );
       });
     planned.push({ build, platforms: build.platforms.length > 0 ? build.platforms : Platforms });
@@ -144,7 +148,7 @@ export async function withPresentImages(
     const own = spec ?? (isPlan ? stack.services.find(({ name }) => name === service)?.spec : undefined);
     if (last?.Ready && last.Stack === stack.name && !isPlan) kept.set(service, builtFrom(last));
     else if (own) kept.set(service, { image: imageOf(own), platforms: own.TaskTemplate.Placement?.Platforms });
-    else world.stderr.write(`WARNING: ${service} was never built, so the nodes must have its image already\n`);
+    else world.stderr.write(`WARNING: ${service} was never built, so its image must already exist on the nodes\n`);
   }
   return withImages(stack, kept);
 }

@@ -54,7 +54,7 @@ export const deploy = verb({
     const { detach: detaches = false, prune: prunes = false, "rollback-on-failure": rollsBack = false } = flags;
     if (detaches && rollsBack)
       throw new CliError(
-        "conflicting options: --rollback-on-failure must wait for the result, so leave out --detach",
+        "conflicting options: --rollback-on-failure must wait for the result, so it cannot be used with --detach",
         125,
       );
     const read = asPreview(await readStack(name, flags, world), flags.expires);
@@ -82,7 +82,8 @@ export const deploy = verb({
     const done = await unlessSkipped(deployAsRelease(release, { prepare, apply }, { client, world }), world);
     if (done && flags.expires)
       world.stdout.write(
-        `Preview ${read.name} expires in ${humanDuration(flags.expires / 1e6).toLowerCase()}, with its volumes\n`,
+        `Preview ${read.name} expires in ${humanDuration(flags.expires / 1e6).toLowerCase()}, ` +
+          "and will then be deleted with its volumes\n",
       );
     // It comes last, so that an outage of the registry holds back no other change.
     const doubt = done && uncheckedImagesError(done.changes.services);
@@ -110,7 +111,10 @@ async function apply(
   }
   const [first, ...others] = prunes ? [] : orphans.map(objectName);
   const likewise = others.length === 0 ? "" : `. Likewise: ${others.join(", ")}`;
-  if (first) world.stderr.write(`WARNING: the service ${first} is not in the file: --prune removes it${likewise}\n`);
+  if (first)
+    world.stderr.write(
+      `WARNING: the service ${first} is not in the Compose file: use --prune to remove it${likewise}\n`,
+    );
   const sent = services.map((change) => ({ ...change, spec: withPayloadIds(change.spec, ids) }));
   const send = (change: ServiceChange, context: CommandContext) => sendService(change, context, changes.warnings);
   return new Deployment({ ...options, changes: sent, verb: "deploy", send }, parts).run(lost);

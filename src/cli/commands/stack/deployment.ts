@@ -186,7 +186,8 @@ export class Deployment<Change extends DeployedChange> {
       if (sent === undefined) continue;
       const verdict = verdicts.get(sent.id);
       if (verdict === undefined) throw new CliError(`service ${change.name} was removed during the deploy`);
-      if (verdict.Reason === "stopped") throw new StoppedMeanwhile(`service ${change.name} was stopped meanwhile`);
+      if (verdict.Reason === "stopped")
+        throw new StoppedMeanwhile(`service ${change.name} was stopped by another command`);
       const update = verdict.Update?.State;
       if (update === "rollback_completed" && change.action !== "keep") member.verdict = { ...verdict, State: "failed" };
       else if (update === "rollback_started" && verdict.State === "verifying")
@@ -222,7 +223,7 @@ export class Deployment<Change extends DeployedChange> {
     if (sent) return verdict ? statusText(verdict) : "starting";
     const { verb } = this.#options;
     const done = verb !== "deploy" ? `${verb}ed` : change.present ? "updated" : "created";
-    return `not ${done} yet, waits for ${this.#awaitedBy(change).join(", ")}`;
+    return `not ${done} yet, waiting for ${this.#awaitedBy(change).join(", ")}`;
   }
 
   #abortReason(startMs: number, nowMs: number): string | undefined {

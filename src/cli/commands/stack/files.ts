@@ -35,7 +35,7 @@ export function readStack(given: string | undefined, flags: FileValues, world: W
   return withProject(given, flags, world, async (project, { convertStack, checkRoutes, analyzeTakeover }) => {
     const { name } = project;
     if (name === undefined)
-      throw new CliError('the stack needs a name: give it as an argument, or as "name" in the file');
+      throw new CliError('the stack needs a name: pass it as an argument, or set "name" in the Compose file');
     checkStackName(name);
     const stack = await convertStack(project, name, flags.build);
     checkRoutes(stack.services);

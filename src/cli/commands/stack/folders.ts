@@ -67,7 +67,7 @@ export async function judgeData<S extends Stack>(
   };
   const torn = keeping.flatMap(({ Service, Keeps }) => {
     const other = kept.find(({ To }) => To === Keeps?.To)?.From;
-    const Message = `the data of ${Keeps?.To} may be in ${Keeps?.From} or in ${other}. Write the right path into the file.`;
+    const Message = `the data of ${Keeps?.To} may be in ${Keeps?.From} or in ${other}. Set the correct path in the Compose file.`;
     return other === Keeps?.From ? [] : { Service, Message, Refuses: true };
   });
   const findings =

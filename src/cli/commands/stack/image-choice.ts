@@ -91,7 +91,7 @@ export class Images {
     const cause = {
       unknown: `does not know ${image}`,
       login: `needs a login for ${image}, or has no such repository`,
-      silent: `does not answer for ${image}`,
+      silent: `did not respond for ${image}`,
     }[fault];
     const remedy = fault === "login" ? `${loginRemedy}\n` : "";
     this.#context.world.stderr.write(

@@ -10,7 +10,8 @@ import { imageOf, isJob } from "./specs.js";
 /** The refusal of a deploy that waits. Undefined: each image may reach a node. */
 export function missingImagesError(changes: readonly ServiceChange[]): string | undefined {
   const lines = missingImageLines(changes);
-  const remedy = "Nothing was changed. Check the name and the tag. If the image comes later, deploy with --detach.";
+  const remedy =
+    "Nothing was changed. Check the name and the tag. If the image will be pushed later, deploy with --detach.";
   return lines.length === 0 ? undefined : [...lines, remedy].join("\n");
 }
 
@@ -33,8 +34,11 @@ export function newDigestWarnings(changes: readonly ServiceChange[]): readonly s
     // Without a digest, nobody knows which build the tasks run.
     const cause = hasDigest(imageOf(present.Spec))
       ? `the registry has a new build of ${tag}`
-      : `it changes from the node's copy of ${tag} to the registry's`;
-    return `${name} has data, and restarts only because ${cause}. With pull_policy: missing it would keep its image. pull_policy: always ends this warning.`;
+      : `its image changes from the node's local copy of ${tag} to the one in the registry`;
+    return (
+      `${name} is stateful, and will restart only because ${cause}. ` +
+      "Set pull_policy: missing to keep its current image, or pull_policy: always to silence this warning."
+    );
   });
 }
 
@@ -48,7 +52,7 @@ export function uncheckedImagesError(changes: readonly ServiceChange[]): string 
     const { name, unchecked } = change;
     return unchecked && !unchecked.isLocal && !pullsTag(change) ? uncheckedText(name, unchecked) : [];
   });
-  const remedy = `${loginRemedy} Or name the image with its digest. With --resolve-image changed, services keep their images.`;
+  const remedy = `${loginRemedy} Or pin the image by digest. With --resolve-image changed, services keep their current images.`;
   return lines.length === 0 ? undefined : [...lines, remedy].join("\n");
 }
 

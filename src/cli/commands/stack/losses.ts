@@ -15,7 +15,10 @@ export function capacityLossError({ services, orphans }: StackChanges, prunes: b
     return loss === undefined ? [] : [`${change.origin}: ${loss}`, ...helpLines(change.plan.WouldHelp)];
   });
   if (losses.length === 0) return undefined;
-  return [...losses, "Nothing was changed. Mend the file or the nodes, or deploy with --force."].join("\n");
+  return [
+    ...losses,
+    "Nothing was changed. Fix the Compose file or make a suitable node available, or deploy with --force.",
+  ].join("\n");
 }
 
 function serviceLoss(
@@ -23,10 +26,10 @@ function serviceLoss(
   pruned: readonly Service[],
 ): string | undefined {
   const { Running, After, Removed } = plan.Tasks;
-  const unplaced = `no node can take ${plural(plan.Unplaced, "new task")} of ${name}: ${plan.UnplacedWhy?.Reason}`;
+  const unplaced = `no node can run ${plural(plan.Unplaced, "new task")} of ${name}: ${plan.UnplacedWhy?.Reason}`;
   if (action === "keep") return undefined;
   if (action === "update" && spec.Mode.Global && Running > 0 && After === 0)
-    return `${name} would lose all of its tasks, because no node meets its placement`;
+    return `${name} would lose all of its tasks, because no node meets its placement constraints`;
   const leaving = action === "replace" && present && runningCount(present) > 0 ? [present, ...pruned] : pruned;
   if (plan.Unplaced === 0) return undefined;
   if (action !== "update") {

@@ -56,7 +56,7 @@ export const plan = verb({
       ...(Refusal && { Refusal }),
     };
     const end = answer.Changed
-      ? "Nothing was changed. Run 'skep stack deploy' with the same flags to do it."
+      ? "Nothing was changed. Run 'skep stack deploy' with the same flags to apply the changes."
       : "Nothing would change.";
     const built = new Set(builds.map(({ build }) => build.service));
     const lines = [
@@ -81,7 +81,7 @@ interface Step {
 function buildStep({ build: { key, service, context }, platforms }: PlannedBuild): Step {
   const Notes = [
     `from ${withoutLogins(context)} for ${platforms.join(", ")}`,
-    `${service} gets new tasks if the image changes, which only the build shows`,
+    `${service} gets new tasks if the image changes, which is only known after the build`,
   ];
   return { Action: "build", Kind: "image", Name: key, Notes };
 }
@@ -116,7 +116,7 @@ function planSteps(
         prunes ? "remove" : "keep",
         "service",
         objectName(service),
-        prunes ? dataNotes(objectName(service), records) : ["not in the file: --prune removes it"],
+        prunes ? dataNotes(objectName(service), records) : ["not in the Compose file: use --prune to remove it"],
       ),
     ),
     ...services.map(({ action, name, causes, plan, precedes, present }) => ({

@@ -67,8 +67,9 @@ function missingNetworks(
   if (first) {
     const listed = others.map(({ name, differing }) => `${name} (${differing})`).join(", ");
     world.stderr.write(
-      `WARNING: ${first.origin}: the network ${first.name} exists and keeps its own ${first.differing}. ` +
-        `Rename it to get a new network.${listed && ` Likewise: ${listed}`}\n`,
+      `WARNING: ${first.origin}: ` +
+        `the network ${first.name} already exists, so changes to its ${first.differing} are ignored. ` +
+        `Rename it to create a new network.${listed && ` Likewise: ${listed}`}\n`,
     );
   }
   return missing;
@@ -115,7 +116,8 @@ async function payloadChange(
   if (Labels?.[stackLabel] !== stack.name) {
     if (!Changed) return undefined;
     throw new CliError(
-      `${origin}: the ${kind} ${name} has other content and is not part of this stack. Rename it, or mark it as external.`,
+      `${origin}: the ${kind} ${name} already exists with different content and is not part of this stack. ` +
+        "Rename it, or mark it as external.",
     );
   }
   if (!Changed && isWithin(spec.Labels, Labels) && isWithin(Labels, spec.Labels)) return undefined;

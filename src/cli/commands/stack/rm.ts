@@ -35,7 +35,9 @@ export const rm = verb({
   async run({ flags, args, client, world }) {
     const { detach = false, volumes = false } = flags;
     if (detach && volumes)
-      throw new CliError("conflicting options: --volumes must wait for the tasks, so leave out --detach");
+      throw new CliError(
+        "conflicting options: --volumes must wait for the tasks to stop, so it cannot be used with --detach",
+      );
     const remove = async (stack: string, lock: StackLock | undefined): Promise<void> => {
       if (lock?.answer.Preview) return removePreview(stack, lock, detach, { client, world });
       const objects = await removeStack(stack, detach, { client, world });
@@ -141,7 +143,10 @@ export async function untilStopped(
     const left = tasks.filter(({ NodeID = "" }) => !down.has(NodeID));
     if (left.length === 0) {
       if (tasks.length > 0)
-        world.stderr.write(`WARNING: nodes that are down keep ${plural(tasks.length, "task")} until they return\n`);
+        world.stderr.write(
+          "WARNING: " +
+            `${plural(tasks.length, "task")} on nodes that are down cannot be stopped until those nodes reconnect\n`,
+        );
       return;
     }
     if (left.length < fewest) [fewest, movedAtMs] = [left.length, world.monotonic()];

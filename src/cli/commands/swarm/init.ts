@@ -80,7 +80,7 @@ export const init = verb({
 function portsText(command: string, udpPort: number): string {
   const { host = "", port } = splitHostPort(command.trim().split(" ").at(-1) ?? "", 0) ?? {};
   const outside = isPrivateAddress(host)
-    ? `A host outside the network of ${host} joins at this host's public address.\n`
+    ? `Hosts outside the private network of ${host} must use this host's public address to join.\n`
     : "";
   return `\nOpen ${port}/tcp to the managers. Between the nodes, open ${udpPort + 1}/udp on the internet, and ${udpPort}/udp in a private network.\n${outside}`;
 }

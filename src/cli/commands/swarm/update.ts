@@ -32,7 +32,7 @@ export const update = verb({
       world.stdout.write(help.page);
       return;
     }
-    if (flags["disk-limit"] === "") throw new CliError("--disk-limit must be a share such as 80%, or off");
+    if (flags["disk-limit"] === "") throw new CliError("--disk-limit must be a percentage such as 80%, or off");
     if (flags["traffic-encryption"] === "") throw new CliError("--traffic-encryption must be auto, always or off");
     const swarm = await client.get<Swarm>("/swarm");
     const own = definedFields({

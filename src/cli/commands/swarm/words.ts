@@ -23,7 +23,8 @@ export async function joinCommand(client: Client, nodeId: string, role: JoinRole
 /** Reads the swarm, which needs an admin. Other roles get the swarm with a placeholder for each token. */
 export async function swarmWithTokens(client: Client): Promise<Swarm> {
   const swarm = await client.get<Swarm>("/swarm");
-  if (swarm.JoinTokens.Worker === hiddenValue) throw new CliError("permission denied: join tokens need the role admin");
+  if (swarm.JoinTokens.Worker === hiddenValue)
+    throw new CliError("permission denied: join tokens require the admin role");
   return swarm;
 }
 

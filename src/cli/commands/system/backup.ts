@@ -39,7 +39,7 @@ export const backup = verb({
   },
   async run({ flags: { "key-file": keyFile }, args: [file = ""], client, world }) {
     if (keyFile !== undefined && resolve(keyFile) === resolve(file))
-      throw new CliError("the backup would replace its --key-file: name two files");
+      throw new CliError("the backup would overwrite its --key-file: use two different files");
     const sent = keyFile === undefined ? {} : { [keyHeader]: await readOrMakeKeyFile(keyFile, world) };
     const { body, headers } = await client.stream("/skep/v1/backup", { headers: sent });
     if (keyFile !== undefined && headers["skep-key-used"] === undefined) {
@@ -53,8 +53,9 @@ export const backup = verb({
     world.stdout.write(`Swarm state written to ${file} (${showBytes(bytes)}).\n`);
     world.stderr.write(
       keyFile !== undefined
-        ? `Only the key in ${keyFile} opens it. Keep a copy of the key in another place.\n`
-        : "It holds the swarm's keys: anyone who can read it can become a manager.\nWithout autolock or --key-file, its reader also gets all secrets.\n",
+        ? `It can only be decrypted with the key in ${keyFile}. Store a copy of the key separately.\n`
+        : "It contains the swarm's keys: anyone who can read it can become a manager.\n" +
+            "Without autolock or --key-file, they can also read all secrets.\n",
     );
     return undefined;
   },
@@ -137,7 +138,7 @@ export const restore = verb({
       return warnOfCredentials({ client, world });
     }
     const given = targetFlagNames.find((name) => flags[name] !== undefined);
-    if (given) throw new CliError(`--${given} applies to a backup target, and ${file} is a file`);
+    if (given) throw new CliError(`--${given} only applies when restoring from a backup target, but ${file} is a file`);
     const nodeId = await withUnlockKey((headers) => upload({ file, client, world, query, headers }), keyFile, world);
     world.stdout.write(
       `Swarm restored: current node (${nodeId}) is now its only manager.\n\n` +
@@ -174,9 +175,10 @@ async function warnOfCredentials({ client, world }: CommandContext): Promise<voi
   const names = (all ?? []).filter(({ Expired }) => !Expired).map(({ Name }) => Name);
   if (names.length === 0) return;
   world.stderr.write(
-    `WARNING: the credentials of the backup are valid again, even if they were revoked since: ${names.join(", ")}\n` +
-      "Check them with 'skep access ls', and use 'skep access revoke'.\n" +
-      "Their clients still call the old managers' addresses. For a new address, create the credentials again.\n",
+    "WARNING: the credentials in the backup are valid again, even if they were revoked since: " +
+      `${names.join(", ")}\nCheck them with 'skep access ls', and use 'skep access revoke'.\n` +
+      "Their clients still connect to the old managers' addresses. " +
+      "If the addresses have changed, create new credentials.\n",
   );
 }
 

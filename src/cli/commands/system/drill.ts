@@ -13,7 +13,8 @@ export const endDrill = verb({
   async run({ client, world }) {
     await client.delete("/skep/v1/drill").catch(needsNewerManagers("system end-drill"));
     world.stdout.write(
-      "The drill has ended. Schedules, webhooks and certificate orders are active.\n'skep backup init TARGET' resumes the backups.\n",
+      "The drill has ended. Schedules, webhooks and certificate orders are active.\n" +
+        "Run 'skep backup init TARGET' to resume backups.\n",
     );
   },
 });
@@ -30,14 +31,17 @@ export async function requireDrills({ client }: CommandContext): Promise<void> {
 /** Says what a drill still does for real, before any task starts. A user at a terminal must agree. */
 export async function confirmDrill({ world }: CommandContext): Promise<void> {
   world.stderr.write(
-    "WARNING: a drill starts all services with their real secrets, so they can send mail, charge cards and write to outside databases. Block this host's way to such systems first.\n",
+    "WARNING: a drill starts all services with their real secrets, so they can send mail, " +
+      "charge cards and write to external databases. Block this host's access to such systems first.\n",
   );
   if (world.stdin.isTerminal && !(await confirm("Start the drill?", world))) throw new CliError("nothing was restored");
 }
 
 export function drillNotice(isDrill: boolean): string {
   return isDrill
-    ? "This is a drill: no schedules, webhooks, certificate orders or backups until 'skep system end-drill'.\n" +
+    ? "This is a drill: scheduled jobs, webhooks, " +
+        "certificate orders and backups are disabled until you run 'skep system end-drill'.\n" +
         "Services run with their real secrets.\n"
-    : "This swarm now runs schedules, calls webhooks and orders certificates. For a rehearsal, restore with --drill.\n";
+    : "This swarm now runs scheduled jobs, calls webhooks and orders certificates. " +
+        "To test recovery without these side effects, restore with --drill.\n";
 }

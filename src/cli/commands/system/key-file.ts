@@ -9,7 +9,7 @@ export async function readKeyFile(file: string, world: World): Promise<string> {
     throw new CliError(fileErrorText(file, error), 1, error);
   });
   if (/^SWMKEY-1-[A-Za-z0-9+/]{43}$/.test(text.trim())) return text.trim();
-  throw new CliError(`--key-file ${file}: the file must hold one key, which is SWMKEY-1- followed by 43 characters`);
+  throw new CliError(`--key-file ${file}: the file must contain one key, which is SWMKEY-1- followed by 43 characters`);
 }
 
 export async function readOrMakeKeyFile(file: string, world: World): Promise<string> {

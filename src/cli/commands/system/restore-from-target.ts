@@ -16,8 +16,9 @@ const survivorsText =
   "\n   A surviving worker reconnects only to a former manager's address." +
   "\n   Otherwise run 'skep swarm leave --force' there first, which keeps its volumes.";
 const newAddressText =
-  "If the addresses have changed, point your DNS records to the present nodes only.\n" +
-  "   Credentials hold the old managers' addresses: replace them with 'skep access revoke' and 'skep access create'.";
+  "If the addresses have changed, point your DNS records to the current nodes only.\n" +
+  "   Credentials contain the old managers' addresses: " +
+  "replace them with 'skep access revoke' and 'skep access create'.";
 
 export interface TargetOptions {
   readonly isDrill: boolean;
@@ -46,8 +47,10 @@ export async function prepareRestoreFromTarget(
   const body = { Target: target, Env: env, RecoveryKey };
   return (headers) => {
     const restored = client.post<RestoredSwarm>("/skep/v1/restore-from-target", { body, query, headers });
-    return withSlowNotice("the state to arrive, and the swarm to come up", restored, world).catch((error: unknown) => {
-      throw hasCode(error, "unknown-route") ? new CliError("a backup target needs a newer Skep on this node") : error;
+    return withSlowNotice("the state to download and the swarm to start", restored, world).catch((error: unknown) => {
+      throw hasCode(error, "unknown-route")
+        ? new CliError("restoring from a backup target needs a newer Skep on this node")
+        : error;
     });
   };
 }
@@ -62,12 +65,14 @@ export function nextStepsText(
     `Join the other hosts. 'skep swarm join-token worker' prints the command.${target.isDrill ? "" : survivorsText}`,
     ...(UnmetConstraints.length === 0
       ? []
-      : [["Give the nodes what services need:", ...UnmetConstraints.map(needText)].join("\n     ")]),
+      : [["Satisfy the services' placement constraints:", ...UnmetConstraints.map(needText)].join("\n     ")]),
     "Run 'skep backup restore --all'. Until then, tasks wait for their data.",
     target.isDrill
       ? "Check your services and their data."
-      : `Resume the backups with '${init.join(" ")}', unless this is a drill.\n   Until then, this swarm writes nothing to the target.\n` +
-        "   The command asks before it takes the target from the lost swarm: answer y, or add --yes.",
+      : `Resume the backups with '${init.join(" ")}', unless this is a drill.\n` +
+        "   Until then, this swarm writes nothing to the target.\n" +
+        "   The command asks for confirmation before it takes over the target from the lost swarm: " +
+        "answer y, or add --yes.",
     "Remove the lost nodes with 'skep node rm ID', if 'skep node ls' lists any.",
     ...(target.isDrill ? [] : [newAddressText]),
   ];
@@ -84,6 +89,7 @@ function needText({ Constraint, Services, FormerNodes }: UnmetConstraint): strin
   const [, key, value] = /^node\.labels\.(.+?)==(.*)$/i.exec(Constraint) ?? [];
   const label = /^[\w.:/-]+$/.test(value ?? "") ? `${key}=${value}` : `'${key}=${value}'`;
   const need = key === undefined ? `a node with ${Constraint}` : `skep node update --label-add ${label} NODE`;
-  const before = FormerNodes.length === 0 ? "" : `, as on ${listSome(FormerNodes, namesMax, FormerNodes.length)}`;
+  const before =
+    FormerNodes.length === 0 ? "" : `, previously on ${listSome(FormerNodes, namesMax, FormerNodes.length)}`;
   return `${need}    # for ${listSome(Services, namesMax, Services.length)}${before}`;
 }

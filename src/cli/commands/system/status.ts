@@ -48,12 +48,14 @@ export function statusText(status: SystemStatus, nowMs: number): string {
     ),
     ...(status.Tasks === undefined ? [] : [`tasks   ${tasksText(status.Tasks, nowMs)}${staleText(status)}`]),
     ...(status.Data === undefined ? [] : [`data    ${dataText(status.Data)}${staleText(status)}`]),
-    ...(status.Data?.BackupsOn === false ? ["        backups are off: 'skep backup init TARGET' turns them on"] : []),
+    ...(status.Data?.BackupsOn === false
+      ? ["        backups are off: run 'skep backup init TARGET' to enable them"]
+      : []),
     `this node   ${nodeText(status.Node)}`,
     ...problemsLine(status, own.length),
     ...own.map((warning) => `WARNING: ${warning}`),
     ...shown.map((problem) => escapeControls(problemLine(problem, nowMs))),
-    ...(more > 0 ? [`… and ${plural(more, "more problem")}: 'skep top' shows all.`] : []),
+    ...(more > 0 ? [`… and ${plural(more, "more problem")}: run 'skep top' to see them all.`] : []),
   ];
   return `${lines.join("\n")}\n`;
 }
@@ -66,9 +68,9 @@ function problemsLine(
   const own = warnings === 0 ? "" : ` · ${plural(warnings, "other warning")}`;
   if (Problems !== undefined)
     return [`health  ${plural(Problems.length + ProblemsLeftOut, "problem")} in the swarm${own}`];
-  if (Member !== undefined) return ["health  unknown on a worker: ask a manager"];
+  if (Member !== undefined) return ["health  unknown on a worker: run this command on a manager"];
   if (Swarm === undefined) return [];
-  const cause = Swarm.Leader ? "the leader is of an earlier release, or does not answer" : "there is no leader";
+  const cause = Swarm.Leader ? "the leader runs an older version of Skep or is not responding" : "there is no leader";
   return [`health  unknown: ${cause}`];
 }
 
@@ -80,7 +82,8 @@ function staleText({ Swarm }: SystemStatus): string {
 function placeText({ Swarm, Member, Node }: SystemStatus): string {
   if (Swarm !== undefined) return swarmText(Swarm);
   if (Member !== undefined) return memberText(Member);
-  if (Node.State === "locked") return "this node is locked, and starts no containers until 'skep swarm unlock'";
+  if (Node.State === "locked")
+    return "this node is locked, and cannot start containers until you run 'skep swarm unlock'";
   return `this node is not part of a swarm (${Node.State})`;
 }
 
@@ -99,7 +102,7 @@ function swarmText({ ID, Nodes, Managers, Leader, Raft }: SwarmStatusSummary): s
   return `${shortId(ID)} · ${plural(Managers.Total, "manager")} (${raft.join(", ")}) · ${plural(Nodes.Total, "node")}${down}`;
 }
 
-const stages: Readonly<Record<string, string>> = { node: "on their nodes", restart: "until they are started again" };
+const stages: Readonly<Record<string, string>> = { node: "on their nodes", restart: "until they are restarted" };
 
 function tasksText({ Running, Pending, Failing, FailingSince, Waiting }: TasksSummary, nowMs: number): string {
   const waiting = Waiting.map(
@@ -122,16 +125,16 @@ function dataText({ Volumes, Moving, Problems, AtRisk }: DataSummary): string {
 function nodeText(node: LocalNodeStatus): string {
   const roles = [...(node.IsManager ? ["manager"] : []), ...(node.IsWorker ? ["worker"] : [])].join(" and ");
   const { Engine, CertificateExpiry, Network = [] } = node;
-  const answers = Engine.AnswerMs === undefined ? "" : ` answers in ${Math.round(Engine.AnswerMs)} ms`;
+  const answers = Engine.AnswerMs === undefined ? "" : ` responds in ${Math.round(Engine.AnswerMs)} ms`;
   const engine =
     Engine.Error === undefined
       ? `engine ${Engine.Version ?? ""}${answers}`
-      : `engine at ${Engine.Address} does not answer: ${Engine.Error}`;
+      : `engine at ${Engine.Address} is not responding: ${Engine.Error}`;
   return [
     node.Hostname,
     ...(roles === "" ? [] : [roles]),
     engine,
-    ...(CertificateExpiry === undefined ? [] : [`certificate until ${CertificateExpiry.slice(0, 10)}`]),
+    ...(CertificateExpiry === undefined ? [] : [`certificate valid until ${CertificateExpiry.slice(0, 10)}`]),
     ...(Network.length === 0 ? [] : [Network.map(({ Name, Error }) => `${Name} ${Error ?? "ok"}`).join(", ")]),
   ].join(" · ");
 }

@@ -9,10 +9,10 @@ import { ByteProgress } from "./progress.js";
 const stepTexts: Readonly<Record<ArchiveStatus["Step"], string | undefined>> = {
   preparing: undefined,
   copying: "copying while the tasks run",
-  stopping: "stopping the tasks for a moment",
+  stopping: "stopping the tasks briefly",
   sending: "writing the archive",
   receiving: "reading the archive",
-  asking: "waiting until the nodes have said which data they have",
+  asking: "waiting for the nodes to report their volumes",
   downloading: "downloading the backup",
   flushing: "flushing the data to the disk",
 };

@@ -71,7 +71,7 @@ export const backup = verb({
     if (!quiet && quiesced)
       world.stderr.write(`the tasks were ${quiesced.How} for ${(quiesced.Duration / 1e9).toFixed(2)} s\n`);
     if (!quiet) world.stderr.write(`backed up ${name} from ${outcome?.Hostname}\n`);
-    if (outcome?.WriterDown) throw new CliError(`the archive is complete, but a task of volume ${name} is down`);
+    if (outcome?.WriterDown) throw new CliError(`the archive is complete, but a task that uses volume ${name} is down`);
   },
 });
 

@@ -16,7 +16,7 @@ export const convert = verb({
   offers: "files",
   flags: { quiet: quietProgress },
   async run({ flags: { quiet = false }, args: [given = "", name], client, world }) {
-    if (given === "" || name === "") throw new CliError("the folder and the name of the volume must not be empty");
+    if (given === "" || name === "") throw new CliError("the directory and the volume name must not be empty");
     const folder = dataIdOf(given.startsWith("/") ? given : `./${given}`);
     const { body } = await client
       .stream(`/skep/v1/volumes/${segment(folder)}/convert`, { query: { name } }, "POST")
@@ -27,10 +27,11 @@ export const convert = verb({
         if (!(error instanceof ConnectionLost)) throw error;
         throw new CliError(`${error.message}: the conversion may or may not have happened, so run it again`);
       });
-    if (!last.done) throw new CliError("the daemon's answer is not that of a conversion");
+    if (!last.done) throw new CliError("unexpected response from the daemon to the conversion request");
     const { Volume, Hostname, Services, Compose } = last.value;
     const lines = [
-      `The folder ${folder} is now the volume ${Volume} on ${Hostname}. The folder stays until you delete it.`,
+      `The directory ${folder} is now the volume ${Volume} on ${Hostname}. ` +
+        "The original directory is kept until you delete it.",
       ...(Compose.length > 0 ? ["Replace its mount in the Compose file:", "", ...Compose] : []),
     ];
     world.stdout.write(`${lines.join("\n")}\n`);

@@ -5,7 +5,7 @@ import { type Flag, flag } from "../../flags/flag.js";
 /** A flag that names a node. An empty value is refused: from an unset shell variable it would mean all nodes. */
 export function nodeFlag(usage: string): Flag<string> {
   const parse = (text: string): string => {
-    if (text === "") throw new Error("name a node");
+    if (text === "") throw new Error("a node name is required");
     return text;
   };
   return flag({ label: "string", parse }, usage, { offers: { names: ["node"] } });

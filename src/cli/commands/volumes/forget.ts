@@ -24,15 +24,17 @@ export const forget = verb({
         .post<VolumeRecord>(path, { query: { force, dryRun: true } })
         .catch(needsNewerManagers("volume forget"));
       if (Home !== undefined) {
-        const who = Services.length === 0 ? "The next task that names it" : `The next task of ${Services.join(", ")}`;
+        const who = Services.length === 0 ? "The next task that mounts it" : `The next task of ${Services.join(", ")}`;
         const question = [
-          `WARNING! This gives up the data of ${name} on ${Home.Hostname} (${Home.State}). ${who} starts empty.`,
+          `WARNING! This abandons the data of ${name} on ${Home.Hostname} (${Home.State}). ` +
+            `${who} will start with an empty volume.`,
           ...(Home.State === "removed" || Loss === "missing"
             ? []
             : [`The copy on ${Home.Hostname} is not deleted. It becomes a stale copy.`]),
           "Are you sure you want to continue?",
         ].join("\n");
-        if (!yes && !(await confirm(question, world))) throw new CliError(`${name} keeps its home`);
+        if (!yes && !(await confirm(question, world)))
+          throw new CliError(`cancelled: ${name} remains assigned to its node`);
         await client.post(path, { query: { force, home: Home.ID } });
       }
       world.stdout.write(`${name}\n`);

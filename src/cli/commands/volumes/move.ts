@@ -38,10 +38,10 @@ export const move = verb({
       world.stdout.write(`${name}\n`);
       return;
     }
-    if (node === undefined) throw new CliError(`name the node that gets the volume: skep volume move ${name} NODE`);
+    if (node === undefined) throw new CliError(`specify the destination node: skep volume move ${name} NODE`);
     const begun = await client.post<MoveStarted>(path, { query: { node } }).catch(needsNewerManagers("volume move"));
     world.stdout.write(`${begun.Volumes.join("\n")}\n`);
-    if (begun.ID === "") world.stderr.write(`volume ${name} is on ${begun.Hostname} already\n`);
+    if (begun.ID === "") world.stderr.write(`volume ${name} is already on ${begun.Hostname}\n`);
     else if (!invocation.flags.detach) await follow(path, begun, invocation);
   },
 });
@@ -83,7 +83,7 @@ async function untilEnded(
       copying: `copying to ${begun.Hostname}`,
       switching: "stopping the tasks and copying the rest",
       starting: `starting the tasks on ${begun.Hostname}`,
-      returning: "taking the data back",
+      returning: "moving the data back to the original node",
     }[Move.Phase];
     bar?.show(step, Move.DoneBytes, Move.TotalBytes);
     await world.sleep(pollMs, signal);

@@ -41,7 +41,7 @@ export const prune = verb({
       world.stdout.write(`${table}Nothing was removed.\n`);
       return undefined;
     }
-    const question = `WARNING! This will delete these copies for good:\n${table}Are you sure you want to continue?`;
+    const question = `WARNING! This will permanently delete these volume copies:\n${table}Are you sure you want to continue?`;
     if (flags.force !== true && !(await confirm(question, world))) return undefined;
     const Copies = planned.Removed.map(({ Name, Node }) => ({ Name, NodeID: Node.ID }));
     const { Removed, Warnings, Errors } = await ask("remove the copies", { query, body: { Copies } });

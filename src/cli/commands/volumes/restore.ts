@@ -40,7 +40,7 @@ export const restore = verb({
     ),
   },
   async run({ flags: { input = "-", node, quiet = false, yes = false }, args: [name = ""], client, world }) {
-    if (input === "-" && world.stdin.isTerminal) throw new CliError("name the archive with -i, or redirect STDIN");
+    if (input === "-" && world.stdin.isTerminal) throw new CliError("specify the archive with -i, or redirect STDIN");
     const homeIsOff = yes || (node !== undefined && (await askWhetherHomeIsOff(name, input !== "-", client, world)));
     const over = new AbortController();
     const { signal } = over;
@@ -76,7 +76,7 @@ export const restore = verb({
     let outcome: ArchiveOutcome;
     try {
       const last = await followArchive(body, { world, quiet, onStatus }).next();
-      if (!last.done) throw new CliError("the daemon's answer is not that of a restore");
+      if (!last.done) throw new CliError("unexpected response from the daemon to the restore request");
       outcome = last.value;
     } catch (error) {
       if (signal.aborted) throw signal.reason;
@@ -101,9 +101,11 @@ async function askWhetherHomeIsOff(name: string, mayAsk: boolean, client: Client
   const { Home, Loss } = records.find(({ Name }) => Name === name) ?? {};
   if (Home === undefined || Home.State === "ready" || Loss) return false;
   const host = Home.Hostname;
-  const risk = `${host} is the home of ${name}, and may only be cut off. Then its task still confirms writes, which the restored volume will lack.`;
-  if (mayAsk && (await confirm(`WARNING! ${risk}\nIs ${host} switched off?`, world))) return true;
-  throw new CliError(`${mayAsk ? "Nothing was restored." : risk} Switch ${host} off, and confirm that with --yes.`);
+  const risk =
+    `${host} stores ${name} and is down, but may still be running behind a network partition. ` +
+    "If so, its task keeps accepting writes that will be missing from the restored volume.";
+  if (mayAsk && (await confirm(`WARNING! ${risk}\nIs ${host} powered off?`, world))) return true;
+  throw new CliError(`${mayAsk ? "Nothing was restored." : risk} Power off ${host}, then confirm with --yes.`);
 }
 
 async function send(

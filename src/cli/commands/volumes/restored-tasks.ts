@@ -24,7 +24,10 @@ export async function waitForRestoredTasks(volumes: readonly string[], context: 
       const verdict = await waitForService(name, context, signal);
       if (verdict === undefined) continue;
       const cause = verdict.Error ? `: ${escapeControls(verdict.Error)}` : "";
-      warn([`the data is restored, but ${name} does not run yet${cause}. See 'skep service explain ${name}'.`], world);
+      warn(
+        [`the data is restored, but ${name} is not running yet${cause}. See 'skep service explain ${name}'.`],
+        world,
+      );
     }
   }).catch((error: unknown) => {
     if (!(error instanceof CliError)) throw error;

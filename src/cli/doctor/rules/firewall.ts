@@ -19,20 +19,22 @@ export function firewall(host: Host, context: Context): readonly Verdict[] {
   }
   if (/^-P FORWARD DROP$/m.test(host.otherIptables)) {
     const [used, other] = host.isIptablesLegacy ? ["legacy", "nft"] : ["nft", "legacy"];
-    const message = `iptables-${other} drops forwarded packets, and Skep's rules go to iptables-${used}`;
-    const remedy = `Use one variant for the engine and your rules, then run: iptables-${other} -P FORWARD ACCEPT`;
+    const message = `iptables-${other} drops forwarded packets, but Skep's rules are in iptables-${used}`;
+    const remedy = `Use the same iptables backend for Docker and your rules, then run: iptables-${other} -P FORWARD ACCEPT`;
     problems.push(failure("iptables-variants", message, remedy));
   }
   problems.push(...host.savedFastPaths.map(savedFastPath), ...overlayRules(rules, host, context));
   const sets = rules.filter(({ usesSet }) => usesSet).length;
   const unchecked = sets > 0 ? `. Not checked: the named sets of ${plural(sets, "rule")}` : "";
-  return orOk(problems, `No forward chain drops Skep's traffic, and no rule names an overlay address${unchecked}`);
+  return orOk(problems, `No forward chain drops Skep's traffic, and no rule refers to an overlay address${unchecked}`);
 }
 
 /** The finding for a saved ruleset with Skep's tables. */
 function savedFastPath(file: string): Verdict {
   // These tables name devices that are gone after a boot. Only nftables.service with Skep's drop-in can load them.
-  const message = `${file} holds Skep's own tables, so the whole firewall may fail to load at the next boot`;
+  const message =
+    `${file} contains a saved copy of Skep's runtime nftables tables, ` +
+    "so the whole firewall may fail to load at the next boot";
   return failure(
     "saved-fast-path",
     message,
@@ -41,7 +43,11 @@ function savedFastPath(file: string): Verdict {
 }
 
 function unread(command: string): Verdict {
-  return warning("not-checked", `The rules of ${command.split(" ")[0]} were not read`, `Check that '${command}' works`);
+  return warning(
+    "not-checked",
+    `The ${command.split(" ")[0]} rules could not be read`,
+    `Check that '${command}' works`,
+  );
 }
 
 const nftAccepts = 'iifname "skep0" accept; oifname "skep0" accept; iifname "skn*" oifname "skn*" accept';
@@ -63,6 +69,6 @@ export function openPortText({ iptables = "", nft = "" }: Host, port: string): s
   if (/"name": ?"firewalld"/.test(nft))
     return `Run: firewall-cmd --permanent --add-port=${port} && firewall-cmd --reload`;
   if (/^-(P INPUT DROP|A INPUT .*-j (DROP|REJECT))/m.test(iptables))
-    return `Run, and save the rule: iptables -I INPUT -p ${protocol} --dport ${number} -j ACCEPT`;
+    return `Add this rule and make it persistent: iptables -I INPUT -p ${protocol} --dport ${number} -j ACCEPT`;
   return `Accept the port in the input chain that 'nft list ruleset' shows: ${protocol} dport ${number} accept`;
 }

@@ -12,9 +12,9 @@ export function engine(host: Host, { besideDockerSwarm, hosts }: Context): reado
   if (hasFailed(host.engine)) {
     const remedy = "Install Docker Engine and start it with: systemctl enable --now docker";
     const { error, isAbsent } = host.engine;
-    if (isAbsent) return [failure("no-engine", "No Docker Engine runs", remedy)];
+    if (isAbsent) return [failure("no-engine", "Docker Engine is not running", remedy)];
     const look = "Run the check as root, and read the engine's log: journalctl -u docker";
-    return [failure("engine-silent", `The engine does not answer: ${error}`, look)];
+    return [failure("engine-silent", `Docker Engine is not responding: ${error}`, look)];
   }
   const { ServerVersion: version = "", Swarm, SecurityOptions: security } = host.engine;
   const problems: Verdict[] = [];
@@ -28,7 +28,8 @@ export function engine(host: Host, { besideDockerSwarm, hosts }: Context): reado
     problems.push(failure("engine-rootless", "The engine is rootless", "Use an engine that runs as root"));
   }
   if (Array.isArray(security) && security.includes("name=selinux")) {
-    const message = "The engine uses SELinux, which may deny tasks their secrets, resolv.conf and Skep's socket";
+    const message =
+      "The engine uses SELinux, which may deny tasks access to their secrets, resolv.conf and Skep's socket";
     const remedy = "Turn off the engine's option selinux-enabled, or look for denials with: ausearch -m avc";
     problems.push(warning("engine-selinux", message, remedy));
   }
@@ -36,15 +37,15 @@ export function engine(host: Host, { besideDockerSwarm, hosts }: Context): reado
   // A snap sees the files of its base, Ubuntu Core, in place of those of the host.
   const { DockerRootDir: root = "", OperatingSystem: system = "" } = host.engine;
   if (root.startsWith("/var/snap/") || system.startsWith("Ubuntu Core")) {
-    const message = "The engine is Docker's snap, which cannot see the files that Skep mounts into tasks";
+    const message = "Docker is installed as a snap, which cannot access the files that Skep mounts into tasks";
     const remedy =
-      "Save the engine's volumes, run 'snap remove docker', and install the package docker-ce or docker.io";
+      "Back up the engine's volumes, run 'snap remove docker', and install the package docker-ce or docker.io";
     problems.push(failure("engine-snap", message, remedy));
   }
   // A node of Skep that shares its engine with Docker's swarm is either migrating, or reported as Down.
   const isExpected = skepOf(host)?.status.Node.State === "active";
   if (!["", "inactive"].includes(Swarm?.LocalNodeState ?? "") && !besideDockerSwarm) {
-    const remedy = "Move its services with 'skep move', or end its tasks with: docker swarm leave --force";
+    const remedy = "Migrate its services with 'skep move', or stop its tasks with: docker swarm leave --force";
     problems.push((isExpected ? warning : failure)("engine-in-swarm", "The engine is in a Docker swarm", remedy));
   }
   return orOk(problems, `Docker Engine ${version}`);
@@ -57,7 +58,8 @@ function ipv6Forwarding({ nft = "", isIpv6ForwardingOff }: Host, hosts: readonly
   if (network === undefined || !isIpv6ForwardingOff || !/"name": ?"docker-bridges"/.test(nft)) return [];
   const message = `The engine's nftables backend leaves IPv6 forwarding off, so it rejects the tasks of the network ${network.Name}`;
   const remedy =
-    "Run, and save in /etc/sysctl.d: sysctl net.ipv6.conf.all.forwarding=1 net.ipv6.conf.default.forwarding=1";
+    "Apply these settings and persist them in /etc/sysctl.d: " +
+    "sysctl net.ipv6.conf.all.forwarding=1 net.ipv6.conf.default.forwarding=1";
   return [warning("ipv6-forwarding-off", message, remedy)];
 }
 
@@ -72,11 +74,16 @@ export const needed: readonly {
   { names: ["nft"], apt: "nftables" },
   { names: ["iptables", "iptables-restore"], apt: "iptables" },
   { names: ["nsenter"], apt: "util-linux" },
-  { names: ["conntrack"], apt: "conntrack", dnf: "conntrack-tools", without: "UDP clients stick to ended tasks" },
+  {
+    names: ["conntrack"],
+    apt: "conntrack",
+    dnf: "conntrack-tools",
+    without: "UDP traffic keeps being routed to stopped tasks",
+  },
   { names: ["perl"], apt: "perl-base", dnf: "perl-interpreter", without: "tasks with skep.probe do not start" },
-  { names: ["rsync"], apt: "rsync", without: "volumes can neither move nor be backed up" },
-  { names: ["tar"], apt: "tar", without: "volumes can neither move nor be backed up" },
-  { names: ["find"], apt: "findutils", without: "volumes can neither move nor be backed up" },
+  { names: ["rsync"], apt: "rsync", without: "volumes cannot be moved or backed up" },
+  { names: ["tar"], apt: "tar", without: "volumes cannot be moved or backed up" },
+  { names: ["find"], apt: "findutils", without: "volumes cannot be moved or backed up" },
 ];
 
 export function programs(host: Host): readonly Verdict[] {
@@ -102,7 +109,7 @@ export function programs(host: Host): readonly Verdict[] {
 }
 
 function resticProblem({ resticVersions: [version] }: Host): Verdict {
-  const remedy = `Install a package of Skep that has restic, or put restic ${resticVersionMin} or newer into /usr/local/bin`;
+  const remedy = `Install a Skep package that includes restic, or put restic ${resticVersionMin} or newer into /usr/local/bin`;
   const effect = "so 'skep backup' does not work on this node";
   return version === undefined
     ? warning("program-missing", `The program restic is missing, ${effect}`, remedy)
@@ -128,20 +135,22 @@ export function kernel({ kernel: version, trials, conntrack, isRoot }: Host): re
   const problems: Verdict[] = [];
   const noNamespaces = trials.get("namespaces");
   if (noNamespaces) {
-    const remedy = "Use a machine or a virtual machine, or give the host's container all privileges";
-    problems.push(failure("kernel-part", `The kernel makes no network namespace: ${noNamespaces}`, remedy));
+    const remedy = "Use a physical or virtual machine, or, if this host is a container, run it in privileged mode";
+    problems.push(failure("kernel-part", `Cannot create a network namespace: ${noNamespaces}`, remedy));
   }
   for (const [part, error] of noNamespaces ? [] : trials) {
     const remedy = `Run 'modprobe -a ${modules[part] ?? part}'. If that fails, install the kernel's modules and reboot`;
-    if (error !== "") problems.push(failure("kernel-part", `The kernel lacks ${part}: ${error}`, remedy));
+    if (error !== "") problems.push(failure("kernel-part", `The kernel does not support ${part}: ${error}`, remedy));
   }
   if (conntrack !== undefined && conntrack.count > conntrack.max * conntrackFullShare) {
-    const message = `The kernel tracks ${conntrack.count} of at most ${conntrack.max} connections, and drops further ones`;
+    const message =
+      `The conntrack table has ${conntrack.count} of at most ${conntrack.max} entries. ` +
+      "New connections are dropped when it is full";
     const remedy = `Run: sysctl net.netfilter.nf_conntrack_max=${conntrack.max * 2}`;
     problems.push(warning("conntrack-full", message, remedy));
   }
-  if (trials.size > 0) return orOk(problems, `Linux ${version} has ${[...trials.keys()].join(", ")}`);
-  const untried = warning("not-checked", "The kernel's parts were not tried", "Install iproute2 and util-linux");
+  if (trials.size > 0) return orOk(problems, `Linux ${version} supports ${[...trials.keys()].join(", ")}`);
+  const untried = warning("not-checked", "Kernel features were not checked", "Install iproute2 and util-linux");
   return isRoot ? [...problems, untried] : problems;
 }
 
@@ -167,9 +176,15 @@ export function clock(host: Host, { hosts }: Context): readonly Verdict[] {
     return [(isFailure ? failure : warning)("clock-skew", message, remedy)];
   }
   if (host.isClockSynchronized === false)
-    return [warning("clock-unsynchronized", "No time server sets the clock", remedy)];
+    return [warning("clock-unsynchronized", "The clock is not synchronized with NTP", remedy)];
   if (hosts.length > 1) return [ok("The clock agrees with the other hosts")];
-  return [ok(host.isClockSynchronized ? "A time server sets the clock" : "No other host was there to compare with")];
+  return [
+    ok(
+      host.isClockSynchronized
+        ? "The clock is synchronized with NTP"
+        : "There was no other host to compare the clock with",
+    ),
+  ];
 }
 
 const mib = 1024 * 1024;

@@ -39,12 +39,16 @@ function daemonsOf({ hosts }: Context): readonly SkepFacts[] {
 }
 
 function access({ isRoot }: Host): readonly Verdict[] {
-  const message = "Only root can check the kernel, the firewall and the ways to other hosts";
+  const message = "Only root can check the kernel, the firewall and connectivity to other hosts";
   return isRoot ? [] : [warning("no-root", message, "Run the check as root, or allow sudo without a password")];
 }
 
 function notLinux({ system }: Host): readonly Verdict[] {
   return [
-    failure("not-linux", `A node needs Linux, and this host runs ${system}`, "Name a Linux host: ssh://USER@HOST"),
+    failure(
+      "not-linux",
+      `A node requires Linux, but this host runs ${system}`,
+      "Specify a Linux host: ssh://USER@HOST",
+    ),
   ];
 }

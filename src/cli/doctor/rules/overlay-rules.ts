@@ -29,8 +29,8 @@ export function overlayRules(rules: readonly FirewallRule[], host: Host, context
   const worstFirst = verdicts.toSorted((a, b) => a.Severity.localeCompare(b.Severity));
   const rest = warning(
     "rule-names-overlay",
-    `${more} more rules name overlay addresses`,
-    "Mend these, and check again",
+    `${more} more rules refer to overlay addresses`,
+    "Fix the rules above, then run the check again",
   );
   return [...worstFirst.slice(0, rulesShownMax), rest];
 }
@@ -68,12 +68,14 @@ function staleRule(rule: FirewallRule, { side, device, seen, flag }: Side, host:
     const isLegacy = routes.some(({ to, device: name }) => name.startsWith("skn") && overlaps(to, range));
     const what = network === undefined ? `the address pool ${pool}` : `the network ${network.name}`;
     const effect = `${rule.blocks ? "block" : "accept"} its tasks${isLegacy ? " once their bridge is replaced" : ""}`;
-    const message = `The rule '${rule.text}' names ${what}, but does not ${effect}: the host sees no overlay addresses`;
+    const message =
+      `The rule '${rule.text}' refers to ${what}, but does not ${effect}: ` +
+      "overlay addresses are not visible to the host's firewall";
     const match =
       side === "destination" && prefixOf(range) === 32
         ? "-o skep0 -m conntrack --ctorigdstport PUBLISHED-PORT --ctdir ORIGINAL"
         : `${flag} ${seen}${rule.blocks ? " -m conntrack --ctstate NEW" : ""}`;
-    const remedy = `Add the same rule beside it, with '${match}' instead of '${flag} ${range}'`;
+    const remedy = `Add a copy of the rule with '${match}' instead of '${flag} ${range}'`;
     return [(rule.blocks && network && !isLegacy ? failure : warning)("rule-names-overlay", message, remedy)];
   }
   return [];

@@ -30,7 +30,7 @@ export function ports(host: Host, context: Context): readonly Verdict[] {
     ...blocked("udp", `${host.dataPathAddress}:${udpPort}`, host, plain),
     ...(isEncrypted && isPublic(host) ? tunnelBlocked(host, context) : []),
     ...dials.flatMap(({ address, isOpen }) => {
-      const remedy = "Check that the manager runs, and open that port in its firewall and in the network";
+      const remedy = "Check that the manager is running, and open that port in its firewall and in the network";
       return isOpen ? [] : failure("tcp-blocked", `${host.name} cannot reach the manager at ${address}/tcp`, remedy);
     }),
   ];
@@ -38,13 +38,15 @@ export function ports(host: Host, context: Context): readonly Verdict[] {
   // The nodes of a swarm probe their paths themselves, also over IPv6.
   if (skipped !== undefined && !(skipped === noIpv4Text && isMember(host))) {
     const remedy = host.programs.has("perl")
-      ? `${host.isRoot ? "Check yourself" : "Check again as root, or check yourself"} that the other hosts reach ${own.join(" and ")}`
+      ? `${host.isRoot ? "Verify manually" : "Run the check as root, or verify manually"} that the other hosts reach ${own.join(" and ")}`
       : installText(host, "perl-base", "perl-interpreter");
-    problems.push(warning("not-probed", `The ways to and from this host were not probed: ${skipped}`, remedy));
+    problems.push(warning("not-probed", `Connectivity to and from this host was not tested: ${skipped}`, remedy));
   }
   const results = [
-    ...(inbound.length > 0 ? [`${host.address} gets ${own.join(" and ")} from ${plural(inbound.length, "host")}`] : []),
-    ...(dials.length > 0 ? [`This host reaches ${plural(dials.length, "further manager")}`] : []),
+    ...(inbound.length > 0
+      ? [`${host.address} is reachable on ${own.join(" and ")} from ${plural(inbound.length, "host")}`]
+      : []),
+    ...(dials.length > 0 ? [`This host reaches ${plural(dials.length, "other manager")}`] : []),
   ];
   const alone = `${isMember(host) ? "Other nodes need" : "Free:"} ${own.join(", ")}. `;
   return orOk(problems, results.join(". ") || `${alone}No other host was probed`);
@@ -80,8 +82,8 @@ function sharesRange(...hosts: readonly Host[]): boolean {
 function taken(port: string): Verdict {
   const [number, protocol] = port.split("/");
   const [option, flag] = protocol === "tcp" ? ["-ltnp", "--listen-addr"] : ["-lunp", "--data-path-port"];
-  const remedy = `Stop the program that 'ss ${option} sport = ${number}' names, or choose another port with swarm init ${flag}`;
-  return failure("port-taken", `Another program holds port ${port}`, remedy);
+  const remedy = `Stop the program that 'ss ${option} sport = ${number}' shows, or choose another port with swarm init ${flag}`;
+  return failure("port-taken", `Another process is using port ${port}`, remedy);
 }
 
 function blocked(protocol: "tcp" | "udp", address: string, host: Host, inbound: readonly Path[]): readonly Verdict[] {
@@ -93,7 +95,7 @@ function blocked(protocol: "tcp" | "udp", address: string, host: Host, inbound: 
       result === "filtered"
         ? [`the firewall of ${host.name} drops the packets`, openPortText(host, port)]
         : [
-            "the packets are lost on the way",
+            "the packets are dropped in transit",
             `Open ${port} in the provider's firewall, and check routes and outbound rules`,
           ];
     return failure(`${protocol}-blocked`, `${someOf(senders)} cannot reach ${address}/${protocol}: ${cause}`, remedy);
@@ -111,7 +113,7 @@ export function mtu(host: Host, { hosts, probes }: Context): readonly Verdict[] 
   if (narrow.length > 0) {
     const largest = Math.min(...narrow.map(({ largestBytes }) => largestBytes));
     const senders = someOf(narrow.map(({ from }) => from.name));
-    const message = `Packets of ${wanted} bytes from ${senders} are lost, and those of ${largest} bytes arrive`;
+    const message = `Packets of ${wanted} bytes from ${senders} are dropped, but packets of ${largest} bytes arrive`;
     const remedy = `Set the hosts' MTU to ${largest}, or create each network with --opt com.docker.network.driver.mtu=${largest}`;
     // A swarm's networks may be small enough already. If not, its nodes warn.
     problems.push(

@@ -9,7 +9,7 @@ export function problemFindings({ Node, Problems = [], ProblemsLeftOut = 0 }: Sy
   const more = warning(
     "more-problems",
     `The swarm has ${plural(ProblemsLeftOut, "more problem")}`,
-    "Remove the problems above, and check again",
+    "Fix the problems above, then run the check again",
   );
   return [
     ...Problems.map((problem) => findingOf(problem, Node.Hostname)),

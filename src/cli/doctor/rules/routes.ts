@@ -8,7 +8,8 @@ import { hostPortSubnet, uplinkSubnet } from "./overlay-rules.js";
 const prefixMin = { linkLocal: 17, real: 8 };
 
 export function routes(host: Host, { hosts, overlays, pools }: Context): readonly Verdict[] {
-  if (host.routes === undefined) return [warning("not-checked", "ip did not list the routes", "Install iproute2")];
+  if (host.routes === undefined)
+    return [warning("not-checked", "The routes could not be listed with 'ip route'", "Install iproute2")];
   const own = host.routes.filter(({ to, device }) => !isSkepDevice(device) && prefixOf(to) >= prefixMin.real);
   const problems: Verdict[] = [];
 
@@ -18,8 +19,11 @@ export function routes(host: Host, { hosts, overlays, pools }: Context): readonl
   for (const route of own.filter(({ device }) => isEngineBridge(device))) {
     const hidden = peers.filter((peer) => !isOwn(peer) && contains(route.to, peer) && routeTo(host, peer) === route);
     if (hidden.length === 0) continue;
-    const message = `The engine's bridge ${route.device} has the subnet ${route.to}, and so hides the node ${someOf(hidden)}`;
-    const remedy = 'Remove that network of the engine, or move it with "bip" or "default-address-pools" in daemon.json';
+    const message =
+      `The Docker bridge ${route.device} uses the subnet ${route.to}, ` +
+      `which makes the node ${someOf(hidden)} unreachable`;
+    const remedy =
+      'Remove that Docker network, or change its subnet with "bip" or "default-address-pools" in daemon.json';
     problems.push(failure("route-hides-node", message, remedy));
   }
 
@@ -30,21 +34,21 @@ export function routes(host: Host, { hosts, overlays, pools }: Context): readonl
       .filter(({ subnet }) => overlaps(subnet, to))
       .map(({ name, subnet }) => `${name} (${subnet})`);
     if (pool !== undefined) {
-      const message = `${route} covers the address pool ${pool}, so overlay networks may get the addresses of real hosts`;
+      const message = `${route} covers the address pool ${pool}, so overlay networks may conflict with the addresses of real hosts`;
       const remedy = "Give networks an unused --subnet, or a new swarm an unused --default-addr-pool";
       problems.push(warning("route-covers-pool", message, remedy));
     } else if (names.length > 0) {
       const effect = isEngineBridge(device) ? "whose tasks cannot start here" : "whose tasks cannot reach those hosts";
       const message = `${route} overlaps the network ${someOf(names)}, ${effect}`;
-      const remedy = "Create that network again with another --subnet, or remove the other network";
+      const remedy = "Recreate that network with another --subnet, or remove the other network";
       problems.push((isEngineBridge(device) ? failure : warning)("route-overlaps-network", message, remedy));
     }
     const reserved = [uplinkSubnet, hostPortSubnet].find((subnet) => overlaps(subnet, to));
     if (reserved !== undefined && prefixOf(to) >= prefixMin.linkLocal) {
       const message = `${route} overlaps ${reserved}, which Skep uses on each host`;
       const verdict = reserved === uplinkSubnet ? failure : warning;
-      problems.push(verdict("route-overlaps-reserved", message, "Give that link other addresses"));
+      problems.push(verdict("route-overlaps-reserved", message, "Assign a different address range to that interface"));
     }
   }
-  return orOk(problems, "No route clashes with the swarm's addresses");
+  return orOk(problems, "No route conflicts with the swarm's addresses");
 }

@@ -7,7 +7,7 @@ import { installAllText } from "./host.js";
 import { chainsThatDrop } from "./inbound.js";
 
 /** The daemon counts the clients that a firewall drops, so it warns of what this rule cannot read. */
-const openText = "no firewall rule closes 80/tcp or 443/tcp. Not checked: IPv6 and named sets";
+const openText = "no firewall rule blocks 80/tcp or 443/tcp. Not checked: IPv6 and named sets";
 
 export function sites(host: Host, { joinsSites }: Context): readonly Verdict[] {
   if (!host.isRoot) return [];
@@ -26,13 +26,21 @@ export function sites(host: Host, { joinsSites }: Context): readonly Verdict[] {
 
 function program(host: Host): readonly Verdict[] {
   if (host.programs.has("haproxy")) return [];
-  return [failure("program-missing", "Sites need the program haproxy", installAllText(host, "haproxy"))];
+  return [
+    failure(
+      "program-missing",
+      "The reverse proxy for sites requires haproxy, which is not installed",
+      installAllText(host, "haproxy"),
+    ),
+  ];
 }
 
 function taken({ boundPorts, hasProxy }: Host, port: number): readonly Verdict[] {
   if (hasProxy || !boundPorts.has(`${port}/tcp`)) return [];
-  const remedy = `Stop the program that 'ss -ltnp sport = ${port}' names, or give the node the label skep.http=off`;
-  return [failure("port-taken", `Sites need port ${port}/tcp, which another program holds`, remedy)];
+  const remedy =
+    `Stop the program that 'ss -ltnp sport = ${port}' shows, ` +
+    "or disable the reverse proxy on this node with the node label skep.http=off";
+  return [failure("port-taken", `The reverse proxy needs port ${port}/tcp, which another process is using`, remedy)];
 }
 
 function closed(host: Host, port: number): readonly Verdict[] {
@@ -44,7 +52,11 @@ function closed(host: Host, port: number): readonly Verdict[] {
     const [chain] = chainsThatDrop({ iptables, nft }, { port, device: device ?? "" });
     if (chain === undefined) return [];
     return [
-      failure("tcp-blocked", `Sites need port ${port}/tcp, which ${chain} closes`, openPortText(host, `${port}/tcp`)),
+      failure(
+        "tcp-blocked",
+        `The reverse proxy needs port ${port}/tcp, which ${chain} blocks`,
+        openPortText(host, `${port}/tcp`),
+      ),
     ];
   } catch {
     // The rule for the firewall reports a listing that cannot be read.

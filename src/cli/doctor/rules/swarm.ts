@@ -8,7 +8,7 @@ import { adminSocketVerdict } from "./admin-sockets.js";
 import { problemFindings } from "./problems.js";
 
 const readLog = "Read the daemon's log on that host: journalctl -u skep";
-const readyText = "The node is Ready, and reports no fault";
+const readyText = "The node is Ready, and reports no errors";
 
 export function daemon(
   { skep, hasCertificates }: Pick<Host, "skep" | "hasCertificates">,
@@ -16,11 +16,11 @@ export function daemon(
 ): readonly Verdict[] {
   if (!hasFailed(skep)) return memberVerdicts(skep, listAmong(daemons, skep)?.Problems);
   if (skep.isAbsent && hasCertificates) {
-    const message = "The host is a node of a swarm, and its daemon does not run";
+    const message = "The host is a swarm node, but its Skep daemon is not running";
     return [failure("daemon-down", message, `Run: systemctl start skep.socket skep. ${readLog}`)];
   }
-  if (skep.isAbsent) return [ok("Skep does not run here")];
-  return [failure("daemon-silent", `Skep does not answer: ${skep.error}`, `Run the check as root. ${readLog}`)];
+  if (skep.isAbsent) return [ok("Skep is not running on this host")];
+  return [failure("daemon-silent", `Skep is not responding: ${skep.error}`, `Run the check as root. ${readLog}`)];
 }
 
 /** The first status with the leader's problems. `own`: only a status of that daemon's swarm counts. */
@@ -35,17 +35,21 @@ function memberVerdicts({ status, info, nodes }: SkepFacts, listed?: readonly Pr
   const problems: Verdict[] = [];
   if (node.State === "locked") problems.push(failure("locked", "The node is locked", "Run: skep swarm unlock"));
   if (node.State === "error" || node.State === "pending") {
-    const message = `The node takes no part in its swarm: ${info.Swarm.Error || node.State}`;
+    const message = `The node is not active in its swarm: ${info.Swarm.Error || node.State}`;
     problems.push(failure("not-active", message, readLog));
   }
   if (Swarm !== undefined && Swarm.Leader === undefined) {
     problems.push(
-      failure("no-leader", "The swarm has no leader", "Start managers until more than half of them answer"),
+      failure(
+        "no-leader",
+        "The swarm has no leader",
+        "Restore quorum by bringing more than half of the managers online",
+      ),
     );
   }
   if (Member !== undefined && Member.Leader === undefined) {
-    const remedy = `Check that the managers run at ${Member.Managers.join(", ")}`;
-    problems.push(failure("no-session", "The node has no session with a manager", remedy));
+    const remedy = `Check that the managers are running at ${Member.Managers.join(", ")}`;
+    problems.push(failure("no-session", "The node is not connected to a manager", remedy));
   }
   // The node knows these before its manager does.
   const network = [
@@ -55,17 +59,17 @@ function memberVerdicts({ status, info, nodes }: SkepFacts, listed?: readonly Pr
     listed?.some(({ Object: { ID }, Message }) => ID === node.NodeID && Message.includes(text));
   problems.push(...network.filter((text) => !isListed(text)).map(networkFault));
   for (const text of status.Warnings.filter((each) => !network.includes(each) && !repeatsProblem(each, listed ?? []))) {
-    problems.push(warning("status-warning", text, "Follow this text, and look at: skep system status"));
+    problems.push(warning("status-warning", text, "For details on this warning, run: skep system status"));
   }
   if (Swarm?.Leader !== undefined && listed === undefined) {
-    const message = "The leader gave no list of problems, so services were not checked";
-    problems.push(warning("problems-unknown", message, "Upgrade the managers, or look at: skep top"));
+    const message = "The leader did not return its list of problems, so services were not checked";
+    problems.push(warning("problems-unknown", message, "Upgrade the managers, or run: skep top"));
   }
   if (Swarm?.Managers.Total === 2 && listed === undefined) {
-    const message = "Two managers are worse than one, because both must run";
+    const message = "With two managers, the swarm loses quorum if either one fails";
     problems.push(warning("two-managers", message, "Promote a third node, or demote one manager"));
   }
-  const role = node.State === "inactive" ? "in no swarm" : node.IsManager ? "as a manager" : "as a worker";
+  const role = node.State === "inactive" ? "outside a swarm" : node.IsManager ? "as a manager" : "as a worker";
   const size = Swarm === undefined ? "" : ` of ${plural(Swarm.Nodes.Total, "node")}`;
   return orOk(problems, `Skep ${node.Version} runs ${role}${size}`);
 }
@@ -127,14 +131,14 @@ function nodeVerdicts(node: Node, name: string): readonly Verdict[] {
   const { Status, ManagerStatus, Description } = node;
   if (Status.State !== "ready") {
     const message = `The node is ${Status.State}${Status.Message ? `: ${Status.Message}` : ""}`;
-    const remedy = `Start its daemon and its engine. If the host is gone for good, run: skep node rm ${node.ID}`;
+    const remedy = `Start its daemon and its engine. If the host is permanently lost, run: skep node rm ${node.ID}`;
     return [failure("node-not-ready", message, remedy)];
   }
   const problems = warningsOf(node).map(networkFault);
   const { Missing, Notices = [] } = Description.Overlay ?? {};
   if (Missing) {
     const remedy = "Run 'skep doctor' on that host to see what to install or change, and then restart its daemon";
-    problems.push(failure("no-overlay", `The node takes no part in overlay networks: ${Missing}`, remedy));
+    problems.push(failure("no-overlay", `The node cannot use overlay networks: ${Missing}`, remedy));
   }
   if (ManagerStatus?.Reachability === "unreachable") {
     const message = `The manager is unreachable${managerErrorOf(node) ? `: ${managerErrorOf(node)}` : ""}`;

@@ -68,8 +68,8 @@ async function routeOf(args: readonly string[], timeoutSeconds = connectSeconds)
 async function settingsOf(args: readonly string[]): Promise<Settings> {
   const { code, stdout, stderr } = await runProcess(["ssh", "-G", "-T", ...args]);
   if (code === notFoundCode)
-    throw new ConnectionError("ssh:// needs the program ssh in PATH: install OpenSSH's client");
-  if (code !== 0) throw new ConnectionError(`ssh refuses its configuration: ${stderr.trim()}`);
+    throw new ConnectionError("ssh:// addresses require ssh in PATH: install the OpenSSH client");
+  if (code !== 0) throw new ConnectionError(`invalid ssh configuration: ${stderr.trim()}`);
   const settings = new Map<string, string[]>();
   for (const [, key = "", value = ""] of stdout.matchAll(/^(\S+) (.*)$/gm))
     settings.set(key, [...(settings.get(key) ?? []), value]);

@@ -56,7 +56,7 @@ export class Tunnel {
     const sudo = own === "denied" && maySudo === true ? ["sudo", "-n"] : [];
     const found = sudo.length === 0 ? own : (await diagnose(sudo)) || own;
     if (found === "missing") throw failure("ENOENT", `${path} does not exist`);
-    if (found === "denied") throw failure("EACCES", "log in as root, or add the user to the group docker");
+    if (found === "denied") throw failure("EACCES", "log in as root, or add the user to the docker group");
     if (found !== "docker")
       throw new ConnectionError(
         `Cannot reach ${path} on ${this.#connection.name}: its daemon is stopped, or sshd forbids forwarding. ` +
@@ -65,7 +65,7 @@ export class Tunnel {
     this.#bridge ??= this.#listen([...sudo, "docker", "--host", `unix://${path}`, "system", "dial-stdio"]);
     const local = await this.#bridge;
     if (await answers(local)) return local;
-    throw failure("ECONNREFUSED", `nothing answers on ${path}`);
+    throw failure("ECONNREFUSED", `nothing is listening on ${path}`);
   }
 
   async #listen(command: readonly string[]): Promise<string> {

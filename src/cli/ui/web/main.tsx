@@ -71,7 +71,7 @@ function App() {
       </header>
       {stale && (
         <p class="banner warning" role="alert">
-          <b>This view may be out of date.</b> {stale} {atMs > 0 && `The last answer came at ${clockTime(atMs)}.`}
+          <b>This view may be out of date.</b> {stale} {atMs > 0 && `Last updated at ${clockTime(atMs)}.`}
         </p>
       )}
       <main tabIndex={-1} class={stale && "stale"}>
@@ -102,7 +102,7 @@ function Page({ session, route: { page, id, tab } }: { session: Session; route: 
   return (
     <>
       <PageHead title="Not found" />
-      <Empty>The swarm has nothing at this address. It may have been removed.</Empty>
+      <Empty>This page or object does not exist. It may have been removed.</Empty>
     </>
   );
 }

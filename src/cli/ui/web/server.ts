@@ -9,7 +9,7 @@ export interface Session extends Access {
   readonly board: Board;
 }
 
-const stopped = "'skep ui' does not answer. Start it again, and open its new address.";
+const stopped = "'skep ui' is not responding. Restart it and open the new URL.";
 /** The command passes on the leader's heartbeat. A longer silence shows a suspended command or a broken tunnel. */
 const idleTimeoutMs = 5_000;
 

@@ -32,7 +32,7 @@ sync -f "$1.new"; rm -rf "$1"; mv "$1.new" "$1"; sync -f "$1"`;
 
 export async function copyFolderOf(engine: Client): Promise<string> {
   const { DockerRootDir = "" } = await engine.get<{ readonly DockerRootDir?: string }>("/info");
-  if (!DockerRootDir.startsWith("/")) throw new CliError("the engine does not name its data folder");
+  if (!DockerRootDir.startsWith("/")) throw new CliError("the Docker Engine did not report its data directory");
   return `${DockerRootDir}/${suffix}`;
 }
 
@@ -40,7 +40,7 @@ export async function copyFolderOf(engine: Client): Promise<string> {
 export async function copySwarmFolder({ machine, engine, swarm }: NodeHost, saved: SavedMigration): Promise<void> {
   if (swarm.LocalNodeState === "inactive") return;
   await machine.run(["sh", "-c", copyScript, "sh", await copyFolderOf(engine)], {
-    name: "copying Docker's swarm folder",
+    name: "backing up Docker's swarm directory",
     asRoot: true,
     input: swarm.ControlAvailable ? toJson(saved) : "{}",
   });
@@ -48,12 +48,15 @@ export async function copySwarmFolder({ machine, engine, swarm }: NodeHost, save
 
 export async function readSavedMigration({ machine, engine }: MigrationHost): Promise<SavedMigration> {
   const path = `${await copyFolderOf(engine)}/move.json`;
-  const { stdout } = await machine.run(["cat", path], { name: "reading the copy of Docker's swarm", asRoot: true });
+  const { stdout } = await machine.run(["cat", path], {
+    name: "reading the backup of the Docker Swarm state",
+    asRoot: true,
+  });
   try {
     const saved = JSON.parse(stdout) as Partial<SavedMigration>;
     if (saved.move?.Services && saved.entries) return saved as SavedMigration;
   } catch {
-    throw new CliError(`${path} on ${machine.name} is damaged: name another manager of the old swarm`);
+    throw new CliError(`${path} on ${machine.name} is corrupt: specify another manager of the old swarm`);
   }
-  throw new CliError(`${machine.name} was no manager of the old swarm: name a manager`);
+  throw new CliError(`${machine.name} was not a manager of the old swarm: specify a manager`);
 }

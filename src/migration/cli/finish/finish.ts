@@ -46,7 +46,7 @@ export const finish = verb({
     const { first } = await connect(args[0], flags, invocation);
     const { skep } = first;
     const migration = await skep.get<MigrationStatus>(migrationPath);
-    if (!migration.Active) return say("No move is under way.");
+    if (!migration.Active) return say("No migration is in progress.");
     const journal = await readJournal(skep);
     refuseUnmigrated(migration, journal);
     if (journal !== undefined) {
@@ -58,7 +58,9 @@ export const finish = verb({
       const entries = await skep.get<JournalEntry[]>(`${migrationPath}/journal`);
       const isCopied = entries.some(({ Key }) => Key === copiedKey);
       if (!isCopied) await refuseLosses(migration, journal, hosts, flags.force ?? false);
-      const question = `${plural(hosts.length, "engine")} will leave Docker's swarm. That deletes its stopped tasks and their logs, and ends 'skep move back'. Continue?`;
+      const question =
+        `${plural(hosts.length, "engine")} will leave the Docker swarm. ` +
+        "This deletes its stopped tasks and their logs, and 'skep move back' will no longer work. Continue?";
       if (!isCopied && !flags.yes && !(await confirm(question, world))) throw new CliError("Nothing was changed.");
       const writer = await JournalWriter.takeOver(skep, "finish");
       if (!isCopied) {
@@ -68,18 +70,25 @@ export const finish = verb({
         await refuseLosses(current, journal, hosts, flags.force ?? false);
         const saved: SavedMigration = { move: current, entries: entries.filter(({ Key }) => Key !== "command") };
         await withRepeatedNotice(
-          "copying Docker's swarm",
+          "backing up the Docker Swarm state",
           mapAtMost(hosts, hostsAtOnce, (host) => copySwarmFolder(host, saved)),
           world,
         );
         await writer.check();
         await skep.post(`${migrationPath}/journal/${copiedKey}`, { body: true });
       }
-      await withRepeatedNotice("leaving Docker's swarm", dissolve(hosts, skep, say), world);
-      await withRepeatedNotice("waiting until the nodes notice the end", untilNoticed(skep, world), world);
+      await withRepeatedNotice("leaving the Docker swarm", dissolve(hosts, skep, say), world);
+      await withRepeatedNotice(
+        "waiting for the nodes to detect that they have left the Docker swarm",
+        untilNoticed(skep, world),
+        world,
+      );
       const folders = new Set(await mapAtMost(hosts, hostsAtOnce, ({ engine }) => copyFolderOf(engine)));
-      say(`Each node has a copy of Docker's swarm in ${[...folders].join(" or ")}, for 'skep move reopen'.`);
-      say("The copies hold keys, secrets and logins. Delete them when you no longer need a way back.");
+      say(`Each node has a copy of its Docker Swarm state in ${[...folders].join(" or ")}, for 'skep move reopen'.`);
+      say(
+        "The copies contain keys, secrets and registry credentials. " +
+          "Delete them once you are sure that you will not roll back.",
+      );
     }
     // The end of the migration erases the conflicts, also those that came after the checks.
     for (const text of conflictsOf(await skep.get<MigrationStatus>(migrationPath)))
@@ -91,9 +100,13 @@ export const finish = verb({
 
 function refuseUnmigrated({ Services }: MigrationStatus, journal: Journal | undefined): void {
   const groups = journal?.groups.filter(({ state }) => state !== "skep").map(({ name }) => name) ?? [];
-  refuse("these groups have not moved", groups, "run 'skep move start'");
+  refuse("these service groups have not been migrated", groups, "run 'skep move start'");
   const staged = Services.filter(({ Held }) => Held).map(({ Name }) => Name);
-  refuse("these services are held", staged, "run 'skep move start', or remove them with 'skep service rm'");
+  refuse(
+    "these services have not been started in Skep",
+    staged,
+    "run 'skep move start', or remove them with 'skep service rm'",
+  );
 }
 
 /**
@@ -108,21 +121,24 @@ export async function refuseLosses(
 ): Promise<void> {
   if (isForced) return;
   const lacking = migration.Services.filter(({ Running, Desired }) => Running < Desired).map(({ Name }) => Name);
-  refuse("these services lack tasks in Skep", lacking, "see 'skep service explain SERVICE', or add --force");
+  refuse("these services are missing tasks in Skep", lacking, "see 'skep service explain SERVICE', or add --force");
   const manager = hosts.findLast(({ swarm }) => swarm.ControlAvailable);
   if (manager === undefined)
-    throw new CliError("no engine manages Docker's swarm: add --force to leave it all the same");
+    throw new CliError("no manager of the Docker swarm was found: add --force to leave it anyway");
   const left = leftInDocker(await manager.engine.get<readonly Service[]>("/services"), journal);
   const names = left.map(({ Spec }) => Spec.Name ?? "");
   refuse(
-    "Docker's swarm has services that are not parked",
+    "the Docker swarm has services that are not parked (migrated and scaled to zero)",
     names,
-    "run 'skep move start', or add --force to lose them",
+    "run 'skep move start', or add --force to delete them",
   );
   // This comes last, because --force also skips the refusals above.
   const conflicts = conflictsOf(migration).slice(0, namesMax);
   if (conflicts.length > 0)
-    throw new CliError(`${conflicts.join("\n")}\nFinishing erases these reports: check the data, then add --force.`);
+    throw new CliError(
+      `${conflicts.join("\n")}\nFinishing the migration clears these conflict reports: ` +
+        "check the data, then add --force.",
+    );
 }
 
 function conflictsOf({ Nodes }: MigrationStatus): readonly string[] {
@@ -149,7 +165,7 @@ async function dissolve(hosts: readonly NodeHost[], skep: Client, say: (line: st
       if ((await swarmInfo(engine)).LocalNodeState !== "inactive")
         await engine.post("/swarm/leave", { query: { force: true } });
       await createStandIns(engine);
-      say(`${name} has left Docker's swarm.`);
+      say(`${name} has left the Docker swarm.`);
     });
   }
 }

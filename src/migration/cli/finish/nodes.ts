@@ -42,7 +42,8 @@ export async function reachNodes(
     const name = escapeControls(hostname);
     if ((await swarmInfo(skep)).NodeID !== node.ID)
       throw new CliError(
-        `${machine.name} is not the node ${name}: name its host with --ssh ${node.ID}=ssh://USER@HOST`,
+        `${machine.name} is not the node ${name}: ` +
+          `specify that node's SSH address with --ssh ${node.ID}=ssh://USER@HOST`,
       );
     const swarm = await swarmInfo(engine);
     if (swarm.NodeID && swarm.NodeID !== dockerId)

@@ -58,10 +58,10 @@ function adoption({ Services }: MigrationStatus, present: readonly Service[]): M
 function instructions(copy: string): string {
   const quoted = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);
   const swarm = quoted(copy.replace(/[^/]+$/, "swarm"));
-  return `The move is open again. Run this as root on each node, managers first. It restarts the node's containers:
-  systemctl stop docker.socket docker
-  rm -rf ${swarm} && cp -a ${quoted(`${copy}/swarm`)} ${swarm}
-  systemctl start docker
-Then run 'skep move back'.
-`;
+  return (
+    "The migration has been reopened. Run this as root on each node, managers first. " +
+    "It restarts the node's containers:\n  systemctl stop docker.socket docker\n" +
+    `  rm -rf ${swarm} && cp -a ${quoted(`${copy}/swarm`)} ${swarm}\n` +
+    "  systemctl start docker\nThen run 'skep move back'.\n"
+  );
 }

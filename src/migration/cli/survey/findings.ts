@@ -49,7 +49,8 @@ export function findingsOf(survey: Survey): readonly Finding[] {
     ...payloadFindings(survey),
     ...splitVolumes(plan.services).map(({ volume, services }) => ({
       ...blocks(
-        `volume ${volume}: ${names(services)} use it on different nodes, and Skep gives it one home: give each its own name`,
+        `volume ${volume}: ${names(services)} use it on different nodes, ` +
+          "but Skep keeps a volume on a single node: use a separate volume name for each service",
       ),
       group: groupOf.get(services[0]?.id ?? "") ?? "",
     })),
@@ -66,7 +67,7 @@ export function findingsOf(survey: Survey): readonly Finding[] {
 }
 
 function refused(refusal: string | undefined): readonly Finding[] {
-  return refusal === undefined ? [] : [blocks(`Skep refuses it: ${refusal}`)];
+  return refusal === undefined ? [] : [blocks(`Skep rejects it: ${refusal}`)];
 }
 
 /** Reports parked services that the journal does not know. */
@@ -75,18 +76,19 @@ function* parkedFindings({ plan }: Survey): Generator<Finding> {
   const parked = plan.services.filter(({ spec }) => isParked(spec));
   if (parked.length > 0)
     yield blocks(
-      `an earlier move has parked ${names(parked)}, but no Skep manager with its journal answers here: start Skep, or name another manager`,
+      `an earlier migration parked ${names(parked)} (scaled to zero), but no Skep manager with the ` +
+        "record of that migration is reachable on this host: start Skep, or specify another manager",
     );
 }
 
 function* settingsFindings({ plan, swarm, options }: Survey): Generator<Finding> {
   const { CAConfig, EncryptionConfig } = swarm.cluster.Spec;
   const refusal = options.isCopy ? undefined : settingsRefusal(plan.cluster);
-  if (refusal) yield blocks(`Skep refuses a setting of the swarm: ${refusal}`);
+  if (refusal) yield blocks(`Skep rejects a setting of the swarm: ${refusal}`);
   if (EncryptionConfig.AutoLockManagers)
-    yield differs("Skep's managers are not locked: run skep swarm update --autolock after the move");
+    yield differs("autolock is not carried over: run skep swarm update --autolock after the migration");
   if (CAConfig.ExternalCAs?.length)
-    yield differs("Skep uses a CA of its own: run skep swarm ca --rotate --external-ca after the move");
+    yield differs("the external CA is not carried over: run skep swarm ca --rotate --external-ca after the migration");
   const pinned = plan.services.filter(({ spec }) => constrainedNodeIds(spec).length > 0);
   if (pinned.length > 0)
     yield differs(
@@ -94,7 +96,7 @@ function* settingsFindings({ plan, swarm, options }: Survey): Generator<Finding>
     );
   const clients = plan.services.filter(({ spec }) => mountsOf(spec).some(isDockerSocket));
   if (clients.length > 0)
-    yield differs(`docker.sock in ${names(clients)} leads to Skep, and shows only the services there`);
+    yield differs(`docker.sock in ${names(clients)} will connect to Skep, and list only the services that run in Skep`);
 }
 
 function* nodeFindings({ plan, swarm, hosts }: Survey): Generator<Finding> {
@@ -104,7 +106,8 @@ function* nodeFindings({ plan, swarm, hosts }: Survey): Generator<Finding> {
     const system = systems.get(id) ?? "linux";
     if (!isReady) yield blocks(`node ${hostname} is down: bring it back, or remove it with docker node rm`);
     else if (system !== "linux") yield blocks(`node ${hostname} runs ${system}, and Skep needs Linux: remove the node`);
-    else if (!isAddress(address)) yield blocks(`node ${hostname} has no IP address in Docker: let it join again`);
+    else if (!isAddress(address))
+      yield blocks(`node ${hostname} has no IP address in Docker: rejoin it to the Docker swarm`);
     else if (failures.get(id)) yield blocks(`node ${hostname}: ${failures.get(id)}`);
   }
 }
@@ -116,19 +119,25 @@ function* besideDockerFindings({ plan, swarm, hosts }: Survey): Generator<Findin
     (each) => each.request?.Driver === "overlay" && each.fixedSubnets.length === 0,
   );
   if (pool === undefined)
-    yield blocks("Docker's subnets and the hosts' routes leave no private addresses for Skep: remove a wide route");
+    yield blocks(
+      "Docker's subnets and the hosts' routes leave no private address range free for Skep: " +
+        "remove a route that covers a large range",
+    );
   else if (renumbered.length > 0) yield differs(`new subnets from ${pool}: ${names(renumbered)}`);
   yield differs(
-    `nodes use ${migrationPorts.manager}/tcp and ${migrationPorts.dataPath}/udp instead of Docker's ports, also after the move`,
+    `nodes use ${migrationPorts.manager}/tcp and ${migrationPorts.dataPath}/udp instead of Docker's ports, ` +
+      "during and after the migration",
   );
   const withData = plan.services.filter(hasExclusiveData);
   if (withData.length > 0) {
-    const text = `Docker's nodes are paused while Skep has the data of ${names(withData)}`;
+    const text = `the Docker Swarm nodes will be paused to protect the migrated data of ${names(withData)}`;
     yield plan.groups.length === 1
       ? differs(text)
       : {
           level: "warns",
-          text: `${text}. A group that stays in Docker keeps running, but Docker restarts and updates none of its tasks: move all groups, or pass --keep-active`,
+          text:
+            `${text}. A group that stays in Docker keeps running, but Docker will not restart or update its tasks: ` +
+            "migrate all groups, or pass --keep-active",
         };
   }
   for (const { name, ports } of plan.services) {
@@ -143,14 +152,17 @@ function* besideDockerFindings({ plan, swarm, hosts }: Survey): Generator<Findin
       .map(({ id }) => id),
   );
   for (const { name: group } of plan.groups.filter(({ serviceIds }) => serviceIds.some((id) => routed.has(id)))) {
-    const text = `group ${group}: the switch of a UDP port from Docker's own ingress (IPVS) is unproven, so watch that port`;
+    const text = `group ${group}: taking over a UDP port from Docker's ingress (IPVS) is untested, so monitor that port`;
     yield { level: "warns", group, text };
   }
   if (swarm.cluster.DataPathPort === migrationPorts.dataPath)
     yield blocks(`Docker's overlay networks use ${migrationPorts.dataPath}/udp, which Skep needs: use skep move copy`);
   for (const { name: group, stopsFirst, containers } of plan.groups) {
     if (!stopsFirst || containers.length === 0) continue;
-    const text = `group ${group}: plain containers lose their addresses, also one from --ip: ${names(containers)}. A newer engine may refuse to reconnect them, and the group then goes back after its stop. Remove them first, and create them again in Skep`;
+    const text =
+      `group ${group}: standalone containers lose their IP addresses, including those set with --ip: ` +
+      `${names(containers)}. A newer Docker Engine may refuse to reconnect them, in which case the group ` +
+      "is rolled back after it has been stopped. Remove them first, and recreate them after the migration";
     yield { level: "warns", group, text };
   }
   const stopped = hosts.flatMap(({ containers }) => containers).filter(({ isRunning }) => !isRunning);
@@ -162,7 +174,7 @@ function* payloadFindings({ plan }: Survey): Generator<Finding> {
   for (const kind of ["secret", "config"] as const) {
     for (const payload of plan[`${kind}s`]) {
       const refusal = payloadRefusal(kind, payload);
-      if (refusal) yield blocks(`${kind} ${payload.Spec.Name}: Skep refuses it: ${refusal}`);
+      if (refusal) yield blocks(`${kind} ${payload.Spec.Name}: Skep rejects it: ${refusal}`);
     }
   }
 }
@@ -183,13 +195,15 @@ function* stateFindings(
   tasks: readonly Task[],
 ): Generator<Finding> {
   if (job === "running")
-    yield blocks("the job still runs, and would run again in Skep: wait for its end, or remove it");
-  if (update === "updating" || update === "rollback_started") yield blocks("Docker is updating it: wait for the end");
+    yield blocks("the job is still running, and would run again in Skep: wait for it to finish, or remove it");
+  if (update === "updating" || update === "rollback_started")
+    yield blocks("Docker is updating it: wait for the update to finish");
   const wanted = JSON.stringify(spec.TaskTemplate.ContainerSpec);
   const isOld = ({ Spec, Status }: Task) => Status.State === "running" && JSON.stringify(Spec.ContainerSpec) !== wanted;
   if ((update === "paused" || update === "rollback_paused") && tasks.some(isOld))
     yield blocks(
-      "its update is paused, and Skep would run the new spec in all slots: update it again, or roll it back",
+      "its update is paused, and Skep would apply the unfinished update to all replicas: " +
+        "update it again, or roll it back",
     );
 }
 
@@ -225,22 +239,29 @@ function* mountFindings(service: PlannedService, { choices }: PlanOptions): Gene
   const { name, spec, single, homes } = service;
   for (const mount of mountsOf(spec)) {
     const id = idIn(mount, service);
-    const what = `${isBind(mount) ? "folder" : "volume"} ${mount.Source} depends on the ${id}'s id`;
+    const what = `${isBind(mount) ? "directory" : "volume"} ${mount.Source} has a name that depends on the ${id} ID`;
     if (id === "task") yield differs(`${what}, so it starts empty, as after each restart`);
-    else if (id) yield blocks(`${what}, which changes: use .Service.Name, .Node.Hostname or a fixed name`);
+    else if (id)
+      yield blocks(`${what}, which changes in the migration: use .Service.Name, .Node.Hostname or a fixed name`);
   }
   const written = writtenMounts(spec).filter((mount) => !isDockerSocket(mount));
   if (choices.twice?.includes(name)) {
-    if (single) yield blocks(`a ${single} cannot run twice: leave out --twice`);
+    if (single) yield blocks(`a ${single} cannot run in both swarms at once: omit --twice`);
     else if (written.length > 0) yield differs("with --twice, Docker and Skep write its data at the same time");
   }
   const lastSlot = homes.at(-1)?.slot ?? 0;
   const hasSlotData = written.some(({ Source = "" }) => sourceIn(Source, service, 1) !== sourceIn(Source, service, 2));
   if (hasSlotData && lastSlot > (spec.Mode.Replicated?.Replicas ?? 1))
-    yield blocks(`its slots have gaps, and new numbers would miss their data: scale it to ${lastSlot} for the move`);
+    yield blocks(
+      "its replica numbers have gaps, and renumbered replicas would not find their volumes: " +
+        `scale it to ${lastSlot} before migrating`,
+    );
   const homeless = spec.Mode.Replicated ? Math.max(spec.Mode.Replicated.Replicas ?? 1, 1) - homes.length : 0;
   if (homeless > 0 && written.some((mount) => !isBind(mount)))
-    yield differs(`Docker knows no node for ${plural(homeless, "slot")}, so Skep may start it away from its volume`);
+    yield differs(
+      `Docker has no record of the node for ${plural(homeless, "slot")}, ` +
+        "so Skep may start the task on a node without its volume",
+    );
 }
 
 function names(objects: readonly { readonly name: string }[]): string {

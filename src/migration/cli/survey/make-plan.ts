@@ -94,5 +94,5 @@ function checkChoices({ services }: DockerSwarm, choices: Choices): void {
     if (unknown !== undefined) throw new CliError(`--${flag}: the Docker swarm has no service ${shown(unknown)}`);
   }
   const both = choices.single?.find((name) => choices.twice?.includes(name));
-  if (both !== undefined) throw new CliError(`--single and --twice both name ${shown(both)}`);
+  if (both !== undefined) throw new CliError(`--single and --twice cannot both be used for ${shown(both)}`);
 }

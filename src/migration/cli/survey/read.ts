@@ -47,11 +47,12 @@ export async function readSwarm(docker: Client): Promise<DockerSwarm> {
 /** `/info` has the settings without the join tokens. */
 async function managedCluster(docker: Client): Promise<ClusterInfo> {
   if ((await docker.negotiate()).isSkep)
-    throw new CliError("this is a Skep daemon: name a manager of the Docker swarm");
+    throw new CliError("this is a Skep daemon: specify a manager of the Docker swarm");
   const { Swarm } = await docker.get<Info>("/info");
   if (Swarm.LocalNodeState === "locked") throw new CliError('the Docker swarm is locked: run "docker swarm unlock"');
-  if (Swarm.LocalNodeState === "inactive") throw new CliError("this Docker Engine is in no swarm");
-  if (!Swarm.ControlAvailable) throw new CliError("this Docker Engine is a worker: name a manager of the Docker swarm");
+  if (Swarm.LocalNodeState === "inactive") throw new CliError("this Docker Engine is not part of a swarm");
+  if (!Swarm.ControlAvailable)
+    throw new CliError("this Docker Engine is a worker: specify a manager of the Docker swarm");
   if (!Swarm.Cluster?.ID)
     throw new CliError("the Docker swarm has no leader: bring back more than half of its managers");
   return Swarm.Cluster;

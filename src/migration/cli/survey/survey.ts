@@ -25,10 +25,10 @@ export async function surveySwarm(
   world: World,
 ): Promise<{ readonly plan: MigrationPlan; readonly logins: Logins }> {
   const { engine } = hosts.first;
-  const swarm = await withRepeatedNotice("reading Docker's swarm", readSwarm(engine), world);
+  const swarm = await withRepeatedNotice("reading the Docker swarm", readSwarm(engine), world);
   const ready = planNodes(swarm.nodes).filter(({ isReady }) => isReady);
   const attachable = new Set(swarm.networks.filter(({ Attachable }) => Attachable).map(({ Id }) => Id));
-  const facts = await withRepeatedNotice("reading the hosts", readHosts(ready, attachable, hosts), world);
+  const facts = await withRepeatedNotice("inspecting the hosts", readHosts(ready, attachable, hosts), world);
   const plan = makePlan(swarm, facts, options);
   const reached = ready.filter((_, at) => facts[at]?.failure === undefined);
   const without = options.choices["no-login"] ?? [];

@@ -94,7 +94,7 @@ function leaveSkep(view: GroupView): Step | undefined {
   );
   return firstOpen(
     view,
-    free.some(hasPorts) && wait("drain", free, "waiting for the last requests to Skep", spreadMs),
+    free.some(hasPorts) && wait("drain", free, "draining requests to Skep", spreadMs),
     forAny(free, (some) => switchAll(some, () => ({ Held: true }))),
     forAny(lasting.filter(isUnhealthy), (some) => wait("start", some, "starting % in Docker")),
     forAny(untidy, (services): Step => ({ kind: "tidy", services })),

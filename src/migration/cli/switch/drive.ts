@@ -36,14 +36,14 @@ const outageMinMs = 30_000;
 const actionTexts: Readonly<Record<Action["kind"], string>> = {
   import: "creating the services in Skep",
   remove: "removing the services and their networks from Skep",
-  park: "parking the services in Docker",
+  park: "scaling the services to zero in Docker",
   restore: "restoring the services in Docker",
-  tidy: "giving Docker the original specs back",
+  tidy: "restoring the original service specs in Docker",
   pause: "pausing Docker's nodes",
   switch: "switching the services and ports of Skep",
   signal: "signalling Docker's containers",
-  disconnect: "disconnecting plain containers",
-  connect: "connecting plain containers",
+  disconnect: "disconnecting standalone containers",
+  connect: "connecting standalone containers",
 };
 
 export class Driver {
@@ -63,7 +63,7 @@ export class Driver {
    */
   async forward(group: GroupRecord, onWatch: () => void): Promise<boolean> {
     const { progress } = this.#parts;
-    progress.activity(group.name, "looking at both swarms");
+    progress.activity(group.name, "inspecting both swarms");
     await this.#record(group, "moving");
     const downtime = new Downtime("forward");
     const failure = await this.#follow(group, "forward", downtime, this.#parts.timeoutMs, onWatch);
@@ -81,7 +81,7 @@ export class Driver {
   /** Whether the group now runs in Docker. */
   async back(given: GroupRecord, earlier?: Downtime): Promise<boolean> {
     const { progress } = this.#parts;
-    progress.activity(given.name, "looking at both swarms");
+    progress.activity(given.name, "inspecting both swarms");
     const group =
       given.state === "returning"
         ? given
@@ -161,7 +161,7 @@ export class Driver {
         failingSinceMs ??= world.monotonic();
         const isOver = world.monotonic() - failingSinceMs > Math.max(timeoutMs, outageMinMs);
         if (!isTemporary(error) || isOver) return messageOf(error).replaceAll("\n", " ");
-        progress.activity(group.name, `trying again: ${messageOf(error).replaceAll("\n", " ")}`);
+        progress.activity(group.name, `retrying: ${messageOf(error).replaceAll("\n", " ")}`);
         await world.sleep(pollMs);
       }
     }
@@ -185,7 +185,7 @@ export class Driver {
       Boolean,
     );
     const limit = humanDuration(limitMs).toLowerCase();
-    return `${step.text} took more than ${limit}${why ? ` (${why})` : ""}`;
+    return `${step.text} timed out after ${limit}${why ? ` (${why})` : ""}`;
   }
 
   /** `back` compares these specs with the later ones. */

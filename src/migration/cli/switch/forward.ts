@@ -44,10 +44,10 @@ export function nextStepForward(view: GroupView): Step {
 /** Refuses a service that changed in Docker, because the journal's spec would bring an old version back. */
 function refuseChanges({ services }: GroupView): Step | undefined {
   for (const { record, docker } of services) {
-    if (docker === undefined) return { kind: "fail", why: `${record.name} was removed in Docker during the move` };
+    if (docker === undefined) return { kind: "fail", why: `${record.name} was removed in Docker during the migration` };
     if (isParked(docker.Spec) || isReturning(docker.Spec) || differences(record.spec, docker.Spec).length === 0)
       continue;
-    return { kind: "fail", why: `${record.name} was changed in Docker during the move` };
+    return { kind: "fail", why: `${record.name} was changed in Docker during the migration` };
   }
   return undefined;
 }
@@ -111,7 +111,7 @@ function pauseDocker(view: GroupView): Step | undefined {
   if (!view.needsActiveNodes) return { kind: "pause" };
   // A parked exclusive service is down, so it cannot wait.
   if (partsOf(view).exclusive.some(isParkedInDocker)) return undefined;
-  return wait("pause", withData, "holding % while another group goes back");
+  return wait("pause", withData, "holding % while another group is rolled back");
 }
 
 function importMissing({ services }: GroupView): Step | undefined {

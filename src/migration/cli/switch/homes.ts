@@ -32,7 +32,8 @@ export async function withSkepHomes(
     const nodeId = skepId === undefined ? home.nodeId : swarm.nodes.find((node) => node.skepId === skepId)?.dockerId;
     if (nodeId !== undefined) return nodeId === home.nodeId ? home : { ...home, nodeId };
     throw new CliError(
-      `${service.name}.${home.slot} has its data on node ${skepId}, which is not in Docker's swarm: run skep volume move first`,
+      `${service.name}.${home.slot} has its data on node ${skepId}, which is not in the Docker swarm: ` +
+        "run skep volume move first",
     );
   });
   return homes.every((home, at) => home === service.homes[at]) ? service : { ...service, homes };

@@ -56,7 +56,7 @@ export class Migration {
 
   async hostOf(dockerId: string): Promise<MigrationHost> {
     const node = this.#swarm.nodes.find((each) => each.dockerId === dockerId);
-    if (node === undefined) throw new CliError(`Docker's node ${dockerId} is not part of the move`);
+    if (node === undefined) throw new CliError(`Docker's node ${dockerId} is not part of the migration`);
     return this.hosts.of({ ...node, id: dockerId });
   }
 
@@ -106,7 +106,7 @@ export class Migration {
       if (slot === undefined) continue;
       await overwriteService(engine, ID, scaledSpec(Spec, slot - 1));
       if (await pollUntil(waiting, (task) => !task, { world: this.world, timeoutMs: withdrawMaxMs }))
-        throw new CliError(`Docker does not scale ${Spec.Name} down, so its nodes stay paused`);
+        throw new CliError(`Docker has not scaled ${Spec.Name} down, so the Docker Swarm nodes stay paused`);
     }
   }
 

@@ -54,9 +54,14 @@ export function activateNodes(migration: Migration): Promise<void> {
     if (!migration.swarm.hasChangedNodes) return;
     await migration.journal.check();
     const { revived, others } = await findSecondWriters(migration);
-    const texts = others.map(({ name, owner }) => `${name} in Docker would write the data of ${owner} in Skep`);
+    const texts = others.map(({ name, owner }) => `${name} in Docker would write to the data of ${owner} in Skep`);
     if (texts.length > 0)
-      throw new CliError(shown(`${listSome(texts, 5)}, so Docker may start no task: run docker service rm`));
+      throw new CliError(
+        shown(
+          `${listSome(texts, 5)}, so the Docker Swarm nodes must stay paused: ` +
+            "remove the conflicting services with docker service rm",
+        ),
+      );
     await parkAgain(revived, migration);
     await migration.restoreNodes();
   };
@@ -68,7 +73,9 @@ export function needsPause(groups: readonly GroupRecord[]): boolean {
 }
 
 export const pausedText =
-  "Docker's nodes are paused, so that no deploy writes the moved data. Docker restarts and updates no task meanwhile. To allow that, pass --keep-active to start or back.";
+  "The Docker Swarm nodes are paused, so that a deploy there cannot write to migrated data. " +
+  "Docker will not restart or update any task while they are paused. " +
+  "To allow that, pass --keep-active to 'skep move start' or 'skep move back'.";
 
 /** Returns when Docker has given up the tasks, because a waiting task would start on the next active node. */
 export async function parkAgain(revived: readonly ServiceRecord[], { hosts, world }: Migration): Promise<void> {
@@ -79,12 +86,15 @@ export async function parkAgain(revived: readonly ServiceRecord[], { hosts, worl
     const query = { filters: filtersParam({ service: [id] }) };
     const hasGivenUp = async () => !(await engine.get<Task[]>("/tasks", { query })).some(isWanted);
     if (!(await pollUntil(hasGivenUp, Boolean, { world, timeoutMs: giveUpMaxMs })))
-      throw new CliError(shown(`Docker does not give up the tasks of ${name}`));
+      throw new CliError(shown(`timed out waiting for Docker to shut down the tasks of ${name}`));
   });
 }
 
 export function revivedText(name: string): string {
-  return `somebody changed ${name} in Docker, and it is parked again. That change is lost. Stop deploying to Docker's swarm`;
+  return (
+    `${name} was changed in Docker after its migration. ` +
+    "The change was discarded and the service was scaled to zero again. Stop deploying to the Docker swarm"
+  );
 }
 
 async function findSecondWriters({ hosts, skep }: Migration) {

@@ -24,9 +24,10 @@ export function comeBack(
     const obstacle = await obstacleOf(target, key, client.until(signal), signal);
     if (obstacle !== undefined) return obstacle;
     const installation = await readInstallation(target.machine);
-    if (!runsBuild(installation, target.build)) return "skep.service runs another program: see 'systemctl cat skep'";
+    if (!runsBuild(installation, target.build))
+      return "skep.service is not running the newly installed binary: see 'systemctl cat skep'";
     steady = before?.pid === installation.pid ? before : { pid: installation.pid, sinceMs: world.monotonic() };
-    return world.monotonic() - steady.sinceMs >= steadyMs ? undefined : "it does not keep running";
+    return world.monotonic() - steady.sinceMs >= steadyMs ? undefined : "its daemon does not stay running";
   });
 }
 
@@ -43,14 +44,14 @@ async function obstacleOf(
   const { Node: local, Swarm, Warnings } = status;
   if (local.State === "locked") await daemon.post("/swarm/unlock", { body: key });
   if (local.State !== "active") return [`its daemon is ${local.State}.`, ...Warnings].join(" ");
-  if (local.NodeID !== node.ID) return "it has become another node";
-  if (local.Engine.Error !== undefined) return `its engine does not answer: ${local.Engine.Error}`;
-  if (lacksSession(status)) return "it has no session with a manager";
+  if (local.NodeID !== node.ID) return "its node ID has changed";
+  if (local.Engine.Error !== undefined) return `its Docker Engine is not responding: ${local.Engine.Error}`;
+  if (lacksSession(status)) return "it is not connected to a manager";
   const current = await manager.get<Node>(`/nodes/${segment(node.ID)}`);
   if (current.ManagerStatus !== undefined) {
-    if (Swarm?.Leader === undefined) return "its manager knows no leader";
+    if (Swarm?.Leader === undefined) return "it has not found the leader";
     if ((Swarm.Raft?.AppliedIndex ?? 0) < (index?.Swarm?.Raft?.AppliedIndex ?? 0))
-      return "its manager has not caught up";
+      return "it has not caught up with the leader's Raft log";
   }
   return nodeObstacle(current);
 }

@@ -56,7 +56,7 @@ export async function upgradeSwarm(flags: UpgradeFlags, { client, world }: Comma
     if (!(error instanceof CliError)) throw error;
     const rest = left.size === 0 ? "" : ` Unchanged: ${namesOf([...left.values()])}.`;
     throw new CliError(
-      `${error.message}\nThe upgrade has stopped.${rest} After the repair, run the same command again.`,
+      `${error.message}\nThe upgrade has stopped.${rest} Fix the problem, then run the same command again.`,
     );
   }
   world.stdout.write(`Upgraded ${plural(due.length, "node")}.${skipped}\n`);
@@ -85,12 +85,12 @@ function planText(targets: readonly Target[]): string {
 
 function warningsOf(due: readonly Target[], pausing: readonly Target[]): readonly string[] {
   const quorum =
-    `The swarm has no quorum while each of these managers restarts: ${namesOf(pausing)}. ` +
+    `The swarm loses quorum while each of these managers restarts: ${namesOf(pausing)}. ` +
     "Containers keep running, but nothing can change until the manager is back. Make a backup first.";
   // All releases with legacy bridges were installed with npm.
   const firewall =
-    "Firewall rules that name overlay addresses may stop matching, and closed ports then open. " +
-    "Read 'Bridges of earlier releases' in CHANGELOG.md first.";
+    "Firewall rules that refer to overlay network addresses may stop matching, " +
+    "which would expose the ports they block. Read 'Bridges of earlier releases' in CHANGELOG.md first.";
   return [
     ...(pausing.length > 0 ? [quorum] : []),
     ...(due.some(({ installation }) => installation.release === undefined) ? [firewall] : []),
@@ -128,7 +128,9 @@ async function upgradeNode(target: Target, run: Run): Promise<void> {
   });
   const obstacle = await comeBack(target, key, run.timeoutMs, run);
   if (obstacle !== undefined)
-    throw new CliError(`${name} did not come back: ${escapeControls(obstacle)}\nRun 'journalctl -u skep' there.`);
+    throw new CliError(
+      `${name} did not become ready after the upgrade: ${escapeControls(obstacle)}\nRun 'journalctl -u skep' there.`,
+    );
   const after = new Set(await runningTasks(node, client));
   const kept = before.filter((id) => after.has(id)).length;
   world.stdout.write(`${name}: back, ${kept} of ${plural(before.length, "task")} kept running\n`);

@@ -33,7 +33,7 @@ export async function surveyNodes(
   const chosen = inUpgradeOrder(withoutSkipped(nodes, flags.skip ?? []));
   await onEachHost(chosen, async (node) => {
     const [name, obstacle] = [nodeName(node), nodeObstacle(node)];
-    if (obstacle !== undefined) throw new CliError(`${name}: ${obstacle}. Repair it, or add --skip ${name}`);
+    if (obstacle !== undefined) throw new CliError(`${name}: ${obstacle}. Fix the node, or add --skip ${name}`);
   });
   const first = machineOf(client, world);
   const { NodeID: firstId } = (await client.get<Info>("/info")).Swarm;
@@ -48,7 +48,7 @@ export async function surveyNodes(
     const installation = await readInstallation(machine);
     if (installation.pid === 0)
       throw new CliError(
-        `${name}: systemd does not run its daemon as skep.service. Upgrade it by hand, and add --skip ${name}`,
+        `${name}: systemd does not run its daemon as skep.service. Upgrade it manually, and add --skip ${name}`,
       );
     const found = await releases.packageFor(name, installation);
     const reading = builds.get(found) ?? readBuild(machine, found);
@@ -56,7 +56,7 @@ export async function surveyNodes(
     const build = await reading;
     if (compareVersions(build.version, version) < 0 && flags["allow-downgrade"] !== true)
       throw new CliError(
-        `${name} runs ${version}, which is newer than ${build.version}. Add --allow-downgrade to go back`,
+        `${name} runs ${version}, which is newer than ${build.version}. Add --allow-downgrade to downgrade`,
       );
     // The releases before 0.4 all call themselves 0.1.0.
     if (version === "0.1.0" && compareVersions(build.version, "0.6.0") >= 0)
@@ -103,7 +103,7 @@ function withoutSkipped(nodes: readonly Node[], names: readonly string[]): reado
 /** Reads the daemon's version. It also checks the node's id, as a private address may lead to another host. */
 async function versionOn(machine: Machine, node: Node): Promise<string> {
   const name = nodeName(node);
-  const remedy = `Name its login with --ssh ${name}=ssh://USER@HOST`;
+  const remedy = `Specify its SSH address with --ssh ${name}=ssh://USER@HOST`;
   const explain =
     (advice: string) =>
     (error: unknown): never => {
@@ -111,13 +111,13 @@ async function versionOn(machine: Machine, node: Node): Promise<string> {
     };
   await machine.run(["true"]).catch(explain(remedy));
   // For half a minute after a restart, the leader shows a node as Ready even if the node has failed.
-  const repair = `Repair it, or add --skip ${name}`;
+  const repair = `Fix the node, or add --skip ${name}`;
   const status = await machine.skep().get<SystemStatus>("/skep/v1/status").catch(explain(repair));
   const local = status.Node;
   if (local.NodeID !== undefined && local.NodeID !== node.ID)
-    throw new CliError(`${name}: ${machine.name} is another node. ${remedy}`);
+    throw new CliError(`${name}: ${machine.name} connects to a different node. ${remedy}`);
   if (local.State !== "active")
     throw new CliError(`${name}: the daemon on ${machine.name} is ${local.State}. ${repair}`);
-  if (lacksSession(status)) throw new CliError(`${name}: it has no session with a manager. ${repair}`);
+  if (lacksSession(status)) throw new CliError(`${name}: it is not connected to a manager. ${repair}`);
   return local.Version;
 }

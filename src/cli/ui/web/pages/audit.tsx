@@ -32,16 +32,17 @@ export function AuditPage({ board }: { board: Board }) {
     <>
       <PageHead
         title="Audit"
-        about={isCut ? `The newest ${auditRecordsMax} records. The command skep audit shows all.` : "Who did what"}
+        about={isCut ? `The latest ${auditRecordsMax} records. Run 'skep audit' to see all of them.` : "Who did what"}
       >
         <label class="check">
-          <input type="checkbox" checked={onlyRefusals} onChange={() => setOnlyRefusals(!onlyRefusals)} /> Only refusals
+          <input type="checkbox" checked={onlyRefusals} onChange={() => setOnlyRefusals(!onlyRefusals)} /> Only denied
+          requests
         </label>
         {input}
       </PageHead>
       <Failure text={error} />
       {value && records.length === 0 && (
-        <Empty>{value.length === 0 ? "The trail has no records yet." : "Nothing matches the filter."}</Empty>
+        <Empty>{value.length === 0 ? "The audit log has no records yet." : "Nothing matches the filter."}</Empty>
       )}
       {records.length > 0 && (
         <table class="card audit">

@@ -64,9 +64,7 @@ export function ClusterPage({ board }: { board: Board }) {
 
 function verdict(serious: number, all: readonly Problem[]): string {
   if (serious > 0) return `${plural(serious, "problem")} ${serious === 1 ? "needs" : "need"} attention`;
-  return all.length > 0
-    ? `${changingText(all)} ${all.length === 1 ? "is" : "are"} changing`
-    : "Everything runs as asked";
+  return all.length > 0 ? `${changingText(all)} ${all.length === 1 ? "is" : "are"} changing` : "Everything is running";
 }
 
 function Totals({ board }: { board: Board }) {

@@ -46,7 +46,7 @@ function Revision({ revision, nowMs }: { revision: ServiceDetails["revisions"][n
           {ago(parseTimeMs(CreatedAt), nowMs)}
         </time>
       </div>
-      {Changes === undefined && <p class="muted long">The oldest kept revision, with {familiarImage(Image)}.</p>}
+      {Changes === undefined && <p class="muted long">The oldest stored revision, with {familiarImage(Image)}.</p>}
       {/* A hidden value shows no difference below, so the changed parts are named here. */}
       {Changes !== undefined && Changes.length > 0 && <p class="muted long">Changed: {Changes.join(", ")}</p>}
       <dl class="facts">

@@ -135,7 +135,7 @@ function Refusals({ wait: { Nodes = [], NodesLeftOut = 0 } }: { wait: ExplainedW
             <a class="name clip" href={linkTo("node", ID)}>
               {Hostname}
             </a>
-            <span class="long grow">{refusals.join(" · ") || "can take the task"}</span>
+            <span class="long grow">{refusals.join(" · ") || "can run the task"}</span>
           </li>
         );
       })}

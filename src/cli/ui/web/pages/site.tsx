@@ -12,7 +12,7 @@ import { Releases } from "./releases.js";
 const steps = [0.1, 1, 10, 100, 1e3, 1e4, 1e5, 1e6].flatMap((step) => [step, 2 * step, 5 * step]);
 const measures: readonly Measure<"RequestsPerSecond" | "ErrorsPerSecond" | "ResponseMs">[] = [
   { title: "Requests", show: perSecond, steps, lines: [["RequestsPerSecond", ""]] },
-  { title: "5xx or no answer", show: perSecond, steps, colour: "errors", lines: [["ErrorsPerSecond", ""]] },
+  { title: "5xx or no response", show: perSecond, steps, colour: "errors", lines: [["ErrorsPerSecond", ""]] },
   { title: "Mean response time", show: responseTime, steps, colour: "line-1", lines: [["ResponseMs", ""]] },
 ];
 
@@ -33,7 +33,8 @@ export function SitePage({ board, service }: { board: Board; service: ServiceOve
 }
 
 function Charts({ history }: { history: SiteHistory }) {
-  if (history.Times.length === 0) return <Empty>This leader has no counts yet. They take half a minute.</Empty>;
+  if (history.Times.length === 0)
+    return <Empty>No request metrics yet. The current leader needs about 30 seconds to collect them.</Empty>;
   return (
     <section class="requests">
       {measures.map((measure, at) => (

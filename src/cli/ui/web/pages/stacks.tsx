@@ -49,7 +49,7 @@ function Diagram({ board, stack, colours }: { board: Board; stack: Stack; colour
   const counts = `${plural(services.length, "service")}, ${plural(networks.length, "network")}`;
   return (
     <Section
-      title={name || "Outside of stacks"}
+      title={name || "Not in a stack"}
       aside={
         <span class="muted">
           {services.every(isStopped) && <b class="tag">Stopped</b>} {state && <b class="tag">{capitalize(state)}</b>}{" "}

@@ -44,7 +44,7 @@ export function VolumesPage({ board }: { board: Board }) {
       <PageHead title="Volumes" about="Each copy of a volume, with its node">
         {input}
         <button type="button" onClick={() => setAsked(asked + 1)}>
-          Measure again
+          Refresh sizes
         </button>
       </PageHead>
       {troubled.length > 0 && (

@@ -52,7 +52,7 @@ export function NodeGrid({ board }: { board: Board }) {
         ))}
         {unplaced && (
           <article class="card node unplaced">
-            <b>Without a node</b>
+            <b>Unscheduled</b>
             <Honeycomb board={board} tasks={unplaced} columns={columns} />
           </article>
         )}

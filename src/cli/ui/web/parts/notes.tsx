@@ -42,7 +42,7 @@ function Schedule({ job: { Schedule: pattern, TimeZone, NextRunAt }, nowMs }: { 
       <Mark health="idle" />
       <b>Schedule</b>
       <p class="long grow" title={NextRunAt}>
-        <code>{pattern}</code> in {TimeZone}. {left ? `The next run is in ${left}.` : "No run is planned."}
+        <code>{pattern}</code> in {TimeZone}. {left ? `The next run is in ${left}.` : "No run is scheduled."}
       </p>
     </li>
   );

@@ -96,7 +96,7 @@ function detailText({ reserved, used, hostUse }: Amounts, { key, show }: Resourc
   return [
     `${show(reserved[key])} reserved`,
     ...(used ? [`${show(used[key])} used by tasks`] : []),
-    ...(hostUse ? [`${show(hostUse[key])} used by all programs`] : []),
+    ...(hostUse ? [`${show(hostUse[key])} used by all processes`] : []),
   ].join(", ");
 }
 

@@ -64,7 +64,7 @@ function Row({ route, nowMs }: { route: SiteRoute; nowMs: number }) {
           </p>
           <p class="row">
             {route.Guards?.includes("password") && <span class="tag">Password</span>}
-            {route.Guards?.includes("addresses") && <span class="tag">Address list</span>}
+            {route.Guards?.includes("addresses") && <span class="tag">IP allowlist</span>}
           </p>
           {Certificate && (
             <p class="muted narrow">

@@ -32,7 +32,7 @@ export function TaskTable({ board, owner }: { board: Board; owner: string }) {
   const controls = (
     <div class="actions">
       <label class="check">
-        <input type="checkbox" checked={showsEnded} onChange={() => setShowsEnded(!showsEnded)} /> Ended tasks
+        <input type="checkbox" checked={showsEnded} onChange={() => setShowsEnded(!showsEnded)} /> Stopped tasks
       </label>
       {input}
     </div>
