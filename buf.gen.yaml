@@ -12,6 +12,8 @@ plugins:
       - removeEnumPrefix=true
       - unrecognizedEnum=false
       - useDate=false
+      # Exact types make the type check four times slower. Object literals still get the excess property check.
+      - useExactTypes=false
       - outputJsonMethods=false
       - outputServices=grpc-js
       - env=node

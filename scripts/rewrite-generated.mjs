@@ -12,7 +12,7 @@ const replacements = [
   [/(?:, |\n? *)_unknownFields: \{\},?( \}|\n)/g, "$1"],
   [/if \(message\._unknownFields !== undefined\) \{[\s\S]*?\n {4}\}\n/g, "writeUnknown(message, writer);\n"],
   [/const startPos = reader\.pos;[\s\S]*?list\.push\(buf\);\n *\}\n/g, "readUnknown(message, reader, tag);\n"],
-  [/\b(?:_|object)(: I,?\s*\): \w+ \{\n.*\n)/g, "object$1    copyUnknown(object, message);\n"],
+  [/\b(?:_|object)(: DeepPartial<\w+>,?\s*\): \w+ \{\n.*\n)/g, "object$1    copyUnknown(object, message);\n"],
 ];
 
 const helpers = `

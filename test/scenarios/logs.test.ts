@@ -159,7 +159,7 @@ describe("a filter", () => {
   test("holds while following, together with --tail or --since", async () => {
     const { cluster, serviceId } = await withService(1, script);
     await cluster.advance(3_000);
-    const filter = LogFilter.fromPartial<Partial<LogFilter>>({ texts: ["rror", "fine"] });
+    const filter = LogFilter.fromPartial({ texts: ["rror", "fine"] });
     const starts = [{ tail: 1 }, { since: (cluster.clock.now() / 1000 - 2).toFixed(9) }];
     const readers = starts.map((start) => readLogs(cluster, serviceId, { follow: true, filter, ...start }));
     await cluster.advance(10_000);

@@ -16,7 +16,7 @@ async function mixedSwarm(): Promise<LogSwarm> {
 
 test("the leader filters for an older node, and keeps the order while a node searches", async () => {
   const swarm = await mixedSwarm();
-  const filter = LogFilter.fromPartial<Partial<LogFilter>>({ texts: ["1"], until: "1795132820" });
+  const filter = LogFilter.fromPartial({ texts: ["1"], until: "1795132820" });
   const reader = swarm.subscribe({ tail: 2, filter });
   expect(swarm.subscriptionsOf("old").options?.tail).toBeUndefined();
   expect(swarm.subscriptionsOf("new").options).toMatchObject({ tail: 2, filter });

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { BackupSettings } from "../../../src/gen/skep/v1/objects.js";
-import { type DeepPartial, Mount, MountType, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
+import { Mount, MountType, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { HomeCopyState, Volume } from "../../../src/gen/skep/v1/volume.js";
 import { upToDate } from "../../../src/manager/backups/records.js";
 import { Recovery, type RecoveryModules } from "../../../src/manager/backups/recovery/recovery.js";
@@ -54,7 +54,7 @@ test.each([
       ["other", stack, path, nodeId],
     ] as const) {
       const built = aService({ id });
-      const spec = ServiceSpec.fromPartial<DeepPartial<ServiceSpec>>({
+      const spec = ServiceSpec.fromPartial({
         mode: { $case: "replicated", value: { replicas: 1 } },
         annotations: { name: id, labels: { [stackLabel]: owner } },
         task: { container: { mounts: [Mount.fromPartial({ type: MountType.BIND, source, target: "/d" })] } },

@@ -109,10 +109,10 @@ export const Rights = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Rights>, I>>(base?: I): Rights {
-    return Rights.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Rights>): Rights {
+    return Rights.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Rights>, I>>(object: I): Rights {
+  fromPartial(object: DeepPartial<Rights>): Rights {
     const message = createBaseRights() as any;
     copyUnknown(object, message);
     message.role = object.role ?? 0;
@@ -226,10 +226,10 @@ export const Credential = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Credential>, I>>(base?: I): Credential {
-    return Credential.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Credential>): Credential {
+    return Credential.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Credential>, I>>(object: I): Credential {
+  fromPartial(object: DeepPartial<Credential>): Credential {
     const message = createBaseCredential() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -256,10 +256,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

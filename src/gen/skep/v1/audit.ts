@@ -122,10 +122,10 @@ export const AuditPage = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AuditPage>, I>>(base?: I): AuditPage {
-    return AuditPage.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AuditPage>): AuditPage {
+    return AuditPage.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AuditPage>, I>>(object: I): AuditPage {
+  fromPartial(object: DeepPartial<AuditPage>): AuditPage {
     const message = createBaseAuditPage() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -172,10 +172,10 @@ export const AuditRecords = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AuditRecords>, I>>(base?: I): AuditRecords {
-    return AuditRecords.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AuditRecords>): AuditRecords {
+    return AuditRecords.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AuditRecords>, I>>(object: I): AuditRecords {
+  fromPartial(object: DeepPartial<AuditRecords>): AuditRecords {
     const message = createBaseAuditRecords() as any;
     copyUnknown(object, message);
     message.records = object.records?.map((e) => AuditRecord.fromPartial(e)) || [];
@@ -386,10 +386,10 @@ export const AuditRecord = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AuditRecord>, I>>(base?: I): AuditRecord {
-    return AuditRecord.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AuditRecord>): AuditRecord {
+    return AuditRecord.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AuditRecord>, I>>(object: I): AuditRecord {
+  fromPartial(object: DeepPartial<AuditRecord>): AuditRecord {
     const message = createBaseAuditRecord() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -421,10 +421,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -154,10 +154,10 @@ export const BackupHeader = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<BackupHeader>, I>>(base?: I): BackupHeader {
-    return BackupHeader.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BackupHeader>): BackupHeader {
+    return BackupHeader.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BackupHeader>, I>>(object: I): BackupHeader {
+  fromPartial(object: DeepPartial<BackupHeader>): BackupHeader {
     const message = createBaseBackupHeader() as any;
     copyUnknown(object, message);
     message.clusterId = object.clusterId ?? "";
@@ -230,10 +230,10 @@ export const BackupMember = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<BackupMember>, I>>(base?: I): BackupMember {
-    return BackupMember.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BackupMember>): BackupMember {
+    return BackupMember.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BackupMember>, I>>(object: I): BackupMember {
+  fromPartial(object: DeepPartial<BackupMember>): BackupMember {
     const message = createBaseBackupMember() as any;
     copyUnknown(object, message);
     message.raftId = object.raftId ?? 0;
@@ -252,10 +252,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -485,10 +485,10 @@ export const BackupRecord = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<BackupRecord>, I>>(base?: I): BackupRecord {
-    return BackupRecord.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BackupRecord>): BackupRecord {
+    return BackupRecord.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BackupRecord>, I>>(object: I): BackupRecord {
+  fromPartial(object: DeepPartial<BackupRecord>): BackupRecord {
     const message = createBaseBackupRecord() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -588,10 +588,10 @@ export const BackupRecord_LabelsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<BackupRecord_LabelsEntry>, I>>(base?: I): BackupRecord_LabelsEntry {
-    return BackupRecord_LabelsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BackupRecord_LabelsEntry>): BackupRecord_LabelsEntry {
+    return BackupRecord_LabelsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BackupRecord_LabelsEntry>, I>>(object: I): BackupRecord_LabelsEntry {
+  fromPartial(object: DeepPartial<BackupRecord_LabelsEntry>): BackupRecord_LabelsEntry {
     const message = createBaseBackupRecord_LabelsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -656,10 +656,10 @@ export const FormerKeep = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<FormerKeep>, I>>(base?: I): FormerKeep {
-    return FormerKeep.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<FormerKeep>): FormerKeep {
+    return FormerKeep.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<FormerKeep>, I>>(object: I): FormerKeep {
+  fromPartial(object: DeepPartial<FormerKeep>): FormerKeep {
     const message = createBaseFormerKeep() as any;
     copyUnknown(object, message);
     message.keepMs = object.keepMs ?? 0;
@@ -717,10 +717,10 @@ export const BackupSource = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<BackupSource>, I>>(base?: I): BackupSource {
-    return BackupSource.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BackupSource>): BackupSource {
+    return BackupSource.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BackupSource>, I>>(object: I): BackupSource {
+  fromPartial(object: DeepPartial<BackupSource>): BackupSource {
     const message = createBaseBackupSource() as any;
     copyUnknown(object, message);
     message.nodeId = object.nodeId ?? "";
@@ -833,10 +833,10 @@ export const LastSnapshot = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LastSnapshot>, I>>(base?: I): LastSnapshot {
-    return LastSnapshot.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LastSnapshot>): LastSnapshot {
+    return LastSnapshot.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LastSnapshot>, I>>(object: I): LastSnapshot {
+  fromPartial(object: DeepPartial<LastSnapshot>): LastSnapshot {
     const message = createBaseLastSnapshot() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -918,10 +918,10 @@ export const SnapshotContents = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SnapshotContents>, I>>(base?: I): SnapshotContents {
-    return SnapshotContents.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotContents>): SnapshotContents {
+    return SnapshotContents.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotContents>, I>>(object: I): SnapshotContents {
+  fromPartial(object: DeepPartial<SnapshotContents>): SnapshotContents {
     const message = createBaseSnapshotContents() as any;
     copyUnknown(object, message);
     message.generation = object.generation ?? 0;
@@ -998,10 +998,10 @@ export const SuddenLoss = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SuddenLoss>, I>>(base?: I): SuddenLoss {
-    return SuddenLoss.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SuddenLoss>): SuddenLoss {
+    return SuddenLoss.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SuddenLoss>, I>>(object: I): SuddenLoss {
+  fromPartial(object: DeepPartial<SuddenLoss>): SuddenLoss {
     const message = createBaseSuddenLoss() as any;
     copyUnknown(object, message);
     message.beforeBytes = object.beforeBytes ?? 0;
@@ -1068,10 +1068,10 @@ export const UsualCleanup = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<UsualCleanup>, I>>(base?: I): UsualCleanup {
-    return UsualCleanup.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<UsualCleanup>): UsualCleanup {
+    return UsualCleanup.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<UsualCleanup>, I>>(object: I): UsualCleanup {
+  fromPartial(object: DeepPartial<UsualCleanup>): UsualCleanup {
     const message = createBaseUsualCleanup() as any;
     copyUnknown(object, message);
     message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
@@ -1137,10 +1137,10 @@ export const BackupFailure = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<BackupFailure>, I>>(base?: I): BackupFailure {
-    return BackupFailure.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BackupFailure>): BackupFailure {
+    return BackupFailure.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BackupFailure>, I>>(object: I): BackupFailure {
+  fromPartial(object: DeepPartial<BackupFailure>): BackupFailure {
     const message = createBaseBackupFailure() as any;
     copyUnknown(object, message);
     message.message = object.message ?? "";
@@ -1265,10 +1265,10 @@ export const RepositoryCheck = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RepositoryCheck>, I>>(base?: I): RepositoryCheck {
-    return RepositoryCheck.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RepositoryCheck>): RepositoryCheck {
+    return RepositoryCheck.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RepositoryCheck>, I>>(object: I): RepositoryCheck {
+  fromPartial(object: DeepPartial<RepositoryCheck>): RepositoryCheck {
     const message = createBaseRepositoryCheck() as any;
     copyUnknown(object, message);
     message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
@@ -1341,10 +1341,10 @@ export const RestoreTest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RestoreTest>, I>>(base?: I): RestoreTest {
-    return RestoreTest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RestoreTest>): RestoreTest {
+    return RestoreTest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RestoreTest>, I>>(object: I): RestoreTest {
+  fromPartial(object: DeepPartial<RestoreTest>): RestoreTest {
     const message = createBaseRestoreTest() as any;
     copyUnknown(object, message);
     message.passedAt = (object.passedAt !== undefined && object.passedAt !== null)
@@ -1365,10 +1365,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -73,10 +73,10 @@ export const GetRootRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<GetRootRequest>, I>>(base?: I): GetRootRequest {
-    return GetRootRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetRootRequest>): GetRootRequest {
+    return GetRootRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetRootRequest>, I>>(object: I): GetRootRequest {
+  fromPartial(object: DeepPartial<GetRootRequest>): GetRootRequest {
     const message = createBaseGetRootRequest() as any;
     copyUnknown(object, message);
     return message;
@@ -119,10 +119,10 @@ export const GetRootResponse = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<GetRootResponse>, I>>(base?: I): GetRootResponse {
-    return GetRootResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetRootResponse>): GetRootResponse {
+    return GetRootResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetRootResponse>, I>>(object: I): GetRootResponse {
+  fromPartial(object: DeepPartial<GetRootResponse>): GetRootResponse {
     const message = createBaseGetRootResponse() as any;
     copyUnknown(object, message);
     message.certificate = object.certificate ?? "";
@@ -223,10 +223,10 @@ export const IssueRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<IssueRequest>, I>>(base?: I): IssueRequest {
-    return IssueRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<IssueRequest>): IssueRequest {
+    return IssueRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<IssueRequest>, I>>(object: I): IssueRequest {
+  fromPartial(object: DeepPartial<IssueRequest>): IssueRequest {
     const message = createBaseIssueRequest() as any;
     copyUnknown(object, message);
     message.csr = object.csr ?? "";
@@ -332,10 +332,10 @@ export const IssueResponse = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<IssueResponse>, I>>(base?: I): IssueResponse {
-    return IssueResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<IssueResponse>): IssueResponse {
+    return IssueResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<IssueResponse>, I>>(object: I): IssueResponse {
+  fromPartial(object: DeepPartial<IssueResponse>): IssueResponse {
     const message = createBaseIssueResponse() as any;
     copyUnknown(object, message);
     message.nodeId = object.nodeId ?? "";
@@ -359,10 +359,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

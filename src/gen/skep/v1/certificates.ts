@@ -180,10 +180,10 @@ export const AcmeAccount = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AcmeAccount>, I>>(base?: I): AcmeAccount {
-    return AcmeAccount.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AcmeAccount>): AcmeAccount {
+    return AcmeAccount.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AcmeAccount>, I>>(object: I): AcmeAccount {
+  fromPartial(object: DeepPartial<AcmeAccount>): AcmeAccount {
     const message = createBaseAcmeAccount() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -291,10 +291,10 @@ export const SiteCertificate = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SiteCertificate>, I>>(base?: I): SiteCertificate {
-    return SiteCertificate.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SiteCertificate>): SiteCertificate {
+    return SiteCertificate.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SiteCertificate>, I>>(object: I): SiteCertificate {
+  fromPartial(object: DeepPartial<SiteCertificate>): SiteCertificate {
     const message = createBaseSiteCertificate() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -406,10 +406,10 @@ export const IssuedCertificate = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<IssuedCertificate>, I>>(base?: I): IssuedCertificate {
-    return IssuedCertificate.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<IssuedCertificate>): IssuedCertificate {
+    return IssuedCertificate.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<IssuedCertificate>, I>>(object: I): IssuedCertificate {
+  fromPartial(object: DeepPartial<IssuedCertificate>): IssuedCertificate {
     const message = createBaseIssuedCertificate() as any;
     copyUnknown(object, message);
     message.chain = object.chain ?? "";
@@ -484,10 +484,10 @@ export const CertificateOrder = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<CertificateOrder>, I>>(base?: I): CertificateOrder {
-    return CertificateOrder.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CertificateOrder>): CertificateOrder {
+    return CertificateOrder.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CertificateOrder>, I>>(object: I): CertificateOrder {
+  fromPartial(object: DeepPartial<CertificateOrder>): CertificateOrder {
     const message = createBaseCertificateOrder() as any;
     copyUnknown(object, message);
     message.url = object.url ?? "";
@@ -612,10 +612,10 @@ export const CertificateFailure = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<CertificateFailure>, I>>(base?: I): CertificateFailure {
-    return CertificateFailure.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CertificateFailure>): CertificateFailure {
+    return CertificateFailure.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CertificateFailure>, I>>(object: I): CertificateFailure {
+  fromPartial(object: DeepPartial<CertificateFailure>): CertificateFailure {
     const message = createBaseCertificateFailure() as any;
     copyUnknown(object, message);
     message.fault = object.fault ?? "";
@@ -639,10 +639,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

@@ -256,10 +256,10 @@ export const CopiesRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<CopiesRequest>, I>>(base?: I): CopiesRequest {
-    return CopiesRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CopiesRequest>): CopiesRequest {
+    return CopiesRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CopiesRequest>, I>>(object: I): CopiesRequest {
+  fromPartial(object: DeepPartial<CopiesRequest>): CopiesRequest {
     const message = createBaseCopiesRequest() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -377,10 +377,10 @@ export const CopiesAnswer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<CopiesAnswer>, I>>(base?: I): CopiesAnswer {
-    return CopiesAnswer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CopiesAnswer>): CopiesAnswer {
+    return CopiesAnswer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CopiesAnswer>, I>>(object: I): CopiesAnswer {
+  fromPartial(object: DeepPartial<CopiesAnswer>): CopiesAnswer {
     const message = createBaseCopiesAnswer() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -603,10 +603,10 @@ export const VolumeCopy = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumeCopy>, I>>(base?: I): VolumeCopy {
-    return VolumeCopy.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumeCopy>): VolumeCopy {
+    return VolumeCopy.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumeCopy>, I>>(object: I): VolumeCopy {
+  fromPartial(object: DeepPartial<VolumeCopy>): VolumeCopy {
     const message = createBaseVolumeCopy() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -689,10 +689,10 @@ export const VolumeCopy_OptionsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumeCopy_OptionsEntry>, I>>(base?: I): VolumeCopy_OptionsEntry {
-    return VolumeCopy_OptionsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumeCopy_OptionsEntry>): VolumeCopy_OptionsEntry {
+    return VolumeCopy_OptionsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumeCopy_OptionsEntry>, I>>(object: I): VolumeCopy_OptionsEntry {
+  fromPartial(object: DeepPartial<VolumeCopy_OptionsEntry>): VolumeCopy_OptionsEntry {
     const message = createBaseVolumeCopy_OptionsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -747,10 +747,10 @@ export const VolumeCopy_LabelsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumeCopy_LabelsEntry>, I>>(base?: I): VolumeCopy_LabelsEntry {
-    return VolumeCopy_LabelsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumeCopy_LabelsEntry>): VolumeCopy_LabelsEntry {
+    return VolumeCopy_LabelsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumeCopy_LabelsEntry>, I>>(object: I): VolumeCopy_LabelsEntry {
+  fromPartial(object: DeepPartial<VolumeCopy_LabelsEntry>): VolumeCopy_LabelsEntry {
     const message = createBaseVolumeCopy_LabelsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -795,10 +795,10 @@ export const FileListing = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<FileListing>, I>>(base?: I): FileListing {
-    return FileListing.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<FileListing>): FileListing {
+    return FileListing.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<FileListing>, I>>(object: I): FileListing {
+  fromPartial(object: DeepPartial<FileListing>): FileListing {
     const message = createBaseFileListing() as any;
     copyUnknown(object, message);
     message.names = object.names?.map((e) => e) || [];
@@ -842,10 +842,10 @@ export const LaidFiles = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LaidFiles>, I>>(base?: I): LaidFiles {
-    return LaidFiles.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LaidFiles>): LaidFiles {
+    return LaidFiles.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LaidFiles>, I>>(object: I): LaidFiles {
+  fromPartial(object: DeepPartial<LaidFiles>): LaidFiles {
     const message = createBaseLaidFiles() as any;
     copyUnknown(object, message);
     message.isUnchanged = object.isUnchanged ?? false;
@@ -909,10 +909,10 @@ export const CopyUser = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<CopyUser>, I>>(base?: I): CopyUser {
-    return CopyUser.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CopyUser>): CopyUser {
+    return CopyUser.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CopyUser>, I>>(object: I): CopyUser {
+  fromPartial(object: DeepPartial<CopyUser>): CopyUser {
     const message = createBaseCopyUser() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -1037,10 +1037,10 @@ export const CopyUsage = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<CopyUsage>, I>>(base?: I): CopyUsage {
-    return CopyUsage.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CopyUsage>): CopyUsage {
+    return CopyUsage.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CopyUsage>, I>>(object: I): CopyUsage {
+  fromPartial(object: DeepPartial<CopyUsage>): CopyUsage {
     const message = createBaseCopyUsage() as any;
     copyUnknown(object, message);
     message.bytes = object.bytes ?? 0;
@@ -1068,10 +1068,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -1081,10 +1081,10 @@ export const AgentMessage = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AgentMessage>, I>>(base?: I): AgentMessage {
-    return AgentMessage.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AgentMessage>): AgentMessage {
+    return AgentMessage.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AgentMessage>, I>>(object: I): AgentMessage {
+  fromPartial(object: DeepPartial<AgentMessage>): AgentMessage {
     const message = createBaseAgentMessage() as any;
     copyUnknown(object, message);
     if (object.message?.$case === "open" && object.message?.value !== undefined && object.message?.value !== null) {
@@ -1287,10 +1287,10 @@ export const AgentOpen = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AgentOpen>, I>>(base?: I): AgentOpen {
-    return AgentOpen.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AgentOpen>): AgentOpen {
+    return AgentOpen.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AgentOpen>, I>>(object: I): AgentOpen {
+  fromPartial(object: DeepPartial<AgentOpen>): AgentOpen {
     const message = createBaseAgentOpen() as any;
     copyUnknown(object, message);
     message.format = object.format ?? 0;
@@ -1357,10 +1357,10 @@ export const DiskReport = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DiskReport>, I>>(base?: I): DiskReport {
-    return DiskReport.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DiskReport>): DiskReport {
+    return DiskReport.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DiskReport>, I>>(object: I): DiskReport {
+  fromPartial(object: DeepPartial<DiskReport>): DiskReport {
     const message = createBaseDiskReport() as any;
     copyUnknown(object, message);
     message.disks = object.disks?.map((e) => DiskSpace.fromPartial(e)) || [];
@@ -1445,10 +1445,10 @@ export const DiskSpace = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DiskSpace>, I>>(base?: I): DiskSpace {
-    return DiskSpace.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DiskSpace>): DiskSpace {
+    return DiskSpace.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DiskSpace>, I>>(object: I): DiskSpace {
+  fromPartial(object: DeepPartial<DiskSpace>): DiskSpace {
     const message = createBaseDiskSpace() as any;
     copyUnknown(object, message);
     message.use = object.use ?? "";
@@ -1506,10 +1506,10 @@ export const ImageQuestion = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ImageQuestion>, I>>(base?: I): ImageQuestion {
-    return ImageQuestion.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ImageQuestion>): ImageQuestion {
+    return ImageQuestion.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ImageQuestion>, I>>(object: I): ImageQuestion {
+  fromPartial(object: DeepPartial<ImageQuestion>): ImageQuestion {
     const message = createBaseImageQuestion() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -1564,10 +1564,10 @@ export const NeededImages = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NeededImages>, I>>(base?: I): NeededImages {
-    return NeededImages.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NeededImages>): NeededImages {
+    return NeededImages.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NeededImages>, I>>(object: I): NeededImages {
+  fromPartial(object: DeepPartial<NeededImages>): NeededImages {
     const message = createBaseNeededImages() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -1622,10 +1622,10 @@ export const KnownNetwork = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<KnownNetwork>, I>>(base?: I): KnownNetwork {
-    return KnownNetwork.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<KnownNetwork>): KnownNetwork {
+    return KnownNetwork.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<KnownNetwork>, I>>(object: I): KnownNetwork {
+  fromPartial(object: DeepPartial<KnownNetwork>): KnownNetwork {
     const message = createBaseKnownNetwork() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -1680,10 +1680,10 @@ export const KnownAssignment = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<KnownAssignment>, I>>(base?: I): KnownAssignment {
-    return KnownAssignment.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<KnownAssignment>): KnownAssignment {
+    return KnownAssignment.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<KnownAssignment>, I>>(object: I): KnownAssignment {
+  fromPartial(object: DeepPartial<KnownAssignment>): KnownAssignment {
     const message = createBaseKnownAssignment() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -1738,10 +1738,10 @@ export const AgentHeartbeat = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AgentHeartbeat>, I>>(base?: I): AgentHeartbeat {
-    return AgentHeartbeat.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AgentHeartbeat>): AgentHeartbeat {
+    return AgentHeartbeat.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AgentHeartbeat>, I>>(object: I): AgentHeartbeat {
+  fromPartial(object: DeepPartial<AgentHeartbeat>): AgentHeartbeat {
     const message = createBaseAgentHeartbeat() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -1796,10 +1796,10 @@ export const StatusReport = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<StatusReport>, I>>(base?: I): StatusReport {
-    return StatusReport.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<StatusReport>): StatusReport {
+    return StatusReport.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<StatusReport>, I>>(object: I): StatusReport {
+  fromPartial(object: DeepPartial<StatusReport>): StatusReport {
     const message = createBaseStatusReport() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -1854,10 +1854,10 @@ export const TaskStatusReport = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskStatusReport>, I>>(base?: I): TaskStatusReport {
-    return TaskStatusReport.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskStatusReport>): TaskStatusReport {
+    return TaskStatusReport.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskStatusReport>, I>>(object: I): TaskStatusReport {
+  fromPartial(object: DeepPartial<TaskStatusReport>): TaskStatusReport {
     const message = createBaseTaskStatusReport() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -1924,10 +1924,10 @@ export const UsageReport = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<UsageReport>, I>>(base?: I): UsageReport {
-    return UsageReport.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<UsageReport>): UsageReport {
+    return UsageReport.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<UsageReport>, I>>(object: I): UsageReport {
+  fromPartial(object: DeepPartial<UsageReport>): UsageReport {
     const message = createBaseUsageReport() as any;
     copyUnknown(object, message);
     message.tasks = object.tasks?.map((e) => TaskUsage.fromPartial(e)) || [];
@@ -1983,10 +1983,10 @@ export const HostUsage = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HostUsage>, I>>(base?: I): HostUsage {
-    return HostUsage.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HostUsage>): HostUsage {
+    return HostUsage.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HostUsage>, I>>(object: I): HostUsage {
+  fromPartial(object: DeepPartial<HostUsage>): HostUsage {
     const message = createBaseHostUsage() as any;
     copyUnknown(object, message);
     message.cpuShare = object.cpuShare ?? 0;
@@ -2071,10 +2071,10 @@ export const TaskUsage = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskUsage>, I>>(base?: I): TaskUsage {
-    return TaskUsage.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskUsage>): TaskUsage {
+    return TaskUsage.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskUsage>, I>>(object: I): TaskUsage {
+  fromPartial(object: DeepPartial<TaskUsage>): TaskUsage {
     const message = createBaseTaskUsage() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -2142,10 +2142,10 @@ export const TrafficRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TrafficRequest>, I>>(base?: I): TrafficRequest {
-    return TrafficRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TrafficRequest>): TrafficRequest {
+    return TrafficRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TrafficRequest>, I>>(object: I): TrafficRequest {
+  fromPartial(object: DeepPartial<TrafficRequest>): TrafficRequest {
     const message = createBaseTrafficRequest() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -2201,10 +2201,10 @@ export const TrafficAnswer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TrafficAnswer>, I>>(base?: I): TrafficAnswer {
-    return TrafficAnswer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TrafficAnswer>): TrafficAnswer {
+    return TrafficAnswer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TrafficAnswer>, I>>(object: I): TrafficAnswer {
+  fromPartial(object: DeepPartial<TrafficAnswer>): TrafficAnswer {
     const message = createBaseTrafficAnswer() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -2289,10 +2289,10 @@ export const TaskTraffic = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskTraffic>, I>>(base?: I): TaskTraffic {
-    return TaskTraffic.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskTraffic>): TaskTraffic {
+    return TaskTraffic.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskTraffic>, I>>(object: I): TaskTraffic {
+  fromPartial(object: DeepPartial<TaskTraffic>): TaskTraffic {
     const message = createBaseTaskTraffic() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -2340,10 +2340,10 @@ export const AgentGoodbye = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AgentGoodbye>, I>>(base?: I): AgentGoodbye {
-    return AgentGoodbye.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AgentGoodbye>): AgentGoodbye {
+    return AgentGoodbye.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AgentGoodbye>, I>>(object: I): AgentGoodbye {
+  fromPartial(object: DeepPartial<AgentGoodbye>): AgentGoodbye {
     const message = createBaseAgentGoodbye() as any;
     copyUnknown(object, message);
     message.reason = object.reason ?? 0;
@@ -2397,10 +2397,10 @@ export const EngineHealth = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<EngineHealth>, I>>(base?: I): EngineHealth {
-    return EngineHealth.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<EngineHealth>): EngineHealth {
+    return EngineHealth.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<EngineHealth>, I>>(object: I): EngineHealth {
+  fromPartial(object: DeepPartial<EngineHealth>): EngineHealth {
     const message = createBaseEngineHealth() as any;
     copyUnknown(object, message);
     message.silentFor = (object.silentFor !== undefined && object.silentFor !== null)
@@ -2659,10 +2659,10 @@ export const ManagerMessage = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ManagerMessage>, I>>(base?: I): ManagerMessage {
-    return ManagerMessage.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ManagerMessage>): ManagerMessage {
+    return ManagerMessage.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ManagerMessage>, I>>(object: I): ManagerMessage {
+  fromPartial(object: DeepPartial<ManagerMessage>): ManagerMessage {
     const message = createBaseManagerMessage() as any;
     copyUnknown(object, message);
     if (object.message?.$case === "welcome" && object.message?.value !== undefined && object.message?.value !== null) {
@@ -2793,10 +2793,10 @@ export const PrePulls = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PrePulls>, I>>(base?: I): PrePulls {
-    return PrePulls.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PrePulls>): PrePulls {
+    return PrePulls.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PrePulls>, I>>(object: I): PrePulls {
+  fromPartial(object: DeepPartial<PrePulls>): PrePulls {
     const message = createBasePrePulls() as any;
     copyUnknown(object, message);
     message.pulls = object.pulls?.map((e) => PrePull.fromPartial(e)) || [];
@@ -2897,10 +2897,10 @@ export const PrePull = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PrePull>, I>>(base?: I): PrePull {
-    return PrePull.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PrePull>): PrePull {
+    return PrePull.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PrePull>, I>>(object: I): PrePull {
+  fromPartial(object: DeepPartial<PrePull>): PrePull {
     const message = createBasePrePull() as any;
     copyUnknown(object, message);
     message.serviceId = object.serviceId ?? "";
@@ -2961,10 +2961,10 @@ export const VisitorQuestion = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VisitorQuestion>, I>>(base?: I): VisitorQuestion {
-    return VisitorQuestion.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VisitorQuestion>): VisitorQuestion {
+    return VisitorQuestion.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VisitorQuestion>, I>>(object: I): VisitorQuestion {
+  fromPartial(object: DeepPartial<VisitorQuestion>): VisitorQuestion {
     const message = createBaseVisitorQuestion() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -3019,10 +3019,10 @@ export const LostVisitors = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LostVisitors>, I>>(base?: I): LostVisitors {
-    return LostVisitors.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LostVisitors>): LostVisitors {
+    return LostVisitors.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LostVisitors>, I>>(object: I): LostVisitors {
+  fromPartial(object: DeepPartial<LostVisitors>): LostVisitors {
     const message = createBaseLostVisitors() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -3077,10 +3077,10 @@ export const FindImage = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<FindImage>, I>>(base?: I): FindImage {
-    return FindImage.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<FindImage>): FindImage {
+    return FindImage.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<FindImage>, I>>(object: I): FindImage {
+  fromPartial(object: DeepPartial<FindImage>): FindImage {
     const message = createBaseFindImage() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -3135,10 +3135,10 @@ export const ImageFound = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ImageFound>, I>>(base?: I): ImageFound {
-    return ImageFound.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ImageFound>): ImageFound {
+    return ImageFound.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ImageFound>, I>>(object: I): ImageFound {
+  fromPartial(object: DeepPartial<ImageFound>): ImageFound {
     const message = createBaseImageFound() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -3183,10 +3183,10 @@ export const PathsRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PathsRequest>, I>>(base?: I): PathsRequest {
-    return PathsRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PathsRequest>): PathsRequest {
+    return PathsRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PathsRequest>, I>>(object: I): PathsRequest {
+  fromPartial(object: DeepPartial<PathsRequest>): PathsRequest {
     const message = createBasePathsRequest() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -3240,10 +3240,10 @@ export const PathList = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PathList>, I>>(base?: I): PathList {
-    return PathList.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PathList>): PathList {
+    return PathList.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PathList>, I>>(object: I): PathList {
+  fromPartial(object: DeepPartial<PathList>): PathList {
     const message = createBasePathList() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -3328,10 +3328,10 @@ export const NodePath = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NodePath>, I>>(base?: I): NodePath {
-    return NodePath.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NodePath>): NodePath {
+    return NodePath.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NodePath>, I>>(object: I): NodePath {
+  fromPartial(object: DeepPartial<NodePath>): NodePath {
     const message = createBaseNodePath() as any;
     copyUnknown(object, message);
     message.host = object.host ?? "";
@@ -3389,10 +3389,10 @@ export const AwaitedPull = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AwaitedPull>, I>>(base?: I): AwaitedPull {
-    return AwaitedPull.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AwaitedPull>): AwaitedPull {
+    return AwaitedPull.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AwaitedPull>, I>>(object: I): AwaitedPull {
+  fromPartial(object: DeepPartial<AwaitedPull>): AwaitedPull {
     const message = createBaseAwaitedPull() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -3457,10 +3457,10 @@ export const Welcome = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Welcome>, I>>(base?: I): Welcome {
-    return Welcome.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Welcome>): Welcome {
+    return Welcome.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Welcome>, I>>(object: I): Welcome {
+  fromPartial(object: DeepPartial<Welcome>): Welcome {
     const message = createBaseWelcome() as any;
     copyUnknown(object, message);
     message.sessionId = object.sessionId ?? "";
@@ -3631,10 +3631,10 @@ export const SessionState = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SessionState>, I>>(base?: I): SessionState {
-    return SessionState.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SessionState>): SessionState {
+    return SessionState.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SessionState>, I>>(object: I): SessionState {
+  fromPartial(object: DeepPartial<SessionState>): SessionState {
     const message = createBaseSessionState() as any;
     copyUnknown(object, message);
     message.node = (object.node !== undefined && object.node !== null) ? Node.fromPartial(object.node) : undefined;
@@ -3703,10 +3703,10 @@ export const MigrationState = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<MigrationState>, I>>(base?: I): MigrationState {
-    return MigrationState.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<MigrationState>): MigrationState {
+    return MigrationState.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<MigrationState>, I>>(object: I): MigrationState {
+  fromPartial(object: DeepPartial<MigrationState>): MigrationState {
     const message = createBaseMigrationState() as any;
     copyUnknown(object, message);
     message.releasedServices = object.releasedServices?.map((e) => e) || [];
@@ -3771,10 +3771,10 @@ export const ManagerPeer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ManagerPeer>, I>>(base?: I): ManagerPeer {
-    return ManagerPeer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ManagerPeer>): ManagerPeer {
+    return ManagerPeer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ManagerPeer>, I>>(object: I): ManagerPeer {
+  fromPartial(object: DeepPartial<ManagerPeer>): ManagerPeer {
     const message = createBaseManagerPeer() as any;
     copyUnknown(object, message);
     message.nodeId = object.nodeId ?? "";
@@ -3822,10 +3822,10 @@ export const OtherAddresses = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<OtherAddresses>, I>>(base?: I): OtherAddresses {
-    return OtherAddresses.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<OtherAddresses>): OtherAddresses {
+    return OtherAddresses.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<OtherAddresses>, I>>(object: I): OtherAddresses {
+  fromPartial(object: DeepPartial<OtherAddresses>): OtherAddresses {
     const message = createBaseOtherAddresses() as any;
     copyUnknown(object, message);
     message.addrs = object.addrs?.map((e) => e) || [];
@@ -3909,10 +3909,10 @@ export const Assignments = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Assignments>, I>>(base?: I): Assignments {
-    return Assignments.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Assignments>): Assignments {
+    return Assignments.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Assignments>, I>>(object: I): Assignments {
+  fromPartial(object: DeepPartial<Assignments>): Assignments {
     const message = createBaseAssignments() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -3972,10 +3972,10 @@ export const PayloadDelivery = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PayloadDelivery>, I>>(base?: I): PayloadDelivery {
-    return PayloadDelivery.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PayloadDelivery>): PayloadDelivery {
+    return PayloadDelivery.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PayloadDelivery>, I>>(object: I): PayloadDelivery {
+  fromPartial(object: DeepPartial<PayloadDelivery>): PayloadDelivery {
     const message = createBasePayloadDelivery() as any;
     copyUnknown(object, message);
     message.payloads = object.payloads?.map((e) => AssignedPayload.fromPartial(e)) || [];
@@ -4040,10 +4040,10 @@ export const AssignedPayload = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AssignedPayload>, I>>(base?: I): AssignedPayload {
-    return AssignedPayload.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AssignedPayload>): AssignedPayload {
+    return AssignedPayload.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AssignedPayload>, I>>(object: I): AssignedPayload {
+  fromPartial(object: DeepPartial<AssignedPayload>): AssignedPayload {
     const message = createBaseAssignedPayload() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -4336,10 +4336,10 @@ export const TaskAssignment = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskAssignment>, I>>(base?: I): TaskAssignment {
-    return TaskAssignment.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskAssignment>): TaskAssignment {
+    return TaskAssignment.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskAssignment>, I>>(object: I): TaskAssignment {
+  fromPartial(object: DeepPartial<TaskAssignment>): TaskAssignment {
     const message = createBaseTaskAssignment() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -4437,14 +4437,10 @@ export const TaskAssignment_ServiceLabelsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskAssignment_ServiceLabelsEntry>, I>>(
-    base?: I,
-  ): TaskAssignment_ServiceLabelsEntry {
-    return TaskAssignment_ServiceLabelsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskAssignment_ServiceLabelsEntry>): TaskAssignment_ServiceLabelsEntry {
+    return TaskAssignment_ServiceLabelsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskAssignment_ServiceLabelsEntry>, I>>(
-    object: I,
-  ): TaskAssignment_ServiceLabelsEntry {
+  fromPartial(object: DeepPartial<TaskAssignment_ServiceLabelsEntry>): TaskAssignment_ServiceLabelsEntry {
     const message = createBaseTaskAssignment_ServiceLabelsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -4489,10 +4485,10 @@ export const DeployerStacks = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DeployerStacks>, I>>(base?: I): DeployerStacks {
-    return DeployerStacks.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DeployerStacks>): DeployerStacks {
+    return DeployerStacks.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DeployerStacks>, I>>(object: I): DeployerStacks {
+  fromPartial(object: DeepPartial<DeployerStacks>): DeployerStacks {
     const message = createBaseDeployerStacks() as any;
     copyUnknown(object, message);
     message.names = object.names?.map((e) => e) || [];
@@ -4610,10 +4606,10 @@ export const TaskData = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskData>, I>>(base?: I): TaskData {
-    return TaskData.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskData>): TaskData {
+    return TaskData.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskData>, I>>(object: I): TaskData {
+  fromPartial(object: DeepPartial<TaskData>): TaskData {
     const message = createBaseTaskData() as any;
     copyUnknown(object, message);
     message.startsFirst = object.startsFirst ?? false;
@@ -4686,10 +4682,10 @@ export const TaskData_RequiredEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskData_RequiredEntry>, I>>(base?: I): TaskData_RequiredEntry {
-    return TaskData_RequiredEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskData_RequiredEntry>): TaskData_RequiredEntry {
+    return TaskData_RequiredEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskData_RequiredEntry>, I>>(object: I): TaskData_RequiredEntry {
+  fromPartial(object: DeepPartial<TaskData_RequiredEntry>): TaskData_RequiredEntry {
     const message = createBaseTaskData_RequiredEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -4744,10 +4740,10 @@ export const TaskData_TakeoversEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskData_TakeoversEntry>, I>>(base?: I): TaskData_TakeoversEntry {
-    return TaskData_TakeoversEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskData_TakeoversEntry>): TaskData_TakeoversEntry {
+    return TaskData_TakeoversEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskData_TakeoversEntry>, I>>(object: I): TaskData_TakeoversEntry {
+  fromPartial(object: DeepPartial<TaskData_TakeoversEntry>): TaskData_TakeoversEntry {
     const message = createBaseTaskData_TakeoversEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -4814,10 +4810,10 @@ export const RivalFolder = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RivalFolder>, I>>(base?: I): RivalFolder {
-    return RivalFolder.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RivalFolder>): RivalFolder {
+    return RivalFolder.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RivalFolder>, I>>(object: I): RivalFolder {
+  fromPartial(object: DeepPartial<RivalFolder>): RivalFolder {
     const message = createBaseRivalFolder() as any;
     copyUnknown(object, message);
     message.own = object.own ?? "";
@@ -4863,10 +4859,10 @@ export const NodeQuestion = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NodeQuestion>, I>>(base?: I): NodeQuestion {
-    return NodeQuestion.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NodeQuestion>): NodeQuestion {
+    return NodeQuestion.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NodeQuestion>, I>>(object: I): NodeQuestion {
+  fromPartial(object: DeepPartial<NodeQuestion>): NodeQuestion {
     const message = createBaseNodeQuestion() as any;
     copyUnknown(object, message);
     message.nodeIds = object.nodeIds?.map((e) => e) || [];
@@ -4920,10 +4916,10 @@ export const NodeStandings = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NodeStandings>, I>>(base?: I): NodeStandings {
-    return NodeStandings.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NodeStandings>): NodeStandings {
+    return NodeStandings.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NodeStandings>, I>>(object: I): NodeStandings {
+  fromPartial(object: DeepPartial<NodeStandings>): NodeStandings {
     const message = createBaseNodeStandings() as any;
     copyUnknown(object, message);
     message.ready = object.ready?.map((e) => e) || [];
@@ -4978,10 +4974,10 @@ export const TaskAddress = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskAddress>, I>>(base?: I): TaskAddress {
-    return TaskAddress.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskAddress>): TaskAddress {
+    return TaskAddress.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskAddress>, I>>(object: I): TaskAddress {
+  fromPartial(object: DeepPartial<TaskAddress>): TaskAddress {
     const message = createBaseTaskAddress() as any;
     copyUnknown(object, message);
     message.networkId = object.networkId ?? "";
@@ -5026,10 +5022,10 @@ export const HeartbeatAck = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HeartbeatAck>, I>>(base?: I): HeartbeatAck {
-    return HeartbeatAck.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HeartbeatAck>): HeartbeatAck {
+    return HeartbeatAck.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HeartbeatAck>, I>>(object: I): HeartbeatAck {
+  fromPartial(object: DeepPartial<HeartbeatAck>): HeartbeatAck {
     const message = createBaseHeartbeatAck() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -5073,10 +5069,10 @@ export const StatusAck = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<StatusAck>, I>>(base?: I): StatusAck {
-    return StatusAck.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<StatusAck>): StatusAck {
+    return StatusAck.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<StatusAck>, I>>(object: I): StatusAck {
+  fromPartial(object: DeepPartial<StatusAck>): StatusAck {
     const message = createBaseStatusAck() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -5150,10 +5146,10 @@ export const VolumePrune = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumePrune>, I>>(base?: I): VolumePrune {
-    return VolumePrune.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumePrune>): VolumePrune {
+    return VolumePrune.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumePrune>, I>>(object: I): VolumePrune {
+  fromPartial(object: DeepPartial<VolumePrune>): VolumePrune {
     const message = createBaseVolumePrune() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -5220,10 +5216,10 @@ export const VolumesPruned = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumesPruned>, I>>(base?: I): VolumesPruned {
-    return VolumesPruned.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumesPruned>): VolumesPruned {
+    return VolumesPruned.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumesPruned>, I>>(object: I): VolumesPruned {
+  fromPartial(object: DeepPartial<VolumesPruned>): VolumesPruned {
     const message = createBaseVolumesPruned() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -5289,10 +5285,10 @@ export const Refusal = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Refusal>, I>>(base?: I): Refusal {
-    return Refusal.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Refusal>): Refusal {
+    return Refusal.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Refusal>, I>>(object: I): Refusal {
+  fromPartial(object: DeepPartial<Refusal>): Refusal {
     const message = createBaseRefusal() as any;
     copyUnknown(object, message);
     message.kind = object.kind ?? 0;
@@ -5368,10 +5364,10 @@ export const NetworkChange = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkChange>, I>>(base?: I): NetworkChange {
-    return NetworkChange.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkChange>): NetworkChange {
+    return NetworkChange.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkChange>, I>>(object: I): NetworkChange {
+  fromPartial(object: DeepPartial<NetworkChange>): NetworkChange {
     const message = createBaseNetworkChange() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -5418,10 +5414,10 @@ export const NetworksDone = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworksDone>, I>>(base?: I): NetworksDone {
-    return NetworksDone.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworksDone>): NetworksDone {
+    return NetworksDone.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworksDone>, I>>(object: I): NetworksDone {
+  fromPartial(object: DeepPartial<NetworksDone>): NetworksDone {
     const message = createBaseNetworksDone() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -5468,10 +5464,10 @@ export const AttachmentReport = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AttachmentReport>, I>>(base?: I): AttachmentReport {
-    return AttachmentReport.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AttachmentReport>): AttachmentReport {
+    return AttachmentReport.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AttachmentReport>, I>>(object: I): AttachmentReport {
+  fromPartial(object: DeepPartial<AttachmentReport>): AttachmentReport {
     const message = createBaseAttachmentReport() as any;
     copyUnknown(object, message);
     message.attachments = Object.entries(object.attachments ?? {}).reduce<{ [key: string]: AttachmentSpec }>(
@@ -5533,14 +5529,10 @@ export const AttachmentReport_AttachmentsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AttachmentReport_AttachmentsEntry>, I>>(
-    base?: I,
-  ): AttachmentReport_AttachmentsEntry {
-    return AttachmentReport_AttachmentsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AttachmentReport_AttachmentsEntry>): AttachmentReport_AttachmentsEntry {
+    return AttachmentReport_AttachmentsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AttachmentReport_AttachmentsEntry>, I>>(
-    object: I,
-  ): AttachmentReport_AttachmentsEntry {
+  fromPartial(object: DeepPartial<AttachmentReport_AttachmentsEntry>): AttachmentReport_AttachmentsEntry {
     const message = createBaseAttachmentReport_AttachmentsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -5590,10 +5582,10 @@ export const AttachmentRefusals = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AttachmentRefusals>, I>>(base?: I): AttachmentRefusals {
-    return AttachmentRefusals.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AttachmentRefusals>): AttachmentRefusals {
+    return AttachmentRefusals.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AttachmentRefusals>, I>>(object: I): AttachmentRefusals {
+  fromPartial(object: DeepPartial<AttachmentRefusals>): AttachmentRefusals {
     const message = createBaseAttachmentRefusals() as any;
     copyUnknown(object, message);
     message.refusals = Object.entries(object.refusals ?? {}).reduce<{ [key: string]: AttachmentRefusal }>(
@@ -5655,14 +5647,10 @@ export const AttachmentRefusals_RefusalsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AttachmentRefusals_RefusalsEntry>, I>>(
-    base?: I,
-  ): AttachmentRefusals_RefusalsEntry {
-    return AttachmentRefusals_RefusalsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AttachmentRefusals_RefusalsEntry>): AttachmentRefusals_RefusalsEntry {
+    return AttachmentRefusals_RefusalsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AttachmentRefusals_RefusalsEntry>, I>>(
-    object: I,
-  ): AttachmentRefusals_RefusalsEntry {
+  fromPartial(object: DeepPartial<AttachmentRefusals_RefusalsEntry>): AttachmentRefusals_RefusalsEntry {
     const message = createBaseAttachmentRefusals_RefusalsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -5777,10 +5765,10 @@ export const NetworkPart = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkPart>, I>>(base?: I): NetworkPart {
-    return NetworkPart.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkPart>): NetworkPart {
+    return NetworkPart.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkPart>, I>>(object: I): NetworkPart {
+  fromPartial(object: DeepPartial<NetworkPart>): NetworkPart {
     const message = createBaseNetworkPart() as any;
     copyUnknown(object, message);
     message.networkId = object.networkId ?? "";
@@ -5936,10 +5924,10 @@ export const NetworkHead = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkHead>, I>>(base?: I): NetworkHead {
-    return NetworkHead.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkHead>): NetworkHead {
+    return NetworkHead.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkHead>, I>>(object: I): NetworkHead {
+  fromPartial(object: DeepPartial<NetworkHead>): NetworkHead {
     const message = createBaseNetworkHead() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -6010,12 +5998,10 @@ export const NetworkHead_DriverOptionsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkHead_DriverOptionsEntry>, I>>(base?: I): NetworkHead_DriverOptionsEntry {
-    return NetworkHead_DriverOptionsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkHead_DriverOptionsEntry>): NetworkHead_DriverOptionsEntry {
+    return NetworkHead_DriverOptionsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkHead_DriverOptionsEntry>, I>>(
-    object: I,
-  ): NetworkHead_DriverOptionsEntry {
+  fromPartial(object: DeepPartial<NetworkHead_DriverOptionsEntry>): NetworkHead_DriverOptionsEntry {
     const message = createBaseNetworkHead_DriverOptionsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -6072,10 +6058,10 @@ export const NetworkRow = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkRow>, I>>(base?: I): NetworkRow {
-    return NetworkRow.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkRow>): NetworkRow {
+    return NetworkRow.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkRow>, I>>(object: I): NetworkRow {
+  fromPartial(object: DeepPartial<NetworkRow>): NetworkRow {
     const message = createBaseNetworkRow() as any;
     copyUnknown(object, message);
     if (object.row?.$case === "endpoint" && object.row?.value !== undefined && object.row?.value !== null) {
@@ -6247,10 +6233,10 @@ export const NetworkEndpoint = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkEndpoint>, I>>(base?: I): NetworkEndpoint {
-    return NetworkEndpoint.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkEndpoint>): NetworkEndpoint {
+    return NetworkEndpoint.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkEndpoint>, I>>(object: I): NetworkEndpoint {
+  fromPartial(object: DeepPartial<NetworkEndpoint>): NetworkEndpoint {
     const message = createBaseNetworkEndpoint() as any;
     copyUnknown(object, message);
     message.ip = object.ip ?? "";
@@ -6388,10 +6374,10 @@ export const PeerFacts = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PeerFacts>, I>>(base?: I): PeerFacts {
-    return PeerFacts.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PeerFacts>): PeerFacts {
+    return PeerFacts.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PeerFacts>, I>>(object: I): PeerFacts {
+  fromPartial(object: DeepPartial<PeerFacts>): PeerFacts {
     const message = createBasePeerFacts() as any;
     copyUnknown(object, message);
     message.nodeId = object.nodeId ?? "";
@@ -6442,10 +6428,10 @@ export const OlderPorts = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<OlderPorts>, I>>(base?: I): OlderPorts {
-    return OlderPorts.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<OlderPorts>): OlderPorts {
+    return OlderPorts.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<OlderPorts>, I>>(object: I): OlderPorts {
+  fromPartial(object: DeepPartial<OlderPorts>): OlderPorts {
     const message = createBaseOlderPorts() as any;
     copyUnknown(object, message);
     message.ports = object.ports?.map((e) => MeshPort.fromPartial(e)) || [];
@@ -6521,10 +6507,10 @@ export const RoutedTask = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RoutedTask>, I>>(base?: I): RoutedTask {
-    return RoutedTask.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RoutedTask>): RoutedTask {
+    return RoutedTask.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RoutedTask>, I>>(object: I): RoutedTask {
+  fromPartial(object: DeepPartial<RoutedTask>): RoutedTask {
     const message = createBaseRoutedTask() as any;
     copyUnknown(object, message);
     message.ports = object.ports?.map((e) => e) || [];
@@ -6682,10 +6668,10 @@ export const NetworkService = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkService>, I>>(base?: I): NetworkService {
-    return NetworkService.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkService>): NetworkService {
+    return NetworkService.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkService>, I>>(object: I): NetworkService {
+  fromPartial(object: DeepPartial<NetworkService>): NetworkService {
     const message = createBaseNetworkService() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -6773,10 +6759,10 @@ export const MeshPort = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<MeshPort>, I>>(base?: I): MeshPort {
-    return MeshPort.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<MeshPort>): MeshPort {
+    return MeshPort.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<MeshPort>, I>>(object: I): MeshPort {
+  fromPartial(object: DeepPartial<MeshPort>): MeshPort {
     const message = createBaseMeshPort() as any;
     copyUnknown(object, message);
     message.protocol = object.protocol ?? 0;
@@ -6796,10 +6782,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -119,10 +119,10 @@ export const ExecOffer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ExecOffer>, I>>(base?: I): ExecOffer {
-    return ExecOffer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExecOffer>): ExecOffer {
+    return ExecOffer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExecOffer>, I>>(object: I): ExecOffer {
+  fromPartial(object: DeepPartial<ExecOffer>): ExecOffer {
     const message = createBaseExecOffer() as any;
     copyUnknown(object, message);
     message.execId = object.execId ?? "";
@@ -257,10 +257,10 @@ export const ExecCommand = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ExecCommand>, I>>(base?: I): ExecCommand {
-    return ExecCommand.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExecCommand>): ExecCommand {
+    return ExecCommand.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExecCommand>, I>>(object: I): ExecCommand {
+  fromPartial(object: DeepPartial<ExecCommand>): ExecCommand {
     const message = createBaseExecCommand() as any;
     copyUnknown(object, message);
     message.containerId = object.containerId ?? "";
@@ -324,10 +324,10 @@ export const TerminalSize = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TerminalSize>, I>>(base?: I): TerminalSize {
-    return TerminalSize.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TerminalSize>): TerminalSize {
+    return TerminalSize.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TerminalSize>, I>>(object: I): TerminalSize {
+  fromPartial(object: DeepPartial<TerminalSize>): TerminalSize {
     const message = createBaseTerminalSize() as any;
     copyUnknown(object, message);
     message.rows = object.rows ?? 0;
@@ -424,10 +424,10 @@ export const ExecOrder = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ExecOrder>, I>>(base?: I): ExecOrder {
-    return ExecOrder.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExecOrder>): ExecOrder {
+    return ExecOrder.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExecOrder>, I>>(object: I): ExecOrder {
+  fromPartial(object: DeepPartial<ExecOrder>): ExecOrder {
     const message = createBaseExecOrder() as any;
     copyUnknown(object, message);
     if (object.order?.$case === "start" && object.order?.value !== undefined && object.order?.value !== null) {
@@ -572,10 +572,10 @@ export const ExecReport = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ExecReport>, I>>(base?: I): ExecReport {
-    return ExecReport.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExecReport>): ExecReport {
+    return ExecReport.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExecReport>, I>>(object: I): ExecReport {
+  fromPartial(object: DeepPartial<ExecReport>): ExecReport {
     const message = createBaseExecReport() as any;
     copyUnknown(object, message);
     if (object.report?.$case === "execId" && object.report?.value !== undefined && object.report?.value !== null) {
@@ -618,10 +618,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

@@ -158,10 +158,10 @@ export const ForwardedRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ForwardedRequest>, I>>(base?: I): ForwardedRequest {
-    return ForwardedRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ForwardedRequest>): ForwardedRequest {
+    return ForwardedRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ForwardedRequest>, I>>(object: I): ForwardedRequest {
+  fromPartial(object: DeepPartial<ForwardedRequest>): ForwardedRequest {
     const message = createBaseForwardedRequest() as any;
     copyUnknown(object, message);
     message.requestId = object.requestId ?? "";
@@ -220,10 +220,10 @@ export const ForwardedHeader = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ForwardedHeader>, I>>(base?: I): ForwardedHeader {
-    return ForwardedHeader.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ForwardedHeader>): ForwardedHeader {
+    return ForwardedHeader.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ForwardedHeader>, I>>(object: I): ForwardedHeader {
+  fromPartial(object: DeepPartial<ForwardedHeader>): ForwardedHeader {
     const message = createBaseForwardedHeader() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -298,10 +298,10 @@ export const ForwardedAnswer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ForwardedAnswer>, I>>(base?: I): ForwardedAnswer {
-    return ForwardedAnswer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ForwardedAnswer>): ForwardedAnswer {
+    return ForwardedAnswer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ForwardedAnswer>, I>>(object: I): ForwardedAnswer {
+  fromPartial(object: DeepPartial<ForwardedAnswer>): ForwardedAnswer {
     const message = createBaseForwardedAnswer() as any;
     copyUnknown(object, message);
     message.status = object.status ?? 0;
@@ -348,10 +348,10 @@ export const ForwardedRequests = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ForwardedRequests>, I>>(base?: I): ForwardedRequests {
-    return ForwardedRequests.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ForwardedRequests>): ForwardedRequests {
+    return ForwardedRequests.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ForwardedRequests>, I>>(object: I): ForwardedRequests {
+  fromPartial(object: DeepPartial<ForwardedRequests>): ForwardedRequests {
     const message = createBaseForwardedRequests() as any;
     copyUnknown(object, message);
     message.requests = object.requests?.map((e) => NumberedRequest.fromPartial(e)) || [];
@@ -417,10 +417,10 @@ export const NumberedRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NumberedRequest>, I>>(base?: I): NumberedRequest {
-    return NumberedRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NumberedRequest>): NumberedRequest {
+    return NumberedRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NumberedRequest>, I>>(object: I): NumberedRequest {
+  fromPartial(object: DeepPartial<NumberedRequest>): NumberedRequest {
     const message = createBaseNumberedRequest() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -470,10 +470,10 @@ export const ForwardedAnswers = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ForwardedAnswers>, I>>(base?: I): ForwardedAnswers {
-    return ForwardedAnswers.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ForwardedAnswers>): ForwardedAnswers {
+    return ForwardedAnswers.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ForwardedAnswers>, I>>(object: I): ForwardedAnswers {
+  fromPartial(object: DeepPartial<ForwardedAnswers>): ForwardedAnswers {
     const message = createBaseForwardedAnswers() as any;
     copyUnknown(object, message);
     message.answers = object.answers?.map((e) => NumberedAnswer.fromPartial(e)) || [];
@@ -559,10 +559,10 @@ export const NumberedAnswer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NumberedAnswer>, I>>(base?: I): NumberedAnswer {
-    return NumberedAnswer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NumberedAnswer>): NumberedAnswer {
+    return NumberedAnswer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NumberedAnswer>, I>>(object: I): NumberedAnswer {
+  fromPartial(object: DeepPartial<NumberedAnswer>): NumberedAnswer {
     const message = createBaseNumberedAnswer() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -591,10 +591,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -263,10 +263,10 @@ export const Image = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Image>, I>>(base?: I): Image {
-    return Image.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Image>): Image {
+    return Image.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Image>, I>>(object: I): Image {
+  fromPartial(object: DeepPartial<Image>): Image {
     const message = createBaseImage() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -338,10 +338,10 @@ export const Image_FaultsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Image_FaultsEntry>, I>>(base?: I): Image_FaultsEntry {
-    return Image_FaultsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Image_FaultsEntry>): Image_FaultsEntry {
+    return Image_FaultsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Image_FaultsEntry>, I>>(object: I): Image_FaultsEntry {
+  fromPartial(object: DeepPartial<Image_FaultsEntry>): Image_FaultsEntry {
     const message = createBaseImage_FaultsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -396,10 +396,10 @@ export const ImageBlob = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ImageBlob>, I>>(base?: I): ImageBlob {
-    return ImageBlob.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ImageBlob>): ImageBlob {
+    return ImageBlob.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ImageBlob>, I>>(object: I): ImageBlob {
+  fromPartial(object: DeepPartial<ImageBlob>): ImageBlob {
     const message = createBaseImageBlob() as any;
     copyUnknown(object, message);
     message.digest = object.digest ?? "";
@@ -466,10 +466,10 @@ export const ImageRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ImageRequest>, I>>(base?: I): ImageRequest {
-    return ImageRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ImageRequest>): ImageRequest {
+    return ImageRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ImageRequest>, I>>(object: I): ImageRequest {
+  fromPartial(object: DeepPartial<ImageRequest>): ImageRequest {
     const message = createBaseImageRequest() as any;
     copyUnknown(object, message);
     if (
@@ -543,10 +543,10 @@ export const BlobRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<BlobRequest>, I>>(base?: I): BlobRequest {
-    return BlobRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BlobRequest>): BlobRequest {
+    return BlobRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BlobRequest>, I>>(object: I): BlobRequest {
+  fromPartial(object: DeepPartial<BlobRequest>): BlobRequest {
     const message = createBaseBlobRequest() as any;
     copyUnknown(object, message);
     message.imageId = object.imageId ?? "";
@@ -612,10 +612,10 @@ export const ImageManifests = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ImageManifests>, I>>(base?: I): ImageManifests {
-    return ImageManifests.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ImageManifests>): ImageManifests {
+    return ImageManifests.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ImageManifests>, I>>(object: I): ImageManifests {
+  fromPartial(object: DeepPartial<ImageManifests>): ImageManifests {
     const message = createBaseImageManifests() as any;
     copyUnknown(object, message);
     message.manifests = object.manifests?.map((e) => e) || [];
@@ -661,10 +661,10 @@ export const HoldingsRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HoldingsRequest>, I>>(base?: I): HoldingsRequest {
-    return HoldingsRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HoldingsRequest>): HoldingsRequest {
+    return HoldingsRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HoldingsRequest>, I>>(object: I): HoldingsRequest {
+  fromPartial(object: DeepPartial<HoldingsRequest>): HoldingsRequest {
     const message = createBaseHoldingsRequest() as any;
     copyUnknown(object, message);
     message.imageIds = object.imageIds?.map((e) => e) || [];
@@ -721,10 +721,10 @@ export const ImageHoldings = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ImageHoldings>, I>>(base?: I): ImageHoldings {
-    return ImageHoldings.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ImageHoldings>): ImageHoldings {
+    return ImageHoldings.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ImageHoldings>, I>>(object: I): ImageHoldings {
+  fromPartial(object: DeepPartial<ImageHoldings>): ImageHoldings {
     const message = createBaseImageHoldings() as any;
     copyUnknown(object, message);
     message.imageIds = object.imageIds?.map((e) => e) || [];
@@ -784,10 +784,10 @@ export const ImageHoldings_FaultsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ImageHoldings_FaultsEntry>, I>>(base?: I): ImageHoldings_FaultsEntry {
-    return ImageHoldings_FaultsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ImageHoldings_FaultsEntry>): ImageHoldings_FaultsEntry {
+    return ImageHoldings_FaultsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ImageHoldings_FaultsEntry>, I>>(object: I): ImageHoldings_FaultsEntry {
+  fromPartial(object: DeepPartial<ImageHoldings_FaultsEntry>): ImageHoldings_FaultsEntry {
     const message = createBaseImageHoldings_FaultsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -805,10 +805,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

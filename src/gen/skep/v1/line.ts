@@ -75,10 +75,10 @@ export const LineEnd = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LineEnd>, I>>(base?: I): LineEnd {
-    return LineEnd.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LineEnd>): LineEnd {
+    return LineEnd.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LineEnd>, I>>(object: I): LineEnd {
+  fromPartial(object: DeepPartial<LineEnd>): LineEnd {
     const message = createBaseLineEnd() as any;
     copyUnknown(object, message);
     message.code = object.code ?? 0;
@@ -97,10 +97,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

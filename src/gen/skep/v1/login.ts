@@ -130,10 +130,10 @@ export const Login = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Login>, I>>(base?: I): Login {
-    return Login.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Login>): Login {
+    return Login.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Login>, I>>(object: I): Login {
+  fromPartial(object: DeepPartial<Login>): Login {
     const message = createBaseLogin() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -156,10 +156,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

@@ -134,10 +134,10 @@ export const LogSubscriptions = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LogSubscriptions>, I>>(base?: I): LogSubscriptions {
-    return LogSubscriptions.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogSubscriptions>): LogSubscriptions {
+    return LogSubscriptions.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogSubscriptions>, I>>(object: I): LogSubscriptions {
+  fromPartial(object: DeepPartial<LogSubscriptions>): LogSubscriptions {
     const message = createBaseLogSubscriptions() as any;
     copyUnknown(object, message);
     message.subscriptions = object.subscriptions?.map((e) => LogSubscription.fromPartial(e)) || [];
@@ -211,10 +211,10 @@ export const LogSubscription = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LogSubscription>, I>>(base?: I): LogSubscription {
-    return LogSubscription.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogSubscription>): LogSubscription {
+    return LogSubscription.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogSubscription>, I>>(object: I): LogSubscription {
+  fromPartial(object: DeepPartial<LogSubscription>): LogSubscription {
     const message = createBaseLogSubscription() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -331,10 +331,10 @@ export const LogReadOptions = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LogReadOptions>, I>>(base?: I): LogReadOptions {
-    return LogReadOptions.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogReadOptions>): LogReadOptions {
+    return LogReadOptions.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogReadOptions>, I>>(object: I): LogReadOptions {
+  fromPartial(object: DeepPartial<LogReadOptions>): LogReadOptions {
     const message = createBaseLogReadOptions() as any;
     copyUnknown(object, message);
     message.follow = object.follow ?? false;
@@ -416,10 +416,10 @@ export const LogFilter = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LogFilter>, I>>(base?: I): LogFilter {
-    return LogFilter.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogFilter>): LogFilter {
+    return LogFilter.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogFilter>, I>>(object: I): LogFilter {
+  fromPartial(object: DeepPartial<LogFilter>): LogFilter {
     const message = createBaseLogFilter() as any;
     copyUnknown(object, message);
     message.until = object.until ?? "";
@@ -486,10 +486,10 @@ export const LogBatch = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LogBatch>, I>>(base?: I): LogBatch {
-    return LogBatch.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogBatch>): LogBatch {
+    return LogBatch.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogBatch>, I>>(object: I): LogBatch {
+  fromPartial(object: DeepPartial<LogBatch>): LogBatch {
     const message = createBaseLogBatch() as any;
     copyUnknown(object, message);
     message.subscriptionId = object.subscriptionId ?? "";
@@ -592,10 +592,10 @@ export const LogLine = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LogLine>, I>>(base?: I): LogLine {
-    return LogLine.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogLine>): LogLine {
+    return LogLine.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogLine>, I>>(object: I): LogLine {
+  fromPartial(object: DeepPartial<LogLine>): LogLine {
     const message = createBaseLogLine() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -654,10 +654,10 @@ export const LogFailure = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LogFailure>, I>>(base?: I): LogFailure {
-    return LogFailure.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogFailure>): LogFailure {
+    return LogFailure.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogFailure>, I>>(object: I): LogFailure {
+  fromPartial(object: DeepPartial<LogFailure>): LogFailure {
     const message = createBaseLogFailure() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -692,10 +692,10 @@ export const LogPublished = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LogPublished>, I>>(base?: I): LogPublished {
-    return LogPublished.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogPublished>): LogPublished {
+    return LogPublished.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogPublished>, I>>(object: I): LogPublished {
+  fromPartial(object: DeepPartial<LogPublished>): LogPublished {
     const message = createBaseLogPublished() as any;
     copyUnknown(object, message);
     return message;
@@ -711,10 +711,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -98,10 +98,10 @@ export const JoinMembersRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<JoinMembersRequest>, I>>(base?: I): JoinMembersRequest {
-    return JoinMembersRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<JoinMembersRequest>): JoinMembersRequest {
+    return JoinMembersRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<JoinMembersRequest>, I>>(object: I): JoinMembersRequest {
+  fromPartial(object: DeepPartial<JoinMembersRequest>): JoinMembersRequest {
     const message = createBaseJoinMembersRequest() as any;
     copyUnknown(object, message);
     message.raftId = object.raftId ?? 0;
@@ -147,10 +147,10 @@ export const JoinMembersResponse = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<JoinMembersResponse>, I>>(base?: I): JoinMembersResponse {
-    return JoinMembersResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<JoinMembersResponse>): JoinMembersResponse {
+    return JoinMembersResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<JoinMembersResponse>, I>>(object: I): JoinMembersResponse {
+  fromPartial(object: DeepPartial<JoinMembersResponse>): JoinMembersResponse {
     const message = createBaseJoinMembersResponse() as any;
     copyUnknown(object, message);
     message.peers = object.peers?.map((e) => MemberPeer.fromPartial(e)) || [];
@@ -214,10 +214,10 @@ export const MemberPeer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<MemberPeer>, I>>(base?: I): MemberPeer {
-    return MemberPeer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<MemberPeer>): MemberPeer {
+    return MemberPeer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<MemberPeer>, I>>(object: I): MemberPeer {
+  fromPartial(object: DeepPartial<MemberPeer>): MemberPeer {
     const message = createBaseMemberPeer() as any;
     copyUnknown(object, message);
     message.raftId = object.raftId ?? 0;
@@ -253,10 +253,10 @@ export const LeaveMembersRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LeaveMembersRequest>, I>>(base?: I): LeaveMembersRequest {
-    return LeaveMembersRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LeaveMembersRequest>): LeaveMembersRequest {
+    return LeaveMembersRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LeaveMembersRequest>, I>>(object: I): LeaveMembersRequest {
+  fromPartial(object: DeepPartial<LeaveMembersRequest>): LeaveMembersRequest {
     const message = createBaseLeaveMembersRequest() as any;
     copyUnknown(object, message);
     return message;
@@ -289,10 +289,10 @@ export const LeaveMembersResponse = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LeaveMembersResponse>, I>>(base?: I): LeaveMembersResponse {
-    return LeaveMembersResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LeaveMembersResponse>): LeaveMembersResponse {
+    return LeaveMembersResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LeaveMembersResponse>, I>>(object: I): LeaveMembersResponse {
+  fromPartial(object: DeepPartial<LeaveMembersResponse>): LeaveMembersResponse {
     const message = createBaseLeaveMembersResponse() as any;
     copyUnknown(object, message);
     return message;
@@ -308,10 +308,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

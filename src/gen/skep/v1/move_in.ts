@@ -77,10 +77,10 @@ export const JournalEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<JournalEntry>, I>>(base?: I): JournalEntry {
-    return JournalEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<JournalEntry>): JournalEntry {
+    return JournalEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<JournalEntry>, I>>(object: I): JournalEntry {
+  fromPartial(object: DeepPartial<JournalEntry>): JournalEntry {
     const message = createBaseJournalEntry() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -99,10 +99,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

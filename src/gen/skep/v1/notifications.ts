@@ -145,10 +145,10 @@ export const Outbox = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Outbox>, I>>(base?: I): Outbox {
-    return Outbox.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Outbox>): Outbox {
+    return Outbox.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Outbox>, I>>(object: I): Outbox {
+  fromPartial(object: DeepPartial<Outbox>): Outbox {
     const message = createBaseOutbox() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -280,10 +280,10 @@ export const Alert = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Alert>, I>>(base?: I): Alert {
-    return Alert.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Alert>): Alert {
+    return Alert.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Alert>, I>>(object: I): Alert {
+  fromPartial(object: DeepPartial<Alert>): Alert {
     const message = createBaseAlert() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -346,10 +346,10 @@ export const WebhookFailure = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<WebhookFailure>, I>>(base?: I): WebhookFailure {
-    return WebhookFailure.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<WebhookFailure>): WebhookFailure {
+    return WebhookFailure.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<WebhookFailure>, I>>(object: I): WebhookFailure {
+  fromPartial(object: DeepPartial<WebhookFailure>): WebhookFailure {
     const message = createBaseWebhookFailure() as any;
     copyUnknown(object, message);
     message.reason = object.reason ?? "";
@@ -369,10 +369,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 interface MayHaveUnknown {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;

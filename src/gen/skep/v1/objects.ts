@@ -1127,10 +1127,10 @@ export const Meta = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Meta>, I>>(base?: I): Meta {
-    return Meta.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Meta>): Meta {
+    return Meta.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Meta>, I>>(object: I): Meta {
+  fromPartial(object: DeepPartial<Meta>): Meta {
     const message = createBaseMeta() as any;
     copyUnknown(object, message);
     message.version = object.version ?? 0;
@@ -1292,10 +1292,10 @@ export const Node = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Node>, I>>(base?: I): Node {
-    return Node.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Node>): Node {
+    return Node.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Node>, I>>(object: I): Node {
+  fromPartial(object: DeepPartial<Node>): Node {
     const message = createBaseNode() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -1381,10 +1381,10 @@ export const NodeAddressing = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NodeAddressing>, I>>(base?: I): NodeAddressing {
-    return NodeAddressing.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NodeAddressing>): NodeAddressing {
+    return NodeAddressing.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NodeAddressing>, I>>(object: I): NodeAddressing {
+  fromPartial(object: DeepPartial<NodeAddressing>): NodeAddressing {
     const message = createBaseNodeAddressing() as any;
     copyUnknown(object, message);
     message.innerAddr = object.innerAddr ?? "";
@@ -1440,10 +1440,10 @@ export const ManagerMember = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ManagerMember>, I>>(base?: I): ManagerMember {
-    return ManagerMember.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ManagerMember>): ManagerMember {
+    return ManagerMember.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ManagerMember>, I>>(object: I): ManagerMember {
+  fromPartial(object: DeepPartial<ManagerMember>): ManagerMember {
     const message = createBaseManagerMember() as any;
     copyUnknown(object, message);
     message.raftId = object.raftId ?? 0;
@@ -1589,10 +1589,10 @@ export const NodeDescription = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NodeDescription>, I>>(base?: I): NodeDescription {
-    return NodeDescription.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NodeDescription>): NodeDescription {
+    return NodeDescription.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NodeDescription>, I>>(object: I): NodeDescription {
+  fromPartial(object: DeepPartial<NodeDescription>): NodeDescription {
     const message = createBaseNodeDescription() as any;
     copyUnknown(object, message);
     message.hostname = object.hostname ?? "";
@@ -1667,10 +1667,10 @@ export const DockerSwarmReport = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DockerSwarmReport>, I>>(base?: I): DockerSwarmReport {
-    return DockerSwarmReport.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DockerSwarmReport>): DockerSwarmReport {
+    return DockerSwarmReport.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DockerSwarmReport>, I>>(object: I): DockerSwarmReport {
+  fromPartial(object: DeepPartial<DockerSwarmReport>): DockerSwarmReport {
     const message = createBaseDockerSwarmReport() as any;
     copyUnknown(object, message);
     message.isMember = object.isMember ?? false;
@@ -1725,10 +1725,10 @@ export const DockerConflict = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DockerConflict>, I>>(base?: I): DockerConflict {
-    return DockerConflict.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DockerConflict>): DockerConflict {
+    return DockerConflict.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DockerConflict>, I>>(object: I): DockerConflict {
+  fromPartial(object: DeepPartial<DockerConflict>): DockerConflict {
     const message = createBaseDockerConflict() as any;
     copyUnknown(object, message);
     message.service = object.service ?? "";
@@ -1874,10 +1874,10 @@ export const OverlayAbility = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<OverlayAbility>, I>>(base?: I): OverlayAbility {
-    return OverlayAbility.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<OverlayAbility>): OverlayAbility {
+    return OverlayAbility.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<OverlayAbility>, I>>(object: I): OverlayAbility {
+  fromPartial(object: DeepPartial<OverlayAbility>): OverlayAbility {
     const message = createBaseOverlayAbility() as any;
     copyUnknown(object, message);
     message.missing = object.missing ?? "";
@@ -1936,10 +1936,10 @@ export const OwnAddresses = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<OwnAddresses>, I>>(base?: I): OwnAddresses {
-    return OwnAddresses.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<OwnAddresses>): OwnAddresses {
+    return OwnAddresses.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<OwnAddresses>, I>>(object: I): OwnAddresses {
+  fromPartial(object: DeepPartial<OwnAddresses>): OwnAddresses {
     const message = createBaseOwnAddresses() as any;
     copyUnknown(object, message);
     message.addresses = object.addresses?.map((e) => e) || [];
@@ -1983,10 +1983,10 @@ export const ReadablePaths = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ReadablePaths>, I>>(base?: I): ReadablePaths {
-    return ReadablePaths.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReadablePaths>): ReadablePaths {
+    return ReadablePaths.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReadablePaths>, I>>(object: I): ReadablePaths {
+  fromPartial(object: DeepPartial<ReadablePaths>): ReadablePaths {
     const message = createBaseReadablePaths() as any;
     copyUnknown(object, message);
     message.hosts = object.hosts?.map((e) => e) || [];
@@ -2030,10 +2030,10 @@ export const LegacyBridges = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LegacyBridges>, I>>(base?: I): LegacyBridges {
-    return LegacyBridges.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LegacyBridges>): LegacyBridges {
+    return LegacyBridges.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LegacyBridges>, I>>(object: I): LegacyBridges {
+  fromPartial(object: DeepPartial<LegacyBridges>): LegacyBridges {
     const message = createBaseLegacyBridges() as any;
     copyUnknown(object, message);
     message.networkIds = object.networkIds?.map((e) => e) || [];
@@ -2087,10 +2087,10 @@ export const OverlayWarnings = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<OverlayWarnings>, I>>(base?: I): OverlayWarnings {
-    return OverlayWarnings.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<OverlayWarnings>): OverlayWarnings {
+    return OverlayWarnings.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<OverlayWarnings>, I>>(object: I): OverlayWarnings {
+  fromPartial(object: DeepPartial<OverlayWarnings>): OverlayWarnings {
     const message = createBaseOverlayWarnings() as any;
     copyUnknown(object, message);
     message.texts = object.texts?.map((e) => e) || [];
@@ -2158,10 +2158,10 @@ export const EngineDescription = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<EngineDescription>, I>>(base?: I): EngineDescription {
-    return EngineDescription.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<EngineDescription>): EngineDescription {
+    return EngineDescription.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<EngineDescription>, I>>(object: I): EngineDescription {
+  fromPartial(object: DeepPartial<EngineDescription>): EngineDescription {
     const message = createBaseEngineDescription() as any;
     copyUnknown(object, message);
     message.version = object.version ?? "";
@@ -2222,12 +2222,10 @@ export const EngineDescription_LabelsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<EngineDescription_LabelsEntry>, I>>(base?: I): EngineDescription_LabelsEntry {
-    return EngineDescription_LabelsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<EngineDescription_LabelsEntry>): EngineDescription_LabelsEntry {
+    return EngineDescription_LabelsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<EngineDescription_LabelsEntry>, I>>(
-    object: I,
-  ): EngineDescription_LabelsEntry {
+  fromPartial(object: DeepPartial<EngineDescription_LabelsEntry>): EngineDescription_LabelsEntry {
     const message = createBaseEngineDescription_LabelsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -2282,10 +2280,10 @@ export const EnginePlugin = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<EnginePlugin>, I>>(base?: I): EnginePlugin {
-    return EnginePlugin.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<EnginePlugin>): EnginePlugin {
+    return EnginePlugin.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<EnginePlugin>, I>>(object: I): EnginePlugin {
+  fromPartial(object: DeepPartial<EnginePlugin>): EnginePlugin {
     const message = createBaseEnginePlugin() as any;
     copyUnknown(object, message);
     message.type = object.type ?? "";
@@ -2354,10 +2352,10 @@ export const TlsInfo = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TlsInfo>, I>>(base?: I): TlsInfo {
-    return TlsInfo.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TlsInfo>): TlsInfo {
+    return TlsInfo.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TlsInfo>, I>>(object: I): TlsInfo {
+  fromPartial(object: DeepPartial<TlsInfo>): TlsInfo {
     const message = createBaseTlsInfo() as any;
     copyUnknown(object, message);
     message.trustRoot = object.trustRoot ?? "";
@@ -2493,10 +2491,10 @@ export const NodeStatus = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NodeStatus>, I>>(base?: I): NodeStatus {
-    return NodeStatus.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NodeStatus>): NodeStatus {
+    return NodeStatus.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NodeStatus>, I>>(object: I): NodeStatus {
+  fromPartial(object: DeepPartial<NodeStatus>): NodeStatus {
     const message = createBaseNodeStatus() as any;
     copyUnknown(object, message);
     message.state = object.state ?? 0;
@@ -2564,10 +2562,10 @@ export const DiskPressure = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DiskPressure>, I>>(base?: I): DiskPressure {
-    return DiskPressure.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DiskPressure>): DiskPressure {
+    return DiskPressure.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DiskPressure>, I>>(object: I): DiskPressure {
+  fromPartial(object: DeepPartial<DiskPressure>): DiskPressure {
     const message = createBaseDiskPressure() as any;
     copyUnknown(object, message);
     message.message = object.message ?? "";
@@ -2624,10 +2622,10 @@ export const ClockSkew = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ClockSkew>, I>>(base?: I): ClockSkew {
-    return ClockSkew.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ClockSkew>): ClockSkew {
+    return ClockSkew.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ClockSkew>, I>>(object: I): ClockSkew {
+  fromPartial(object: DeepPartial<ClockSkew>): ClockSkew {
     const message = createBaseClockSkew() as any;
     copyUnknown(object, message);
     message.offsetMs = object.offsetMs ?? 0;
@@ -2684,10 +2682,10 @@ export const NodeCertificate = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NodeCertificate>, I>>(base?: I): NodeCertificate {
-    return NodeCertificate.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NodeCertificate>): NodeCertificate {
+    return NodeCertificate.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NodeCertificate>, I>>(object: I): NodeCertificate {
+  fromPartial(object: DeepPartial<NodeCertificate>): NodeCertificate {
     const message = createBaseNodeCertificate() as any;
     copyUnknown(object, message);
     message.fingerprint = object.fingerprint ?? "";
@@ -2989,10 +2987,10 @@ export const Service = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Service>, I>>(base?: I): Service {
-    return Service.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Service>): Service {
+    return Service.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Service>, I>>(object: I): Service {
+  fromPartial(object: DeepPartial<Service>): Service {
     const message = createBaseService() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -3081,10 +3079,10 @@ export const Maintenance = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Maintenance>, I>>(base?: I): Maintenance {
-    return Maintenance.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Maintenance>): Maintenance {
+    return Maintenance.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Maintenance>, I>>(object: I): Maintenance {
+  fromPartial(object: DeepPartial<Maintenance>): Maintenance {
     const message = createBaseMaintenance() as any;
     copyUnknown(object, message);
     message.names = object.names?.map((e) => e) || [];
@@ -3128,10 +3126,10 @@ export const HiddenPorts = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HiddenPorts>, I>>(base?: I): HiddenPorts {
-    return HiddenPorts.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HiddenPorts>): HiddenPorts {
+    return HiddenPorts.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HiddenPorts>, I>>(object: I): HiddenPorts {
+  fromPartial(object: DeepPartial<HiddenPorts>): HiddenPorts {
     const message = createBaseHiddenPorts() as any;
     copyUnknown(object, message);
     message.ports = object.ports?.map((e) => HiddenPort.fromPartial(e)) || [];
@@ -3195,10 +3193,10 @@ export const HiddenPort = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HiddenPort>, I>>(base?: I): HiddenPort {
-    return HiddenPort.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HiddenPort>): HiddenPort {
+    return HiddenPort.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HiddenPort>, I>>(object: I): HiddenPort {
+  fromPartial(object: DeepPartial<HiddenPort>): HiddenPort {
     const message = createBaseHiddenPort() as any;
     copyUnknown(object, message);
     message.target = object.target ?? 0;
@@ -3274,10 +3272,10 @@ export const Confinement = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Confinement>, I>>(base?: I): Confinement {
-    return Confinement.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Confinement>): Confinement {
+    return Confinement.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Confinement>, I>>(object: I): Confinement {
+  fromPartial(object: DeepPartial<Confinement>): Confinement {
     const message = createBaseConfinement() as any;
     copyUnknown(object, message);
     message.credentialId = object.credentialId ?? "";
@@ -3334,10 +3332,10 @@ export const RolledBack = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RolledBack>, I>>(base?: I): RolledBack {
-    return RolledBack.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RolledBack>): RolledBack {
+    return RolledBack.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RolledBack>, I>>(object: I): RolledBack {
+  fromPartial(object: DeepPartial<RolledBack>): RolledBack {
     const message = createBaseRolledBack() as any;
     copyUnknown(object, message);
     message.isAutomatic = object.isAutomatic ?? false;
@@ -3439,10 +3437,10 @@ export const Rebalance = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Rebalance>, I>>(base?: I): Rebalance {
-    return Rebalance.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Rebalance>): Rebalance {
+    return Rebalance.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Rebalance>, I>>(object: I): Rebalance {
+  fromPartial(object: DeepPartial<Rebalance>): Rebalance {
     const message = createBaseRebalance() as any;
     copyUnknown(object, message);
     message.isRequested = object.isRequested ?? false;
@@ -3533,10 +3531,10 @@ export const RequestedStep = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RequestedStep>, I>>(base?: I): RequestedStep {
-    return RequestedStep.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RequestedStep>): RequestedStep {
+    return RequestedStep.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RequestedStep>, I>>(object: I): RequestedStep {
+  fromPartial(object: DeepPartial<RequestedStep>): RequestedStep {
     const message = createBaseRequestedStep() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -3624,10 +3622,10 @@ export const ServiceNote = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ServiceNote>, I>>(base?: I): ServiceNote {
-    return ServiceNote.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ServiceNote>): ServiceNote {
+    return ServiceNote.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ServiceNote>, I>>(object: I): ServiceNote {
+  fromPartial(object: DeepPartial<ServiceNote>): ServiceNote {
     const message = createBaseServiceNote() as any;
     copyUnknown(object, message);
     message.feature = object.feature ?? "";
@@ -3705,10 +3703,10 @@ export const ImportedService = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ImportedService>, I>>(base?: I): ImportedService {
-    return ImportedService.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ImportedService>): ImportedService {
+    return ImportedService.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ImportedService>, I>>(object: I): ImportedService {
+  fromPartial(object: DeepPartial<ImportedService>): ImportedService {
     const message = createBaseImportedService() as any;
     copyUnknown(object, message);
     message.isHeld = object.isHeld ?? false;
@@ -3765,10 +3763,10 @@ export const SlotHome = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SlotHome>, I>>(base?: I): SlotHome {
-    return SlotHome.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SlotHome>): SlotHome {
+    return SlotHome.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SlotHome>, I>>(object: I): SlotHome {
+  fromPartial(object: DeepPartial<SlotHome>): SlotHome {
     const message = createBaseSlotHome() as any;
     copyUnknown(object, message);
     message.slot = object.slot ?? 0;
@@ -3863,10 +3861,10 @@ export const Revision = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Revision>, I>>(base?: I): Revision {
-    return Revision.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Revision>): Revision {
+    return Revision.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Revision>, I>>(object: I): Revision {
+  fromPartial(object: DeepPartial<Revision>): Revision {
     const message = createBaseRevision() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -3937,10 +3935,10 @@ export const Endpoint = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Endpoint>, I>>(base?: I): Endpoint {
-    return Endpoint.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Endpoint>): Endpoint {
+    return Endpoint.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Endpoint>, I>>(object: I): Endpoint {
+  fromPartial(object: DeepPartial<Endpoint>): Endpoint {
     const message = createBaseEndpoint() as any;
     copyUnknown(object, message);
     message.spec = (object.spec !== undefined && object.spec !== null)
@@ -3998,10 +3996,10 @@ export const VirtualIp = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VirtualIp>, I>>(base?: I): VirtualIp {
-    return VirtualIp.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VirtualIp>): VirtualIp {
+    return VirtualIp.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VirtualIp>, I>>(object: I): VirtualIp {
+  fromPartial(object: DeepPartial<VirtualIp>): VirtualIp {
     const message = createBaseVirtualIp() as any;
     copyUnknown(object, message);
     message.networkId = object.networkId ?? "";
@@ -4147,10 +4145,10 @@ export const UpdateStatus = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<UpdateStatus>, I>>(base?: I): UpdateStatus {
-    return UpdateStatus.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<UpdateStatus>): UpdateStatus {
+    return UpdateStatus.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<UpdateStatus>, I>>(object: I): UpdateStatus {
+  fromPartial(object: DeepPartial<UpdateStatus>): UpdateStatus {
     const message = createBaseUpdateStatus() as any;
     copyUnknown(object, message);
     message.state = object.state ?? 0;
@@ -4229,10 +4227,10 @@ export const CanaryStatus = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<CanaryStatus>, I>>(base?: I): CanaryStatus {
-    return CanaryStatus.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CanaryStatus>): CanaryStatus {
+    return CanaryStatus.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CanaryStatus>, I>>(object: I): CanaryStatus {
+  fromPartial(object: DeepPartial<CanaryStatus>): CanaryStatus {
     const message = createBaseCanaryStatus() as any;
     copyUnknown(object, message);
     message.wanted = object.wanted ?? 0;
@@ -4290,10 +4288,10 @@ export const JobStatus = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<JobStatus>, I>>(base?: I): JobStatus {
-    return JobStatus.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<JobStatus>): JobStatus {
+    return JobStatus.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<JobStatus>, I>>(object: I): JobStatus {
+  fromPartial(object: DeepPartial<JobStatus>): JobStatus {
     const message = createBaseJobStatus() as any;
     copyUnknown(object, message);
     message.iteration = object.iteration ?? 0;
@@ -4584,10 +4582,10 @@ export const Task = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Task>, I>>(base?: I): Task {
-    return Task.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Task>): Task {
+    return Task.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Task>, I>>(object: I): Task {
+  fromPartial(object: DeepPartial<Task>): Task {
     const message = createBaseTask() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -4671,10 +4669,10 @@ export const TaskReplacement = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskReplacement>, I>>(base?: I): TaskReplacement {
-    return TaskReplacement.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskReplacement>): TaskReplacement {
+    return TaskReplacement.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskReplacement>, I>>(object: I): TaskReplacement {
+  fromPartial(object: DeepPartial<TaskReplacement>): TaskReplacement {
     const message = createBaseTaskReplacement() as any;
     copyUnknown(object, message);
     message.of = object.of ?? "";
@@ -4749,10 +4747,10 @@ export const TaskOutage = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskOutage>, I>>(base?: I): TaskOutage {
-    return TaskOutage.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskOutage>): TaskOutage {
+    return TaskOutage.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskOutage>, I>>(object: I): TaskOutage {
+  fromPartial(object: DeepPartial<TaskOutage>): TaskOutage {
     const message = createBaseTaskOutage() as any;
     copyUnknown(object, message);
     message.startedAt = (object.startedAt !== undefined && object.startedAt !== null)
@@ -4871,10 +4869,10 @@ export const TaskStatus = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskStatus>, I>>(base?: I): TaskStatus {
-    return TaskStatus.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskStatus>): TaskStatus {
+    return TaskStatus.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskStatus>, I>>(object: I): TaskStatus {
+  fromPartial(object: DeepPartial<TaskStatus>): TaskStatus {
     const message = createBaseTaskStatus() as any;
     copyUnknown(object, message);
     message.timestamp = (object.timestamp !== undefined && object.timestamp !== null)
@@ -5031,10 +5029,10 @@ export const ContainerStatus = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ContainerStatus>, I>>(base?: I): ContainerStatus {
-    return ContainerStatus.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ContainerStatus>): ContainerStatus {
+    return ContainerStatus.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ContainerStatus>, I>>(object: I): ContainerStatus {
+  fromPartial(object: DeepPartial<ContainerStatus>): ContainerStatus {
     const message = createBaseContainerStatus() as any;
     copyUnknown(object, message);
     message.containerId = object.containerId ?? "";
@@ -5117,10 +5115,10 @@ export const SuccessorPull = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SuccessorPull>, I>>(base?: I): SuccessorPull {
-    return SuccessorPull.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SuccessorPull>): SuccessorPull {
+    return SuccessorPull.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SuccessorPull>, I>>(object: I): SuccessorPull {
+  fromPartial(object: DeepPartial<SuccessorPull>): SuccessorPull {
     const message = createBaseSuccessorPull() as any;
     copyUnknown(object, message);
     message.successorId = object.successorId ?? "";
@@ -5176,10 +5174,10 @@ export const KeptFiles = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<KeptFiles>, I>>(base?: I): KeptFiles {
-    return KeptFiles.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<KeptFiles>): KeptFiles {
+    return KeptFiles.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<KeptFiles>, I>>(object: I): KeptFiles {
+  fromPartial(object: DeepPartial<KeptFiles>): KeptFiles {
     const message = createBaseKeptFiles() as any;
     copyUnknown(object, message);
     message.paths = object.paths?.map((e) => e) || [];
@@ -5224,10 +5222,10 @@ export const UnnamedVolumes = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<UnnamedVolumes>, I>>(base?: I): UnnamedVolumes {
-    return UnnamedVolumes.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<UnnamedVolumes>): UnnamedVolumes {
+    return UnnamedVolumes.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<UnnamedVolumes>, I>>(object: I): UnnamedVolumes {
+  fromPartial(object: DeepPartial<UnnamedVolumes>): UnnamedVolumes {
     const message = createBaseUnnamedVolumes() as any;
     copyUnknown(object, message);
     message.volumes = object.volumes?.map((e) => UnnamedVolume.fromPartial(e)) || [];
@@ -5328,10 +5326,10 @@ export const UnnamedVolume = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<UnnamedVolume>, I>>(base?: I): UnnamedVolume {
-    return UnnamedVolume.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<UnnamedVolume>): UnnamedVolume {
+    return UnnamedVolume.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<UnnamedVolume>, I>>(object: I): UnnamedVolume {
+  fromPartial(object: DeepPartial<UnnamedVolume>): UnnamedVolume {
     const message = createBaseUnnamedVolume() as any;
     copyUnknown(object, message);
     message.path = object.path ?? "";
@@ -5382,10 +5380,10 @@ export const VolumeNames = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumeNames>, I>>(base?: I): VolumeNames {
-    return VolumeNames.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumeNames>): VolumeNames {
+    return VolumeNames.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumeNames>, I>>(object: I): VolumeNames {
+  fromPartial(object: DeepPartial<VolumeNames>): VolumeNames {
     const message = createBaseVolumeNames() as any;
     copyUnknown(object, message);
     message.names = object.names?.map((e) => e) || [];
@@ -5475,10 +5473,10 @@ export const ClosedPorts = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ClosedPorts>, I>>(base?: I): ClosedPorts {
-    return ClosedPorts.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ClosedPorts>): ClosedPorts {
+    return ClosedPorts.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ClosedPorts>, I>>(object: I): ClosedPorts {
+  fromPartial(object: DeepPartial<ClosedPorts>): ClosedPorts {
     const message = createBaseClosedPorts() as any;
     copyUnknown(object, message);
     message.ports = object.ports?.map((e) => e) || [];
@@ -5526,10 +5524,10 @@ export const AnonymousVolumes = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AnonymousVolumes>, I>>(base?: I): AnonymousVolumes {
-    return AnonymousVolumes.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AnonymousVolumes>): AnonymousVolumes {
+    return AnonymousVolumes.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AnonymousVolumes>, I>>(object: I): AnonymousVolumes {
+  fromPartial(object: DeepPartial<AnonymousVolumes>): AnonymousVolumes {
     const message = createBaseAnonymousVolumes() as any;
     copyUnknown(object, message);
     message.paths = object.paths?.map((e) => e) || [];
@@ -5641,10 +5639,10 @@ export const RestartRecord = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RestartRecord>, I>>(base?: I): RestartRecord {
-    return RestartRecord.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RestartRecord>): RestartRecord {
+    return RestartRecord.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RestartRecord>, I>>(object: I): RestartRecord {
+  fromPartial(object: DeepPartial<RestartRecord>): RestartRecord {
     const message = createBaseRestartRecord() as any;
     copyUnknown(object, message);
     message.starts = object.starts?.map((e) => Timestamp.fromPartial(e)) || [];
@@ -5720,10 +5718,10 @@ export const TaskWait = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskWait>, I>>(base?: I): TaskWait {
-    return TaskWait.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskWait>): TaskWait {
+    return TaskWait.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskWait>, I>>(object: I): TaskWait {
+  fromPartial(object: DeepPartial<TaskWait>): TaskWait {
     const message = createBaseTaskWait() as any;
     copyUnknown(object, message);
     message.stage = object.stage ?? 0;
@@ -5886,10 +5884,10 @@ export const Network = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Network>, I>>(base?: I): Network {
-    return Network.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Network>): Network {
+    return Network.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Network>, I>>(object: I): Network {
+  fromPartial(object: DeepPartial<Network>): Network {
     const message = createBaseNetwork() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -5966,10 +5964,10 @@ export const Network_LabelsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Network_LabelsEntry>, I>>(base?: I): Network_LabelsEntry {
-    return Network_LabelsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Network_LabelsEntry>): Network_LabelsEntry {
+    return Network_LabelsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Network_LabelsEntry>, I>>(object: I): Network_LabelsEntry {
+  fromPartial(object: DeepPartial<Network_LabelsEntry>): Network_LabelsEntry {
     const message = createBaseNetwork_LabelsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -6024,10 +6022,10 @@ export const NodeLocalNetwork = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NodeLocalNetwork>, I>>(base?: I): NodeLocalNetwork {
-    return NodeLocalNetwork.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NodeLocalNetwork>): NodeLocalNetwork {
+    return NodeLocalNetwork.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NodeLocalNetwork>, I>>(object: I): NodeLocalNetwork {
+  fromPartial(object: DeepPartial<NodeLocalNetwork>): NodeLocalNetwork {
     const message = createBaseNodeLocalNetwork() as any;
     copyUnknown(object, message);
     message.spec = (object.spec !== undefined && object.spec !== null)
@@ -6114,10 +6112,10 @@ export const NetworkAllocation = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkAllocation>, I>>(base?: I): NetworkAllocation {
-    return NetworkAllocation.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkAllocation>): NetworkAllocation {
+    return NetworkAllocation.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkAllocation>, I>>(object: I): NetworkAllocation {
+  fromPartial(object: DeepPartial<NetworkAllocation>): NetworkAllocation {
     const message = createBaseNetworkAllocation() as any;
     copyUnknown(object, message);
     message.vni = object.vni ?? 0;
@@ -6254,10 +6252,10 @@ export const Address = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Address>, I>>(base?: I): Address {
-    return Address.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Address>): Address {
+    return Address.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Address>, I>>(object: I): Address {
+  fromPartial(object: DeepPartial<Address>): Address {
     const message = createBaseAddress() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -6359,10 +6357,10 @@ export const Payload = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Payload>, I>>(base?: I): Payload {
-    return Payload.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Payload>): Payload {
+    return Payload.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Payload>, I>>(object: I): Payload {
+  fromPartial(object: DeepPartial<Payload>): Payload {
     const message = createBasePayload() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -6454,10 +6452,10 @@ export const Attachment = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Attachment>, I>>(base?: I): Attachment {
-    return Attachment.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Attachment>): Attachment {
+    return Attachment.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Attachment>, I>>(object: I): Attachment {
+  fromPartial(object: DeepPartial<Attachment>): Attachment {
     const message = createBaseAttachment() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -6559,10 +6557,10 @@ export const AttachmentSpec = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AttachmentSpec>, I>>(base?: I): AttachmentSpec {
-    return AttachmentSpec.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AttachmentSpec>): AttachmentSpec {
+    return AttachmentSpec.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AttachmentSpec>, I>>(object: I): AttachmentSpec {
+  fromPartial(object: DeepPartial<AttachmentSpec>): AttachmentSpec {
     const message = createBaseAttachmentSpec() as any;
     copyUnknown(object, message);
     message.network = object.network ?? "";
@@ -6621,10 +6619,10 @@ export const AttachmentRefusal = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AttachmentRefusal>, I>>(base?: I): AttachmentRefusal {
-    return AttachmentRefusal.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AttachmentRefusal>): AttachmentRefusal {
+    return AttachmentRefusal.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AttachmentRefusal>, I>>(object: I): AttachmentRefusal {
+  fromPartial(object: DeepPartial<AttachmentRefusal>): AttachmentRefusal {
     const message = createBaseAttachmentRefusal() as any;
     copyUnknown(object, message);
     message.kind = object.kind ?? "";
@@ -6848,10 +6846,10 @@ export const Cluster = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Cluster>, I>>(base?: I): Cluster {
-    return Cluster.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Cluster>): Cluster {
+    return Cluster.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Cluster>, I>>(object: I): Cluster {
+  fromPartial(object: DeepPartial<Cluster>): Cluster {
     const message = createBaseCluster() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -6975,10 +6973,10 @@ export const BackupSettings = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<BackupSettings>, I>>(base?: I): BackupSettings {
-    return BackupSettings.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BackupSettings>): BackupSettings {
+    return BackupSettings.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BackupSettings>, I>>(object: I): BackupSettings {
+  fromPartial(object: DeepPartial<BackupSettings>): BackupSettings {
     const message = createBaseBackupSettings() as any;
     copyUnknown(object, message);
     message.target = object.target ?? "";
@@ -7042,10 +7040,10 @@ export const BackupSettings_EnvEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<BackupSettings_EnvEntry>, I>>(base?: I): BackupSettings_EnvEntry {
-    return BackupSettings_EnvEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BackupSettings_EnvEntry>): BackupSettings_EnvEntry {
+    return BackupSettings_EnvEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BackupSettings_EnvEntry>, I>>(object: I): BackupSettings_EnvEntry {
+  fromPartial(object: DeepPartial<BackupSettings_EnvEntry>): BackupSettings_EnvEntry {
     const message = createBaseBackupSettings_EnvEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -7100,10 +7098,10 @@ export const AccessCa = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AccessCa>, I>>(base?: I): AccessCa {
-    return AccessCa.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AccessCa>): AccessCa {
+    return AccessCa.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AccessCa>, I>>(object: I): AccessCa {
+  fromPartial(object: DeepPartial<AccessCa>): AccessCa {
     const message = createBaseAccessCa() as any;
     copyUnknown(object, message);
     message.certificate = object.certificate ?? "";
@@ -7158,10 +7156,10 @@ export const MoveIn = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<MoveIn>, I>>(base?: I): MoveIn {
-    return MoveIn.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<MoveIn>): MoveIn {
+    return MoveIn.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<MoveIn>, I>>(object: I): MoveIn {
+  fromPartial(object: DeepPartial<MoveIn>): MoveIn {
     const message = createBaseMoveIn() as any;
     copyUnknown(object, message);
     message.dockerClusterId = object.dockerClusterId ?? "";
@@ -7218,10 +7216,10 @@ export const UnlockKey = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<UnlockKey>, I>>(base?: I): UnlockKey {
-    return UnlockKey.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<UnlockKey>): UnlockKey {
+    return UnlockKey.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<UnlockKey>, I>>(object: I): UnlockKey {
+  fromPartial(object: DeepPartial<UnlockKey>): UnlockKey {
     const message = createBaseUnlockKey() as any;
     copyUnknown(object, message);
     message.key = object.key ?? Buffer.alloc(0);
@@ -7306,10 +7304,10 @@ export const RootCa = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RootCa>, I>>(base?: I): RootCa {
-    return RootCa.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RootCa>): RootCa {
+    return RootCa.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RootCa>, I>>(object: I): RootCa {
+  fromPartial(object: DeepPartial<RootCa>): RootCa {
     const message = createBaseRootCa() as any;
     copyUnknown(object, message);
     message.certificate = object.certificate ?? "";
@@ -7381,10 +7379,10 @@ export const RootRotation = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RootRotation>, I>>(base?: I): RootRotation {
-    return RootRotation.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RootRotation>): RootRotation {
+    return RootRotation.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RootRotation>, I>>(object: I): RootRotation {
+  fromPartial(object: DeepPartial<RootRotation>): RootRotation {
     const message = createBaseRootRotation() as any;
     copyUnknown(object, message);
     message.nextCertificate = object.nextCertificate ?? "";
@@ -7440,10 +7438,10 @@ export const JoinTokens = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<JoinTokens>, I>>(base?: I): JoinTokens {
-    return JoinTokens.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<JoinTokens>): JoinTokens {
+    return JoinTokens.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<JoinTokens>, I>>(object: I): JoinTokens {
+  fromPartial(object: DeepPartial<JoinTokens>): JoinTokens {
     const message = createBaseJoinTokens() as any;
     copyUnknown(object, message);
     message.worker = object.worker ?? "";
@@ -7498,10 +7496,10 @@ export const RemovedNode = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RemovedNode>, I>>(base?: I): RemovedNode {
-    return RemovedNode.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RemovedNode>): RemovedNode {
+    return RemovedNode.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RemovedNode>, I>>(object: I): RemovedNode {
+  fromPartial(object: DeepPartial<RemovedNode>): RemovedNode {
     const message = createBaseRemovedNode() as any;
     copyUnknown(object, message);
     message.nodeId = object.nodeId ?? "";
@@ -7568,10 +7566,10 @@ export const Request = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Request>, I>>(base?: I): Request {
-    return Request.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Request>): Request {
+    return Request.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Request>, I>>(object: I): Request {
+  fromPartial(object: DeepPartial<Request>): Request {
     const message = createBaseRequest() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -7590,10 +7588,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -145,10 +145,10 @@ export const Protection = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Protection>, I>>(base?: I): Protection {
-    return Protection.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Protection>): Protection {
+    return Protection.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Protection>, I>>(object: I): Protection {
+  fromPartial(object: DeepPartial<Protection>): Protection {
     const message = createBaseProtection() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -222,10 +222,10 @@ export const RouteGuard = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RouteGuard>, I>>(base?: I): RouteGuard {
-    return RouteGuard.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RouteGuard>): RouteGuard {
+    return RouteGuard.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RouteGuard>, I>>(object: I): RouteGuard {
+  fromPartial(object: DeepPartial<RouteGuard>): RouteGuard {
     const message = createBaseRouteGuard() as any;
     copyUnknown(object, message);
     message.isOpen = object.isOpen ?? false;
@@ -244,10 +244,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

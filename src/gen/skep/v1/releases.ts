@@ -369,10 +369,10 @@ export const Release = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Release>, I>>(base?: I): Release {
-    return Release.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Release>): Release {
+    return Release.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Release>, I>>(object: I): Release {
+  fromPartial(object: DeepPartial<Release>): Release {
     const message = createBaseRelease() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -479,10 +479,10 @@ export const ReleaseOrigin = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ReleaseOrigin>, I>>(base?: I): ReleaseOrigin {
-    return ReleaseOrigin.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReleaseOrigin>): ReleaseOrigin {
+    return ReleaseOrigin.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReleaseOrigin>, I>>(object: I): ReleaseOrigin {
+  fromPartial(object: DeepPartial<ReleaseOrigin>): ReleaseOrigin {
     const message = createBaseReleaseOrigin() as any;
     copyUnknown(object, message);
     message.author = object.author ?? "";
@@ -581,10 +581,10 @@ export const ReleasedService = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ReleasedService>, I>>(base?: I): ReleasedService {
-    return ReleasedService.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReleasedService>): ReleasedService {
+    return ReleasedService.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReleasedService>, I>>(object: I): ReleasedService {
+  fromPartial(object: DeepPartial<ReleasedService>): ReleasedService {
     const message = createBaseReleasedService() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -723,10 +723,10 @@ export const StackLock = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<StackLock>, I>>(base?: I): StackLock {
-    return StackLock.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<StackLock>): StackLock {
+    return StackLock.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<StackLock>, I>>(object: I): StackLock {
+  fromPartial(object: DeepPartial<StackLock>): StackLock {
     const message = createBaseStackLock() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -794,10 +794,10 @@ export const StartedDeploy = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<StartedDeploy>, I>>(base?: I): StartedDeploy {
-    return StartedDeploy.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<StartedDeploy>): StartedDeploy {
+    return StartedDeploy.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<StartedDeploy>, I>>(object: I): StartedDeploy {
+  fromPartial(object: DeepPartial<StartedDeploy>): StartedDeploy {
     const message = createBaseStartedDeploy() as any;
     copyUnknown(object, message);
     message.services = object.services?.map((e) => DeployedService.fromPartial(e)) || [];
@@ -862,10 +862,10 @@ export const DeployedService = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DeployedService>, I>>(base?: I): DeployedService {
-    return DeployedService.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DeployedService>): DeployedService {
+    return DeployedService.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DeployedService>, I>>(object: I): DeployedService {
+  fromPartial(object: DeepPartial<DeployedService>): DeployedService {
     const message = createBaseDeployedService() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -931,10 +931,10 @@ export const RunningRollback = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RunningRollback>, I>>(base?: I): RunningRollback {
-    return RunningRollback.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RunningRollback>): RunningRollback {
+    return RunningRollback.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RunningRollback>, I>>(object: I): RunningRollback {
+  fromPartial(object: DeepPartial<RunningRollback>): RunningRollback {
     const message = createBaseRunningRollback() as any;
     copyUnknown(object, message);
     message.steps = object.steps?.map((e) => RollbackStep.fromPartial(e)) || [];
@@ -1042,10 +1042,10 @@ export const RollbackStep = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RollbackStep>, I>>(base?: I): RollbackStep {
-    return RollbackStep.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RollbackStep>): RollbackStep {
+    return RollbackStep.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RollbackStep>, I>>(object: I): RollbackStep {
+  fromPartial(object: DeepPartial<RollbackStep>): RollbackStep {
     const message = createBaseRollbackStep() as any;
     copyUnknown(object, message);
     message.action = object.action ?? "";
@@ -1125,10 +1125,10 @@ export const StackRecord = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<StackRecord>, I>>(base?: I): StackRecord {
-    return StackRecord.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<StackRecord>): StackRecord {
+    return StackRecord.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<StackRecord>, I>>(object: I): StackRecord {
+  fromPartial(object: DeepPartial<StackRecord>): StackRecord {
     const message = createBaseStackRecord() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -1223,10 +1223,10 @@ export const Preview = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Preview>, I>>(base?: I): Preview {
-    return Preview.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Preview>): Preview {
+    return Preview.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Preview>, I>>(object: I): Preview {
+  fromPartial(object: DeepPartial<Preview>): Preview {
     const message = createBasePreview() as any;
     copyUnknown(object, message);
     message.validMs = object.validMs ?? 0;
@@ -1290,10 +1290,10 @@ export const PreviewRemoval = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PreviewRemoval>, I>>(base?: I): PreviewRemoval {
-    return PreviewRemoval.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PreviewRemoval>): PreviewRemoval {
+    return PreviewRemoval.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PreviewRemoval>, I>>(object: I): PreviewRemoval {
+  fromPartial(object: DeepPartial<PreviewRemoval>): PreviewRemoval {
     const message = createBasePreviewRemoval() as any;
     copyUnknown(object, message);
     message.since = (object.since !== undefined && object.since !== null)
@@ -1370,10 +1370,10 @@ export const AutoRun = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AutoRun>, I>>(base?: I): AutoRun {
-    return AutoRun.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AutoRun>): AutoRun {
+    return AutoRun.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AutoRun>, I>>(object: I): AutoRun {
+  fromPartial(object: DeepPartial<AutoRun>): AutoRun {
     const message = createBaseAutoRun() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -1440,10 +1440,10 @@ export const LeftGuards = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LeftGuards>, I>>(base?: I): LeftGuards {
-    return LeftGuards.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LeftGuards>): LeftGuards {
+    return LeftGuards.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LeftGuards>, I>>(object: I): LeftGuards {
+  fromPartial(object: DeepPartial<LeftGuards>): LeftGuards {
     const message = createBaseLeftGuards() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -1509,10 +1509,10 @@ export const LeftGuard = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LeftGuard>, I>>(base?: I): LeftGuard {
-    return LeftGuard.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LeftGuard>): LeftGuard {
+    return LeftGuard.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LeftGuard>, I>>(object: I): LeftGuard {
+  fromPartial(object: DeepPartial<LeftGuard>): LeftGuard {
     const message = createBaseLeftGuard() as any;
     copyUnknown(object, message);
     message.route = object.route ?? "";
@@ -1531,10 +1531,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -161,10 +161,10 @@ export const JobSchedule = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<JobSchedule>, I>>(base?: I): JobSchedule {
-    return JobSchedule.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<JobSchedule>): JobSchedule {
+    return JobSchedule.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<JobSchedule>, I>>(object: I): JobSchedule {
+  fromPartial(object: DeepPartial<JobSchedule>): JobSchedule {
     const message = createBaseJobSchedule() as any;
     copyUnknown(object, message);
     message.pattern = object.pattern ?? "";
@@ -310,10 +310,10 @@ export const JobRun = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<JobRun>, I>>(base?: I): JobRun {
-    return JobRun.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<JobRun>): JobRun {
+    return JobRun.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<JobRun>, I>>(object: I): JobRun {
+  fromPartial(object: DeepPartial<JobRun>): JobRun {
     const message = createBaseJobRun() as any;
     copyUnknown(object, message);
     message.state = object.state ?? "";
@@ -346,10 +346,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

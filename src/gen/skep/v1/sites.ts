@@ -344,10 +344,10 @@ export const SiteChange = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SiteChange>, I>>(base?: I): SiteChange {
-    return SiteChange.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SiteChange>): SiteChange {
+    return SiteChange.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SiteChange>, I>>(object: I): SiteChange {
+  fromPartial(object: DeepPartial<SiteChange>): SiteChange {
     const message = createBaseSiteChange() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -413,10 +413,10 @@ export const RulesChange = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RulesChange>, I>>(base?: I): RulesChange {
-    return RulesChange.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RulesChange>): RulesChange {
+    return RulesChange.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RulesChange>, I>>(object: I): RulesChange {
+  fromPartial(object: DeepPartial<RulesChange>): RulesChange {
     const message = createBaseRulesChange() as any;
     copyUnknown(object, message);
     message.changed = object.changed?.map((e) => ProxyRules.fromPartial(e)) || [];
@@ -573,10 +573,10 @@ export const ProxyRules = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ProxyRules>, I>>(base?: I): ProxyRules {
-    return ProxyRules.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ProxyRules>): ProxyRules {
+    return ProxyRules.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ProxyRules>, I>>(object: I): ProxyRules {
+  fromPartial(object: DeepPartial<ProxyRules>): ProxyRules {
     const message = createBaseProxyRules() as any;
     copyUnknown(object, message);
     message.serviceId = object.serviceId ?? "";
@@ -720,10 +720,10 @@ export const ProxySite = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ProxySite>, I>>(base?: I): ProxySite {
-    return ProxySite.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ProxySite>): ProxySite {
+    return ProxySite.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ProxySite>, I>>(object: I): ProxySite {
+  fromPartial(object: DeepPartial<ProxySite>): ProxySite {
     const message = createBaseProxySite() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -779,10 +779,10 @@ export const SealedRoutes = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SealedRoutes>, I>>(base?: I): SealedRoutes {
-    return SealedRoutes.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SealedRoutes>): SealedRoutes {
+    return SealedRoutes.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SealedRoutes>, I>>(object: I): SealedRoutes {
+  fromPartial(object: DeepPartial<SealedRoutes>): SealedRoutes {
     const message = createBaseSealedRoutes() as any;
     copyUnknown(object, message);
     message.routes = object.routes?.map((e) => ProxyRoute.fromPartial(e)) || [];
@@ -826,10 +826,10 @@ export const ClosedPaths = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ClosedPaths>, I>>(base?: I): ClosedPaths {
-    return ClosedPaths.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ClosedPaths>): ClosedPaths {
+    return ClosedPaths.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ClosedPaths>, I>>(object: I): ClosedPaths {
+  fromPartial(object: DeepPartial<ClosedPaths>): ClosedPaths {
     const message = createBaseClosedPaths() as any;
     copyUnknown(object, message);
     message.paths = object.paths?.map((e) => e) || [];
@@ -923,10 +923,10 @@ export const ProxyRoute = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ProxyRoute>, I>>(base?: I): ProxyRoute {
-    return ProxyRoute.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ProxyRoute>): ProxyRoute {
+    return ProxyRoute.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ProxyRoute>, I>>(object: I): ProxyRoute {
+  fromPartial(object: DeepPartial<ProxyRoute>): ProxyRoute {
     const message = createBaseProxyRoute() as any;
     copyUnknown(object, message);
     message.path = object.path ?? "";
@@ -987,10 +987,10 @@ export const ProxyCanary = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ProxyCanary>, I>>(base?: I): ProxyCanary {
-    return ProxyCanary.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ProxyCanary>): ProxyCanary {
+    return ProxyCanary.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ProxyCanary>, I>>(object: I): ProxyCanary {
+  fromPartial(object: DeepPartial<ProxyCanary>): ProxyCanary {
     const message = createBaseProxyCanary() as any;
     copyUnknown(object, message);
     message.port = object.port ?? 0;
@@ -1045,10 +1045,10 @@ export const ProxyCertificate = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ProxyCertificate>, I>>(base?: I): ProxyCertificate {
-    return ProxyCertificate.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ProxyCertificate>): ProxyCertificate {
+    return ProxyCertificate.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ProxyCertificate>, I>>(object: I): ProxyCertificate {
+  fromPartial(object: DeepPartial<ProxyCertificate>): ProxyCertificate {
     const message = createBaseProxyCertificate() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -1113,10 +1113,10 @@ export const ProxySettings = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ProxySettings>, I>>(base?: I): ProxySettings {
-    return ProxySettings.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ProxySettings>): ProxySettings {
+    return ProxySettings.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ProxySettings>, I>>(object: I): ProxySettings {
+  fromPartial(object: DeepPartial<ProxySettings>): ProxySettings {
     const message = createBaseProxySettings() as any;
     copyUnknown(object, message);
     message.trustedProxies = object.trustedProxies?.map((e) => e) || [];
@@ -1164,10 +1164,10 @@ export const ProxyProtocol = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ProxyProtocol>, I>>(base?: I): ProxyProtocol {
-    return ProxyProtocol.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ProxyProtocol>): ProxyProtocol {
+    return ProxyProtocol.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ProxyProtocol>, I>>(object: I): ProxyProtocol {
+  fromPartial(object: DeepPartial<ProxyProtocol>): ProxyProtocol {
     const message = createBaseProxyProtocol() as any;
     copyUnknown(object, message);
     message.subnets = object.subnets?.map((e) => e) || [];
@@ -1261,10 +1261,10 @@ export const AccessLogRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AccessLogRequest>, I>>(base?: I): AccessLogRequest {
-    return AccessLogRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AccessLogRequest>): AccessLogRequest {
+    return AccessLogRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AccessLogRequest>, I>>(object: I): AccessLogRequest {
+  fromPartial(object: DeepPartial<AccessLogRequest>): AccessLogRequest {
     const message = createBaseAccessLogRequest() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -1343,10 +1343,10 @@ export const AccessLogAnswer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AccessLogAnswer>, I>>(base?: I): AccessLogAnswer {
-    return AccessLogAnswer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AccessLogAnswer>): AccessLogAnswer {
+    return AccessLogAnswer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AccessLogAnswer>, I>>(object: I): AccessLogAnswer {
+  fromPartial(object: DeepPartial<AccessLogAnswer>): AccessLogAnswer {
     const message = createBaseAccessLogAnswer() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -1488,10 +1488,10 @@ export const SiteReport = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SiteReport>, I>>(base?: I): SiteReport {
-    return SiteReport.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SiteReport>): SiteReport {
+    return SiteReport.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SiteReport>, I>>(object: I): SiteReport {
+  fromPartial(object: DeepPartial<SiteReport>): SiteReport {
     const message = createBaseSiteReport() as any;
     copyUnknown(object, message);
     message.applied = object.applied ?? 0;
@@ -1559,10 +1559,10 @@ export const SiteReport_SiteFaultsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SiteReport_SiteFaultsEntry>, I>>(base?: I): SiteReport_SiteFaultsEntry {
-    return SiteReport_SiteFaultsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SiteReport_SiteFaultsEntry>): SiteReport_SiteFaultsEntry {
+    return SiteReport_SiteFaultsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SiteReport_SiteFaultsEntry>, I>>(object: I): SiteReport_SiteFaultsEntry {
+  fromPartial(object: DeepPartial<SiteReport_SiteFaultsEntry>): SiteReport_SiteFaultsEntry {
     const message = createBaseSiteReport_SiteFaultsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -1647,10 +1647,10 @@ export const SiteRequests = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SiteRequests>, I>>(base?: I): SiteRequests {
-    return SiteRequests.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SiteRequests>): SiteRequests {
+    return SiteRequests.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SiteRequests>, I>>(object: I): SiteRequests {
+  fromPartial(object: DeepPartial<SiteRequests>): SiteRequests {
     const message = createBaseSiteRequests() as any;
     copyUnknown(object, message);
     message.serviceId = object.serviceId ?? "";
@@ -1710,10 +1710,10 @@ export const ResponseTimes = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ResponseTimes>, I>>(base?: I): ResponseTimes {
-    return ResponseTimes.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ResponseTimes>): ResponseTimes {
+    return ResponseTimes.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ResponseTimes>, I>>(object: I): ResponseTimes {
+  fromPartial(object: DeepPartial<ResponseTimes>): ResponseTimes {
     const message = createBaseResponseTimes() as any;
     copyUnknown(object, message);
     message.count = object.count ?? 0;
@@ -1731,10 +1731,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -823,10 +823,10 @@ export const Annotations = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Annotations>, I>>(base?: I): Annotations {
-    return Annotations.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Annotations>): Annotations {
+    return Annotations.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Annotations>, I>>(object: I): Annotations {
+  fromPartial(object: DeepPartial<Annotations>): Annotations {
     const message = createBaseAnnotations() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -886,10 +886,10 @@ export const Annotations_LabelsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Annotations_LabelsEntry>, I>>(base?: I): Annotations_LabelsEntry {
-    return Annotations_LabelsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Annotations_LabelsEntry>): Annotations_LabelsEntry {
+    return Annotations_LabelsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Annotations_LabelsEntry>, I>>(object: I): Annotations_LabelsEntry {
+  fromPartial(object: DeepPartial<Annotations_LabelsEntry>): Annotations_LabelsEntry {
     const message = createBaseAnnotations_LabelsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -980,10 +980,10 @@ export const NodeSpec = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NodeSpec>, I>>(base?: I): NodeSpec {
-    return NodeSpec.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NodeSpec>): NodeSpec {
+    return NodeSpec.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NodeSpec>, I>>(object: I): NodeSpec {
+  fromPartial(object: DeepPartial<NodeSpec>): NodeSpec {
     const message = createBaseNodeSpec() as any;
     copyUnknown(object, message);
     message.annotations = (object.annotations !== undefined && object.annotations !== null)
@@ -1037,10 +1037,10 @@ export const Allowances = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Allowances>, I>>(base?: I): Allowances {
-    return Allowances.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Allowances>): Allowances {
+    return Allowances.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Allowances>, I>>(object: I): Allowances {
+  fromPartial(object: DeepPartial<Allowances>): Allowances {
     const message = createBaseAllowances() as any;
     copyUnknown(object, message);
     message.kinds = object.kinds?.map((e) => e) || [];
@@ -1206,10 +1206,10 @@ export const ServiceSpec = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ServiceSpec>, I>>(base?: I): ServiceSpec {
-    return ServiceSpec.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ServiceSpec>): ServiceSpec {
+    return ServiceSpec.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ServiceSpec>, I>>(object: I): ServiceSpec {
+  fromPartial(object: DeepPartial<ServiceSpec>): ServiceSpec {
     const message = createBaseServiceSpec() as any;
     copyUnknown(object, message);
     message.annotations = (object.annotations !== undefined && object.annotations !== null)
@@ -1302,10 +1302,10 @@ export const CheckedSites = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<CheckedSites>, I>>(base?: I): CheckedSites {
-    return CheckedSites.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CheckedSites>): CheckedSites {
+    return CheckedSites.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CheckedSites>, I>>(object: I): CheckedSites {
+  fromPartial(object: DeepPartial<CheckedSites>): CheckedSites {
     const message = createBaseCheckedSites() as any;
     copyUnknown(object, message);
     message.certificate = object.certificate ?? "";
@@ -1351,10 +1351,10 @@ export const ReplicatedService = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ReplicatedService>, I>>(base?: I): ReplicatedService {
-    return ReplicatedService.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReplicatedService>): ReplicatedService {
+    return ReplicatedService.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReplicatedService>, I>>(object: I): ReplicatedService {
+  fromPartial(object: DeepPartial<ReplicatedService>): ReplicatedService {
     const message = createBaseReplicatedService() as any;
     copyUnknown(object, message);
     message.replicas = object.replicas ?? 0;
@@ -1388,10 +1388,10 @@ export const GlobalService = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<GlobalService>, I>>(base?: I): GlobalService {
-    return GlobalService.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GlobalService>): GlobalService {
+    return GlobalService.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GlobalService>, I>>(object: I): GlobalService {
+  fromPartial(object: DeepPartial<GlobalService>): GlobalService {
     const message = createBaseGlobalService() as any;
     copyUnknown(object, message);
     return message;
@@ -1444,10 +1444,10 @@ export const ReplicatedJob = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ReplicatedJob>, I>>(base?: I): ReplicatedJob {
-    return ReplicatedJob.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReplicatedJob>): ReplicatedJob {
+    return ReplicatedJob.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReplicatedJob>, I>>(object: I): ReplicatedJob {
+  fromPartial(object: DeepPartial<ReplicatedJob>): ReplicatedJob {
     const message = createBaseReplicatedJob() as any;
     copyUnknown(object, message);
     message.maxConcurrent = object.maxConcurrent ?? 0;
@@ -1482,10 +1482,10 @@ export const GlobalJob = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<GlobalJob>, I>>(base?: I): GlobalJob {
-    return GlobalJob.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GlobalJob>): GlobalJob {
+    return GlobalJob.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GlobalJob>, I>>(object: I): GlobalJob {
+  fromPartial(object: DeepPartial<GlobalJob>): GlobalJob {
     const message = createBaseGlobalJob() as any;
     copyUnknown(object, message);
     return message;
@@ -1607,10 +1607,10 @@ export const UpdateConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<UpdateConfig>, I>>(base?: I): UpdateConfig {
-    return UpdateConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<UpdateConfig>): UpdateConfig {
+    return UpdateConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<UpdateConfig>, I>>(object: I): UpdateConfig {
+  fromPartial(object: DeepPartial<UpdateConfig>): UpdateConfig {
     const message = createBaseUpdateConfig() as any;
     copyUnknown(object, message);
     message.parallelism = object.parallelism ?? 0;
@@ -1675,10 +1675,10 @@ export const EndpointSpec = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<EndpointSpec>, I>>(base?: I): EndpointSpec {
-    return EndpointSpec.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<EndpointSpec>): EndpointSpec {
+    return EndpointSpec.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<EndpointSpec>, I>>(object: I): EndpointSpec {
+  fromPartial(object: DeepPartial<EndpointSpec>): EndpointSpec {
     const message = createBaseEndpointSpec() as any;
     copyUnknown(object, message);
     message.mode = object.mode ?? 0;
@@ -1780,10 +1780,10 @@ export const PortConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PortConfig>, I>>(base?: I): PortConfig {
-    return PortConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PortConfig>): PortConfig {
+    return PortConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PortConfig>, I>>(object: I): PortConfig {
+  fromPartial(object: DeepPartial<PortConfig>): PortConfig {
     const message = createBasePortConfig() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -1922,10 +1922,10 @@ export const TaskSpec = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskSpec>, I>>(base?: I): TaskSpec {
-    return TaskSpec.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskSpec>): TaskSpec {
+    return TaskSpec.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskSpec>, I>>(object: I): TaskSpec {
+  fromPartial(object: DeepPartial<TaskSpec>): TaskSpec {
     const message = createBaseTaskSpec() as any;
     copyUnknown(object, message);
     message.container = (object.container !== undefined && object.container !== null)
@@ -1999,10 +1999,10 @@ export const TaskSocket = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskSocket>, I>>(base?: I): TaskSocket {
-    return TaskSocket.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskSocket>): TaskSocket {
+    return TaskSocket.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskSocket>, I>>(object: I): TaskSocket {
+  fromPartial(object: DeepPartial<TaskSocket>): TaskSocket {
     const message = createBaseTaskSocket() as any;
     copyUnknown(object, message);
     message.deploysStack = object.deploysStack ?? "";
@@ -2082,10 +2082,10 @@ export const ResourceRequirements = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ResourceRequirements>, I>>(base?: I): ResourceRequirements {
-    return ResourceRequirements.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ResourceRequirements>): ResourceRequirements {
+    return ResourceRequirements.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ResourceRequirements>, I>>(object: I): ResourceRequirements {
+  fromPartial(object: DeepPartial<ResourceRequirements>): ResourceRequirements {
     const message = createBaseResourceRequirements() as any;
     copyUnknown(object, message);
     message.limits = (object.limits !== undefined && object.limits !== null)
@@ -2156,10 +2156,10 @@ export const ResourceLimits = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ResourceLimits>, I>>(base?: I): ResourceLimits {
-    return ResourceLimits.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ResourceLimits>): ResourceLimits {
+    return ResourceLimits.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ResourceLimits>, I>>(object: I): ResourceLimits {
+  fromPartial(object: DeepPartial<ResourceLimits>): ResourceLimits {
     const message = createBaseResourceLimits() as any;
     copyUnknown(object, message);
     message.nanoCpus = object.nanoCpus ?? 0;
@@ -2225,10 +2225,10 @@ export const Resources = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Resources>, I>>(base?: I): Resources {
-    return Resources.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Resources>): Resources {
+    return Resources.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Resources>, I>>(object: I): Resources {
+  fromPartial(object: DeepPartial<Resources>): Resources {
     const message = createBaseResources() as any;
     copyUnknown(object, message);
     message.nanoCpus = object.nanoCpus ?? 0;
@@ -2296,10 +2296,10 @@ export const GenericResource = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<GenericResource>, I>>(base?: I): GenericResource {
-    return GenericResource.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GenericResource>): GenericResource {
+    return GenericResource.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GenericResource>, I>>(object: I): GenericResource {
+  fromPartial(object: DeepPartial<GenericResource>): GenericResource {
     const message = createBaseGenericResource() as any;
     copyUnknown(object, message);
     message.kind = object.kind ?? "";
@@ -2379,10 +2379,10 @@ export const RestartPolicy = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RestartPolicy>, I>>(base?: I): RestartPolicy {
-    return RestartPolicy.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RestartPolicy>): RestartPolicy {
+    return RestartPolicy.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RestartPolicy>, I>>(object: I): RestartPolicy {
+  fromPartial(object: DeepPartial<RestartPolicy>): RestartPolicy {
     const message = createBaseRestartPolicy() as any;
     copyUnknown(object, message);
     message.condition = object.condition ?? 0;
@@ -2463,10 +2463,10 @@ export const Placement = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Placement>, I>>(base?: I): Placement {
-    return Placement.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Placement>): Placement {
+    return Placement.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Placement>, I>>(object: I): Placement {
+  fromPartial(object: DeepPartial<Placement>): Placement {
     const message = createBasePlacement() as any;
     copyUnknown(object, message);
     message.constraints = object.constraints?.map((e) => e) || [];
@@ -2513,10 +2513,10 @@ export const PlacementPreference = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PlacementPreference>, I>>(base?: I): PlacementPreference {
-    return PlacementPreference.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PlacementPreference>): PlacementPreference {
+    return PlacementPreference.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PlacementPreference>, I>>(object: I): PlacementPreference {
+  fromPartial(object: DeepPartial<PlacementPreference>): PlacementPreference {
     const message = createBasePlacementPreference() as any;
     copyUnknown(object, message);
     message.spread = object.spread ?? "";
@@ -2570,10 +2570,10 @@ export const Platform = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Platform>, I>>(base?: I): Platform {
-    return Platform.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Platform>): Platform {
+    return Platform.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Platform>, I>>(object: I): Platform {
+  fromPartial(object: DeepPartial<Platform>): Platform {
     const message = createBasePlatform() as any;
     copyUnknown(object, message);
     message.architecture = object.architecture ?? "";
@@ -2631,10 +2631,10 @@ export const LogDriver = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LogDriver>, I>>(base?: I): LogDriver {
-    return LogDriver.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogDriver>): LogDriver {
+    return LogDriver.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogDriver>, I>>(object: I): LogDriver {
+  fromPartial(object: DeepPartial<LogDriver>): LogDriver {
     const message = createBaseLogDriver() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -2694,10 +2694,10 @@ export const LogDriver_OptionsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LogDriver_OptionsEntry>, I>>(base?: I): LogDriver_OptionsEntry {
-    return LogDriver_OptionsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogDriver_OptionsEntry>): LogDriver_OptionsEntry {
+    return LogDriver_OptionsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogDriver_OptionsEntry>, I>>(object: I): LogDriver_OptionsEntry {
+  fromPartial(object: DeepPartial<LogDriver_OptionsEntry>): LogDriver_OptionsEntry {
     const message = createBaseLogDriver_OptionsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -2827,10 +2827,10 @@ export const NetworkSpec = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkSpec>, I>>(base?: I): NetworkSpec {
-    return NetworkSpec.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkSpec>): NetworkSpec {
+    return NetworkSpec.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkSpec>, I>>(object: I): NetworkSpec {
+  fromPartial(object: DeepPartial<NetworkSpec>): NetworkSpec {
     const message = createBaseNetworkSpec() as any;
     copyUnknown(object, message);
     message.driverOptions = Object.entries(object.driverOptions ?? {}).reduce<{ [key: string]: string }>(
@@ -2907,12 +2907,10 @@ export const NetworkSpec_DriverOptionsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkSpec_DriverOptionsEntry>, I>>(base?: I): NetworkSpec_DriverOptionsEntry {
-    return NetworkSpec_DriverOptionsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkSpec_DriverOptionsEntry>): NetworkSpec_DriverOptionsEntry {
+    return NetworkSpec_DriverOptionsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkSpec_DriverOptionsEntry>, I>>(
-    object: I,
-  ): NetworkSpec_DriverOptionsEntry {
+  fromPartial(object: DeepPartial<NetworkSpec_DriverOptionsEntry>): NetworkSpec_DriverOptionsEntry {
     const message = createBaseNetworkSpec_DriverOptionsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -2967,10 +2965,10 @@ export const NetworkSpec_IpamOptionsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkSpec_IpamOptionsEntry>, I>>(base?: I): NetworkSpec_IpamOptionsEntry {
-    return NetworkSpec_IpamOptionsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkSpec_IpamOptionsEntry>): NetworkSpec_IpamOptionsEntry {
+    return NetworkSpec_IpamOptionsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkSpec_IpamOptionsEntry>, I>>(object: I): NetworkSpec_IpamOptionsEntry {
+  fromPartial(object: DeepPartial<NetworkSpec_IpamOptionsEntry>): NetworkSpec_IpamOptionsEntry {
     const message = createBaseNetworkSpec_IpamOptionsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -3048,10 +3046,10 @@ export const IpamConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<IpamConfig>, I>>(base?: I): IpamConfig {
-    return IpamConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<IpamConfig>): IpamConfig {
+    return IpamConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<IpamConfig>, I>>(object: I): IpamConfig {
+  fromPartial(object: DeepPartial<IpamConfig>): IpamConfig {
     const message = createBaseIpamConfig() as any;
     copyUnknown(object, message);
     message.subnet = object.subnet ?? "";
@@ -3116,14 +3114,10 @@ export const IpamConfig_AuxiliaryAddressesEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<IpamConfig_AuxiliaryAddressesEntry>, I>>(
-    base?: I,
-  ): IpamConfig_AuxiliaryAddressesEntry {
-    return IpamConfig_AuxiliaryAddressesEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<IpamConfig_AuxiliaryAddressesEntry>): IpamConfig_AuxiliaryAddressesEntry {
+    return IpamConfig_AuxiliaryAddressesEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<IpamConfig_AuxiliaryAddressesEntry>, I>>(
-    object: I,
-  ): IpamConfig_AuxiliaryAddressesEntry {
+  fromPartial(object: DeepPartial<IpamConfig_AuxiliaryAddressesEntry>): IpamConfig_AuxiliaryAddressesEntry {
     const message = createBaseIpamConfig_AuxiliaryAddressesEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -3191,10 +3185,10 @@ export const NetworkAttachmentConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkAttachmentConfig>, I>>(base?: I): NetworkAttachmentConfig {
-    return NetworkAttachmentConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkAttachmentConfig>): NetworkAttachmentConfig {
+    return NetworkAttachmentConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkAttachmentConfig>, I>>(object: I): NetworkAttachmentConfig {
+  fromPartial(object: DeepPartial<NetworkAttachmentConfig>): NetworkAttachmentConfig {
     const message = createBaseNetworkAttachmentConfig() as any;
     copyUnknown(object, message);
     message.target = object.target ?? "";
@@ -3258,13 +3252,11 @@ export const NetworkAttachmentConfig_DriverOptionsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NetworkAttachmentConfig_DriverOptionsEntry>, I>>(
-    base?: I,
-  ): NetworkAttachmentConfig_DriverOptionsEntry {
-    return NetworkAttachmentConfig_DriverOptionsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NetworkAttachmentConfig_DriverOptionsEntry>): NetworkAttachmentConfig_DriverOptionsEntry {
+    return NetworkAttachmentConfig_DriverOptionsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NetworkAttachmentConfig_DriverOptionsEntry>, I>>(
-    object: I,
+  fromPartial(
+    object: DeepPartial<NetworkAttachmentConfig_DriverOptionsEntry>,
   ): NetworkAttachmentConfig_DriverOptionsEntry {
     const message = createBaseNetworkAttachmentConfig_DriverOptionsEntry() as any;
     copyUnknown(object, message);
@@ -3648,10 +3640,10 @@ export const ContainerSpec = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ContainerSpec>, I>>(base?: I): ContainerSpec {
-    return ContainerSpec.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ContainerSpec>): ContainerSpec {
+    return ContainerSpec.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ContainerSpec>, I>>(object: I): ContainerSpec {
+  fromPartial(object: DeepPartial<ContainerSpec>): ContainerSpec {
     const message = createBaseContainerSpec() as any;
     copyUnknown(object, message);
     message.image = object.image ?? "";
@@ -3753,10 +3745,10 @@ export const ContainerSpec_LabelsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ContainerSpec_LabelsEntry>, I>>(base?: I): ContainerSpec_LabelsEntry {
-    return ContainerSpec_LabelsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ContainerSpec_LabelsEntry>): ContainerSpec_LabelsEntry {
+    return ContainerSpec_LabelsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ContainerSpec_LabelsEntry>, I>>(object: I): ContainerSpec_LabelsEntry {
+  fromPartial(object: DeepPartial<ContainerSpec_LabelsEntry>): ContainerSpec_LabelsEntry {
     const message = createBaseContainerSpec_LabelsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -3811,10 +3803,10 @@ export const ContainerSpec_SysctlsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ContainerSpec_SysctlsEntry>, I>>(base?: I): ContainerSpec_SysctlsEntry {
-    return ContainerSpec_SysctlsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ContainerSpec_SysctlsEntry>): ContainerSpec_SysctlsEntry {
+    return ContainerSpec_SysctlsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ContainerSpec_SysctlsEntry>, I>>(object: I): ContainerSpec_SysctlsEntry {
+  fromPartial(object: DeepPartial<ContainerSpec_SysctlsEntry>): ContainerSpec_SysctlsEntry {
     const message = createBaseContainerSpec_SysctlsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -3879,10 +3871,10 @@ export const PayloadReference = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PayloadReference>, I>>(base?: I): PayloadReference {
-    return PayloadReference.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PayloadReference>): PayloadReference {
+    return PayloadReference.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PayloadReference>, I>>(object: I): PayloadReference {
+  fromPartial(object: DeepPartial<PayloadReference>): PayloadReference {
     const message = createBasePayloadReference() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -3960,10 +3952,10 @@ export const FileTarget = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<FileTarget>, I>>(base?: I): FileTarget {
-    return FileTarget.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<FileTarget>): FileTarget {
+    return FileTarget.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<FileTarget>, I>>(object: I): FileTarget {
+  fromPartial(object: DeepPartial<FileTarget>): FileTarget {
     const message = createBaseFileTarget() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -4030,10 +4022,10 @@ export const PayloadSpec = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<PayloadSpec>, I>>(base?: I): PayloadSpec {
-    return PayloadSpec.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PayloadSpec>): PayloadSpec {
+    return PayloadSpec.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PayloadSpec>, I>>(object: I): PayloadSpec {
+  fromPartial(object: DeepPartial<PayloadSpec>): PayloadSpec {
     const message = createBasePayloadSpec() as any;
     copyUnknown(object, message);
     message.annotations = (object.annotations !== undefined && object.annotations !== null)
@@ -4096,10 +4088,10 @@ export const TemplateDriver = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TemplateDriver>, I>>(base?: I): TemplateDriver {
-    return TemplateDriver.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TemplateDriver>): TemplateDriver {
+    return TemplateDriver.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TemplateDriver>, I>>(object: I): TemplateDriver {
+  fromPartial(object: DeepPartial<TemplateDriver>): TemplateDriver {
     const message = createBaseTemplateDriver() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -4159,10 +4151,10 @@ export const TemplateDriver_OptionsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TemplateDriver_OptionsEntry>, I>>(base?: I): TemplateDriver_OptionsEntry {
-    return TemplateDriver_OptionsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TemplateDriver_OptionsEntry>): TemplateDriver_OptionsEntry {
+    return TemplateDriver_OptionsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TemplateDriver_OptionsEntry>, I>>(object: I): TemplateDriver_OptionsEntry {
+  fromPartial(object: DeepPartial<TemplateDriver_OptionsEntry>): TemplateDriver_OptionsEntry {
     const message = createBaseTemplateDriver_OptionsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -4275,10 +4267,10 @@ export const HostAccess = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HostAccess>, I>>(base?: I): HostAccess {
-    return HostAccess.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HostAccess>): HostAccess {
+    return HostAccess.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HostAccess>, I>>(object: I): HostAccess {
+  fromPartial(object: DeepPartial<HostAccess>): HostAccess {
     const message = createBaseHostAccess() as any;
     copyUnknown(object, message);
     message.privileged = object.privileged ?? false;
@@ -4348,10 +4340,10 @@ export const Device = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Device>, I>>(base?: I): Device {
-    return Device.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Device>): Device {
+    return Device.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Device>, I>>(object: I): Device {
+  fromPartial(object: DeepPartial<Device>): Device {
     const message = createBaseDevice() as any;
     copyUnknown(object, message);
     message.hostPath = object.hostPath ?? "";
@@ -4440,10 +4432,10 @@ export const DeviceRequest = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DeviceRequest>, I>>(base?: I): DeviceRequest {
-    return DeviceRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DeviceRequest>): DeviceRequest {
+    return DeviceRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DeviceRequest>, I>>(object: I): DeviceRequest {
+  fromPartial(object: DeepPartial<DeviceRequest>): DeviceRequest {
     const message = createBaseDeviceRequest() as any;
     copyUnknown(object, message);
     message.driver = object.driver ?? "";
@@ -4506,10 +4498,10 @@ export const DeviceRequest_OptionsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DeviceRequest_OptionsEntry>, I>>(base?: I): DeviceRequest_OptionsEntry {
-    return DeviceRequest_OptionsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DeviceRequest_OptionsEntry>): DeviceRequest_OptionsEntry {
+    return DeviceRequest_OptionsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DeviceRequest_OptionsEntry>, I>>(object: I): DeviceRequest_OptionsEntry {
+  fromPartial(object: DeepPartial<DeviceRequest_OptionsEntry>): DeviceRequest_OptionsEntry {
     const message = createBaseDeviceRequest_OptionsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -4554,10 +4546,10 @@ export const DeviceCapabilities = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DeviceCapabilities>, I>>(base?: I): DeviceCapabilities {
-    return DeviceCapabilities.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DeviceCapabilities>): DeviceCapabilities {
+    return DeviceCapabilities.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DeviceCapabilities>, I>>(object: I): DeviceCapabilities {
+  fromPartial(object: DeepPartial<DeviceCapabilities>): DeviceCapabilities {
     const message = createBaseDeviceCapabilities() as any;
     copyUnknown(object, message);
     message.all = object.all?.map((e) => e) || [];
@@ -4647,10 +4639,10 @@ export const Privileges = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Privileges>, I>>(base?: I): Privileges {
-    return Privileges.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Privileges>): Privileges {
+    return Privileges.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Privileges>, I>>(object: I): Privileges {
+  fromPartial(object: DeepPartial<Privileges>): Privileges {
     const message = createBasePrivileges() as any;
     copyUnknown(object, message);
     message.credentialSpec = (object.credentialSpec !== undefined && object.credentialSpec !== null)
@@ -4726,10 +4718,10 @@ export const CredentialSpec = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<CredentialSpec>, I>>(base?: I): CredentialSpec {
-    return CredentialSpec.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CredentialSpec>): CredentialSpec {
+    return CredentialSpec.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CredentialSpec>, I>>(object: I): CredentialSpec {
+  fromPartial(object: DeepPartial<CredentialSpec>): CredentialSpec {
     const message = createBaseCredentialSpec() as any;
     copyUnknown(object, message);
     message.config = object.config ?? "";
@@ -4815,10 +4807,10 @@ export const SelinuxContext = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SelinuxContext>, I>>(base?: I): SelinuxContext {
-    return SelinuxContext.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SelinuxContext>): SelinuxContext {
+    return SelinuxContext.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SelinuxContext>, I>>(object: I): SelinuxContext {
+  fromPartial(object: DeepPartial<SelinuxContext>): SelinuxContext {
     const message = createBaseSelinuxContext() as any;
     copyUnknown(object, message);
     message.disable = object.disable ?? false;
@@ -4876,10 +4868,10 @@ export const SeccompOptions = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SeccompOptions>, I>>(base?: I): SeccompOptions {
-    return SeccompOptions.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SeccompOptions>): SeccompOptions {
+    return SeccompOptions.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SeccompOptions>, I>>(object: I): SeccompOptions {
+  fromPartial(object: DeepPartial<SeccompOptions>): SeccompOptions {
     const message = createBaseSeccompOptions() as any;
     copyUnknown(object, message);
     message.mode = object.mode ?? 0;
@@ -4924,10 +4916,10 @@ export const ApparmorOptions = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ApparmorOptions>, I>>(base?: I): ApparmorOptions {
-    return ApparmorOptions.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ApparmorOptions>): ApparmorOptions {
+    return ApparmorOptions.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ApparmorOptions>, I>>(object: I): ApparmorOptions {
+  fromPartial(object: DeepPartial<ApparmorOptions>): ApparmorOptions {
     const message = createBaseApparmorOptions() as any;
     copyUnknown(object, message);
     message.mode = object.mode ?? 0;
@@ -5072,10 +5064,10 @@ export const Mount = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Mount>, I>>(base?: I): Mount {
-    return Mount.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Mount>): Mount {
+    return Mount.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Mount>, I>>(object: I): Mount {
+  fromPartial(object: DeepPartial<Mount>): Mount {
     const message = createBaseMount() as any;
     copyUnknown(object, message);
     message.type = object.type ?? 0;
@@ -5182,10 +5174,10 @@ export const BindOptions = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<BindOptions>, I>>(base?: I): BindOptions {
-    return BindOptions.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BindOptions>): BindOptions {
+    return BindOptions.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BindOptions>, I>>(object: I): BindOptions {
+  fromPartial(object: DeepPartial<BindOptions>): BindOptions {
     const message = createBaseBindOptions() as any;
     copyUnknown(object, message);
     message.propagation = object.propagation ?? "";
@@ -5266,10 +5258,10 @@ export const VolumeOptions = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumeOptions>, I>>(base?: I): VolumeOptions {
-    return VolumeOptions.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumeOptions>): VolumeOptions {
+    return VolumeOptions.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumeOptions>, I>>(object: I): VolumeOptions {
+  fromPartial(object: DeepPartial<VolumeOptions>): VolumeOptions {
     const message = createBaseVolumeOptions() as any;
     copyUnknown(object, message);
     message.noCopy = object.noCopy ?? false;
@@ -5333,10 +5325,10 @@ export const VolumeOptions_LabelsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumeOptions_LabelsEntry>, I>>(base?: I): VolumeOptions_LabelsEntry {
-    return VolumeOptions_LabelsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumeOptions_LabelsEntry>): VolumeOptions_LabelsEntry {
+    return VolumeOptions_LabelsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumeOptions_LabelsEntry>, I>>(object: I): VolumeOptions_LabelsEntry {
+  fromPartial(object: DeepPartial<VolumeOptions_LabelsEntry>): VolumeOptions_LabelsEntry {
     const message = createBaseVolumeOptions_LabelsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -5394,10 +5386,10 @@ export const VolumeDriver = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumeDriver>, I>>(base?: I): VolumeDriver {
-    return VolumeDriver.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumeDriver>): VolumeDriver {
+    return VolumeDriver.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumeDriver>, I>>(object: I): VolumeDriver {
+  fromPartial(object: DeepPartial<VolumeDriver>): VolumeDriver {
     const message = createBaseVolumeDriver() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -5457,10 +5449,10 @@ export const VolumeDriver_OptionsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumeDriver_OptionsEntry>, I>>(base?: I): VolumeDriver_OptionsEntry {
-    return VolumeDriver_OptionsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumeDriver_OptionsEntry>): VolumeDriver_OptionsEntry {
+    return VolumeDriver_OptionsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumeDriver_OptionsEntry>, I>>(object: I): VolumeDriver_OptionsEntry {
+  fromPartial(object: DeepPartial<VolumeDriver_OptionsEntry>): VolumeDriver_OptionsEntry {
     const message = createBaseVolumeDriver_OptionsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -5525,10 +5517,10 @@ export const TmpfsOptions = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TmpfsOptions>, I>>(base?: I): TmpfsOptions {
-    return TmpfsOptions.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TmpfsOptions>): TmpfsOptions {
+    return TmpfsOptions.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TmpfsOptions>, I>>(object: I): TmpfsOptions {
+  fromPartial(object: DeepPartial<TmpfsOptions>): TmpfsOptions {
     const message = createBaseTmpfsOptions() as any;
     copyUnknown(object, message);
     message.sizeBytes = object.sizeBytes ?? 0;
@@ -5574,10 +5566,10 @@ export const ImageOptions = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ImageOptions>, I>>(base?: I): ImageOptions {
-    return ImageOptions.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ImageOptions>): ImageOptions {
+    return ImageOptions.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ImageOptions>, I>>(object: I): ImageOptions {
+  fromPartial(object: DeepPartial<ImageOptions>): ImageOptions {
     const message = createBaseImageOptions() as any;
     copyUnknown(object, message);
     message.subpath = object.subpath ?? "";
@@ -5678,10 +5670,10 @@ export const HealthConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HealthConfig>, I>>(base?: I): HealthConfig {
-    return HealthConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HealthConfig>): HealthConfig {
+    return HealthConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HealthConfig>, I>>(object: I): HealthConfig {
+  fromPartial(object: DeepPartial<HealthConfig>): HealthConfig {
     const message = createBaseHealthConfig() as any;
     copyUnknown(object, message);
     message.test = object.test?.map((e) => e) || [];
@@ -5758,10 +5750,10 @@ export const DnsConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DnsConfig>, I>>(base?: I): DnsConfig {
-    return DnsConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DnsConfig>): DnsConfig {
+    return DnsConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DnsConfig>, I>>(object: I): DnsConfig {
+  fromPartial(object: DeepPartial<DnsConfig>): DnsConfig {
     const message = createBaseDnsConfig() as any;
     copyUnknown(object, message);
     message.nameservers = object.nameservers?.map((e) => e) || [];
@@ -5827,10 +5819,10 @@ export const Ulimit = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Ulimit>, I>>(base?: I): Ulimit {
-    return Ulimit.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Ulimit>): Ulimit {
+    return Ulimit.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Ulimit>, I>>(object: I): Ulimit {
+  fromPartial(object: DeepPartial<Ulimit>): Ulimit {
     const message = createBaseUlimit() as any;
     copyUnknown(object, message);
     message.name = object.name ?? "";
@@ -6043,10 +6035,10 @@ export const ClusterSpec = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ClusterSpec>, I>>(base?: I): ClusterSpec {
-    return ClusterSpec.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ClusterSpec>): ClusterSpec {
+    return ClusterSpec.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ClusterSpec>, I>>(object: I): ClusterSpec {
+  fromPartial(object: DeepPartial<ClusterSpec>): ClusterSpec {
     const message = createBaseClusterSpec() as any;
     copyUnknown(object, message);
     message.annotations = (object.annotations !== undefined && object.annotations !== null)
@@ -6153,10 +6145,10 @@ export const AcmeConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AcmeConfig>, I>>(base?: I): AcmeConfig {
-    return AcmeConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AcmeConfig>): AcmeConfig {
+    return AcmeConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AcmeConfig>, I>>(object: I): AcmeConfig {
+  fromPartial(object: DeepPartial<AcmeConfig>): AcmeConfig {
     const message = createBaseAcmeConfig() as any;
     copyUnknown(object, message);
     message.directory = object.directory ?? "";
@@ -6203,10 +6195,10 @@ export const TrustedProxies = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TrustedProxies>, I>>(base?: I): TrustedProxies {
-    return TrustedProxies.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TrustedProxies>): TrustedProxies {
+    return TrustedProxies.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TrustedProxies>, I>>(object: I): TrustedProxies {
+  fromPartial(object: DeepPartial<TrustedProxies>): TrustedProxies {
     const message = createBaseTrustedProxies() as any;
     copyUnknown(object, message);
     message.subnets = object.subnets?.map((e) => e) || [];
@@ -6250,10 +6242,10 @@ export const OrchestrationConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<OrchestrationConfig>, I>>(base?: I): OrchestrationConfig {
-    return OrchestrationConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<OrchestrationConfig>): OrchestrationConfig {
+    return OrchestrationConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<OrchestrationConfig>, I>>(object: I): OrchestrationConfig {
+  fromPartial(object: DeepPartial<OrchestrationConfig>): OrchestrationConfig {
     const message = createBaseOrchestrationConfig() as any;
     copyUnknown(object, message);
     message.taskHistoryRetentionLimit = object.taskHistoryRetentionLimit ?? undefined;
@@ -6343,10 +6335,10 @@ export const RaftConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RaftConfig>, I>>(base?: I): RaftConfig {
-    return RaftConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RaftConfig>): RaftConfig {
+    return RaftConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RaftConfig>, I>>(object: I): RaftConfig {
+  fromPartial(object: DeepPartial<RaftConfig>): RaftConfig {
     const message = createBaseRaftConfig() as any;
     copyUnknown(object, message);
     message.snapshotInterval = object.snapshotInterval ?? undefined;
@@ -6394,10 +6386,10 @@ export const DispatcherConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DispatcherConfig>, I>>(base?: I): DispatcherConfig {
-    return DispatcherConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DispatcherConfig>): DispatcherConfig {
+    return DispatcherConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DispatcherConfig>, I>>(object: I): DispatcherConfig {
+  fromPartial(object: DeepPartial<DispatcherConfig>): DispatcherConfig {
     const message = createBaseDispatcherConfig() as any;
     copyUnknown(object, message);
     message.heartbeatPeriod = (object.heartbeatPeriod !== undefined && object.heartbeatPeriod !== null)
@@ -6489,10 +6481,10 @@ export const CaConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<CaConfig>, I>>(base?: I): CaConfig {
-    return CaConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CaConfig>): CaConfig {
+    return CaConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CaConfig>, I>>(object: I): CaConfig {
+  fromPartial(object: DeepPartial<CaConfig>): CaConfig {
     const message = createBaseCaConfig() as any;
     copyUnknown(object, message);
     message.nodeCertExpiry = (object.nodeCertExpiry !== undefined && object.nodeCertExpiry !== null)
@@ -6575,10 +6567,10 @@ export const ExternalCa = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ExternalCa>, I>>(base?: I): ExternalCa {
-    return ExternalCa.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExternalCa>): ExternalCa {
+    return ExternalCa.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExternalCa>, I>>(object: I): ExternalCa {
+  fromPartial(object: DeepPartial<ExternalCa>): ExternalCa {
     const message = createBaseExternalCa() as any;
     copyUnknown(object, message);
     message.protocol = object.protocol ?? "";
@@ -6640,10 +6632,10 @@ export const ExternalCa_OptionsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ExternalCa_OptionsEntry>, I>>(base?: I): ExternalCa_OptionsEntry {
-    return ExternalCa_OptionsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExternalCa_OptionsEntry>): ExternalCa_OptionsEntry {
+    return ExternalCa_OptionsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExternalCa_OptionsEntry>, I>>(object: I): ExternalCa_OptionsEntry {
+  fromPartial(object: DeepPartial<ExternalCa_OptionsEntry>): ExternalCa_OptionsEntry {
     const message = createBaseExternalCa_OptionsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -6688,10 +6680,10 @@ export const TaskDefaults = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskDefaults>, I>>(base?: I): TaskDefaults {
-    return TaskDefaults.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskDefaults>): TaskDefaults {
+    return TaskDefaults.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskDefaults>, I>>(object: I): TaskDefaults {
+  fromPartial(object: DeepPartial<TaskDefaults>): TaskDefaults {
     const message = createBaseTaskDefaults() as any;
     copyUnknown(object, message);
     message.logDriver = (object.logDriver !== undefined && object.logDriver !== null)
@@ -6737,10 +6729,10 @@ export const EncryptionConfig = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<EncryptionConfig>, I>>(base?: I): EncryptionConfig {
-    return EncryptionConfig.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<EncryptionConfig>): EncryptionConfig {
+    return EncryptionConfig.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<EncryptionConfig>, I>>(object: I): EncryptionConfig {
+  fromPartial(object: DeepPartial<EncryptionConfig>): EncryptionConfig {
     const message = createBaseEncryptionConfig() as any;
     copyUnknown(object, message);
     message.autoLockManagers = object.autoLockManagers ?? false;
@@ -6757,10 +6749,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

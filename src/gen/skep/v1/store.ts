@@ -245,10 +245,10 @@ export const Entry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Entry>, I>>(base?: I): Entry {
-    return Entry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Entry>): Entry {
+    return Entry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Entry>, I>>(object: I): Entry {
+  fromPartial(object: DeepPartial<Entry>): Entry {
     const message = createBaseEntry() as any;
     copyUnknown(object, message);
     message.format = object.format ?? 0;
@@ -294,10 +294,10 @@ export const Transaction = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Transaction>, I>>(base?: I): Transaction {
-    return Transaction.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Transaction>): Transaction {
+    return Transaction.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Transaction>, I>>(object: I): Transaction {
+  fromPartial(object: DeepPartial<Transaction>): Transaction {
     const message = createBaseTransaction() as any;
     copyUnknown(object, message);
     message.changes = object.changes?.map((e) => Change.fromPartial(e)) || [];
@@ -363,10 +363,10 @@ export const Change = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Change>, I>>(base?: I): Change {
-    return Change.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Change>): Change {
+    return Change.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Change>, I>>(object: I): Change {
+  fromPartial(object: DeepPartial<Change>): Change {
     const message = createBaseChange() as any;
     copyUnknown(object, message);
     if (object.kind?.$case === "put" && object.kind?.value !== undefined && object.kind?.value !== null) {
@@ -690,10 +690,10 @@ export const Row = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Row>, I>>(base?: I): Row {
-    return Row.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Row>): Row {
+    return Row.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Row>, I>>(object: I): Row {
+  fromPartial(object: DeepPartial<Row>): Row {
     const message = createBaseRow() as any;
     copyUnknown(object, message);
     if (object.row?.$case === "cluster" && object.row?.value !== undefined && object.row?.value !== null) {
@@ -830,10 +830,10 @@ export const RowKey = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<RowKey>, I>>(base?: I): RowKey {
-    return RowKey.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RowKey>): RowKey {
+    return RowKey.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RowKey>, I>>(object: I): RowKey {
+  fromPartial(object: DeepPartial<RowKey>): RowKey {
     const message = createBaseRowKey() as any;
     copyUnknown(object, message);
     message.table = object.table ?? 0;
@@ -888,10 +888,10 @@ export const TaskStatusChange = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TaskStatusChange>, I>>(base?: I): TaskStatusChange {
-    return TaskStatusChange.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TaskStatusChange>): TaskStatusChange {
+    return TaskStatusChange.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TaskStatusChange>, I>>(object: I): TaskStatusChange {
+  fromPartial(object: DeepPartial<TaskStatusChange>): TaskStatusChange {
     const message = createBaseTaskStatusChange() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -950,10 +950,10 @@ export const SnapshotChunk = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SnapshotChunk>, I>>(base?: I): SnapshotChunk {
-    return SnapshotChunk.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotChunk>): SnapshotChunk {
+    return SnapshotChunk.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotChunk>, I>>(object: I): SnapshotChunk {
+  fromPartial(object: DeepPartial<SnapshotChunk>): SnapshotChunk {
     const message = createBaseSnapshotChunk() as any;
     copyUnknown(object, message);
     if (object.chunk?.$case === "header" && object.chunk?.value !== undefined && object.chunk?.value !== null) {
@@ -1012,10 +1012,10 @@ export const SnapshotHeader = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SnapshotHeader>, I>>(base?: I): SnapshotHeader {
-    return SnapshotHeader.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotHeader>): SnapshotHeader {
+    return SnapshotHeader.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotHeader>, I>>(object: I): SnapshotHeader {
+  fromPartial(object: DeepPartial<SnapshotHeader>): SnapshotHeader {
     const message = createBaseSnapshotHeader() as any;
     copyUnknown(object, message);
     message.format = object.format ?? 0;
@@ -1060,10 +1060,10 @@ export const SnapshotRows = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SnapshotRows>, I>>(base?: I): SnapshotRows {
-    return SnapshotRows.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotRows>): SnapshotRows {
+    return SnapshotRows.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotRows>, I>>(object: I): SnapshotRows {
+  fromPartial(object: DeepPartial<SnapshotRows>): SnapshotRows {
     const message = createBaseSnapshotRows() as any;
     copyUnknown(object, message);
     message.rows = object.rows?.map((e) => Row.fromPartial(e)) || [];
@@ -1080,10 +1080,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

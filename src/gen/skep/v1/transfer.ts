@@ -717,10 +717,10 @@ export const TransferOrder = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TransferOrder>, I>>(base?: I): TransferOrder {
-    return TransferOrder.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransferOrder>): TransferOrder {
+    return TransferOrder.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransferOrder>, I>>(object: I): TransferOrder {
+  fromPartial(object: DeepPartial<TransferOrder>): TransferOrder {
     const message = createBaseTransferOrder() as any;
     copyUnknown(object, message);
     message.jobId = object.jobId ?? "";
@@ -820,10 +820,10 @@ export const TransferOrder_LabelsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TransferOrder_LabelsEntry>, I>>(base?: I): TransferOrder_LabelsEntry {
-    return TransferOrder_LabelsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransferOrder_LabelsEntry>): TransferOrder_LabelsEntry {
+    return TransferOrder_LabelsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransferOrder_LabelsEntry>, I>>(object: I): TransferOrder_LabelsEntry {
+  fromPartial(object: DeepPartial<TransferOrder_LabelsEntry>): TransferOrder_LabelsEntry {
     const message = createBaseTransferOrder_LabelsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -878,10 +878,10 @@ export const TransferOrder_ParentsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TransferOrder_ParentsEntry>, I>>(base?: I): TransferOrder_ParentsEntry {
-    return TransferOrder_ParentsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransferOrder_ParentsEntry>): TransferOrder_ParentsEntry {
+    return TransferOrder_ParentsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransferOrder_ParentsEntry>, I>>(object: I): TransferOrder_ParentsEntry {
+  fromPartial(object: DeepPartial<TransferOrder_ParentsEntry>): TransferOrder_ParentsEntry {
     const message = createBaseTransferOrder_ParentsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -946,10 +946,10 @@ export const SavedTree = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SavedTree>, I>>(base?: I): SavedTree {
-    return SavedTree.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SavedTree>): SavedTree {
+    return SavedTree.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SavedTree>, I>>(object: I): SavedTree {
+  fromPartial(object: DeepPartial<SavedTree>): SavedTree {
     const message = createBaseSavedTree() as any;
     copyUnknown(object, message);
     message.diskBytes = object.diskBytes ?? 0;
@@ -1015,10 +1015,10 @@ export const Draft = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Draft>, I>>(base?: I): Draft {
-    return Draft.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Draft>): Draft {
+    return Draft.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Draft>, I>>(object: I): Draft {
+  fromPartial(object: DeepPartial<Draft>): Draft {
     const message = createBaseDraft() as any;
     copyUnknown(object, message);
     message.saved = (object.saved !== undefined && object.saved !== null)
@@ -1109,10 +1109,10 @@ export const Repository = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Repository>, I>>(base?: I): Repository {
-    return Repository.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Repository>): Repository {
+    return Repository.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Repository>, I>>(object: I): Repository {
+  fromPartial(object: DeepPartial<Repository>): Repository {
     const message = createBaseRepository() as any;
     copyUnknown(object, message);
     message.url = object.url ?? "";
@@ -1175,10 +1175,10 @@ export const Repository_EnvEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Repository_EnvEntry>, I>>(base?: I): Repository_EnvEntry {
-    return Repository_EnvEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Repository_EnvEntry>): Repository_EnvEntry {
+    return Repository_EnvEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Repository_EnvEntry>, I>>(object: I): Repository_EnvEntry {
+  fromPartial(object: DeepPartial<Repository_EnvEntry>): Repository_EnvEntry {
     const message = createBaseRepository_EnvEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -1273,10 +1273,10 @@ export const NewSnapshot = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NewSnapshot>, I>>(base?: I): NewSnapshot {
-    return NewSnapshot.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NewSnapshot>): NewSnapshot {
+    return NewSnapshot.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NewSnapshot>, I>>(object: I): NewSnapshot {
+  fromPartial(object: DeepPartial<NewSnapshot>): NewSnapshot {
     const message = createBaseNewSnapshot() as any;
     copyUnknown(object, message);
     message.timeMs = object.timeMs ?? 0;
@@ -1345,10 +1345,10 @@ export const DumpCommand = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DumpCommand>, I>>(base?: I): DumpCommand {
-    return DumpCommand.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DumpCommand>): DumpCommand {
+    return DumpCommand.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DumpCommand>, I>>(object: I): DumpCommand {
+  fromPartial(object: DeepPartial<DumpCommand>): DumpCommand {
     const message = createBaseDumpCommand() as any;
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
@@ -1424,10 +1424,10 @@ export const LoadCommand = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LoadCommand>, I>>(base?: I): LoadCommand {
-    return LoadCommand.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LoadCommand>): LoadCommand {
+    return LoadCommand.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LoadCommand>, I>>(object: I): LoadCommand {
+  fromPartial(object: DeepPartial<LoadCommand>): LoadCommand {
     const message = createBaseLoadCommand() as any;
     copyUnknown(object, message);
     message.argv = object.argv?.map((e) => e) || [];
@@ -1494,10 +1494,10 @@ export const SendRun = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SendRun>, I>>(base?: I): SendRun {
-    return SendRun.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SendRun>): SendRun {
+    return SendRun.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SendRun>, I>>(object: I): SendRun {
+  fromPartial(object: DeepPartial<SendRun>): SendRun {
     const message = createBaseSendRun() as any;
     copyUnknown(object, message);
     message.scope = object.scope ?? 0;
@@ -1553,10 +1553,10 @@ export const TreeSize = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TreeSize>, I>>(base?: I): TreeSize {
-    return TreeSize.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TreeSize>): TreeSize {
+    return TreeSize.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TreeSize>, I>>(object: I): TreeSize {
+  fromPartial(object: DeepPartial<TreeSize>): TreeSize {
     const message = createBaseTreeSize() as any;
     copyUnknown(object, message);
     message.bytes = object.bytes ?? 0;
@@ -1633,10 +1633,10 @@ export const TransferReport = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TransferReport>, I>>(base?: I): TransferReport {
-    return TransferReport.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransferReport>): TransferReport {
+    return TransferReport.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransferReport>, I>>(object: I): TransferReport {
+  fromPartial(object: DeepPartial<TransferReport>): TransferReport {
     const message = createBaseTransferReport() as any;
     copyUnknown(object, message);
     message.jobId = object.jobId ?? "";
@@ -1699,10 +1699,10 @@ export const TransferProgress = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TransferProgress>, I>>(base?: I): TransferProgress {
-    return TransferProgress.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransferProgress>): TransferProgress {
+    return TransferProgress.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransferProgress>, I>>(object: I): TransferProgress {
+  fromPartial(object: DeepPartial<TransferProgress>): TransferProgress {
     const message = createBaseTransferProgress() as any;
     copyUnknown(object, message);
     message.doneBytes = object.doneBytes ?? 0;
@@ -1972,10 +1972,10 @@ export const TransferResult = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TransferResult>, I>>(base?: I): TransferResult {
-    return TransferResult.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransferResult>): TransferResult {
+    return TransferResult.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransferResult>, I>>(object: I): TransferResult {
+  fromPartial(object: DeepPartial<TransferResult>): TransferResult {
     const message = createBaseTransferResult() as any;
     copyUnknown(object, message);
     message.labels = Object.entries(object.labels ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
@@ -2056,10 +2056,10 @@ export const TransferResult_LabelsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TransferResult_LabelsEntry>, I>>(base?: I): TransferResult_LabelsEntry {
-    return TransferResult_LabelsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransferResult_LabelsEntry>): TransferResult_LabelsEntry {
+    return TransferResult_LabelsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransferResult_LabelsEntry>, I>>(object: I): TransferResult_LabelsEntry {
+  fromPartial(object: DeepPartial<TransferResult_LabelsEntry>): TransferResult_LabelsEntry {
     const message = createBaseTransferResult_LabelsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -2114,10 +2114,10 @@ export const FileAges = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<FileAges>, I>>(base?: I): FileAges {
-    return FileAges.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<FileAges>): FileAges {
+    return FileAges.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<FileAges>, I>>(object: I): FileAges {
+  fromPartial(object: DeepPartial<FileAges>): FileAges {
     const message = createBaseFileAges() as any;
     copyUnknown(object, message);
     message.all = object.all ?? 0;
@@ -2182,10 +2182,10 @@ export const UploadedSnapshot = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<UploadedSnapshot>, I>>(base?: I): UploadedSnapshot {
-    return UploadedSnapshot.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<UploadedSnapshot>): UploadedSnapshot {
+    return UploadedSnapshot.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<UploadedSnapshot>, I>>(object: I): UploadedSnapshot {
+  fromPartial(object: DeepPartial<UploadedSnapshot>): UploadedSnapshot {
     const message = createBaseUploadedSnapshot() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -2251,10 +2251,10 @@ export const TransferFailure = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TransferFailure>, I>>(base?: I): TransferFailure {
-    return TransferFailure.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransferFailure>): TransferFailure {
+    return TransferFailure.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransferFailure>, I>>(object: I): TransferFailure {
+  fromPartial(object: DeepPartial<TransferFailure>): TransferFailure {
     const message = createBaseTransferFailure() as any;
     copyUnknown(object, message);
     message.kind = object.kind ?? "";
@@ -2273,10 +2273,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -513,10 +513,10 @@ export const Volume = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Volume>, I>>(base?: I): Volume {
-    return Volume.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Volume>): Volume {
+    return Volume.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Volume>, I>>(object: I): Volume {
+  fromPartial(object: DeepPartial<Volume>): Volume {
     const message = createBaseVolume() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -631,10 +631,10 @@ export const KeptAt = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<KeptAt>, I>>(base?: I): KeptAt {
-    return KeptAt.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<KeptAt>): KeptAt {
+    return KeptAt.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<KeptAt>, I>>(object: I): KeptAt {
+  fromPartial(object: DeepPartial<KeptAt>): KeptAt {
     const message = createBaseKeptAt() as any;
     copyUnknown(object, message);
     message.service = object.service ?? "";
@@ -715,10 +715,10 @@ export const LeftFolders = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LeftFolders>, I>>(base?: I): LeftFolders {
-    return LeftFolders.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LeftFolders>): LeftFolders {
+    return LeftFolders.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LeftFolders>, I>>(object: I): LeftFolders {
+  fromPartial(object: DeepPartial<LeftFolders>): LeftFolders {
     const message = createBaseLeftFolders() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -780,10 +780,10 @@ export const LeftFolders_TargetsEntry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<LeftFolders_TargetsEntry>, I>>(base?: I): LeftFolders_TargetsEntry {
-    return LeftFolders_TargetsEntry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LeftFolders_TargetsEntry>): LeftFolders_TargetsEntry {
+    return LeftFolders_TargetsEntry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LeftFolders_TargetsEntry>, I>>(object: I): LeftFolders_TargetsEntry {
+  fromPartial(object: DeepPartial<LeftFolders_TargetsEntry>): LeftFolders_TargetsEntry {
     const message = createBaseLeftFolders_TargetsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
@@ -868,10 +868,10 @@ export const MountedFolder = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<MountedFolder>, I>>(base?: I): MountedFolder {
-    return MountedFolder.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<MountedFolder>): MountedFolder {
+    return MountedFolder.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<MountedFolder>, I>>(object: I): MountedFolder {
+  fromPartial(object: DeepPartial<MountedFolder>): MountedFolder {
     const message = createBaseMountedFolder() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -941,10 +941,10 @@ export const AnonymousPath = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AnonymousPath>, I>>(base?: I): AnonymousPath {
-    return AnonymousPath.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AnonymousPath>): AnonymousPath {
+    return AnonymousPath.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AnonymousPath>, I>>(object: I): AnonymousPath {
+  fromPartial(object: DeepPartial<AnonymousPath>): AnonymousPath {
     const message = createBaseAnonymousPath() as any;
     copyUnknown(object, message);
     message.service = object.service ?? "";
@@ -1010,10 +1010,10 @@ export const VolumeArrival = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumeArrival>, I>>(base?: I): VolumeArrival {
-    return VolumeArrival.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumeArrival>): VolumeArrival {
+    return VolumeArrival.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumeArrival>, I>>(object: I): VolumeArrival {
+  fromPartial(object: DeepPartial<VolumeArrival>): VolumeArrival {
     const message = createBaseVolumeArrival() as any;
     copyUnknown(object, message);
     message.move = (object.move !== undefined && object.move !== null)
@@ -1081,10 +1081,10 @@ export const MovedSlot = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<MovedSlot>, I>>(base?: I): MovedSlot {
-    return MovedSlot.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<MovedSlot>): MovedSlot {
+    return MovedSlot.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<MovedSlot>, I>>(object: I): MovedSlot {
+  fromPartial(object: DeepPartial<MovedSlot>): MovedSlot {
     const message = createBaseMovedSlot() as any;
     copyUnknown(object, message);
     message.serviceId = object.serviceId ?? "";
@@ -1150,10 +1150,10 @@ export const HomeCopy = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HomeCopy>, I>>(base?: I): HomeCopy {
-    return HomeCopy.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HomeCopy>): HomeCopy {
+    return HomeCopy.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HomeCopy>, I>>(object: I): HomeCopy {
+  fromPartial(object: DeepPartial<HomeCopy>): HomeCopy {
     const message = createBaseHomeCopy() as any;
     copyUnknown(object, message);
     message.state = object.state ?? 0;
@@ -1209,10 +1209,10 @@ export const NodeTime = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<NodeTime>, I>>(base?: I): NodeTime {
-    return NodeTime.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<NodeTime>): NodeTime {
+    return NodeTime.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<NodeTime>, I>>(object: I): NodeTime {
+  fromPartial(object: DeepPartial<NodeTime>): NodeTime {
     const message = createBaseNodeTime() as any;
     copyUnknown(object, message);
     message.nodeId = object.nodeId ?? "";
@@ -1267,10 +1267,10 @@ export const DataWarning = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DataWarning>, I>>(base?: I): DataWarning {
-    return DataWarning.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DataWarning>): DataWarning {
+    return DataWarning.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DataWarning>, I>>(object: I): DataWarning {
+  fromPartial(object: DeepPartial<DataWarning>): DataWarning {
     const message = createBaseDataWarning() as any;
     copyUnknown(object, message);
     message.message = object.message ?? "";
@@ -1383,10 +1383,10 @@ export const VolumeMove = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VolumeMove>, I>>(base?: I): VolumeMove {
-    return VolumeMove.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VolumeMove>): VolumeMove {
+    return VolumeMove.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VolumeMove>, I>>(object: I): VolumeMove {
+  fromPartial(object: DeepPartial<VolumeMove>): VolumeMove {
     const message = createBaseVolumeMove() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -1500,10 +1500,10 @@ export const MoveFailure = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<MoveFailure>, I>>(base?: I): MoveFailure {
-    return MoveFailure.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<MoveFailure>): MoveFailure {
+    return MoveFailure.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<MoveFailure>, I>>(object: I): MoveFailure {
+  fromPartial(object: DeepPartial<MoveFailure>): MoveFailure {
     const message = createBaseMoveFailure() as any;
     copyUnknown(object, message);
     message.id = object.id ?? "";
@@ -1526,10 +1526,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -288,10 +288,10 @@ export const Message = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Message>, I>>(base?: I): Message {
-    return Message.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Message>): Message {
+    return Message.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Message>, I>>(object: I): Message {
+  fromPartial(object: DeepPartial<Message>): Message {
     const message = createBaseMessage() as any;
     copyUnknown(object, message);
     message.from = object.from ?? 0;
@@ -403,10 +403,10 @@ export const Append = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Append>, I>>(base?: I): Append {
-    return Append.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Append>): Append {
+    return Append.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Append>, I>>(object: I): Append {
+  fromPartial(object: DeepPartial<Append>): Append {
     const message = createBaseAppend() as any;
     copyUnknown(object, message);
     message.prevIndex = object.prevIndex ?? 0;
@@ -483,10 +483,10 @@ export const AppendAnswer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<AppendAnswer>, I>>(base?: I): AppendAnswer {
-    return AppendAnswer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AppendAnswer>): AppendAnswer {
+    return AppendAnswer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AppendAnswer>, I>>(object: I): AppendAnswer {
+  fromPartial(object: DeepPartial<AppendAnswer>): AppendAnswer {
     const message = createBaseAppendAnswer() as any;
     copyUnknown(object, message);
     message.index = object.index ?? 0;
@@ -543,10 +543,10 @@ export const Heartbeat = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Heartbeat>, I>>(base?: I): Heartbeat {
-    return Heartbeat.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Heartbeat>): Heartbeat {
+    return Heartbeat.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Heartbeat>, I>>(object: I): Heartbeat {
+  fromPartial(object: DeepPartial<Heartbeat>): Heartbeat {
     const message = createBaseHeartbeat() as any;
     copyUnknown(object, message);
     message.commit = object.commit ?? 0;
@@ -591,10 +591,10 @@ export const HeartbeatAnswer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HeartbeatAnswer>, I>>(base?: I): HeartbeatAnswer {
-    return HeartbeatAnswer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HeartbeatAnswer>): HeartbeatAnswer {
+    return HeartbeatAnswer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HeartbeatAnswer>, I>>(object: I): HeartbeatAnswer {
+  fromPartial(object: DeepPartial<HeartbeatAnswer>): HeartbeatAnswer {
     const message = createBaseHeartbeatAnswer() as any;
     copyUnknown(object, message);
     message.round = object.round ?? 0;
@@ -678,10 +678,10 @@ export const Vote = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Vote>, I>>(base?: I): Vote {
-    return Vote.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Vote>): Vote {
+    return Vote.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Vote>, I>>(object: I): Vote {
+  fromPartial(object: DeepPartial<Vote>): Vote {
     const message = createBaseVote() as any;
     copyUnknown(object, message);
     message.lastIndex = object.lastIndex ?? 0;
@@ -741,10 +741,10 @@ export const VoteAnswer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<VoteAnswer>, I>>(base?: I): VoteAnswer {
-    return VoteAnswer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VoteAnswer>): VoteAnswer {
+    return VoteAnswer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VoteAnswer>, I>>(object: I): VoteAnswer {
+  fromPartial(object: DeepPartial<VoteAnswer>): VoteAnswer {
     const message = createBaseVoteAnswer() as any;
     copyUnknown(object, message);
     message.isGranted = object.isGranted ?? false;
@@ -791,10 +791,10 @@ export const InstallSnapshot = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<InstallSnapshot>, I>>(base?: I): InstallSnapshot {
-    return InstallSnapshot.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<InstallSnapshot>): InstallSnapshot {
+    return InstallSnapshot.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<InstallSnapshot>, I>>(object: I): InstallSnapshot {
+  fromPartial(object: DeepPartial<InstallSnapshot>): InstallSnapshot {
     const message = createBaseInstallSnapshot() as any;
     copyUnknown(object, message);
     message.meta = (object.meta !== undefined && object.meta !== null)
@@ -830,10 +830,10 @@ export const TimeoutNow = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<TimeoutNow>, I>>(base?: I): TimeoutNow {
-    return TimeoutNow.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TimeoutNow>): TimeoutNow {
+    return TimeoutNow.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TimeoutNow>, I>>(object: I): TimeoutNow {
+  fromPartial(object: DeepPartial<TimeoutNow>): TimeoutNow {
     const message = createBaseTimeoutNow() as any;
     copyUnknown(object, message);
     return message;
@@ -876,10 +876,10 @@ export const ReadIndex = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ReadIndex>, I>>(base?: I): ReadIndex {
-    return ReadIndex.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReadIndex>): ReadIndex {
+    return ReadIndex.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReadIndex>, I>>(object: I): ReadIndex {
+  fromPartial(object: DeepPartial<ReadIndex>): ReadIndex {
     const message = createBaseReadIndex() as any;
     copyUnknown(object, message);
     message.context = object.context ?? 0;
@@ -933,10 +933,10 @@ export const ReadIndexAnswer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ReadIndexAnswer>, I>>(base?: I): ReadIndexAnswer {
-    return ReadIndexAnswer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReadIndexAnswer>): ReadIndexAnswer {
+    return ReadIndexAnswer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReadIndexAnswer>, I>>(object: I): ReadIndexAnswer {
+  fromPartial(object: DeepPartial<ReadIndexAnswer>): ReadIndexAnswer {
     const message = createBaseReadIndexAnswer() as any;
     copyUnknown(object, message);
     message.context = object.context ?? 0;
@@ -954,10 +954,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

@@ -146,10 +146,10 @@ export const Entry = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Entry>, I>>(base?: I): Entry {
-    return Entry.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Entry>): Entry {
+    return Entry.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Entry>, I>>(object: I): Entry {
+  fromPartial(object: DeepPartial<Entry>): Entry {
     const message = createBaseEntry() as any;
     copyUnknown(object, message);
     message.term = object.term ?? 0;
@@ -216,10 +216,10 @@ export const HardState = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<HardState>, I>>(base?: I): HardState {
-    return HardState.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HardState>): HardState {
+    return HardState.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HardState>, I>>(object: I): HardState {
+  fromPartial(object: DeepPartial<HardState>): HardState {
     const message = createBaseHardState() as any;
     copyUnknown(object, message);
     message.term = object.term ?? 0;
@@ -275,10 +275,10 @@ export const Position = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Position>, I>>(base?: I): Position {
-    return Position.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Position>): Position {
+    return Position.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Position>, I>>(object: I): Position {
+  fromPartial(object: DeepPartial<Position>): Position {
     const message = createBasePosition() as any;
     copyUnknown(object, message);
     message.index = object.index ?? 0;
@@ -333,10 +333,10 @@ export const ConfChange = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<ConfChange>, I>>(base?: I): ConfChange {
-    return ConfChange.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ConfChange>): ConfChange {
+    return ConfChange.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ConfChange>, I>>(object: I): ConfChange {
+  fromPartial(object: DeepPartial<ConfChange>): ConfChange {
     const message = createBaseConfChange() as any;
     copyUnknown(object, message);
     message.kind = object.kind ?? 0;
@@ -415,10 +415,10 @@ export const Membership = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Membership>, I>>(base?: I): Membership {
-    return Membership.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Membership>): Membership {
+    return Membership.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Membership>, I>>(object: I): Membership {
+  fromPartial(object: DeepPartial<Membership>): Membership {
     const message = createBaseMembership() as any;
     copyUnknown(object, message);
     message.voters = object.voters?.map((e) => e) || [];
@@ -473,10 +473,10 @@ export const SnapshotMeta = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SnapshotMeta>, I>>(base?: I): SnapshotMeta {
-    return SnapshotMeta.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotMeta>): SnapshotMeta {
+    return SnapshotMeta.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotMeta>, I>>(object: I): SnapshotMeta {
+  fromPartial(object: DeepPartial<SnapshotMeta>): SnapshotMeta {
     const message = createBaseSnapshotMeta() as any;
     copyUnknown(object, message);
     message.position = (object.position !== undefined && object.position !== null)
@@ -498,10 +498,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {

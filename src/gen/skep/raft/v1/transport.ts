@@ -125,10 +125,10 @@ export const Batch = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<Batch>, I>>(base?: I): Batch {
-    return Batch.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Batch>): Batch {
+    return Batch.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Batch>, I>>(object: I): Batch {
+  fromPartial(object: DeepPartial<Batch>): Batch {
     const message = createBaseBatch() as any;
     copyUnknown(object, message);
     message.from = object.from ?? 0;
@@ -196,10 +196,10 @@ export const SnapshotPart = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SnapshotPart>, I>>(base?: I): SnapshotPart {
-    return SnapshotPart.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotPart>): SnapshotPart {
+    return SnapshotPart.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotPart>, I>>(object: I): SnapshotPart {
+  fromPartial(object: DeepPartial<SnapshotPart>): SnapshotPart {
     const message = createBaseSnapshotPart() as any;
     copyUnknown(object, message);
     if (object.part?.$case === "offer" && object.part?.value !== undefined && object.part?.value !== null) {
@@ -261,10 +261,10 @@ export const SnapshotOffer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SnapshotOffer>, I>>(base?: I): SnapshotOffer {
-    return SnapshotOffer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotOffer>): SnapshotOffer {
+    return SnapshotOffer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotOffer>, I>>(object: I): SnapshotOffer {
+  fromPartial(object: DeepPartial<SnapshotOffer>): SnapshotOffer {
     const message = createBaseSnapshotOffer() as any;
     copyUnknown(object, message);
     message.message = (object.message !== undefined && object.message !== null)
@@ -341,10 +341,10 @@ export const SnapshotPiece = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SnapshotPiece>, I>>(base?: I): SnapshotPiece {
-    return SnapshotPiece.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotPiece>): SnapshotPiece {
+    return SnapshotPiece.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotPiece>, I>>(object: I): SnapshotPiece {
+  fromPartial(object: DeepPartial<SnapshotPiece>): SnapshotPiece {
     const message = createBaseSnapshotPiece() as any;
     copyUnknown(object, message);
     message.number = object.number ?? 0;
@@ -391,10 +391,10 @@ export const SnapshotEnd = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SnapshotEnd>, I>>(base?: I): SnapshotEnd {
-    return SnapshotEnd.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotEnd>): SnapshotEnd {
+    return SnapshotEnd.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotEnd>, I>>(object: I): SnapshotEnd {
+  fromPartial(object: DeepPartial<SnapshotEnd>): SnapshotEnd {
     const message = createBaseSnapshotEnd() as any;
     copyUnknown(object, message);
     message.pieces = object.pieces ?? 0;
@@ -448,10 +448,10 @@ export const SnapshotAnswer = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<SnapshotAnswer>, I>>(base?: I): SnapshotAnswer {
-    return SnapshotAnswer.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotAnswer>): SnapshotAnswer {
+    return SnapshotAnswer.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotAnswer>, I>>(object: I): SnapshotAnswer {
+  fromPartial(object: DeepPartial<SnapshotAnswer>): SnapshotAnswer {
     const message = createBaseSnapshotAnswer() as any;
     copyUnknown(object, message);
     message.pieces = object.pieces ?? 0;
@@ -469,10 +469,6 @@ export type DeepPartial<T> = T extends Builtin ? T
     ? { readonly $case: T["$case"]; value?: DeepPartial<T["value"]> }
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
 
 function longToNumber(long: Long): number {
   if (long.toNumber() > globalThis.Number.MAX_SAFE_INTEGER) {
