@@ -73,7 +73,7 @@ test("all users can enter a socket's folder, but only the owner can write to Ske
 });
 
 test.each([
-  ...Object.values(folders).map((name) => [name, "644", "644"] as const),
+  ...Object.values(folders).map((name) => [name, "644", "644"]),
   ["resolv", "600", "644"],
   ["secrets-dir", "444", "444"],
 ])("a mounted file in %s with mode %s has mode %s after a start", async (folder, before, after) => {
