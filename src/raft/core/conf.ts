@@ -28,9 +28,9 @@ export function changedMembership(membership: Membership, change: ConfChange): M
 
 export type ConfChangeRejection =
   | "not the leader"
-  | "leadership is being handed over"
+  | "leadership is being transferred"
   | "no entry of this term is applied yet"
-  | "another change is under way"
+  | "another change is in progress"
   | "no voter would be left"
   | "it changes nothing"
   | "it has not caught up";
