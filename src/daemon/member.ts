@@ -8,7 +8,13 @@ import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
 import type { Control } from "../manager/control/index.js";
 import type { Manager } from "../manager/index.js";
-import { isBehindNat, isPrivateAddress, type NetworkAttacher, outsideAddressesOf } from "../model/index.js";
+import {
+  isBehindNat,
+  isPrivateAddress,
+  type NetworkAttacher,
+  type NetworkFault,
+  outsideAddressesOf,
+} from "../model/index.js";
 import { LeaderLink, managerAt } from "../rpc/index.js";
 import { newestLevel } from "../store/index.js";
 import {
@@ -144,7 +150,11 @@ export class Member {
   }
 
   get networkWarnings(): readonly string[] {
-    return this.#worker.networkWarnings;
+    return this.networkFaults.map(({ text }) => text);
+  }
+
+  get networkFaults(): readonly NetworkFault[] {
+    return this.#worker.networkFaults;
   }
 
   get dockerConflicts(): readonly string[] {

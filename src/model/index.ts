@@ -55,15 +55,16 @@ export * from "./networks/subnet.js";
 export * from "./networks/subnet6.js";
 export * from "./networks/underlay.js";
 export {
-  conflictingPortIn,
   hasLostPath,
   lostAddressIn,
   lostAddressOf,
   lostAddressText,
   lostPathWarning,
-  lostPeerIn,
   lostPeersOf,
   lostSitesText,
+  type NetworkFault,
+  networkFaults,
+  networkFaultsIn,
   networkWarnings,
   noKernelText,
   notProbedText,
@@ -73,7 +74,7 @@ export {
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./nodes/allowances.js";
 export * from "./nodes/disk-limit.js";
 export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./nodes/engine-needs.js";
-export { clockSkewMinMs, diskFaultOf, diskFaultPrefix, hasDiskFault } from "./nodes/faults.js";
+export { clockSkewMinMs, diskFaultOf, diskFaultPrefix, hasDiskFault, storedDiskFault } from "./nodes/faults.js";
 export { heartbeatMsOf, reconnectSpreadMsOf, slackMsOf } from "./nodes/heartbeat.js";
 export { deferralMs, doublingMs, fellSilentWithMost, isDeferred, isInMassFailure } from "./nodes/mass-failure.js";
 export { withRemovedNode } from "./nodes/removed.js";

@@ -5,7 +5,7 @@ import type { Engine } from "../engine/index.js";
 import { GoodbyeReason, type MigrationState, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
-import { lostAddressIn, type NetworkAttacher, slackMsOf } from "../model/index.js";
+import { lostAddressIn, type NetworkAttacher, type NetworkFault, networkFaultsIn, slackMsOf } from "../model/index.js";
 import { Agent } from "./agent/agent.js";
 import { type DaemonFacts, describeNode } from "./agent/description.js";
 import { LeaderContact } from "./agent/leader-contact.js";
@@ -276,8 +276,8 @@ export class Worker {
   }
 
   /** The faults of this node's overlay networks. */
-  get networkWarnings(): readonly string[] {
-    return this.#warnings.shown?.texts ?? [];
+  get networkFaults(): readonly NetworkFault[] {
+    return networkFaultsIn(this.#warnings.shown);
   }
 
   /** The hosts at which the tunnel has reached this node. */

@@ -151,7 +151,7 @@ export const messageReaders: Readonly<Record<string, string>> = {
   "manager/volumes/transfer/jobs.ts": "nodes of 0.5 send no code",
   "migration/cli/logins.ts": foreignText,
   "migration/cli/reader-spec.ts": foreignText,
-  "model/networks/warnings.ts": ownText,
+  "model/nodes/legacy-status.ts": "nodes and managers of 0.5 and 0.6 have only the text",
   "model/tasks/errors.ts": ownText,
   "model/volumes/archives.ts": ownText,
   "scheduler/homes/waits.ts": ownText,

@@ -98,7 +98,7 @@ test("the series follow the update, and end with their service and with the lead
 
 test("a node has a series while it has network warnings and is not down", async () => {
   const { series, writer } = await leading();
-  const overlay = { ...OverlayAbility.fromPartial({}), warnings: { texts: ["a", "b"], notices: ["c"] } };
+  const overlay = { ...OverlayAbility.fromPartial({}), warnings: { texts: ["a", "b"], notices: ["c"], causes: [] } };
   const description = { ...NodeDescription.fromPartial({ hostname: "w" }), overlay };
   await writer.update((tx) => {
     tx.put("node", { ...aNode({ id: "h1" }), description });

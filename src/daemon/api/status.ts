@@ -172,6 +172,6 @@ async function containerWarnings(modules: StatusModules): Promise<readonly strin
   return [
     noSessionText(await member.taskSummary(engineDeadline(modules.engine)).catch(() => undefined)),
     ...leftovers,
-    ...(member.manager ? networkWarnings : withoutManagers(knownManagers.managers, networkWarnings)),
+    ...(member.manager ? networkWarnings : withoutManagers(knownManagers.managers, member.networkFaults)),
   ];
 }

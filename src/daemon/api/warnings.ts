@@ -1,7 +1,7 @@
 // The warnings of `system status` about the containers of this node. Pure.
 
 import { listSome } from "../../base/index.js";
-import { lostPeerIn } from "../../model/index.js";
+import type { NetworkFault } from "../../model/index.js";
 import type { Leftover, TaskSummary } from "../../worker/index.js";
 import { hostOf } from "../connection/address.js";
 
@@ -17,13 +17,13 @@ export function noSessionText(summary: TaskSummary | undefined): string {
  * Returns the advice for a worker without a session, and its network warnings. A manager's host that answers neither the
  * session nor a probe may be down. Then the warnings about firewalls would mislead.
  */
-export function withoutManagers(managers: readonly string[], network: readonly string[]): readonly string[] {
+export function withoutManagers(managers: readonly string[], network: readonly NetworkFault[]): readonly string[] {
   const hosts = managers.map(hostOf);
-  const mayBeDown = network.some((text) => hosts.includes(lostPeerIn(text) ?? ""));
+  const mayBeDown = network.some(({ lostPeer }) => lostPeer !== undefined && hosts.includes(lostPeer));
   const check = `Check that a manager is running at ${managers.join(", ")}, and that this node can reach it.`;
   const recovery =
     "If every manager is permanently lost, run 'skep swarm leave --force' here, which keeps the volumes, and 'skep system restore' with a backup.";
-  return [`${check} ${recovery}`, ...(mayBeDown ? [] : network)];
+  return [`${check} ${recovery}`, ...(mayBeDown ? [] : network.map(({ text }) => text))];
 }
 
 function taskStatusText(summary: TaskSummary | undefined): string {

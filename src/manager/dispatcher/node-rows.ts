@@ -74,7 +74,10 @@ export class NodeRows {
 
   #status(view: View, node: Node, verdict: NodeVerdict | undefined, { addr }: NodeReport): NodeStatus | undefined {
     const now = wallTime(this.#modules.clock.now());
-    const judged = verdict ? withVerdict(node.status, verdict, now) : node.status;
+    // @compat 0.6
+    const storable =
+      verdict?.diskFault && !mayWrite(view, "node.status.diskFault") ? { ...verdict, diskFault: undefined } : verdict;
+    const judged = storable ? withVerdict(node.status, storable, now) : node.status;
     const offsetMs = mayWrite(view, "node.status.clockSkew") ? this.#modules.liveness.clocks.of(node.id) : undefined;
     const timed = judged && offsetMs !== undefined ? withClockOffset(judged, offsetMs, now) : judged;
     const bounds = mayWrite(view, "node.status.diskPressure") ? diskBounds(view.cluster?.spec?.diskLimit) : undefined;

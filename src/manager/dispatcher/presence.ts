@@ -2,8 +2,8 @@
 
 import { millis, truncate, type WallTime } from "../../base/index.js";
 import type { EngineHealth } from "../../gen/skep/v1/dispatcher.js";
-import { NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
-import { diskFaultPrefix, slackMsOf } from "../../model/index.js";
+import { type DiskFault, NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
+import { deepEqual, diskFaultPrefix, slackMsOf, storedDiskFault } from "../../model/index.js";
 import { tooOldText } from "../../store/index.js";
 
 /**
@@ -40,7 +40,13 @@ export type Presence =
       readonly dueMs: number;
       readonly hasExtendedGrace: boolean;
     }
-  | { readonly kind: "restarting"; readonly dueMs: number; readonly since: string; readonly limitMs: number }
+  | {
+      readonly kind: "restarting";
+      readonly diskFault?: DiskFault | undefined;
+      readonly dueMs: number;
+      readonly since: string;
+      readonly limitMs: number;
+    }
   /** The node keeps asking for a session, but its release is too old. */
   | { readonly kind: "refused"; readonly dueMs: number }
   /** `isSilent`: the node fell silent without notice. `hasLeft`: it said that it shuts down or leaves. */
@@ -64,6 +70,7 @@ export interface NodeVerdict {
   readonly state: NodeState;
   readonly message: string;
   readonly suspended: boolean;
+  readonly diskFault?: DiskFault | undefined;
   readonly hasLeft?: true;
   readonly isMassFailure?: true;
 }
@@ -94,7 +101,13 @@ export function restartingFromStatus(
   const limitMs = restartGraceMs + slackMsOf(periodMs);
   const leftMs = millis(status.since) + limitMs - now.wallMs;
   const dueMs = now.ms + Math.min(limitMs, Math.max(graceMs, leftMs));
-  return { kind: "restarting", dueMs, since: status.message.slice(restartingPrefix.length), limitMs };
+  return {
+    kind: "restarting",
+    dueMs,
+    since: status.message.slice(restartingPrefix.length),
+    limitMs,
+    diskFault: storedDiskFault(status),
+  };
 }
 
 /** any → refused, with the time of a restart for its upgrade. A node that was not READY is lost instead. */
@@ -157,7 +170,11 @@ export function verdictOf(presence: Presence, nowMs: number): NodeVerdict | unde
     case "expected":
       return undefined;
     case "restarting":
-      return { ...ready(restartingPrefix + presence.since), suspended: true };
+      return {
+        ...ready(restartingPrefix + presence.since),
+        suspended: true,
+        ...(presence.diskFault && { diskFault: presence.diskFault }),
+      };
     case "refused":
       return { ...ready(tooOldText), suspended: true };
     case "lost":
@@ -181,9 +198,11 @@ function engineVerdict({ downAtMs, error }: EngineOutage, nowMs: number): NodeVe
 
 /** Adds a disk's fault to a verdict. A node that cannot use a disk keeps its tasks, and gets no new tasks. */
 export function withDiskFault(verdict: NodeVerdict, fault: string | undefined): NodeVerdict {
-  if (!fault || verdict.state !== NodeState.READY || verdict.message.includes(diskFaultPrefix)) return verdict;
-  const text = diskFaultPrefix + truncate(fault, faultLengthMax);
-  return { ...ready(verdict.suspended ? `${verdict.message}; ${text}` : text), suspended: true };
+  // The message that an earlier leader stored for a restart may already name the fault.
+  if (!fault || verdict.state !== NodeState.READY || verdict.diskFault) return verdict;
+  const diskFault = { message: truncate(fault, faultLengthMax), isOnlyReason: !verdict.suspended };
+  const text = diskFaultPrefix + diskFault.message;
+  return { ...ready(verdict.suspended ? `${verdict.message}; ${text}` : text), suspended: true, diskFault };
 }
 
 function ready(message: string): NodeVerdict {
@@ -194,8 +213,9 @@ function ready(message: string): NodeVerdict {
  * The status with the verdict applied; the same object if nothing changed. `since`: when state or message changed last.
  */
 export function withVerdict(status: NodeStatus | undefined, verdict: NodeVerdict, now: WallTime): NodeStatus {
-  const { state, message, suspended } = verdict;
-  if (status?.state === state && status.message === message && status.suspended === suspended) return status;
+  const { state, message, suspended, diskFault } = verdict;
+  if (status?.state === state && status.message === message && status.suspended === suspended)
+    return deepEqual(status.diskFault, diskFault) ? status : { ...status, diskFault };
   return {
     ...verdict,
     addr: status?.addr ?? "",

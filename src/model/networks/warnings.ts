@@ -1,11 +1,23 @@
 // The warnings that a node reports about its overlay networks.
 
-import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
+import { type Node, NodeState, type OverlayWarnings, type WarningCause } from "../../gen/skep/v1/objects.js";
+import { legacyWarningCause } from "../nodes/legacy-status.js";
 import { overlayHostOf } from "./addressing.js";
 
 /** The last report of a node that is down no longer counts. */
 export function networkWarnings({ description, status }: Node): readonly string[] {
   return (status?.state !== NodeState.DOWN && description?.overlay?.warnings?.texts) || [];
+}
+
+export type NetworkFault = WarningCause & { readonly text: string };
+
+/** The node's warnings with their causes. */
+export function networkFaults({ description, status }: Node): readonly NetworkFault[] {
+  return status?.state === NodeState.DOWN ? [] : networkFaultsIn(description?.overlay?.warnings);
+}
+
+export function networkFaultsIn(warnings: OverlayWarnings | undefined): readonly NetworkFault[] {
+  return warnings?.texts.map((text, at) => ({ ...(warnings.causes[at] ?? legacyWarningCause(text)), text })) ?? [];
 }
 
 export const notProbedText = "that was not tried yet";
@@ -22,26 +34,15 @@ export function portConflictWarning(port: string, address: string): string {
   return `published port ${port} on ${address} is held by another program, which keeps its clients`;
 }
 
-/** The port of a `portConflictWarning`. Undefined: the warning is about something else. */
-export function conflictingPortIn(warning: string): string | undefined {
-  const [, port = "", address = ""] = /^published port (\d+\/(?:tcp|udp|sctp)) on (\S+) /.exec(warning) ?? [];
-  return warning === portConflictWarning(port, address) ? port : undefined;
-}
-
 /** `node`: the name of a peer behind the tunnel, whose address may mean nothing to the reader. */
 export function lostPathWarning(address: string, udpPort: number, node?: string): string {
   const where = node === undefined ? "in both directions" : `between this node and ${node}`;
   return `all packets to ${address} are lost: check that UDP port ${udpPort} is open ${where}`;
 }
 
-/** The address in a `lostPathWarning`. */
-export function lostPeerIn(warning: string): string | undefined {
-  return /^all packets to (\S+) are lost:/.exec(warning)?.[1];
-}
-
 /** The peers in the node's `lostPathWarning`s, as `overlayHostOf` names them. */
 export function lostPeersOf(node: Node): readonly string[] {
-  return networkWarnings(node).flatMap((warning) => lostPeerIn(warning) ?? []);
+  return networkFaults(node).flatMap(({ lostPeer }) => lostPeer ?? []);
 }
 
 /** A node's warning that its proxy does not reach some tasks begins with this text. */

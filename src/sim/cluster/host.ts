@@ -192,7 +192,7 @@ export class SimHost {
   }
 
   get networkWarnings(): readonly string[] {
-    return this.#daemon?.worker.networkWarnings ?? [];
+    return this.#daemon?.worker.networkFaults.map(({ text }) => text) ?? [];
   }
 
   get isPowered(): boolean {

@@ -150,16 +150,18 @@ export class PathProbe {
     const texts = this.#errors >= errorsMax ? [`cannot probe the paths to other nodes: ${this.#lastError}`] : [];
     const lost: Path[] = [];
     for (const [key, path] of paths) {
-      const { host, udpPort, name, targets } = path;
+      const { host, targets } = path;
       const state = this.#health.get(key)?.state;
       if (state === "small") {
         texts.push(`large packets to ${host} are lost: the path does not support an overlay MTU of ${targets[0]?.mtu}`);
       } else if (state === "none") {
-        texts.push(lostPathWarning(host, udpPort, name));
         lost.push(path);
       }
     }
-    warnings.set("path", texts);
+    const causes = new Map(
+      lost.map(({ host, udpPort, name }) => [lostPathWarning(host, udpPort, name), { lostPeer: host }]),
+    );
+    warnings.set("path", [...texts, ...causes.keys()], causes);
     const lostFor = ({ head }: NetworkRows): ReadonlySet<string> =>
       new Set(
         lost.filter(({ udpPort, name }) => udpPort === udpPortOf(head, name !== undefined)).map(({ host }) => host),

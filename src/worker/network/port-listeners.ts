@@ -3,6 +3,7 @@
 // sockets. The IPv4 socket only holds the port. The socket on [::] relays IPv6 clients, which the kernel cannot balance.
 
 import { type Clock, messageOf, sleep, Wake } from "../../base/index.js";
+import type { WarningCause } from "../../gen/skep/v1/objects.js";
 import { PortProtocol } from "../../gen/skep/v1/specs.js";
 import { deepEqual, portConflictWarning } from "../../model/index.js";
 import { protocolNames } from "../container/ports.js";
@@ -79,7 +80,13 @@ type PortState =
   /** No socket holds an SCTP port, so it is checked again and again. */
   | { readonly kind: "free" }
   /** `rules` lead the clients of the addresses that the other program leaves free. */
-  | { readonly kind: "in-use"; readonly warning: string; readonly rules: readonly string[]; readonly freeAtMs?: number }
+  | {
+      readonly kind: "in-use";
+      readonly warning: string;
+      readonly cause: WarningCause;
+      readonly rules: readonly string[];
+      readonly freeAtMs?: number;
+    }
   | { readonly kind: "failed"; readonly warning: string };
 
 export class PortListeners {
@@ -162,7 +169,10 @@ export class PortListeners {
     const states = [...this.#ports.values()].map(({ state }) => state);
     const failures = states.flatMap((state) => ("warning" in state ? state.warning : []));
     const surplus = `only the lowest ${portsMax} of ${ports.length} published ports are reachable over IPv6`;
-    warnings.set("port", ports.length > portsMax ? [surplus, ...failures] : failures);
+    const causes = new Map(
+      states.flatMap((state) => (state.kind === "in-use" ? [[state.warning, state.cause] as const] : [])),
+    );
+    warnings.set("port", ports.length > portsMax ? [surplus, ...failures] : failures, causes);
     if (isChanged) changed();
     if (states.some(({ kind }) => kind !== "open")) this.#hasRetries.notify();
   }
@@ -198,7 +208,8 @@ export class PortListeners {
         if (!reason || isLate) return { kind: "failed", warning: failure };
         // During a migration the program may be Docker, which keeps no clients.
         const warning = isEngineShared() ? failure : portConflictWarning(name, address);
-        return { kind: "in-use", warning, rules: await freeRules(sockets, port) };
+        const cause = isEngineShared() ? {} : { conflictingPort: name };
+        return { kind: "in-use", warning, cause, rules: await freeRules(sockets, port) };
       }
     }
     if (before?.kind === "in-use" && !isEngineShared()) {

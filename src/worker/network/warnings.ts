@@ -2,7 +2,7 @@
 // description, which `node ls`, `service explain` and `top` show.
 
 import type { Gauge, Log, Metrics } from "../../base/index.js";
-import type { OverlayWarnings } from "../../gen/skep/v1/objects.js";
+import type { OverlayWarnings, WarningCause } from "../../gen/skep/v1/objects.js";
 import { deepEqual } from "../../model/index.js";
 
 /**
@@ -35,6 +35,8 @@ export class Warnings {
     proxy: [],
     sites: [],
   };
+  /** The causes of the warnings that are shown, by text. */
+  readonly #causes = new Map<string, WarningCause>();
 
   constructor(modules: WarningsModules) {
     this.#modules = modules;
@@ -46,11 +48,12 @@ export class Warnings {
   get shown(): OverlayWarnings | undefined {
     const { bridge: notices, ...faults } = this.#shown;
     const texts = Object.values(faults).flat();
-    return texts.length + notices.length > 0 ? { texts, notices } : undefined;
+    const causes = texts.map((text) => this.#causes.get(text) ?? {});
+    return texts.length + notices.length > 0 ? { texts, notices, causes } : undefined;
   }
 
   /** Replaces all warnings of this kind. */
-  set(kind: Kind, whole: readonly string[]): void {
+  set(kind: Kind, whole: readonly string[], causes?: ReadonlyMap<string, WarningCause>): void {
     const texts = whole.map((text) => text.slice(0, lengthMax));
     const { log, changed } = this.#modules;
     const [before, after] = [this.#shown[kind], [...texts].sort().slice(0, shownMax)];
@@ -60,6 +63,8 @@ export class Warnings {
     for (const warning of after) if (!before.includes(warning)) log.warn("network warning", { warning });
     for (const warning of before) if (!texts.includes(warning)) log.info("network warning cleared", { warning });
     this.#shown[kind] = after;
+    for (const text of before) this.#causes.delete(text);
+    for (const text of after) this.#causes.set(text, causes?.get(whole[texts.indexOf(text)] ?? "") ?? {});
     changed();
   }
 }

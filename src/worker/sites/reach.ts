@@ -142,6 +142,6 @@ export class Reach {
     const lost = [...this.#ports.values()].filter(({ verdict, last }) => verdict === "unreachable" && last === "lost");
     const names = listSome([...new Set(lost.map(({ name }) => name))], 3);
     const text = `${lostSitesText}${names} get no response: check that the host's firewall lets packets out through ${uplinkName}, and from skn* to skn*`;
-    this.#modules.warnings.set("proxy", lost.length > 0 ? [text] : []);
+    this.#modules.warnings.set("proxy", lost.length > 0 ? [text] : [], new Map([[text, { isProxyBlocked: true }]]));
   }
 }

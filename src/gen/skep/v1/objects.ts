@@ -272,6 +272,23 @@ export interface OverlayWarnings {
   readonly texts: readonly string[];
   /** Advice about networks that work. Only `node inspect` shows it. */
   readonly notices: readonly string[];
+  /** One entry for each of `texts`, in the same order. Empty if the node or a manager runs 0.6 or older. */
+  readonly causes: readonly WarningCause[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The machine-readable part of a network warning. No field is set if the warning is only displayed. */
+export interface WarningCause {
+  /** The overlay address of a peer to which all packets are lost. */
+  readonly lostPeer?:
+    | string
+    | undefined;
+  /** A published port that another program is using, such as `5000/tcp`. */
+  readonly conflictingPort?:
+    | string
+    | undefined;
+  /** The proxy's connections to some tasks time out. */
+  readonly isProxyBlocked?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -324,7 +341,19 @@ export interface NodeStatus {
     | DiskPressure
     | undefined;
   /** DOWN, and it fell silent together with most other nodes. Its tasks are replaced at a slow pace. */
-  readonly isMassFailure?: boolean | undefined;
+  readonly isMassFailure?:
+    | boolean
+    | undefined;
+  /** Present while an unusable disk suspends the node. */
+  readonly diskFault?: DiskFault | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DiskFault {
+  /** Names the directory and the error. */
+  readonly message: string;
+  /** False if the node is also suspended for another reason, such as a daemon restart. */
+  readonly isOnlyReason: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2042,7 +2071,7 @@ export const LegacyBridges = {
 };
 
 function createBaseOverlayWarnings(): OverlayWarnings {
-  return { texts: [], notices: [] };
+  return { texts: [], notices: [], causes: [] };
 }
 
 export const OverlayWarnings = {
@@ -2052,6 +2081,9 @@ export const OverlayWarnings = {
     }
     for (const v of message.notices) {
       writer.uint32(18).string(v!);
+    }
+    for (const v of message.causes) {
+      WarningCause.encode(v!, writer.uint32(26).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2078,6 +2110,13 @@ export const OverlayWarnings = {
 
           message.notices.push(reader.string());
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.causes.push(WarningCause.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2095,6 +2134,76 @@ export const OverlayWarnings = {
     copyUnknown(object, message);
     message.texts = object.texts?.map((e) => e) || [];
     message.notices = object.notices?.map((e) => e) || [];
+    message.causes = object.causes?.map((e) => WarningCause.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseWarningCause(): WarningCause {
+  return { lostPeer: undefined, conflictingPort: undefined, isProxyBlocked: undefined };
+}
+
+export const WarningCause = {
+  encode(message: WarningCause, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.lostPeer !== undefined) {
+      writer.uint32(10).string(message.lostPeer);
+    }
+    if (message.conflictingPort !== undefined) {
+      writer.uint32(18).string(message.conflictingPort);
+    }
+    if (message.isProxyBlocked !== undefined) {
+      writer.uint32(24).bool(message.isProxyBlocked);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): WarningCause {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseWarningCause() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.lostPeer = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.conflictingPort = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isProxyBlocked = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<WarningCause>, I>>(base?: I): WarningCause {
+    return WarningCause.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<WarningCause>, I>>(object: I): WarningCause {
+    const message = createBaseWarningCause() as any;
+    copyUnknown(object, message);
+    message.lostPeer = object.lostPeer ?? undefined;
+    message.conflictingPort = object.conflictingPort ?? undefined;
+    message.isProxyBlocked = object.isProxyBlocked ?? undefined;
     return message;
   },
 };
@@ -2376,6 +2485,7 @@ function createBaseNodeStatus(): NodeStatus {
     clockSkew: undefined,
     diskPressure: undefined,
     isMassFailure: undefined,
+    diskFault: undefined,
   };
 }
 
@@ -2407,6 +2517,9 @@ export const NodeStatus = {
     }
     if (message.isMassFailure !== undefined) {
       writer.uint32(2640).bool(message.isMassFailure);
+    }
+    if (message.diskFault !== undefined) {
+      DiskFault.encode(message.diskFault, writer.uint32(2650).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2482,6 +2595,13 @@ export const NodeStatus = {
 
           message.isMassFailure = reader.bool();
           continue;
+        case 331:
+          if (tag !== 2650) {
+            break;
+          }
+
+          message.diskFault = DiskFault.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2512,6 +2632,67 @@ export const NodeStatus = {
       ? DiskPressure.fromPartial(object.diskPressure)
       : undefined;
     message.isMassFailure = object.isMassFailure ?? undefined;
+    message.diskFault = (object.diskFault !== undefined && object.diskFault !== null)
+      ? DiskFault.fromPartial(object.diskFault)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDiskFault(): DiskFault {
+  return { message: "", isOnlyReason: false };
+}
+
+export const DiskFault = {
+  encode(message: DiskFault, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.message !== "") {
+      writer.uint32(10).string(message.message);
+    }
+    if (message.isOnlyReason !== false) {
+      writer.uint32(16).bool(message.isOnlyReason);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskFault {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskFault() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.message = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.isOnlyReason = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create<I extends Exact<DeepPartial<DiskFault>, I>>(base?: I): DiskFault {
+    return DiskFault.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DiskFault>, I>>(object: I): DiskFault {
+    const message = createBaseDiskFault() as any;
+    copyUnknown(object, message);
+    message.message = object.message ?? "";
+    message.isOnlyReason = object.isOnlyReason ?? false;
     return message;
   },
 };

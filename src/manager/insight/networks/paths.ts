@@ -7,9 +7,8 @@ import {
   defaultDataPathPort,
   encryptionMissing,
   isBehindNat,
-  lostPeerIn,
   lostPeersOf,
-  lostSitesText,
+  type NetworkFault,
   type NodeCaller,
   nodeName,
   outsideAddressesOf,
@@ -66,10 +65,11 @@ export const pathKinds = {
 } satisfies ProblemKinds<Node>;
 
 /** Whether the problem `nodes-behind-nat` covers this warning of the node: a lost path, or the sites behind that path. */
-export function isLostBehindNat(node: Node, warning: string, swarm: SwarmFacts): boolean {
-  const [host, isOfSites] = [lostPeerIn(warning), warning.startsWith(lostSitesText)];
-  if (host === undefined && !isOfSites) return false;
-  return [...(linksOf(swarm).behindNat.get(node) ?? [])].some((peer) => isOfSites || overlayHostOf(peer) === host);
+export function isLostBehindNat(node: Node, { lostPeer, isProxyBlocked }: NetworkFault, swarm: SwarmFacts): boolean {
+  if (lostPeer === undefined && !isProxyBlocked) return false;
+  return [...(linksOf(swarm).behindNat.get(node) ?? [])].some(
+    (peer) => isProxyBlocked || overlayHostOf(peer) === lostPeer,
+  );
 }
 
 function readableFinding(node: Node, peers: readonly Node[], view: View): Finding {

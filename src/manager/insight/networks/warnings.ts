@@ -4,7 +4,7 @@ import { groupBy, listSome } from "../../../base/index.js";
 import type { ExplainedNetworkWarning } from "../../../docker/index.js";
 import type { Node, Service } from "../../../gen/skep/v1/objects.js";
 import { PortProtocol, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { conflictingPortIn, networkWarnings, nodeName } from "../../../model/index.js";
+import { networkFaults, nodeName } from "../../../model/index.js";
 import { networkIdsOf, type View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
@@ -29,7 +29,7 @@ export function explainNetworkWarnings(view: View, spec: ServiceSpec): readonly 
 
 /** A port conflict concerns only the port's service, whose explanation has it as a problem. */
 function sharedWarnings(node: Node): readonly string[] {
-  return networkWarnings(node).filter((warning) => conflictingPortIn(warning) === undefined);
+  return networkFaults(node).flatMap(({ text, conflictingPort }) => (conflictingPort === undefined ? text : []));
 }
 
 /** The published ports, such as `8080/tcp`. */
@@ -46,7 +46,7 @@ export function portConflictWarnings(view: View, service: Service): readonly str
   const ports = new Set(publishedPortsOf(service));
   if (ports.size === 0) return [];
   const conflicts = [...view.table("node").all()].flatMap((node) =>
-    networkWarnings(node).map((warning) => ({ port: conflictingPortIn(warning) ?? "", node: nodeName(node) })),
+    networkFaults(node).map(({ conflictingPort }) => ({ port: conflictingPort ?? "", node: nodeName(node) })),
   );
   return [...groupBy(conflicts, ({ port }) => port)].flatMap(([port, all]) => {
     const nodes = listSome([...new Set(all.map(({ node }) => node))].sort(compareNatural), nodesMax);

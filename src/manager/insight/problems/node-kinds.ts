@@ -3,11 +3,10 @@
 import { millis } from "../../../base/index.js";
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
 import {
-  conflictingPortIn,
   diskFaultOf,
   diskPressureOf,
   lostAddressOf,
-  networkWarnings,
+  networkFaults,
   nodeName,
   overlayFault,
 } from "../../../model/index.js";
@@ -118,9 +117,9 @@ export const nodeKinds = {
   "network-warning": {
     about: "A node reports an error in its overlay networks or published ports.",
     find(node, swarm) {
-      const all = networkWarnings(node).filter(
-        (warning) => conflictingPortIn(warning) === undefined && !isLostBehindNat(node, warning, swarm),
-      );
+      const all = networkFaults(node)
+        .filter((fault) => fault.conflictingPort === undefined && !isLostBehindNat(node, fault, swarm))
+        .map(({ text }) => text);
       if (all.length === 0) return undefined;
       const more = all.length > warningsShownMax ? `; and ${all.length - warningsShownMax} more` : "";
       return {

@@ -2,12 +2,12 @@
 
 import type { Node } from "../../../gen/skep/v1/objects.js";
 import { PortProtocol } from "../../../gen/skep/v1/specs.js";
-import { conflictingPortIn, networkWarnings, nodeName } from "../../../model/index.js";
+import { networkFaults, nodeName } from "../../../model/index.js";
 import { publisherOfPort, type View } from "../../../store/index.js";
 import type { Finding } from "./kind.js";
 
 export function portConflicts(node: Node, view: View): readonly Finding[] {
-  const ports = new Set(networkWarnings(node).flatMap((warning) => conflictingPortIn(warning) ?? []));
+  const ports = new Set(networkFaults(node).flatMap(({ conflictingPort }) => conflictingPort ?? []));
   return [...ports].map((port) => {
     const [number = "", protocol] = port.split("/");
     const isUdp = protocol === "udp";

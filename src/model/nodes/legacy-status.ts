@@ -1,0 +1,19 @@
+// Recovers the fields of format 7 from a node's status messages, which are all that 0.5 and 0.6 report and store.
+// The patterns are the frozen wording of those versions. @compat 0.6
+
+import { type DiskFault, NodeState, type NodeStatus, type WarningCause } from "../../gen/skep/v1/objects.js";
+
+export function legacyDiskFault({ state, suspended, message }: NodeStatus): DiskFault | undefined {
+  const match = state === NodeState.READY && suspended && /disk unusable: (.*)/s.exec(message);
+  return match ? { message: match[1] ?? "", isOnlyReason: match.index === 0 } : undefined;
+}
+
+export function legacyWarningCause(text: string): WarningCause {
+  return {
+    lostPeer: /^all packets to (\S+) are lost:/.exec(text)?.[1],
+    conflictingPort: /^published port (\S+) on \S+ is held by another program, which keeps its clients$/.exec(
+      text,
+    )?.[1],
+    isProxyBlocked: text.startsWith("the proxy's connections to the tasks of ") || undefined,
+  };
+}
