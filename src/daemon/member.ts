@@ -2,6 +2,7 @@
 // depends on the certificate's role, which follows the role that the leader reports.
 
 import type { SwarmNodeState } from "../api/index.js";
+import { timeoutSignal } from "../base/host/index.js";
 import { deferred, messageOf, Scope, SwarmError, settledWithin, type World } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import type { SessionState } from "../gen/skep/v1/dispatcher.js";
@@ -257,7 +258,7 @@ export class Member {
       this.#modules.log.warn("could not notify the managers that this manager is leaving", { error: messageOf(error) });
     }
     await this.#sendShutdownNotice("leaving");
-    await this.#worker.removeAll(AbortSignal.timeout(removeTimeoutMs)).catch((error: unknown) => {
+    await this.#worker.removeAll(timeoutSignal(removeTimeoutMs)).catch((error: unknown) => {
       // @log The node left the cluster too quickly, or its engine is slow. Find the containers with `docker ps --filter
       // label=skep.cluster.id`.
       this.#modules.log.warn("some containers could not be removed", { error: messageOf(error) });
@@ -268,7 +269,7 @@ export class Member {
   async #leaveConsensus(): Promise<void> {
     const { runtime } = this.supervisor;
     if (runtime === undefined || runtime.isAlone) return;
-    await runtime.leave(AbortSignal.timeout(leaveTimeoutMs));
+    await runtime.leave(timeoutSignal(leaveTimeoutMs));
   }
 
   async #sendShutdownNotice(how: "restarting" | "leaving"): Promise<void> {

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import type { InitOptions, JoinOptions, RestoreOptions } from "../api/index.js";
+import { timeoutSignal } from "../base/host/index.js";
 import { type Metrics, messageOf, newId, SwarmError, settledWithin } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
@@ -210,7 +211,7 @@ export class MemberStarter {
 
   /** For the first manager, or the only one. After a rejection nothing runs. */
   async #startAsLeader(storedState: StoredMemberState, bootstrap: Bootstrap, signal: AbortSignal): Promise<Member> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(initTimeoutMs)]);
+    const bounded = AbortSignal.any([signal, timeoutSignal(initTimeoutMs)]);
     const parts = this.#createParts(storedState);
     const { manager } = await parts.supervisor.begin(bootstrap, bounded);
     const member = await this.#startMember(parts);

@@ -9,3 +9,4 @@ export { type MetricsRegistry, openMetrics } from "./metrics.js";
 export { systemRandom } from "./random.js";
 export { findPrograms, type ProgramEnd, pathFolders, runProgram } from "./run-program.js";
 export { killGroup, startSupervised, withUsualPriority } from "./supervised.js";
+export { timeoutSignal } from "./timeout-signal.js";

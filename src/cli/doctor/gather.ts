@@ -1,4 +1,5 @@
 // Collects the facts of one host: from its Skep daemon, its engine and a shell.
+import { timeoutSignal } from "../../base/host/index.js";
 import { imageStoreSocketOf, isRecord, messageOf } from "../../base/index.js";
 import type { Info, Network, Node, SystemStatus } from "../../docker/index.js";
 import type { Client } from "../client.js";
@@ -73,7 +74,7 @@ async function engineFacts(machine: Machine, skep: SkepFacts | Failed): Promise<
 }
 
 async function ask<T>(client: Client, question: (client: Client) => Promise<T>): Promise<T | Failed> {
-  const signal = AbortSignal.timeout(answerMs);
+  const signal = timeoutSignal(answerMs);
   try {
     return await question(client.until(signal));
   } catch (error) {

@@ -1,4 +1,5 @@
 // Waits for a condition on a host whose daemon may be starting.
+import { timeoutSignal } from "../../base/host/index.js";
 import { CliError } from "../errors.js";
 import type { World } from "../world.js";
 
@@ -14,7 +15,7 @@ export async function waitUntilClear(
   obstacle: (signal: AbortSignal) => Promise<string | undefined>,
 ): Promise<string | undefined> {
   const deadline = world.monotonic() + timeoutMs;
-  const signal = AbortSignal.timeout(Math.ceil(Math.min(timeoutMs, 2 ** 31 - 1)));
+  const signal = timeoutSignal(Math.ceil(Math.min(timeoutMs, 2 ** 31 - 1)));
   let last = "it is not responding";
   for (;;) {
     const reason = await obstacle(signal).catch((error: unknown) => {

@@ -1,6 +1,7 @@
 // The data of `skep system status`: the swarm as this manager sees it, and this node.
 
 import type { SwarmNodeState as LocalState } from "../../api/index.js";
+import { timeoutSignal } from "../../base/host/index.js";
 import { type Clock, messageOf } from "../../base/index.js";
 import type { SystemStatus } from "../../docker/index.js";
 import type { Engine } from "../../engine/index.js";
@@ -92,7 +93,7 @@ export function apiSlackMs({ slackMs }: Engine): number {
 }
 
 function engineDeadline(engine: Engine): AbortSignal {
-  return AbortSignal.timeout(engineTimeoutMs + Math.ceil(apiSlackMs(engine)));
+  return timeoutSignal(engineTimeoutMs + Math.ceil(apiSlackMs(engine)));
 }
 
 async function engineStatus({ engine, clock }: StatusModules): Promise<{

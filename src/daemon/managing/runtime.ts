@@ -2,6 +2,7 @@
 // other nodes call.
 
 import { join } from "node:path";
+import { timeoutSignal } from "../../base/host/index.js";
 import { isIpv6, messageOf, Scope, SwarmError, sleep } from "../../base/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { RemovedNodes } from "../../manager/ca/index.js";
@@ -372,7 +373,7 @@ export class ManagerRuntime {
     let last: unknown = new SwarmError("Unavailable", "no other manager of the swarm is known");
     for (const addr of new Set(candidates)) {
       if (addr === "" || addr === advertiseAddr) continue;
-      const callSignal = AbortSignal.any([signal, AbortSignal.timeout(callTimeoutMs)]);
+      const callSignal = AbortSignal.any([signal, timeoutSignal(callTimeoutMs)]);
       try {
         return await call(addr, callSignal);
       } catch (error) {

@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { isMainThread, parentPort, Worker } from "node:worker_threads";
+import { timeoutSignal } from "../../base/host/index.js";
 
 /** Most objects of a simulation die young. */
 const resourceLimits = { maxYoungGenerationSizeMb: 192 };
@@ -48,7 +49,7 @@ export async function inThreads<Task, Result>(
 }
 
 function resultOf(thread: Worker, task: unknown): Promise<readonly unknown[]> {
-  const signal = AbortSignal.timeout(taskMaxMs);
+  const signal = timeoutSignal(taskMaxMs);
   return once(thread, "message", { signal }).catch((error: unknown) => {
     throw signal.aborted ? new Error(`this task does not end: ${JSON.stringify(task)}`) : error;
   });

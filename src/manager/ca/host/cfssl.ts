@@ -3,6 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
+import { timeoutSignal } from "../../../base/host/index.js";
 import { messageOf, readAll, SwarmError, tryParseJson } from "../../../base/index.js";
 import type { ExternalCall, IssuedCertificate } from "../pki.js";
 import { type CertificateProfile, unitOf } from "../profile.js";
@@ -32,7 +33,7 @@ export async function issueExternally(
     profile: options["profile"],
     label: options["label"],
   };
-  const timeout = AbortSignal.timeout(requestTimeoutMs);
+  const timeout = timeoutSignal(requestTimeoutMs);
   try {
     const certificate = await certificateIn(await post(call, JSON.stringify(asked), timeout));
     return verifyIssued(certificate, call.root, key, profile);

@@ -3,6 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { get } from "node:http";
 import { join } from "node:path";
+import { timeoutSignal } from "../../../base/host/index.js";
 import { checkerFile, guardsFile, jailFolder } from "../config.js";
 import type { SiteSet } from "../proxy.js";
 import { guardLines } from "../rules/checks.js";
@@ -15,7 +16,7 @@ const trialMs = 5_000;
 export function lacksBcrypt(root: string): Promise<boolean> {
   const socketPath = join(root, jailFolder, checkerFile);
   return new Promise((resolve) => {
-    get({ socketPath, auth: trialLogin, agent: false, signal: AbortSignal.timeout(trialMs) })
+    get({ socketPath, auth: trialLogin, agent: false, signal: timeoutSignal(trialMs) })
       .on("response", (answer) => resolve(answer.resume().statusCode !== 204))
       .on("error", () => resolve(false));
   });
