@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Regenerates src/gen from proto/. With --check it changes nothing, and fails if src/gen is out of date.
+# Regenerates src/gen from proto/ and the Perl programs. With --check it only fails if src/gen is out of date.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/node_modules/.bin:$PATH" BUF_CACHE_DIR="$PWD/.cache/buf"
@@ -16,14 +16,15 @@ main() {
 generate() {
   buf generate -o "$1"
   node scripts/rewrite-generated.mjs "$1/src/gen"
+  node scripts/embed-perl.mjs "$1/src/gen/perl"
 }
 
 check() {
   fresh=$(mktemp -d)
   trap 'rm -rf "$fresh"' EXIT
   generate "$fresh"
-  diff -rq src/gen "$fresh/src/gen" >&2 || fail "src/gen differs from proto/: run 'npm run generate' and commit the result"
-  echo "generated: $(find src/gen -name '*.ts' | wc -l) files as proto/ says"
+  diff -rq src/gen "$fresh/src/gen" >&2 || fail "src/gen differs from its sources: run 'npm run generate' and commit the result"
+  echo "generated: $(find src/gen -name '*.ts' | wc -l) files are up to date"
 }
 
 fail() {

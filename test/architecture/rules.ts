@@ -196,6 +196,7 @@ export function isEdge(path: string): boolean {
 
 function importsAllowedAreas(file: SourceFile): Violation[] {
   return foreign(file)
+    .filter(({ target }) => !(isEdge(file.path) && target.startsWith("gen/perl/")))
     .filter((each) => !isAllowedArea(file.path, each))
     .map(({ target }) => `${file.path} imports ${target}: ${areaOf(file.path)} may not import ${areaOf(target)}`);
 }

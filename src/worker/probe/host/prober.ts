@@ -4,9 +4,14 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
+import { program } from "../../../gen/perl/prober.js";
 import type { ProbeRequest, ProbeResult } from "../probe.js";
 import { PortOwners } from "./port-owner.js";
-import { program } from "./program.js";
+
+/** @limit Services: bytes of a response in which a probe looks for the HTTP status */
+const headBytesMax = 8_192;
+/** @limit Services: bytes of a response that a probe reads before it closes the connection */
+const answerBytesMax = 65_536;
 
 /** The number of the system call setns, by Node's name of the architecture. */
 export const setnsNumbers: Readonly<Record<string, number>> = {
@@ -70,7 +75,10 @@ export class Prober {
     if (setns === undefined) return this.#ended(`probes do not support the architecture ${process.arch}`);
     let helper: ChildProcess;
     try {
-      helper = spawn("perl", ["-e", program, String(setns)], { cwd: "/", env: { PATH: process.env["PATH"] } });
+      helper = spawn("perl", ["-e", program, ...[setns, headBytesMax, answerBytesMax].map(String)], {
+        cwd: "/",
+        env: { PATH: process.env["PATH"] },
+      });
     } catch (error) {
       return this.#ended(startFault(error as NodeJS.ErrnoException));
     }

@@ -1,18 +1,9 @@
-// The helper that runs all probes of a node. It is Perl, because Node cannot enter a namespace, and a process for each
-// probe would cost too much. It needs only the modules of perl-base.
-//
-// A request is the line `ID PID CONTAINER PORT TIMEOUT_MS ADDRESS,ADDRESS [PATH HOST | tls]`, and its answer is
-// `ID WORD [DETAIL]`. An empty line is answered with an empty line. The argument is the number of the system call
-// setns.
+# Runs all probes of a node. It is written in Perl because Node cannot enter a network namespace, and one process per
+# probe would be too expensive. It needs only the modules in perl-base.
+#
+# A request is the line `ID PID CONTAINER PORT TIMEOUT_MS ADDRESS,ADDRESS [PATH HOST | tls]`, and its response is
+# `ID WORD [DETAIL]`. An empty line is echoed. The arguments are the number of the setns system call, and two limits.
 
-/** @limit Services: bytes of a response in which a probe looks for the HTTP status */
-const headBytesMax = 8_192;
-/** @limit Services: bytes of a response that a probe reads before it closes the connection */
-const answerBytesMax = 65_536;
-/** The shortest ClientHello of TLS 1.2, in hex. A server that dislikes it answers with an alert, which is TLS too. */
-const tlsGreeting = `160301002f0100002b0303${"00".repeat(32)}000004c02bc02f0100`;
-
-export const program = String.raw`
 use strict;
 use Socket qw(:DEFAULT inet_pton pack_sockaddr_in6 AF_INET6);
 use Fcntl;
@@ -20,7 +11,9 @@ use Errno;
 use POSIX ();
 $0 = "skep-probes";
 $SIG{PIPE} = "IGNORE";
-my $setns = 0 + shift;
+my ($setns, $head_bytes_max, $response_bytes_max) = map { 0 + $_ } @ARGV;
+# The shortest TLS 1.2 ClientHello. A server that rejects it sends an alert, which also shows that it speaks TLS.
+my $client_hello = pack("H*", "160301002f0100002b0303" . "00" x 32 . "000004c02bc02f0100");
 open(my $home, "<", "/proc/self/ns/net") or die "no network namespace: $!\n";
 my $tickMs = 1000 / POSIX::sysconf(POSIX::_SC_CLK_TCK());
 my ($input, $output, $now, $ticks, %open) = ("", "", 0, (POSIX::times())[0]);
@@ -77,7 +70,7 @@ sub connected {
   return dial($p) if $error;
   @$p{qw(connected head bytes look)} = (1, "", 0, $now + 500);
   return shutdown($s, 1) unless defined $p->{path};
-  return syswrite($s, pack("H*", "${tlsGreeting}")) if $p->{path} eq "tls";
+  return syswrite($s, $client_hello) if $p->{path} eq "tls";
   syswrite($s, "GET $p->{path} HTTP/1.1\r\nHost: $p->{host}\r\nUser-Agent: skep-probe\r\n"
     . "Accept: */*\r\nConnection: close\r\n\r\n");
 }
@@ -91,13 +84,13 @@ sub readable {
   return finish($p, $data =~ /\A[\x15\x16]\x03/ ? "passed" : "garbled") if $p->{path} eq "tls";
   $p->{bytes} += $count;
   # The rest of the answer is read, because servers log a connection that is reset.
-  if ($p->{answered}) { hang_up($p) if $p->{bytes} >= ${answerBytesMax}; return; }
+  if ($p->{answered}) { hang_up($p) if $p->{bytes} >= $response_bytes_max; return; }
   $p->{head} .= $data;
   1 while $p->{head} =~ s{\AHTTP/1\.\d 1\d\d.*?\r?\n\r?\n}{}s;
   if ($p->{head} =~ m{\AHTTP/1\.\d ([2-9]\d\d)\s}) {
     answer($p, $1 < 400 ? "passed" : "status $1");
     $p->{end} = $now + 1000;
-  } elsif ($p->{bytes} >= ${headBytesMax} || (length $p->{head} > 12 && $p->{head} !~ m{\AHTTP/1\.\d 1\d\d})) {
+  } elsif ($p->{bytes} >= $head_bytes_max || (length $p->{head} > 12 && $p->{head} !~ m{\AHTTP/1\.\d 1\d\d})) {
     finish($p, "garbled");
   }
 }
@@ -140,4 +133,3 @@ while (1) {
   }
   substr($output, 0, syswrite(STDOUT, $output) || exit, "") while length $output;
 }
-`;

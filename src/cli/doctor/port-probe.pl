@@ -1,17 +1,16 @@
-// The program that sends and notes the probes. It is Perl, because Debian and Ubuntu always have that, and Node has no
-// raw sockets. A raw socket sees what the firewall has let in, and a packet socket what has reached the device. Neither
-// needs the port, so a probe works whether the port is free or a daemon holds it.
+# Sends and records the port probes of `skep doctor`. It is written in Perl because Node has no raw sockets, and Debian
+# and Ubuntu always ship Perl. A raw socket sees what the firewall accepted, and a packet socket sees what reached the
+# device. Neither binds the port, so a probe works even while a daemon is using it.
+#
+#   listen TOKEN SECONDS UDP TCP
+#     Forks a process that records packets. It exits after SECONDS, or on `collect`.
+#   send TOKEN NUMBER ADDRESS DATA-PATH-ADDRESS SIZES PROTOCOL:ADDRESS:PORT...
+#     Prints `ADDRESS:PORT open|refused|lost SOURCE-PORT` for each TCP address.
+#   collect TOKEN
+#     Prints `wire|host udp|tunnel NUMBER SIZE` and `wire|host tcp ADDRESS SOURCE-PORT`. The tunnel's port is UDP + 1.
+#
+# Datagrams start with "skep", which is not a valid VXLAN header, so a VXLAN device ignores them.
 
-/**
- * - `listen TOKEN SECONDS UDP TCP` leaves a process that notes packets. It ends after SECONDS, or at `collect`.
- * - `send TOKEN NUMBER ADDRESS DATA-PATH-ADDRESS SIZES PROTOCOL:ADDRESS:PORT...` prints
- *   `ADDRESS:PORT open|refused|lost SOURCE-PORT` for each TCP address.
- * - `collect TOKEN` prints `wire|host udp|tunnel NUMBER SIZE` and `wire|host tcp ADDRESS SOURCE-PORT`. The tunnel has
- *   the port after UDP.
- *
- * A datagram starts with "skep", which lacks the flag of a valid VXLAN header. So a VXLAN device ignores it.
- */
-export const portProbeProgram = String.raw`
 use strict;
 use Socket;
 use IO::Handle;
@@ -122,4 +121,3 @@ if ($mode eq "listen") {
   pop(@lines) eq "end\n" or die "the listener has ended\n";
   print @lines;
 }
-`;
