@@ -13,6 +13,7 @@ import type { TlsInfo } from "../../src/gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../src/gen/skep/v1/specs.js";
 import { createPki } from "../../src/manager/ca/host/index.js";
 import { type Credentials, openSession } from "../../src/rpc/index.js";
+import { newestLevel } from "../../src/store/index.js";
 import { MemoryState, Worker } from "../../src/worker/index.js";
 import { Semaphore } from "../../src/worker/tasks/semaphore.js";
 import { eventually } from "../../test/e2e/support/eventually.js";
@@ -27,7 +28,6 @@ const joinMs = 60_000;
 const joinsMax = 2;
 /** How often each node tries to join. While many join at once, the manager may have no time for it. */
 const joinTriesMax = 5;
-const level = 2;
 /** How many simulated nodes open their session at once. */
 const connectingMax = 20;
 const world = { clock: systemClock, random: systemRandom, log: silentLog };
@@ -130,7 +130,7 @@ class Workers {
         state: new MemoryState(),
         metrics: silentMetrics,
         connect: (signal, patience) => connector.connect(signal, patience),
-        daemonFacts: () => ({ name, skepVersion: "bench", level, ...(tlsInfo && { tlsInfo }) }),
+        daemonFacts: () => ({ name, skepVersion: "bench", level: newestLevel, ...(tlsInfo && { tlsInfo }) }),
         stateChanged: (state) => connector.follow(state),
         leaderIs: (leader) => connector.leaderIs(leader),
         removed: (message) => console.error(`${name}: ${message}`),

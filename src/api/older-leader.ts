@@ -1,14 +1,8 @@
 // During an upgrade the leader may be of an older release than the manager that a client asks. Such a leader silently
 // ignores newer fields.
 
-import { decodeNodeSpec, decodeService, decodeSwarmSpec, withoutCleared } from "../docker/index.js";
-import {
-  hasOlderManagers,
-  requireStorableCluster,
-  requireStorableNode,
-  requireStorableSpec,
-  type View,
-} from "../manager/control/index.js";
+import { decodeService, decodeSwarmSpec, withoutCleared } from "../docker/index.js";
+import { hasOlderManagers, requireStorableCluster, requireStorableSpec, type View } from "../manager/control/index.js";
 import type { Call } from "./call.js";
 import { readBody } from "./decode/body.js";
 import type { SwarmNode } from "./modules.js";
@@ -17,12 +11,6 @@ import type { SwarmNode } from "./modules.js";
 export function refuseNewerService({ request, shared }: Call): void {
   const view = viewDuringUpgrade(shared.modules.node);
   if (view) requireStorableSpec(view, withoutCleared(decodeService(readBody(request, "ServiceSpec"))));
-}
-
-export function refuseNewerNode(call: Call): Call {
-  const view = viewDuringUpgrade(call.shared.modules.node);
-  if (view) requireStorableNode(view, decodeNodeSpec(readBody(call.request, "NodeSpec")));
-  return call;
 }
 
 export function refuseNewerSwarm(call: Call): Call {

@@ -20,11 +20,17 @@ import {
   networkLackingNodeAddress,
   predecessorOf,
   revisionId,
-  scaledSpecOf,
   specOf,
   type View,
 } from "../manager/control/index.js";
-import { redactNetwork, redactSpec, withDefaults, withPublicError, withPublicMessages } from "../model/index.js";
+import {
+  redactNetwork,
+  redactSpec,
+  withAutoscaledReplicas,
+  withDefaults,
+  withPublicError,
+  withPublicMessages,
+} from "../model/index.js";
 import { addressRows, taskAttachments, virtualIpsOf } from "./encode/network.js";
 import { encodeTaskWait } from "./encode/wait.js";
 import { bytesOf } from "./http.js";
@@ -181,7 +187,7 @@ function taskPieces(task: TaskDetails): Pieces {
 /** The service's current spec. A task may outlive its service, but its revision exists as long as the task does. */
 function currentSpecIn(view: View, service: Service): ServiceSpec | undefined {
   const stored = revisionIn(view, service.id, service.revision)?.spec;
-  return stored && heldSpecOf(view, service, scaledSpecOf(view, service, stored));
+  return stored && heldSpecOf(view, service, withAutoscaledReplicas(stored, service));
 }
 
 function revisionIn(view: View, serviceId: string, number: number): Revision | undefined {

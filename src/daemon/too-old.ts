@@ -8,14 +8,14 @@ import { oldestRunningLevel, tooOldText, type View } from "../store/index.js";
 const namesShownMax = 10;
 
 /**
- * Returns the refusal if an earlier release leads, and a manager that is too old keeps the swarm's level down. A leader of
- * this release refuses such managers itself. Its swarm's level stays low for a moment after all nodes were upgraded at once.
+ * Returns the error if an earlier version leads, and a manager that is too old keeps the swarm's level down. A leader of
+ * this version raises the level before it accepts sessions.
  */
 export function tooOldManagersIn(state: SessionState | undefined): string | undefined {
-  if (state === undefined || (state.leaderLevel ?? state.level ?? 0) >= oldestRunningLevel) return undefined;
+  if (state === undefined || (state.level ?? 0) >= oldestRunningLevel) return undefined;
   return (
-    "the swarm has managers of Skep 0.3 or older, which cannot run beside 0.6: " +
-    "upgrade all nodes to 0.4 or 0.5 first, and install that release on this node too"
+    "the swarm has managers of Skep 0.4 or older, which cannot run beside 0.7: " +
+    "upgrade all nodes to 0.5 or 0.6 first, and install that release on this node too"
   );
 }
 

@@ -1,11 +1,11 @@
 // The parts that always run on a manager: the Raft member and the store. While it leads, everything else runs too.
 
-import { asError, InvariantError, messageOf, SwarmError, sleep, type Timer } from "../base/index.js";
+import { asError, InvariantError, messageOf, newId, SwarmError, sleep, type Timer } from "../base/index.js";
 import type { Message } from "../gen/skep/raft/v1/messages.js";
 import type { Membership } from "../gen/skep/raft/v1/raft.js";
 import type { Quorum } from "../model/index.js";
 import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type StateMachine } from "../raft/index.js";
-import { isLeadershipLost, Store, type Writer } from "../store/index.js";
+import { clusterLevel, isLeadershipLost, oldestRunningLevel, Store, type Writer } from "../store/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
 import type { Control, ManagerStatuses } from "./control/index.js";
@@ -22,6 +22,7 @@ import {
   PeerActivity,
   QuorumWatch,
   raftTickSettings,
+  raiseLevel,
   removeOtherMembers,
   snapshotSettings,
 } from "./members/index.js";
@@ -350,6 +351,10 @@ export class Manager {
     const { newSwarm, raftId, advertiseAddr: addr, forceNewCluster = false } = this.#options;
     if (newSwarm && this.store.cluster === undefined) {
       await bootstrapSwarm(newSwarm, { raftId, addr }, writer, this.#modules.random);
+    }
+    // The loops write the fields of every level up to this one unconditionally.
+    if (clusterLevel(this.store.cluster) < oldestRunningLevel) {
+      await writer.update((tx) => raiseLevel(tx, newId(this.#modules.random), oldestRunningLevel));
     }
     if (!forceNewCluster || this.#hasRemovedOthers) return;
     await removeOtherMembers(this.#self, writer);

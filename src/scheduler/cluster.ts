@@ -159,7 +159,7 @@ export class ClusterState {
   #newReservations(): Reservations {
     // A reservation may precede the task's networks, so it must not fill the cache of its revision.
     const needsOf = (task: Task): Needs =>
-      this.#intern(needsWithNetworks(this.#view, task.serviceId, taskSpecOf(this.#view, task), []), true).needs;
+      this.#intern(needsWithNetworks(this.#view, taskSpecOf(this.#view, task), []), true).needs;
     return new Reservations({ view: this.#view, nodes: this.nodes, needsOf, onFreed: (info) => this.freed.add(info) });
   }
 
@@ -297,7 +297,7 @@ export class ClusterState {
     const spec = taskSpecOf(this.#view, task);
     // A slot may require a node even without mounts, so it takes the same path.
     const hasHomes = hasLocalMounts(spec) || hasStaging(this.#view.table("service").get(task.serviceId));
-    const requirements = this.#intern(needsWithNetworks(this.#view, task.serviceId, spec, task.networkIds), hasHomes);
+    const requirements = this.#intern(needsWithNetworks(this.#view, spec, task.networkIds), hasHomes);
     this.#requirements.set(key, requirements);
     invariant(this.#requirements.size <= revisionsMax, "revisions that are gone are forgotten", {
       revisions: this.#requirements.size,

@@ -35,7 +35,7 @@ export function placementRequest(
 ): PlacementRequest {
   return {
     serviceId,
-    needs: ruleIndexOf(view).apply(needsWithNetworks(view, serviceId, spec, networkIds), serviceId, census),
+    needs: ruleIndexOf(view).apply(needsWithNetworks(view, spec, networkIds), serviceId, census),
   };
 }
 
@@ -61,7 +61,7 @@ export function nodeInfoOf(view: View, node: Node, known: Map<string, Needs> = n
     const { id: taskId, serviceId, assignedGeneric: generic } = task;
     if (!isOnNode(task)) continue;
     const key = revisionId(serviceId, task.revision);
-    const needs = known.get(key) ?? needsWithNetworks(view, serviceId, taskSpecOf(view, task), task.networkIds);
+    const needs = known.get(key) ?? needsWithNetworks(view, taskSpecOf(view, task), task.networkIds);
     known.set(key, needs);
     info.add({ taskId, serviceId, needs, generic, isActive: isWanted(task) });
   }

@@ -1,7 +1,7 @@
 // What tasks require of a node because of the networks they join.
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { confinementOfSpec, encryptionBytes, isEncrypted } from "../model/index.js";
+import { encryptionBytes, isEncrypted } from "../model/index.js";
 import { addressCapacity, usesAtLeastAddresses, type View } from "../store/index.js";
 import { type Needs, needsOf } from "./decide/needs.js";
 
@@ -24,19 +24,12 @@ export function nodesInFullNetworks(view: View, taskId: string): ReadonlySet<str
   return nodeIds;
 }
 
-export function needsWithNetworks(
-  view: View,
-  serviceId: string,
-  spec: ServiceSpec,
-  networkIds: readonly string[],
-): Needs {
+export function needsWithNetworks(view: View, spec: ServiceSpec, networkIds: readonly string[]): Needs {
   const networks = networkIds.map((id) => view.table("network").get(id));
   const overlay = networks.flatMap((network) =>
     network?.spec ? [(network.allocation?.mtu || anyMtu) + encryptionBytes(network.spec)] : [],
   );
   const drivers = networks.flatMap((network) => (network?.spec ? [] : [network?.driver ?? ""]));
   const encryption = networks.some((network) => isEncrypted(network?.spec));
-  // A deployer's later grants do not count here, because the scheduler keeps the result.
-  const isConfined = confinementOfSpec(view.table("service").get(serviceId)?.confinement, spec) !== undefined;
-  return needsOf(spec, drivers, { overlayMtu: Math.max(0, ...overlay), encryption, isConfined });
+  return needsOf(spec, drivers, { overlayMtu: Math.max(0, ...overlay), encryption });
 }

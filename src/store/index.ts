@@ -57,7 +57,6 @@ export {
   nodeNameById,
   predecessorOf,
   revisionOf,
-  scaledSpecOf,
   servingTaskBeside,
   specOf,
   taskSpecOf,

@@ -15,25 +15,18 @@ import {
   subnetSize,
   withAutoscaledReplicas,
 } from "../model/index.js";
-import { mayWrite } from "./format.js";
 import { revisionId, slotKey, slotKeyOf } from "./schema.js";
 import type { View } from "./view.js";
 import { withKeptVolumes } from "./volumes/kept.js";
 
 /** The current spec of a service, with the autoscaler's count and the kept volumes. */
 export function specOf(view: View, service: Service): ServiceSpec {
-  return scaledSpecOf(view, service, revisionOf(view, service.id, service.revision).spec);
-}
-
-/** Adds autoscaling. An older manager ignores the labels of autoscaling, so all managers do until it is upgraded. */
-export function scaledSpecOf(view: View, service: Service, stored: ServiceSpec): ServiceSpec {
-  const scaled = withAutoscaledReplicas(stored, service);
-  return scaled === stored || mayWrite(view, "service.autoscaledReplicas") ? scaled : stored;
+  return withAutoscaledReplicas(revisionOf(view, service.id, service.revision).spec, service);
 }
 
 /** The autoscaler's count after a rollback. A spec that scales automatically continues with the present replicas. */
 export function autoscaledReplicasAfterRollback(view: View, service: Service, target: ServiceSpec): number | undefined {
-  if (autoscalingOf(target) === undefined || !mayWrite(view, "service.autoscaledReplicas")) return undefined;
+  if (autoscalingOf(target) === undefined) return undefined;
   return replicasOf(specOf(view, service)) || undefined;
 }
 

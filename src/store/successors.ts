@@ -70,7 +70,7 @@ function reportsPulls(view: View, { nodeId }: Task): boolean {
 /** An older agent tells only for the task of a site that its pull has ended, and not how. @compat 0.5 */
 function pullsForSite(view: View, old: Task, candidate: Task): boolean {
   const [node, service] = [view.table("node").get(old.nodeId), view.table("service").get(old.serviceId)];
-  if (!node || !agentCan(node, "reportPrePulls") || !mayWrite(view, "task.status.container.prePulled")) return false;
+  if (!node) return false;
   const [before, after] = [taskSpecOf(view, old), taskSpecOf(view, candidate)];
   if (!service || !isUpdating(service) || before.sites === undefined || !needsPrePull(node, before, after))
     return false;

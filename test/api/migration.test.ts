@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type ServiceSpec } from "../../src/docker/index.js";
 import { isParked, parkedSpec } from "../../src/migration/docker/index.js";
-import { apiFixture, type Fixture, managerId, workerId } from "./fixture.js";
+import { apiFixture, type Fixture, workerId } from "./fixture.js";
 
 const dockerNetwork = { Id: "d".repeat(25), Name: "back", Scope: "swarm", Driver: "overlay" };
 const Spec = { Name: "db", TaskTemplate: { ContainerSpec: { Image: "db:1" } }, Mode: { Replicated: { Replicas: 1 } } };
@@ -33,20 +33,14 @@ beforeEach(async () => {
   };
   fixture = await apiFixture({ engine: { kind: "handler", address: "test", handle } });
   await changeCluster({ dataPathPort: 4791 });
-  for (const id of [managerId, workerId]) await describeNode(id, { level: 3 });
 });
 afterEach(() => fixture.close());
 
-test("a migration does not begin on Docker's VXLAN port, with an old manager or agent, or beside another migration", async () => {
+test("a migration does not begin on Docker's VXLAN port, or beside another migration", async () => {
   expect((await post("services", { Spec })).text).toContain("no migration from Docker Swarm is in progress");
   await changeCluster({ dataPathPort: 4789 });
   expect((await begin()).text).toContain("both swarms use 4789/udp");
-  await changeCluster({ dataPathPort: 4791, level: 2 });
-  expect((await begin()).text).toContain("needs a newer Skep version on every manager");
-  await changeCluster({ level: 3 });
-  await describeNode(workerId, { level: 2, engine: { version: "28", labels: {}, plugins: [] } });
-  expect((await begin()).text).toContain("needs a newer Skep on every node");
-  await describeNode(workerId, { level: 3 });
+  await changeCluster({ dataPathPort: 4791 });
   expect([(await begin()).status, (await begin()).status]).toEqual([200, 200]);
   expect((await post("begin", { DockerClusterID: "docker2" })).status).toBe(409);
 });

@@ -72,7 +72,7 @@ test("a network counts its addresses from 1.52 on", async () => {
 describe("a follower whose leader may be older", () => {
   let forwarded: string[];
   beforeEach(async () => {
-    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 2 }));
+    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 5 }));
     forwarded = [];
     fixture.node.ownControl = undefined;
     fixture.node.localControl = () => fixture.control;
@@ -91,17 +91,17 @@ describe("a follower whose leader may be older", () => {
   });
 
   test.each([
-    ["/services/create", serviceBody("db", { Labels: { "skep.data": "pin" } })],
-    ["/swarm/update?version=1", { DataPolicy: "pin" }],
-  ])("forwards %s with a field of level 3 at that level", async (path, body) => {
-    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 3 }));
+    ["/services/create", serviceBody("db", { Labels: { "skep.data.writers": "replicas" } })],
+    ["/swarm/update?version=1", { TrafficEncryption: "always" }],
+  ])("forwards %s with a field of level 6 at that level", async (path, body) => {
+    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 6 }));
     await fixture.ask("POST", path, body);
     expect(forwarded).toHaveLength(1);
   });
 
   test.each([
-    ["/services/create", serviceBody("db", { Labels: { "skep.data": "pin" } })],
-    ["/swarm/update?version=1", { DataPolicy: "pin" }],
+    ["/services/create", serviceBody("db", { Labels: { "skep.data.writers": "replicas" } })],
+    ["/swarm/update?version=1", { TrafficEncryption: "always" }],
   ])("refuses %s with a field that the leader would ignore", async (path, body) => {
     expect((await fixture.ask("POST", path, body)).text).toContain("needs a newer Skep version on every manager");
     expect(forwarded).toEqual([]);

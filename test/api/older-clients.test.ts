@@ -44,13 +44,6 @@ test("the top-level Networks come back there, until an update moves them", async
   expect(await specOf("old")).not.toHaveProperty("Networks");
 });
 
-test("a swarm with older managers still takes the top-level Networks", async () => {
-  await api.writer.update((tx) => tx.put("cluster", { ...(tx.cluster as NonNullable<typeof tx.cluster>), level: 2 }));
-  const body = serviceBody("mixed", { Networks: [{ Target: "one" }] });
-  expect((await api.ask("POST", "/services/create", body)).status).toBe(201);
-  expect(await specOf("mixed")).toMatchObject({ TaskTemplate: { Networks: [{ Target: ids[0] }] } });
-});
-
 test.each([
   [{ Gateway: "10.1.0.1/24" }, "invalid gateway"],
   [{ IPRange: "10.1.0.0" }, "invalid ip-range"],

@@ -6,7 +6,7 @@ import { runCli } from "../../src/cli/index.js";
 import { findService, specOf } from "../../src/manager/control/index.js";
 import { fakeWorld } from "../cli/support/world.js";
 import { aServiceSpec } from "../support/memory.js";
-import { apiFixture, type Fixture, serviceBody } from "./fixture.js";
+import { apiFixture, type Fixture } from "./fixture.js";
 
 let api: Fixture;
 beforeEach(async () => {
@@ -90,14 +90,6 @@ describe.each(["secret", "config"] as const)("a %s", (kind) => {
     await expect(service("b", `--${kind} src=key,uid=www`)).rejects.toThrow('UID "www" must be a number');
     await expect(service("b", `--${kind} key --${kind} src=key,target=./key`)).rejects.toThrow("conflicting target");
     expect(api.store.version).toBe(version);
-  });
-
-  test("is refused while the stored format is 1", async () => {
-    await api.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 1 }));
-    await expect(skep(`${kind} create b -`, "a")).rejects.toThrow(
-      `a ${kind} needs a newer Skep version on every manager`,
-    );
-    expect((await api.ask("POST", "/services/create", serviceBody("plain"))).status).toBe(201);
   });
 });
 

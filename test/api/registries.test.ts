@@ -34,8 +34,3 @@ test.each([
 ])("a login is refused: %s", async (text, body) => {
   expect(await errorMessageFor(body)).toContain(text);
 });
-
-test("no login is stored while a manager is too old", async () => {
-  await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 1 }));
-  expect(await errorMessageFor({ ...typed, NoVerify: true })).toContain("needs a newer Skep version on every manager");
-});

@@ -2,16 +2,16 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { newestLevel, oldestRunningLevel } from "../../src/store/index.js";
+import { additions } from "../../src/store/format.js";
+import { firstLevels, newestLevel, oldestRunningLevel } from "../../src/store/index.js";
 
-const tags = readdirSync("src", { recursive: true, encoding: "utf8" })
-  .filter((path) => /\.tsx?$/.test(path))
-  .flatMap((path) =>
-    [...readFileSync(`src/${path}`, "utf8").matchAll(/@compat\b(?: 0\.(\d+))?/g)].map(([, minor]) => ({
-      path,
-      level: Number(minor),
-    })),
-  );
+const sources = readdirSync("src", { recursive: true, encoding: "utf8" }).filter((path) => /\.tsx?$/.test(path));
+const tags = sources.flatMap((path) =>
+  [...readFileSync(`src/${path}`, "utf8").matchAll(/@compat\b(?: 0\.(\d+))?/g)].map(([, minor]) => ({
+    path,
+    level: Number(minor),
+  })),
+);
 
 const outdatedTags = (oldest: number) => tags.filter(({ level }) => !(level >= oldest && level < newestLevel));
 
@@ -23,4 +23,19 @@ test("the next release will have to remove the branches of the oldest release, a
   expect(new Set(outdatedTags(oldestRunningLevel + 1).map(({ level }) => level))).toEqual(
     new Set([oldestRunningLevel]),
   );
+});
+
+/** The features and stored fields that the code checks for, although every version from `oldest` on has them. */
+function needlessChecks(oldest: number): readonly string[] {
+  const check = /\b(?:mayWrite|requireWritable)\([^,()]+,\s*"([^"]+)"/g;
+  const checked = sources.flatMap((path) =>
+    [...readFileSync(`src/${path}`, "utf8").matchAll(check)].map(([, name]) => name),
+  );
+  const fields = Object.entries(additions).filter(([name]) => checked.includes(name));
+  return [...fields, ...Object.entries(firstLevels)].filter(([, level]) => level <= oldest).map(([name]) => name);
+}
+
+test("no level check is left that can no longer fail", () => {
+  expect(needlessChecks(oldestRunningLevel)).toEqual([]);
+  expect(needlessChecks(oldestRunningLevel + 1)).toEqual(expect.arrayContaining(["protection", "sentFiles"]));
 });

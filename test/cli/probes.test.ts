@@ -1,13 +1,11 @@
 // The labels skep.probe and skep.unhealthy, on whole clusters in memory.
 import { expect, test } from "vitest";
 import { liveState } from "../../src/cli/board/health.js";
-import { findService } from "../../src/manager/control/index.js";
 import { taskOverview } from "../../src/manager/insight/overview-rows.js";
 import { publicError } from "../../src/model/index.js";
 import { probeTarget } from "../../src/model/tasks/probe.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
-import { agentRequirementOf, firstLevels, specOf } from "../../src/store/index.js";
 import type { ProbeResult } from "../../src/worker/index.js";
 import { commandLineOf } from "./support/cluster.js";
 
@@ -38,17 +36,6 @@ test.each([
 ])("refuses %s", async (flags, text) => {
   const { skep } = await start();
   expect(await skep(`${create} ${flags} a`)).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
-});
-
-test.each([
-  [probe, "the label skep.probe"],
-  ["--unhealthy keep", "the label skep.unhealthy"],
-])("with %s an older agent gets no task", async (flags, part) => {
-  const { cluster, skep } = await start();
-  await skep(`${create} -d ${flags} a`);
-  const requirement = agentRequirementOf(specOf(cluster.store, findService(cluster.store, "web")));
-  expect(requirement).toMatchObject({ feature: "probes", part });
-  expect(firstLevels.probes).toBeGreaterThan(3);
 });
 
 test("no accepted probe can add a word or a line to its request", () => {

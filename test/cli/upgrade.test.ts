@@ -167,6 +167,7 @@ describe("swarm upgrade", () => {
     [{ pid: 0 }, "", "w1: systemd does not run its daemon"],
     [{ version: "10.0.0" }, "", "w1 runs 10.0.0, which is newer than 2.0.0"],
     [{ version: "0.1.0" }, "", "w1 runs Skep 0.3 or older, which cannot run beside 2.0.0. Upgrade all nodes to 0.4"],
+    [{ version: "0.4.0" }, "", "w1 runs Skep 0.4.0, which cannot run beside 2.0.0. Upgrade all nodes to 0.5 or 0.6"],
     [{}, "--skip w9", "--skip: node w9 not found"],
     [{}, "--ssh w9=ssh://x", "--ssh: node w9 not found"],
     [{}, "--plan", ""],

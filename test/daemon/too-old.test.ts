@@ -4,9 +4,10 @@ import { SessionState } from "../../src/gen/skep/v1/dispatcher.js";
 
 test.each([
   ["0.1 or 0.2", {}, true],
-  ["0.3, or a later one beside a manager of 0.3", { level: 3 }, true],
-  ["0.4", { level: 4 }, false],
-  ["this release, after all nodes of 0.1 were upgraded at once", { level: 1, leaderLevel: 6 }, false],
+  ["0.4", { level: 4 }, true],
+  ["0.6 beside a manager of 0.4", { level: 4, leaderLevel: 6 }, true],
+  ["0.5", { level: 5 }, false],
+  ["this version, after all nodes of 0.1 were upgraded at once", { level: 5, leaderLevel: 7 }, false],
 ])("a leader of %s", (_, state, isTooOld) => {
   expect(tooOldManagersIn(SessionState.fromPartial(state)) !== undefined).toBe(isTooOld);
 });

@@ -264,11 +264,6 @@ describe("R-206, R-207, R-208 the task of a node that", () => {
     expect(lines(supervise(context, tasksOf("1 n1")).steps)).toEqual(["t1 SHUTDOWN + create 1 RUNNING r1"]);
   });
 
-  test("is down stops at once while a manager of an earlier release could lead, as in that release", () => {
-    const context = { ...aServiceContext({ nodes: [aNode({ id: "n1", state: "DOWN" })] }), storesOutages: false };
-    expect(lines(supervise(context, tasksOf("1 n1")).steps)).toEqual(["t1 SHUTDOWN + create 1 RUNNING r1"]);
-  });
-
   test.each(["ANY", "NONE"] as const)("was removed by force while it ran there, under condition %s", (restart) => {
     const [removed] = tasksOf("1 n1 ORPHANED");
     const context = aServiceContext({ nodes: [], restart, maxAttempts: 2 });

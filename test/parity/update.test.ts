@@ -588,7 +588,7 @@ describe("R-408 the end", () => {
   });
 
   test("the update completes after the monitor period", () => {
-    expect(look(done(5_000), almost).lines).toEqual(["updateStatus update completed 1/1"]);
+    expect(look(done(5_000), almost).lines).toEqual(["lastGood", "updateStatus update completed 1/1"]);
   });
 
   test("the update also completes while a failed task waits for its restart", () => {
@@ -604,14 +604,14 @@ describe("R-408 the end", () => {
 
   test("R-409 a rollback has its own messages", () => {
     const rollback = { updateStatus: status({ state: UpdateState.ROLLBACK_STARTED, total: 1, done: 1 }) };
-    expect(look(done(5_000), rollback).lines).toEqual(["updateStatus rollback completed 1/1"]);
+    expect(look(done(5_000), rollback).lines).toEqual(["lastGood", "updateStatus rollback completed 1/1"]);
   });
 });
 
 // R-410: Another `service update` resumes an update that a failure has paused. So does `service resume`.†
 describe("R-410 a paused update", () => {
   test.each([UpdateState.PAUSED, UpdateState.ROLLBACK_PAUSED])("starts nothing: %i", (state) => {
-    expect(look([task(1), task(2)], { updateStatus: status({ state }) }).lines).toEqual([]);
+    expect(look([task(1), task(2)], { updateStatus: status({ state }) }).lines).toEqual(["lastGood"]);
   });
 
   test("still finishes a start-first slot that it had begun", () => {

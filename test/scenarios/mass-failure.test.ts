@@ -1,12 +1,11 @@
 // When most nodes fall silent together, their tasks are replaced slowly: whole clusters on virtual time.
 
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
 import { createInsight } from "../../src/manager/insight/index.js";
 import { isDeferred, isWanted } from "../../src/model/index.js";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
-import { Store, type Writer } from "../../src/store/index.js";
 import { commandLineOf } from "../cli/support/cluster.js";
 
 const minute = 60_000;
@@ -148,17 +147,6 @@ describe("R-207 replacements start at once", () => {
     expect(started("web")).toBe(1);
     await heal();
     expect([kept("web"), cluster.running("web").length]).toEqual([3, 4]);
-  });
-
-  test("while a manager of an earlier release may lead", async () => {
-    // The only manager has no worker and announces no level, so nothing raises the level again.
-    const lead = vi.spyOn(Store.prototype, "lead");
-    const { cluster, workers, cut } = await start([web], { hosts: 4 });
-    const writer: Writer = lead.mock.results.at(-1)?.value;
-    lead.mockRestore();
-    await cluster.do(writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 3 })));
-    await cut(workers.slice(1));
-    expect(cluster.spread("web").w1).toBe(8);
   });
 });
 

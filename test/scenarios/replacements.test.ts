@@ -1,4 +1,4 @@
-// Each cause of a replacement, with its cause stored, inferred, and across a change of the stored format.
+// Each cause of a replacement, with its cause stored, or inferred as in the data of 0.3.
 
 import { describe, expect, test, vi } from "vitest";
 import type { Task } from "../../src/gen/skep/v1/objects.js";
@@ -53,22 +53,25 @@ const cases: Readonly<
 };
 
 /** Two slow tasks of `web` run on w1, and w2 is empty. */
-async function swarmAt(level: number, service: Partial<SimServiceOptions>) {
-  // The only manager announces no level, so nothing but this test changes the level.
+async function swarmWith(service: Partial<SimServiceOptions>) {
   const lead = vi.spyOn(Store.prototype, "lead");
   const cluster = await SimCluster.start({ hosts: 2 });
   const writer: Writer = lead.mock.results.at(-1)?.value;
   lead.mockRestore();
-  const setLevel = (to: number) =>
-    cluster.do(writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: to })));
-  await setLevel(level);
+  const forgetCauses = () =>
+    cluster.do(
+      writer.update((tx) => {
+        for (const task of [...tx.table("task").all()])
+          if (task.replacement) tx.put("task", { ...task, replacement: undefined });
+      }),
+    );
   await cluster.do(cluster.user.setAvailability("w2", "PAUSE"));
   const web = { name: "web", replicas: 2, sim: "start=5s", stopGraceMs: 100, monitorMs: 500, ...service };
   await cluster.do(cluster.user.create(web));
   const wanted = (): readonly Task[] => cluster.tasks("web").filter(isWanted);
   await cluster.eventually("web runs", () => wanted().filter(isRunning).length === 2);
   await cluster.do(cluster.user.setAvailability("w2", "ACTIVE"));
-  return { cluster, wanted, setLevel };
+  return { cluster, wanted, writer, forgetCauses };
 }
 
 describe.each(Object.entries(cases))(
@@ -76,12 +79,11 @@ describe.each(Object.entries(cases))(
   (name, { service, begin, release }) => {
     const [cause] = name.split(" ");
     test.each([
-      ["at level 4", 4, 4, false],
-      ["at level 3", 3, 3, false],
-      ["if the level rises meanwhile", 3, 4, false],
-      ["if the level rises and another leader continues", 3, 4, true],
-    ])("%s", async (_, from, to, restarts) => {
-      const { cluster, wanted, setLevel } = await swarmAt(from, service);
+      ["with a stored cause", true, false],
+      ["with an inferred cause", false, false],
+      ["with an inferred cause, under another leader", false, true],
+    ])("%s", async (_, isStored, restarts) => {
+      const { cluster, wanted, forgetCauses } = await swarmWith(service);
       const before = wanted().map(({ id }) => id);
       const candidateNow = () => wanted().find(({ id }) => !before.includes(id));
       await begin(cluster);
@@ -89,13 +91,13 @@ describe.each(Object.entries(cases))(
       await cluster.advance(500);
       const candidate = candidateNow() ?? expect.unreachable();
       const old = wanted().find(({ id }) => id === candidate.restart?.replaces) ?? expect.unreachable("it still runs");
-      expect(candidate.replacement).toEqual(from === 4 ? { of: old.id, cause } : undefined);
+      expect(candidate.replacement).toEqual({ of: old.id, cause });
       expect([candidate.isCanary, candidate.targetNodeId !== undefined]).toEqual([
         cause === "canary" || undefined,
         cause === "rebalance",
       ]);
 
-      await setLevel(to);
+      if (!isStored) await forgetCauses();
       if (restarts) await cluster.restartManager();
       await release?.(cluster);
       await cluster.eventually("the old task stops", () => wanted().every(({ id }) => id !== old.id), 60_000);
@@ -108,12 +110,13 @@ describe.each(Object.entries(cases))(
   },
 );
 
-describe.each([3, 4])("at level %i a cause takes over from a rebalance", (level) => {
+describe.each(["stored", "inferred"])("a cause takes over from a rebalance that is %s", (cause) => {
   async function rebalancing() {
-    const swarm = await swarmAt(level, { ...startFirst, monitorMs: 600_000 });
+    const swarm = await swarmWith({ ...startFirst, monitorMs: 600_000 });
     await swarm.cluster.do(swarm.cluster.user.rebalance("web"));
     await swarm.cluster.advance(10_000);
     expect(swarm.wanted().map(isRunning)).toEqual([true, true, true]);
+    if (cause === "inferred") await swarm.forgetCauses();
     return { ...swarm, candidate: swarm.wanted().find(({ targetNodeId }) => targetNodeId) };
   }
 
@@ -146,13 +149,15 @@ test("the task that follows a crash has the cause restart, also if its row store
   expect(rows.map(replacementOf)).toEqual(Array(2).fill({ of: taskId, cause: "restart" }));
 });
 
-test("an update that failed below format 5 falls back once the level has risen", async () => {
-  const { cluster, wanted, setLevel } = await swarmAt(4, { order: "START_FIRST" });
+test("an update that failed below format 5 falls back after the upgrade", async () => {
+  const { cluster, wanted, writer } = await swarmWith({ order: "START_FIRST" });
   for (const image of ["missing/app:1", "missing/app:2"]) {
     await cluster.do(cluster.user.setImage("web", image));
     await cluster.advance(3_000);
   }
-  await setLevel(5);
+  const asInFormat4 = { lastGoodRevision: undefined, previousRevision: 2 };
+  await cluster.do(writer.update((tx) => tx.put("service", { ...findService(tx, "web"), ...asInFormat4 })));
+  await cluster.restartManager();
   await cluster.advance(1_000);
   cluster.killContainer("web");
   await cluster.advance(15_000);

@@ -1,10 +1,9 @@
 import { describe, expect, test } from "vitest";
-import type { Cluster } from "../../src/gen/skep/v1/objects.js";
 import { HomeCopyState } from "../../src/gen/skep/v1/volume.js";
 import { down, folder, homesWorld, volume } from "./homes-world.js";
 
-async function started(options = {}, level = 3) {
-  const w = await homesWorld({ level });
+async function started(options = {}) {
+  const w = await homesWorld();
   await w.start();
   await w.service("db", options);
   return w;
@@ -133,10 +132,9 @@ describe("a node that does not answer", () => {
     expect([w.where("db1"), w.warnings]).toEqual(["n3", []]);
   });
 
-  test("delays nothing if it has long been down, is too old, or the policy is prefer", async () => {
+  test("delays nothing if it has long been down, or the policy is prefer", async () => {
     for (const [node, policy, ms] of [
       [down, "pin", 301_000],
-      [{ level: 2 }, "pin", 0],
       [down, "prefer", 0],
     ] as const) {
       const w = await started({ policy });
@@ -177,22 +175,12 @@ describe("a node that does not answer", () => {
 });
 
 describe("a running task gives its volume a home", () => {
-  test("when the swarm reaches format 3, even beside a later copy", async () => {
-    const w = await started({}, 2);
+  test("for a task that predates homes, even beside a later copy", async () => {
+    const w = await started();
     w.copy("n1", 9);
     w.copy("n2", 1, inUse);
     await w.add(["db1", { nodeId: "n2", state: "RUNNING" }]);
-    expect(w.row()).toBeUndefined();
-    await w.write((tx) => tx.put("cluster", { ...(tx.cluster as Cluster), level: 3 }));
     expect(w.row()).toMatchObject({ home: "n2", stale: ["n1"], service: "db" });
-  });
-
-  test("on a worker that is too old to answer", async () => {
-    const w = await started();
-    await w.node("n2", { level: 2 });
-    await w.add(["db1", { nodeId: "n2", state: "RUNNING" }]);
-    await w.clock.advance(1_000);
-    expect([w.row().home, w.warnings]).toEqual(["n2", []]);
   });
 
   test("when its service is scaled down to it", async () => {

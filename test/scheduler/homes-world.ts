@@ -44,7 +44,7 @@ afterEach(async () => {
   for (const stop of running.splice(0)) await stop();
 });
 
-export async function homesWorld({ level = 3 } = {}) {
+export async function homesWorld({ level = 5, keepsData = false } = {}) {
   const m = memoryStore();
   /** By "node volume". */
   const copies = new Map<string, VolumeCopy>();
@@ -59,13 +59,12 @@ export async function homesWorld({ level = 3 } = {}) {
     questions.push(query);
     const { nodeIds: [id = ""] = [], names = [] } = query;
     const node = m.store.table("node").get(id) as Node;
-    if ((node.description?.level ?? 0) < 3) return [{ node, unanswered: { kind: "old", message: "" } as const }];
     if (away.has(id))
       return sleep(m.clock, 1).then(() => [{ node, unanswered: { kind: "away", message: "" } as const }]);
     if (mute.has(id)) await new Promise(() => undefined);
     const found = names.flatMap((name) => copies.get(`${id} ${name}`) ?? []);
     await late.get(id);
-    return [{ node, copies: found, keepsData: level >= 4 }];
+    return [{ node, copies: found, keepsData }];
   };
   const warnings: string[] = [];
   const counted: Record<string, number> = {};
@@ -80,7 +79,7 @@ export async function homesWorld({ level = 3 } = {}) {
     const since = wallTime(m.clock.now());
     return Node.fromPartial({
       ...node,
-      description: { ...description, level: options.level ?? Math.max(3, level) },
+      description: { ...description, level: options.level ?? level },
       status: { ...status, since },
     } as never);
   };

@@ -48,14 +48,6 @@ describe("R-519 the first home", () => {
     await w.add("db1");
     expect([w.where("db1"), [...w.store.table("volume").all()]]).toEqual(["n1", []]);
   });
-
-  test("is not written while an older manager remains", async () => {
-    const w = await homesWorld({ level: 2 });
-    await w.start();
-    await w.service("db");
-    await w.add("db1");
-    expect([w.where("db1"), w.row()]).toEqual(["n1", undefined]);
-  });
 });
 
 const obstacles = [

@@ -10,7 +10,7 @@ const container = ContainerStatus.fromPartial({ containerId: "c1" });
 
 /** The task db1 has its node n1, which has no data yet. */
 async function placed(mount = volume("data"), options = {}) {
-  const w = await homesWorld({ level: 4 });
+  const w = await homesWorld({ keepsData: true });
   await w.start();
   await w.service("db", { mounts: [mount], ...options });
   await w.add("db1");

@@ -35,8 +35,6 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     service: { ...service, ...extra },
     spec,
     nowMs: atMs,
-    storesOutages: true,
-    storesLastGood: false,
     isLastGood: (task) => task.revision === service.lastGoodRevision,
     canRun: () => true,
     rollbackObstacle: () => undefined,

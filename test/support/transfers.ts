@@ -79,8 +79,7 @@ export async function transferRig({ restic, below = tmpdir() }: { restic?: Resti
   const world = { clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
   const swarm = await testSwarm();
   const hooks = { onOrder: (_nodeId: string, _order: TransferOrder): void => {}, readIndex: async () => {} };
-  const levels: Record<string, number> = { a: 4, b: 4 };
-  const store = { table: () => ({ get: (id: string) => ({ id, description: { hostname: id, level: levels[id] } }) }) };
+  const store = { table: () => ({ get: (id: string) => ({ id, description: { hostname: id } }) }) };
   const calls: NodeCalls = new NodeCalls({
     ...world,
     sessionOf: (nodeId) => ({
@@ -124,7 +123,7 @@ export async function transferRig({ restic, below = tmpdir() }: { restic?: Resti
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   });
   const copier = new Copier({ ...world, jobs, readIndex: () => hooks.readIndex() });
-  return { a: nodes.a.engine, b: nodes.b.engine, nodes, jobs, copier, hooks, levels, server, signal: life.signal };
+  return { a: nodes.a.engine, b: nodes.b.engine, nodes, jobs, copier, hooks, server, signal: life.signal };
 }
 
 export function sh(cwd: string, script: string): string {

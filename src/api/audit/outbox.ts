@@ -149,6 +149,5 @@ export async function storeBatch({ id, body }: ForwardedRequest, node: SwarmNode
 /** Whether this node's records reach the trail. A stolen worker could forge them. A locked manager writes later. */
 function keepsTrail(node: SwarmNode): boolean {
   const state = node.state();
-  if (state.local === "inactive" || (state.local === "active" && state.manager === "no")) return false;
-  return (node.control() ?? node.localControl())?.trail.isKept ?? true;
+  return state.local === "active" ? state.manager !== "no" : state.local !== "inactive";
 }

@@ -20,7 +20,7 @@ export async function withRecord(
   handle: () => HandlerResult | Promise<HandlerResult>,
 ): Promise<HandlerResult> {
   const { action, object } = route;
-  if (actions[action] === undefined || !control.trail.isKept) return handle();
+  if (actions[action] === undefined) return handle();
   const { caller } = request;
   const recordFor = (subject: Subject) =>
     recordOf({ ring: "change", caller, rights, action, object, result: "ok", ...subject }, shared);

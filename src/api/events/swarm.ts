@@ -13,8 +13,8 @@ import {
 import type { Network, Node, Payload, Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { type RowChange, revisionId, scaledSpecOf, type View } from "../../manager/control/index.js";
-import { addedNotes, deepEqual, type PayloadKind, payloadName } from "../../model/index.js";
+import { type RowChange, revisionId, type View } from "../../manager/control/index.js";
+import { addedNotes, deepEqual, type PayloadKind, payloadName, withAutoscaledReplicas } from "../../model/index.js";
 
 export interface SwarmEvent {
   readonly type: "node" | "service" | "network" | "volume" | PayloadKind;
@@ -131,7 +131,7 @@ function noteAttributes(before: Service, after: Service): Record<string, string>
 /** The service's spec. The old spec may have been deleted already; then it counts as equal. */
 function specIn(view: View, service: Service) {
   const stored = view.table("revision").get(revisionId(service.id, service.revision))?.spec;
-  return stored && scaledSpecOf(view, service, stored);
+  return stored && withAutoscaledReplicas(stored, service);
 }
 
 function replicasIn(spec: ReturnType<typeof specIn>): string | undefined {

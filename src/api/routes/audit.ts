@@ -37,7 +37,6 @@ interface Selection {
 }
 
 function read(call: LeaderCall): ApiResponse {
-  call.control.trail.requireKept();
   const stream = batches(call, readSelection(call.query));
   return { status: 200, headers: { "Content-Type": "application/x-ndjson" }, body: { kind: "stream", stream } };
 }

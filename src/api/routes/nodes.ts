@@ -10,7 +10,6 @@ import { printable, readBody } from "../decode/body.js";
 import { Filters } from "../filters.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { listResponse, objectResponse } from "../list.js";
-import { refuseNewerNode } from "../older-leader.js";
 import { atLeader, type Route } from "../route.js";
 import { leaderPart } from "../to-leader.js";
 
@@ -20,7 +19,7 @@ export const nodeRoutes: readonly Route[] = [
   atLeader("GET", "/nodes", ["read", "node", "view"], list),
   atLeader("GET", "/nodes/{id}", ["read", "node", "view"], inspect),
   atLeader("GET", "/skep/v1/nodes/{id}/paths", ["read", "node", "view"], paths),
-  { ...atLeader("POST", "/nodes/{id}/update", ["update", "node", "admin"], update), prepare: refuseNewerNode },
+  atLeader("POST", "/nodes/{id}/update", ["update", "node", "admin"], update),
   atLeader("DELETE", "/nodes/{id}", ["remove", "node", "admin"], remove),
 ];
 

@@ -130,7 +130,6 @@ export class Routes {
 
   async #releases(stack: string): Promise<StackHistory> {
     const history = await unlessNotFound(this.#modules.client.get<StackHistory>(stackPath(stack, "history")));
-    // @compat 0.4
     return history ?? { Releases: [], Services: [], Differences: [] };
   }
 

@@ -48,7 +48,6 @@ function privatePaths(root: string): readonly string[] {
 
 /**
  * Lets every user of a container read its resolv.conf again. Release 0.4 made these files private at each start.
- * @compat 0.4
  */
 async function reopenResolvFiles(folder: string): Promise<void> {
   for (const entry of await readdir(folder, { withFileTypes: true }).catch(() => [])) {

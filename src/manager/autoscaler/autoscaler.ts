@@ -22,7 +22,6 @@ import {
 import { buildNodeSetInSteps, type NodeSet } from "../../scheduler/index.js";
 import {
   LeaderLoop,
-  mayWrite,
   type RowChange,
   revisionOf,
   specOf,
@@ -83,7 +82,7 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
   }
 
   async work(signal: AbortSignal): Promise<number | void> {
-    if (this.#services.size === 0 || !mayWrite(this.modules.store, "service.autoscaledReplicas")) return;
+    if (this.#services.size === 0) return;
     if (!this.isTimerSet) await this.#round(signal);
     return usagePeriodMs;
   }

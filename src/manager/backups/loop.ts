@@ -18,7 +18,6 @@ import {
   backupPlansOf,
   LeaderLoop,
   type RowChange,
-  requireWritable,
   type Transaction,
   type View,
 } from "../../store/index.js";
@@ -80,7 +79,6 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
   async setVerify(requestId: string, verify: VerifyMode): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
       const { cluster } = tx;
-      requireWritable(tx, "cluster.backups.verify", "backup update");
       requireActive(cluster?.backups);
       if (cluster?.backups) tx.put("cluster", { ...cluster, backups: { ...cluster.backups, verify } });
       return "";

@@ -16,8 +16,6 @@ import {
   type BackupPlan,
   backupPlansOf,
   backupRecordOf,
-  mayWrite,
-  requireWritable,
   specOf,
   type Transaction,
   type View,
@@ -48,8 +46,7 @@ export function upToDate(
   // A converted volume has data from its start, so its first backup does not wait.
   const isUrgent = pattern && !record.handledUntil && formerFolderOf(view, id);
   const requested = record.requested + (isUrgent ? 1 : 0);
-  const formerKeep =
-    mayWrite(view, "backup.formerKeep") && isOpenToDeployers(view, service) && formerKeepOf(record, labels, nowMs);
+  const formerKeep = isOpenToDeployers(view, service) && formerKeepOf(record, labels, nowMs);
   const next = {
     ...record,
     ...(formerKeep && { formerKeep }),
@@ -79,7 +76,6 @@ function sourceOf({ source }: BackupRecord, row: BackupPlan["row"]): BackupRecor
 }
 
 export function addRequests(tx: Transaction, { volumes, confirms, checks, testsRestore = false }: RunRequest): void {
-  if (testsRestore) requireWritable(tx, "backup.wantsRestoreTest", "a restore test");
   for (const { id } of requestedPlans(tx, volumes)) {
     change(tx, id, (record) => ({
       requested: record.requested + 1,

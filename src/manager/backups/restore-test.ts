@@ -41,9 +41,6 @@ async function restoreFiles(id: string, snapshot: BackupSnapshot, context: RunCo
   const { store, jobs, random, target, signal, progress } = context;
   const { row, record, obstacle } = backupPlansOf(store).find((plan) => plan.id === id) ?? {};
   if (row === undefined || obstacle) throw new SwarmError("Unavailable", obstacle?.text ?? "it has no home node");
-  // @compat 0.4
-  if (!jobs.can(row.home, "testRestores"))
-    throw new SwarmError("Unavailable", `its home node ${jobs.nameOf(row.home)} runs an older Skep version`);
   const order: Order = {
     step: TransferStep.TEST_RESTORE,
     volume: id,

@@ -10,9 +10,8 @@ import {
   type SetupStep,
   stateId,
   type TargetProbe,
-  usesInstanceRole,
 } from "../../model/index.js";
-import { backupPlansOf, requireLevel, requireWritable, type Transaction } from "../../store/index.js";
+import { backupPlansOf, type Transaction } from "../../store/index.js";
 import { refuseInDrill } from "../control/index.js";
 import type { BackupModules } from "./modules.js";
 import { change } from "./records.js";
@@ -31,8 +30,6 @@ export async function probeBackupTarget(
 ): Promise<Found> {
   const { store, random } = modules;
   refuseInDrill(store, "does not make backups");
-  requireWritable(store, "cluster.backups", "backup init");
-  if (usesInstanceRole(request.target.env)) requireLevel(store, 5, "AWS_INSTANCE_ROLE");
   const stored = store.cluster?.backups;
   const hasKey = stored !== undefined;
   // Any key tells whether a repository exists.

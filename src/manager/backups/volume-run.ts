@@ -126,8 +126,6 @@ export class VolumeRun {
 
   /** Tries a copy in spare room, then no copy, and last a copy that leaves the tasks no more than their room. */
   async #saveInSomeWay(members: readonly Member[], claimed: Promise<void>): Promise<Map<Member, Outcome>> {
-    // @compat 0.4 Its nodes can only copy.
-    if (!this.#context.jobs.can(this.#home, "backUpInPlace")) return this.#saveCopies(members, claimed, "tight");
     try {
       return await this.#saveCopies(members, claimed, "spare");
     } catch (error) {

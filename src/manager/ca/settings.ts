@@ -4,7 +4,7 @@ import { invariant, rpcError } from "../../base/index.js";
 import type { RootCa } from "../../gen/skep/v1/objects.js";
 import { CaConfig, type ExternalCa } from "../../gen/skep/v1/specs.js";
 import { certificatesIn, deepEqual, trustedRoots } from "../../model/index.js";
-import { requireWritable, type View } from "../../store/index.js";
+import { type View } from "../../store/index.js";
 import type { Pki, SigningRoot } from "./pki.js";
 import { rootValidity } from "./profile.js";
 import { withWantedRoot } from "./rotation.js";
@@ -42,7 +42,6 @@ export async function settingsFor(view: View, asked: CaConfig, modules: VerifyMo
     const authority = authorityIn(after, which);
     // An authority that stays the same is not tried. So other settings can change while an external CA is down.
     if (authority === undefined || deepEqual(authority, authorityIn(before, which))) continue;
-    requireWritable(view, "cluster.rootCa.rotation", "changing the certificate authority");
     await verifyAuthority({ ...authority, roots: trustedRoots(rootCa) }, which, modules);
   }
   return after;

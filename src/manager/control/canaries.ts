@@ -21,15 +21,7 @@ import {
   withKeptMounts,
   withoutNote,
 } from "../../model/index.js";
-import {
-  mayWrite,
-  revisionId,
-  revisionOf,
-  rollbackObstacle,
-  specOf,
-  type Transaction,
-  type View,
-} from "../../store/index.js";
+import { revisionId, revisionOf, rollbackObstacle, specOf, type Transaction, type View } from "../../store/index.js";
 
 /** `after`: the row as an update without canaries and without a pause would write it. Its revision is stored. */
 export function withRollout(tx: Transaction, before: Service, after: Service): Service {
@@ -71,7 +63,7 @@ const canariesStarting: UpdateStatus = {
 /** The revision that the old tasks keep beside canaries; undefined if this update has none. */
 function stableRevisionFor(view: View, before: Service, after: Service): number | undefined {
   const spec = specOf(view, after);
-  if (canaryCount.of(spec) === undefined || !mayWrite(view, "service.updateStatus.canary")) return undefined;
+  if (canaryCount.of(spec) === undefined) return undefined;
   if (isStaged(before)) return undefined;
   const waiting = stableRevisionOf(before);
   if (waiting !== undefined) {

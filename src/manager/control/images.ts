@@ -14,14 +14,7 @@ import { Image } from "../../gen/skep/v1/images.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isDesiredManager, type NewImage, nodeName } from "../../model/index.js";
-import {
-  findImage,
-  imageIdOf,
-  requireWritable,
-  revisionsByImage,
-  type Transaction,
-  type View,
-} from "../../store/index.js";
+import { findImage, imageIdOf, revisionsByImage, type Transaction, type View } from "../../store/index.js";
 import { checkSentFiles } from "./project-files.js";
 import type { PartModules } from "./write.js";
 
@@ -61,7 +54,6 @@ export class Images {
 }
 
 export function requireRoomForImage(view: View, id = ""): void {
-  requireWritable(view, "image", "storing an image");
   if (view.table("image").size < imagesMax || view.table("image").get(id)) return;
   const text = `the managers already store the maximum of ${imagesMax} images: remove the unused ones with 'skep image prune'`;
   throw new SwarmError("FailedPrecondition", text);

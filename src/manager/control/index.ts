@@ -26,7 +26,6 @@ export {
   previewOf,
   revisionId,
   revisionsByImage,
-  scaledSpecOf,
   specOf,
   taskSpecOf,
   withKeptVolumes,
@@ -75,7 +74,7 @@ export { openRouteWarnings, plannedRouteWarnings, routeWarnings } from "./sites/
 export { ProtectionFiller } from "./sites/protection-filler.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
-export { hasOlderManagers, requireStorableCluster, requireStorableNode, requireStorableSpec } from "./storable.js";
+export { hasOlderManagers, requireStorableCluster, requireStorableSpec } from "./storable.js";
 export type { UpdateOptions } from "./update.js";
 export { planConversion } from "./volumes/conversion.js";
 export { NodeFacts } from "./volumes/facts.js";

@@ -4,7 +4,7 @@ import { rpcError } from "../../base/index.js";
 import { Network } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { checkIngressNetworks, checkPortConflicts, usesMesh } from "../../model/index.js";
-import { ingressOf, portHolders, requireWritable, specOf, type View } from "../../store/index.js";
+import { ingressOf, portHolders, specOf, type View } from "../../store/index.js";
 import { checkOwnPorts } from "./own-ports.js";
 
 /** The ingress network that a swarm gets without asking. */
@@ -17,7 +17,6 @@ export function checkPorts(view: View, serviceId: string, spec: ServiceSpec): vo
   checkOwnPorts(view, serviceId, spec);
   checkPortConflicts(spec.endpoint?.ports ?? [], portHolders(view, serviceId));
   if (!usesMesh(spec)) return;
-  requireWritable(view, "network.spec", "a port in ingress mode");
   if (ingressOf(view) === undefined) {
     throw rpcError("FailedPrecondition", "service needs ingress network, but no ingress network is present");
   }

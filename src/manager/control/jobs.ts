@@ -20,7 +20,7 @@ import {
   stoppedText,
   withSchedule,
 } from "../../model/index.js";
-import { mayWrite, requireWritable, specOf, type View } from "../../store/index.js";
+import { specOf, type View } from "../../store/index.js";
 import { findService } from "./find.js";
 import type { PartModules } from "./write.js";
 
@@ -74,7 +74,6 @@ export function findScheduledJob(view: View, input: string): { job: ScheduledJob
   const spec = specOf(view, job);
   const settings = scheduleSettingsOf(spec);
   if (settings !== undefined && isScheduled(job)) return { job, settings };
-  if (settings !== undefined) requireWritable(view, "service.schedule", "the label skep.cron");
   const advice = isJob(spec)
     ? `'skep service update --cron PATTERN ${job.name}' gives it a schedule`
     : "only a job with the label skep.cron has runs";
@@ -87,7 +86,7 @@ export function findScheduledJob(view: View, input: string): { job: ScheduledJob
  */
 export function withJobState(view: View, service: Service, spec: ServiceSpec, nowMs: number): Service {
   if (!isJob(spec)) return service;
-  const settings = mayWrite(view, "service.schedule") ? scheduleSettingsOf(spec) : undefined;
+  const settings = scheduleSettingsOf(spec);
   const { jobStatus } = service;
   const next = { iteration: jobStatus ? jobStatus.iteration + 1 : 0, lastExecution: wallTime(nowMs) };
   if (settings === undefined) return { ...service, jobStatus: next, schedule: undefined };

@@ -3,14 +3,7 @@
 import { SwarmError, truncate } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { siteName } from "../../model/index.js";
-import {
-  isProtectedByLabels,
-  requireWritable,
-  type Site,
-  sitesOf,
-  type Transaction,
-  type View,
-} from "../../store/index.js";
+import { isProtectedByLabels, type Site, sitesOf, type Transaction, type View } from "../../store/index.js";
 import { deployerOf } from "./access/confinement/guard.js";
 import { putProtection } from "./sites/protection.js";
 import type { PartModules } from "./write.js";
@@ -25,7 +18,6 @@ export class Maintenance {
   /** A deployer needs the rights to every service of the site. Returns the site's name. */
   set(requestId: string, input: string, isOn: boolean): Promise<string> {
     return this.#modules.writes.once(requestId, (tx) => {
-      requireWritable(tx, "service.maintenance", "the maintenance page");
       const row = tx.table("protection").get(siteName(input) ?? "");
       // The page outlives the services of its site.
       if (!isOn && row?.isInMaintenance && !sitesOf(tx).some(({ name }) => name === row.id)) {

@@ -25,7 +25,7 @@ import {
   validateIpv6,
   validateNetwork,
 } from "../../model/index.js";
-import { nameKey, requireWritable, specOf, type Transaction, type View } from "../../store/index.js";
+import { nameKey, specOf, type Transaction, type View } from "../../store/index.js";
 import { deployerOf } from "./access/confinement/guard.js";
 import { findNetwork } from "./find.js";
 import { checkIngressUnused, checkNoIngress } from "./ingress.js";
@@ -71,7 +71,6 @@ function createNetwork(
   id: string,
   { name, driver, labels, spec, configFrom = "" }: NetworkRequest,
 ): string {
-  requireWritable(tx, "network.spec", driver === "overlay" ? "an overlay network" : "a node-local network");
   const kind = driver === "overlay" ? { spec } : { nodeLocal: { spec, configFrom } };
   deployerOf(tx)?.requireNetwork(Network.fromPartial({ name, driver, labels, ...kind }), true);
   checkPreviewObject(tx, "network", name, stackIn(labels));

@@ -9,7 +9,6 @@ import { demotionError } from "./demotion.js";
 import { findNode } from "./find.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
 import { checkProxyLabel } from "./sites/sites.js";
-import { requireStorableNode } from "./storable.js";
 import { checkVersion } from "./version.js";
 import type { PartModules } from "./write.js";
 
@@ -36,7 +35,6 @@ export class Nodes {
       if (node === undefined) throw new SwarmError("NotFound", `node ${id} not found`);
       this.#checkRoleChange(tx, node, spec.desiredRole);
       checkVersion(node, version);
-      requireStorableNode(tx, spec);
       checkProxyLabel(spec, node.spec);
       tx.put("node", this.#withSpec(node, spec, tx.version + 1));
       return "";
@@ -48,7 +46,6 @@ export class Nodes {
     return this.#modules.store.dryRun((draft) => {
       const before = findNode(draft, input);
       this.#checkRoleChange(draft, before, spec.desiredRole);
-      requireStorableNode(draft, spec);
       checkProxyLabel(spec, before.spec);
       const node = this.#withSpec(before, spec, draft.version + 1);
       draft.put("node", node);

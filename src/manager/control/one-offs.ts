@@ -20,14 +20,13 @@ import {
   withPlainSlashes,
   writtenDataOf,
 } from "../../model/index.js";
-import { agentCan, requireWritable, revisionOf, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { revisionOf, specOf, taskSpecOf, type View } from "../../store/index.js";
 
 /** @limit Requests: concurrent `service run` commands */
 const oneOffsMax = 50;
 
 /** The spec of the job. */
 export function specOfRun(view: View, service: Service, jobId: string, command: OneOffCommand): ServiceSpec {
-  requireWritable(view, "service.oneOffOf", "service run");
   if (isStaged(service)) throw new SwarmError("FailedPrecondition", stagedWarning(service.name));
   if ([...view.table("service").all()].filter(({ oneOffOf }) => oneOffOf).length >= oneOffsMax)
     throw new SwarmError("ResourceExhausted", `${oneOffsMax} runs are in progress: try again later`);
@@ -70,7 +69,7 @@ function nodeWithMounts(view: View, { id }: Service, spec: ServiceSpec): string 
   const usable = [...view.table("task").by("service", id)].filter(({ nodeId, status }) => {
     const node = view.table("node").get(nodeId);
     if (node?.spec?.availability !== NodeAvailability.ACTIVE || !status?.container?.containerId) return false;
-    return isResponsive(node) && agentCan(node, "runOneOffs") && satisfiesAll(node, placementConstraints(spec));
+    return isResponsive(node) && satisfiesAll(node, placementConstraints(spec));
   });
   return usable.sort((a, b) => Number(isWanted(b)) - Number(isWanted(a)) || a.slot - b.slot)[0]?.nodeId;
 }

@@ -1,6 +1,5 @@
 // Stores a user's request to rebalance services. The rebalancer carries it out.
 
-import { requireWritable } from "../../store/index.js";
 import type { PartModules } from "./write.js";
 
 export class Rebalances {
@@ -13,7 +12,6 @@ export class Rebalances {
   /** A second request changes nothing while the first goes on. A new request tries failed nodes again. */
   async request(requestId: string, serviceIds: readonly string[]): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
-      requireWritable(tx, "service.rebalance", "service rebalance");
       for (const id of serviceIds) {
         const service = tx.table("service").get(id);
         if (service === undefined || service.rebalance?.isRequested) continue;

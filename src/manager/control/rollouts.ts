@@ -11,7 +11,7 @@ import {
   stateOf,
   withCanariesPromoted,
 } from "../../model/index.js";
-import { requireWritable, specOf, type View } from "../../store/index.js";
+import { specOf, type View } from "../../store/index.js";
 import { findService } from "./find.js";
 import { isTaskRunning, isUpToDate } from "./status.js";
 import type { PartModules } from "./write.js";
@@ -66,7 +66,6 @@ function promoted(view: View, service: Service, nowMs: number): Service {
 }
 
 function paused(view: View, service: Service, nowMs: number): Service {
-  requireWritable(view, "service.updateStatus.isPausedByUser", "pausing an update");
   const status = service.updateStatus ?? updateAboutToStart(view, service, nowMs);
   if (status === undefined || isOver(status)) throw refusal(`service ${service.name} has no update to pause`);
   // An update that a failure has paused keeps its message.

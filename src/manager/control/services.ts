@@ -10,6 +10,7 @@ import {
   type OneOffCommand,
   validateHealthTest,
   validateService,
+  withPin,
 } from "../../model/index.js";
 import { nameKey, serviceConfinement, type Transaction, type View } from "../../store/index.js";
 import { deployerOf } from "./access/confinement/guard.js";
@@ -31,7 +32,6 @@ import { withCheckedEndpoint } from "./sites/sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import { type DataVerdict, judgeMounts } from "./volumes/judge.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
-import { withStoredPin } from "./volumes/mounts.js";
 import { keepUnnamedVolumes } from "./volumes/unnamed.js";
 import type { PartModules } from "./write.js";
 
@@ -207,7 +207,7 @@ export function createService(
   const spec = withCheckedEndpoint(
     tx,
     id,
-    withTaskSocket(tx, withNetworkIds(tx, withStoredImage(tx, withStoredPin(tx, asked)))),
+    withTaskSocket(withNetworkIds(tx, withStoredImage(tx, withPin(asked)))),
     millis(now),
   );
   recordRoutes(tx, { serviceId: id, after: spec, deploySince, isRollback: isRollback === true });

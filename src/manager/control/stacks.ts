@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { isJob, isStaged, isStopped, stagedText, withoutStop, withStop } from "../../model/index.js";
-import { requireWritable, type Transaction } from "../../store/index.js";
+import { type Transaction } from "../../store/index.js";
 import { requireUnlocked } from "./releases/lock.js";
 import { concludeRelease } from "./releases/record.js";
 import { Stack } from "./releases/stack.js";
@@ -27,7 +27,6 @@ export class Stacks {
 
   stop(requestId: string, selection: StackSelection): Promise<void> {
     return this.#change(requestId, selection, (tx, stack, services, nowMs) => {
-      requireWritable(tx, "service.stoppedAt", "stack stop");
       const staged = [...stack.services.values()].find(isStaged);
       if (staged) throw new SwarmError("FailedPrecondition", `service ${staged.name} is ${stagedText}`);
       // A stopped service has converged, which says nothing about a release that is still on its way.

@@ -1,6 +1,6 @@
 // Refuses specs that an older manager of the swarm could not keep.
 
-import type { ClusterSpec, NodeSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { ClusterSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { dataWriters, newerLabels, validateLabels } from "../../model/index.js";
 import {
   clusterLevel,
@@ -19,9 +19,7 @@ export function hasOlderManagers({ cluster }: View, level = newestLevel): boolea
 
 export function requireStorableSpec(view: View, asked: ServiceSpec): void {
   requireValidLabels(view, asked);
-  // The networks are stored in any case. Only their place in an answer is lost.
-  const { showsTopLevelNetworks: _, ...spec } = asked;
-  requireAllFieldsWritable(view, "revision", { id: "", meta: undefined, serviceId: "", number: 0, spec });
+  requireAllFieldsWritable(view, "revision", { id: "", meta: undefined, serviceId: "", number: 0, spec: asked });
 }
 
 /** Refuses a new label that is wrong, or too new for a manager. */
@@ -38,19 +36,5 @@ function requireValidLabels(view: View, asked: ServiceSpec): void {
 }
 
 export function requireStorableCluster(view: View, spec: ClusterSpec): void {
-  const { acme, dataPolicy, rebalance, trustedProxies } = spec;
-  if (spec.proxyProtocol) requireWritable(view, "cluster.spec.proxyProtocol", "--proxy-protocol");
-  if (trustedProxies) requireWritable(view, "cluster.spec.trustedProxies", "--trusted-proxy");
   if (spec.trafficEncryption) requireWritable(view, "cluster.spec.trafficEncryption", "--traffic-encryption");
-  if (spec.diskLimit) requireWritable(view, "cluster.spec.diskLimit", "--disk-limit");
-  if (spec.notifySecret) requireWritable(view, "cluster.spec.notifySecret", "--notify-secret");
-  if (spec.monitorSecret) requireWritable(view, "cluster.spec.monitorSecret", "--monitor-secret");
-  if (acme) requireWritable(view, "cluster.spec.acme", "--acme-directory, --acme-email or --acme-cacert");
-  if (acme?.eabSecret) requireWritable(view, "cluster.spec.acme.eabSecret", "--acme-eab-secret");
-  if (rebalance) requireWritable(view, "cluster.spec.rebalance", "--rebalance");
-  if (dataPolicy !== undefined) requireWritable(view, "cluster.spec.dataPolicy", "--data-policy");
-}
-
-export function requireStorableNode(view: View, { allow }: NodeSpec): void {
-  if (allow?.kinds.length) requireWritable(view, "node.spec.allow", "--allow");
 }

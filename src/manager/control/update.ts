@@ -16,6 +16,7 @@ import {
   validateHealthTest,
   withCanariesRolledBack,
   withoutStop,
+  withPin,
 } from "../../model/index.js";
 import {
   autoscaledReplicasAfterRollback,
@@ -41,7 +42,6 @@ import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
 import { checkVersion } from "./version.js";
 import { type DataVerdict, judgeMounts } from "./volumes/judge.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
-import { withStoredPin } from "./volumes/mounts.js";
 import { keepUnnamedVolumes } from "./volumes/unnamed.js";
 
 export interface UpdateOptions {
@@ -126,7 +126,7 @@ export function putSpec(
   { hasCanaries = true } = {},
 ): void {
   const stored = revisionOf(tx, service.id, service.revision).spec;
-  const spec = withTaskSocket(tx, keepingStoredReplicas(withStoredPin(tx, asked, stored), stored), stored);
+  const spec = withTaskSocket(keepingStoredReplicas(withPin(asked, stored), stored), stored);
   const autoscaledReplicas = autoscalingOf(spec) && service.autoscaledReplicas;
   const touched = { ...service, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
   const put = (row: Service): void =>

@@ -63,7 +63,8 @@ export class NodeCalls implements NodeCaller {
   ): Promise<AnswerOf<K> | Unanswered> {
     const { clock, sessionOf } = this.#modules;
     if (!repeat && sessionOf(node.id) === undefined) return notConnected;
-    if (!agentCan(node, nodeRequests[$case].feature))
+    const kind: (typeof nodeRequests)[RequestKind] = nodeRequests[$case];
+    if ("feature" in kind && !agentCan(node, kind.feature))
       return { kind: "old", message: "its Skep version is too old: upgrade that node" };
     const identified: object = "jobId" in value ? value : { ...value, number: ++this.#number };
     const request = { $case, value: identified } as NodeRequest;

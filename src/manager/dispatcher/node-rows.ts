@@ -78,9 +78,9 @@ export class NodeRows {
     const storable =
       verdict?.diskFault && !mayWrite(view, "node.status.diskFault") ? { ...verdict, diskFault: undefined } : verdict;
     const judged = storable ? withVerdict(node.status, storable, now) : node.status;
-    const offsetMs = mayWrite(view, "node.status.clockSkew") ? this.#modules.liveness.clocks.of(node.id) : undefined;
+    const offsetMs = this.#modules.liveness.clocks.of(node.id);
     const timed = judged && offsetMs !== undefined ? withClockOffset(judged, offsetMs, now) : judged;
-    const bounds = mayWrite(view, "node.status.diskPressure") ? diskBounds(view.cluster?.spec?.diskLimit) : undefined;
+    const bounds = diskBounds(view.cluster?.spec?.diskLimit);
     const status = timed && withDiskPressure(timed, this.#modules.liveness.diskSpaces.get(node.id), bounds, now);
     return status && addr !== undefined && addr !== status.addr ? { ...status, addr } : status;
   }

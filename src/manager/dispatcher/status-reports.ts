@@ -2,13 +2,7 @@
 
 import { type Clock, type Counter, type Metrics, wallTime } from "../../base/index.js";
 import { StatusReport } from "../../gen/skep/v1/dispatcher.js";
-import {
-  mayWrite,
-  recordUnnamedVolumes,
-  rowsWithAnonymousPaths,
-  type Transaction,
-  type Writer,
-} from "../../store/index.js";
+import { recordUnnamedVolumes, rowsWithAnonymousPaths, type Transaction, type Writer } from "../../store/index.js";
 import { acceptStatus } from "./accept-status.js";
 
 /** Statuses in one transaction; one report alone may hold more. */
@@ -104,6 +98,6 @@ export class StatusReports {
 }
 
 function rememberAnonymousPaths(tx: Transaction, taskId: string): void {
-  const task = mayWrite(tx, "volume.anonymous") ? tx.table("task").get(taskId) : undefined;
+  const task = tx.table("task").get(taskId);
   for (const row of task ? rowsWithAnonymousPaths(tx, task) : []) tx.put("volume", row);
 }

@@ -20,7 +20,6 @@ import {
   boundVolumesOf,
   isSingleWriterSlot,
   keptVolumesOf,
-  mayWrite,
   rivalFoldersOf,
   specOf,
   taskSpecOf,
@@ -44,9 +43,8 @@ export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | 
   };
 }
 
-/** The data that the engine must not create. Below format 4 a row cannot say that its volume is new. */
+/** The data that the engine must not create. */
 function requiredData(view: View, task: Task): TaskData["required"] {
-  if (!mayWrite(view, "volume.copy")) return {};
   const homed = boundVolumesOf(view, task).filter((row) => row.home === task.nodeId && !mayStartEmpty(row));
   return Object.fromEntries([
     ...task.filledFolders.map((path) => [path, ""]),

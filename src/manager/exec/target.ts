@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { type ExecRequest, isWanted, shownSlot, stateOf, taskName } from "../../model/index.js";
-import { agentCan, type View } from "../../store/index.js";
+import { type View } from "../../store/index.js";
 
 export interface ExecTarget {
   readonly taskId: string;
@@ -29,7 +29,7 @@ export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecR
   }
   const { task, node } = best;
   const [name, nodeName] = [taskName(service, task), node.description?.hostname || node.id];
-  const obstacle = unusableReason(node, command.port);
+  const obstacle = unusableReason(node);
   if (obstacle) throw new SwarmError("FailedPrecondition", `task ${name} is on node ${nodeName}, ${obstacle}`);
   return {
     taskId: task.id,
@@ -57,9 +57,6 @@ function rankOf(task: Task, node: Node, port: number | undefined): number {
   return stateOf(task) === TaskState.RUNNING ? 0 : 1;
 }
 
-function unusableReason(node: Node, port: number | undefined): string | undefined {
-  // @compat 0.4
-  if (port && !agentCan(node, "forwardPorts"))
-    return "whose Skep version is too old for port-forward: upgrade that node";
+function unusableReason(node: Node): string | undefined {
   return node.status?.state === NodeState.DOWN ? "which is down" : undefined;
 }

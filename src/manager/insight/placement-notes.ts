@@ -14,13 +14,13 @@ import {
   replicasOf,
 } from "../../model/index.js";
 import { placementRequest, replacingOn, ruleName } from "../../scheduler/index.js";
-import { mayWrite, nameKey, slotKeyOf, specOf, type View } from "../../store/index.js";
+import { nameKey, slotKeyOf, specOf, type View } from "../../store/index.js";
 import { obstacleOf, steadyMsOf } from "../rebalancer/index.js";
 import { slotName } from "./names.js";
 
 /** A rule counts when a task is placed. A changed label, or a move of the other service, can break it later. */
 export function affinityNote(view: View, service: Service): Note | undefined {
-  const rules = mayWrite(view, "service.notes") ? declaredRulesOf(specOf(view, service)) : [];
+  const rules = declaredRulesOf(specOf(view, service));
   if (rules.length === 0) return undefined;
   const unknown = rules.find(({ service: name }) => [...view.table("service").by("name", nameKey(name))].length === 0);
   if (unknown !== undefined) {

@@ -3,8 +3,8 @@
 import { type Clock, MergedStream, SwarmError, secondsAfter, type Timer } from "../../base/index.js";
 import type { LogBatch, LogFailure, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { type LogPart, LogSearch, type LogSelector, type SwarmLine, withoutFilter } from "../../model/index.js";
-import { agentCan, type Store } from "../../store/index.js";
+import { type LogPart, type LogSelector, type SwarmLine } from "../../model/index.js";
+import { type Store } from "../../store/index.js";
 import { type PublishedOptions, publishedLines } from "./lines.js";
 import { isSelected, type LogOwner, targetsOf } from "./targets.js";
 import { incomplete, texts } from "./texts.js";
@@ -68,13 +68,11 @@ export class Subscription {
   readonly #nodes = new Map<string, NodeStream>();
   readonly #reasons = new Set<string>();
   readonly #closed = new AbortController();
-  readonly #search: LogSearch;
   #warnings = 0;
 
   constructor(options: SubscriptionOptions, modules: SubscriptionModules) {
     this.#options = options;
     this.#modules = modules;
-    this.#search = new LogSearch(options.read, modules.clock);
     const windowMs = options.read.follow ? followWindowMs : options.read.filter ? searchWindowMs : historyWindowMs;
     this.#stream = new MergedStream<SwarmLine>(
       { windowMs, expectMs, bytesMax: bufferedBytesMax, bytesOf },
@@ -121,8 +119,7 @@ export class Subscription {
   requestTo(nodeId: string): LogSubscription | undefined {
     const node = this.#nodes.get(nodeId);
     if (!node || (node.state === "done" && !this.follows)) return undefined;
-    const { id, selector } = this.#options;
-    const read = this.#ignoresFilter(nodeId) ? withoutFilter(this.#options.read) : this.#options.read;
+    const { id, selector, read } = this.#options;
     const of =
       selector.kind === "service" ? { serviceId: selector.id, taskId: "" } : { serviceId: "", taskId: selector.id };
     if (node.last === undefined) return { id, ...of, options: read };
@@ -187,12 +184,6 @@ export class Subscription {
     return targetsOf(this.#modules.store, this.#options.selector, this.#options.read);
   }
 
-  /** Whether this leader must filter in the node's place. @compat 0.4 */
-  #ignoresFilter(nodeId: string): boolean {
-    const node = this.#modules.store.table("node").get(nodeId);
-    return this.#options.read.filter !== undefined && node !== undefined && !agentCan(node, "filterLogs");
-  }
-
   #isNodeUp(nodeId: string): boolean {
     const node = this.#modules.store.table("node").get(nodeId);
     return node !== undefined && node.status?.state !== NodeState.DOWN;
@@ -211,8 +202,6 @@ export class Subscription {
       last: undefined,
     });
     if (!this.#isNodeUp(nodeId)) giveUp();
-    else if (this.#options.read.filter?.failed && this.#ignoresFilter(nodeId))
-      this.#giveUp(nodeId, texts.keepsNoLines(nodeId));
     else this.#modules.touched(nodeId);
   }
 
@@ -254,7 +243,7 @@ export class Subscription {
     signal: AbortSignal,
   ): AsyncGenerator<readonly SwarmLine[], void, void> {
     const { clock } = this.#modules;
-    const lines = publishedLines(this.#ignoresFilter(nodeId) ? this.#search.filter(batches) : batches, {
+    const lines = publishedLines(batches, {
       nodeId,
       clock,
       signal,

@@ -7,7 +7,6 @@ export const texts = {
   unavailable: (nodeId: string) => `node ${nodeId} is not available`,
   disconnected: (nodeId: string) => `node ${nodeId} disconnected unexpectedly`,
   unscheduled: (taskId: string) => `task ${taskId} has not been scheduled`,
-  keepsNoLines: (nodeId: string) => `node ${nodeId} keeps no lines of failed tasks before its upgrade to Skep 0.5`,
   leaderChanged: "the swarm changed or lost its leader: request the logs again to get newer lines",
 } as const;
 

@@ -8,6 +8,7 @@ import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { isOrBecomesManager } from "../../model/index.js";
 import {
   anyManager,
+  clusterLevel,
   LeaderLoop,
   type LoopModules,
   mayWrite,
@@ -175,7 +176,7 @@ export function raiseLevel(
   level = commonLevel(tx.table("node").by("manager", anyManager)),
 ): void {
   if (tx.cluster === undefined || level <= tx.cluster.level) return;
-  const hadOverlays = mayWrite(tx, "network.spec");
+  const hadOverlays = clusterLevel(tx.cluster) >= 2;
   const hadProtection = mayWrite(tx, "protection");
   const raised = { ...tx.cluster, level };
   tx.put("cluster", raised);

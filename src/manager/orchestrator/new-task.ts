@@ -92,8 +92,7 @@ export function delaysUnplaced(context: ServiceContext, slot: readonly Task[]): 
 export function mayOutlastOutage(context: ServiceContext, task: Task): boolean {
   if (!isWanted(task) || !isOnNode(task) || task.desiredState === TaskState.READY) return false;
   const node = context.node(task.nodeId);
-  if (!context.storesOutages || node === undefined || node.status?.hasLeft || !isUnreachable(context, task))
-    return false;
+  if (node === undefined || node.status?.hasLeft || !isUnreachable(context, task)) return false;
   return !isGlobal(context.spec) || nodeEligibility(context, node) !== "none";
 }
 

@@ -42,7 +42,6 @@ import {
 import {
   boundVolumesOf,
   isSingleWriterSlot,
-  mayWrite,
   type PullState,
   pullingNodeFor,
   pullStateOf,
@@ -69,10 +68,6 @@ export interface ServiceContext {
   readonly canary?: ServiceContext;
   readonly now: WallTime;
   readonly nowMs: number;
-  /** False while a manager of an earlier release could lead. That release stops the tasks of a DOWN node at once. */
-  readonly storesOutages: boolean;
-  /** False while a manager of an earlier release could lead. @compat 0.4 */
-  readonly storesLastGood: boolean;
   /** No node hears of the changes, so no task waits for a pull. */
   readonly isDryRun: boolean;
   /** Whether an earlier revision could start in the slot: it has its networks, secrets and configs, and its data. */
@@ -168,12 +163,6 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
     spec,
     now: wallTime(nowMs),
     nowMs,
-    get storesOutages() {
-      return mayWrite(view, "task.outage");
-    },
-    get storesLastGood() {
-      return mayWrite(view, "service.lastGoodRevision");
-    },
     isDryRun: inputs.isDryRun === true,
     canRun: (revision, slot) => canRun(view, service, revision, slot),
     isLastGood: (task) =>

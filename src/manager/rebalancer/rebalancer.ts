@@ -4,7 +4,7 @@
 import { getOrInsert } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { isRebalancedAutomatically, isRunning, isWanted, replicasOf, stateOf } from "../../model/index.js";
-import { LeaderLoop, type LoopModules, mayWrite, type RowChange, specOf, type Transaction } from "../../store/index.js";
+import { LeaderLoop, type LoopModules, type RowChange, specOf, type Transaction } from "../../store/index.js";
 import { type Choice, choose } from "./choose.js";
 import { Steadiness } from "./steadiness.js";
 import { outcomeOf } from "./step.js";
@@ -52,7 +52,7 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
   }
 
   async work(signal: AbortSignal): Promise<number | void> {
-    if (!this.#isRead || !mayWrite(this.modules.store, "service.rebalance")) return;
+    if (!this.#isRead) return;
     for (const id of [...this.#steps.keys()]) await this.#advance(id);
     if (this.#nextChoiceInMs <= 0) await this.#choose(signal);
     if (this.#services.size > 0) return Math.min(this.#nextChoiceInMs, this.#steps.size > 0 ? paceMs : failureMs);

@@ -8,10 +8,10 @@ import { listSome, newId, SwarmError, wallTime } from "../../base/index.js";
 import type { Cluster } from "../../gen/skep/v1/objects.js";
 import type { PartModules } from "../../manager/control/write.js";
 import { isStaged, nodeName, validateHealthTest, validateService } from "../../model/index.js";
-import { requireWritable, type Transaction, type View } from "../../store/index.js";
+import { type Transaction, type View } from "../../store/index.js";
 import { type ImportRequest, importService } from "./import.js";
 import { putJournalEntry } from "./journal.js";
-import { requireMigration, requireNewAgents } from "./requirements.js";
+import { requireMigration } from "./requirements.js";
 import { type SwitchRequest, switchServices } from "./switch.js";
 
 /** A service's row may be large, and an entry of the store holds 1 MiB. */
@@ -32,12 +32,7 @@ export class MigrationControl {
       const under = cluster.moveIn?.dockerClusterId;
       if (under === dockerClusterId) return "";
       if (under !== undefined)
-        throw new SwarmError(
-          "AlreadyExists",
-          `a migration from the Docker swarm ${under} is in progress: finish it first`,
-        );
-      requireWritable(tx, "cluster.moveIn", "a migration from Docker Swarm");
-      requireNewAgents(tx);
+        throw new SwarmError("AlreadyExists", `a move from the Docker swarm ${under} is under way: finish it first`);
       tx.put("cluster", { ...cluster, moveIn: { dockerClusterId, startedAt: this.#now() } });
       return "";
     });

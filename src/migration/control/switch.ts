@@ -16,7 +16,6 @@ import {
 import { findService } from "../../manager/control/find.js";
 import { createdAtMs, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
 import { slotKeyOf, type Transaction } from "../../store/index.js";
-import { requireNewAgents } from "./requirements.js";
 
 /** Further tasks keep their restart delay, so that the switch fits into one entry of the store. */
 const retriedTasksMax = 500;
@@ -32,8 +31,6 @@ export interface SwitchRequest {
 }
 
 export function switchServices(tx: Transaction, requests: readonly SwitchRequest[]): void {
-  // The way back stays open, whatever has joined the swarm.
-  if (requests.some(({ isStaged }) => isStaged === false)) requireNewAgents(tx);
   let budget = retriedTasksMax;
   for (const request of requests) {
     const service = findService(tx, request.service);

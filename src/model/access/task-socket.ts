@@ -42,7 +42,6 @@ export const socketCertificate = defineLabel({
   default: "the socket cannot replace a site's certificate",
   help: "Let the tasks' socket replace this secret while sites use it as their certificate",
   needs: socketRole,
-  level: 4,
   check: (_, spec) => (socketRole.of(spec) === "deployer" ? undefined : `needs ${socketRole.name}=deployer`),
 });
 

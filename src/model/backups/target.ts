@@ -80,7 +80,7 @@ export function parseBackupTarget(address: string, env: Readonly<Record<string, 
 }
 
 /** Whether each host gets its keys from its cloud. */
-export function usesInstanceRole(env: BackupTarget["env"]): boolean {
+function usesInstanceRole(env: BackupTarget["env"]): boolean {
   return Boolean(env["AWS_INSTANCE_ROLE"]);
 }
 

@@ -77,7 +77,6 @@ const requests: SkepLabel<number> = defineLabel({
   default: "none",
   help: "Requests per second to the service's sites that one replica should handle",
   needs: max,
-  level: 4,
   check: (_, spec) => (httpRoutes.textIn(spec) === undefined ? `needs the label ${httpRoutes.name}` : undefined),
 });
 
@@ -138,7 +137,6 @@ const warmUp = defineLabel({
   default: "1m",
   help: "How long to ignore the CPU and memory usage of a newly started task",
   needs: max,
-  level: 4,
 });
 
 export const autoscaleLabels: readonly SkepLabel<unknown>[] = [

@@ -20,7 +20,6 @@ const scheduleValues = 'off, or a cron pattern such as "0 * * * *"';
 export const backupSchedule = defineLabel<CronPattern | "off">({
   name: "skep.backup",
   grant: "none",
-  level: 4,
   values: scheduleValues,
   placeholder: "string",
   default: backupDefaults.schedule,
@@ -35,7 +34,6 @@ export const backupSchedule = defineLabel<CronPattern | "off">({
 export const backupKeep = defineLabel({
   name: "skep.backup.keep",
   grant: "none",
-  level: 4,
   values: `a duration from 2d to ${keepDaysMax}d`,
   placeholder: "duration",
   default: backupDefaults.keep,
@@ -50,7 +48,6 @@ export const backupDump = defineLabel({
   name: "skep.backup.dump",
   // It runs only in the service's own task, as a healthcheck does.
   grant: "none",
-  level: 4,
   values: 'a command such as "pg_dumpall -U postgres"',
   placeholder: "string",
   default: "the files are backed up",
@@ -71,7 +68,6 @@ export const backupDump = defineLabel({
 export const backupDumpPath: SkepLabel<string> = defineLabel({
   name: "skep.backup.dump.path",
   grant: "none",
-  level: 4,
   values: "the path of a volume in the container",
   placeholder: "string",
   default: "the service's only volume",
@@ -90,7 +86,6 @@ export const backupLoad = defineLabel({
   name: "skep.backup.load",
   // It runs in a container with less rights than the service's task, and only for an admin's restore.
   grant: "none",
-  level: 5,
   values: 'a command such as "mariadb"',
   placeholder: "string",
   default: "a restore prints the dump",
@@ -103,7 +98,6 @@ export const backupLoad = defineLabel({
 export const backupReplicas = defineLabel({
   name: "skep.backup.replicas",
   grant: "none",
-  level: 5,
   ...oneOfWords(["all", "first"]),
   default: "all",
   help: 'Which per-replica volumes to back up ("all", or "first" if the replicas replicate their data)',

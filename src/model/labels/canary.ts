@@ -37,7 +37,6 @@ export const canaryTraffic = defineLabel({
   default: "required",
   help: "Whether canaries must receive traffic before automatic promotion, if the service has any",
   needs: canaryCount,
-  level: 4,
 });
 
 export const canaryWeight = defineLabel({
@@ -52,7 +51,6 @@ export const canaryWeight = defineLabel({
   default: "the canaries' share of the tasks",
   help: "Percentage of a site's clients to route to the canaries",
   needs: canaryCount,
-  level: 4,
   check: (_, spec) => (httpRoutes.textIn(spec) === undefined ? `needs the label ${httpRoutes.name}` : undefined),
 });
 

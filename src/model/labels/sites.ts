@@ -18,7 +18,6 @@ export const httpRoutes: SkepLabel<readonly Route[]> = defineLabel({
   default: "none",
   help: "Serve a port of the container over HTTPS on every node (NAME[/PATH]:PORT)",
   modes: ["replicated", "global"],
-  level: 4,
   check(routes, spec) {
     if (spec.endpoint?.mode === EndpointMode.DNSRR) return "needs the endpoint mode vip, not dnsrr";
     const secure = routes.filter(({ isPlain }) => !isPlain).map(({ name }) => name);
@@ -36,7 +35,6 @@ export const httpRedirects: SkepLabel<readonly string[]> = defineLabel({
   default: "none",
   help: "Domain names that redirect to the domain of the first route",
   needs: httpRoutes,
-  level: 4,
   check(names, spec) {
     const routes = httpRoutes.of(spec) ?? [];
     const routed = routes.find(({ name }) => names.includes(name));
@@ -58,7 +56,6 @@ export const httpCertificate: SkepLabel<string> = defineLabel({
   default: "Skep orders a certificate through ACME",
   help: "Secret with the certificate chain and the key for the service's sites",
   needs: httpRoutes,
-  level: 4,
   check: (_, spec) =>
     httpRoutes.of(spec)?.every(({ isPlain }) => isPlain) ? "needs a route without http://" : undefined,
 });

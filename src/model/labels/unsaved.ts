@@ -5,7 +5,6 @@ import { defineLabel } from "./label.js";
 export const backupUnsaved = defineLabel<readonly string[]>({
   name: "skep.backup.unsaved",
   grant: "none",
-  level: 5,
   values: "paths in the container, separated by commas",
   placeholder: "string",
   default: "each mount that is not backed up is reported as a problem",

@@ -12,14 +12,14 @@ type ToLeader = NonNullable<AgentMessage["message"]>;
  * store/agent-features.ts. A request and its answer have the same `number`, or the same `jobId`.
  */
 export const nodeRequests = {
-  countTraffic: { answer: "traffic", feature: "countTraffic" },
+  countTraffic: { answer: "traffic" },
   findImage: { answer: "imageFound", feature: "findImages" },
-  listCopies: { answer: "copies", feature: "listVolumes" },
+  listCopies: { answer: "copies" },
   listPaths: { answer: "paths", feature: "listPaths" },
-  pruneVolumes: { answer: "volumesPruned", feature: "pruneVolumes" },
-  readAccessLog: { answer: "accessLog", feature: "siteRules" },
-  transfer: { answer: "transfer", feature: "copyVolumes" },
-} as const satisfies { readonly [K in ToAgent["$case"]]?: { answer: ToLeader["$case"]; feature: string } };
+  pruneVolumes: { answer: "volumesPruned" },
+  readAccessLog: { answer: "accessLog" },
+  transfer: { answer: "transfer" },
+} as const satisfies { readonly [K in ToAgent["$case"]]?: { answer: ToLeader["$case"]; feature?: string } };
 
 export type RequestKind = keyof typeof nodeRequests;
 export type NodeRequest = Extract<ToAgent, { $case: RequestKind }>;

@@ -50,7 +50,7 @@ function updateWithDefaults(spec: ServiceSpec, isRollback: boolean): UpdateConfi
 }
 
 /** The settings with Docker's defaults in the fields that the user left out. */
-export function withoutUnsetMarks(marked: UpdateConfig): UpdateConfig {
+function withoutUnsetMarks(marked: UpdateConfig): UpdateConfig {
   const { isOrderUnset: _, isFailureActionUnset: __, ...config } = marked;
   return config;
 }

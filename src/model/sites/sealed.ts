@@ -1,4 +1,5 @@
-// Hides the routes of a site from a release that would serve them without their rules. @compat 0.4
+// Messages and saved files carry the routes of a site with access rules in a separate field, so a version that does
+// not know the rules never serves them.
 
 import type { ProxySite } from "../../gen/skep/v1/sites.js";
 

@@ -20,7 +20,6 @@ export const drainTime = defineLabel({
   placeholder: "duration",
   default: `${drainDefaultMs / 1000}s`,
   help: `Time to drain a task's connections before the stop signal; without it, a site's requests get ${siteDrainMs / 1000}s`,
-  level: 2,
   parse: parseDurationMs,
   explain: (_, spec) => rangeFault(spec),
   check: (ms, spec) => (ms <= graceMsOf(spec.task?.container) ? undefined : rangeFault(spec)),

@@ -35,7 +35,6 @@ export const probeTarget = defineLabel<ProbeTarget>({
   // The probe reaches only what the container itself reaches.
   grant: "none",
   on: "container",
-  level: 4,
   modes: ["replicated", "global"],
   values: "http://:PORT/PATH or tcp://:PORT, without a host",
   placeholder: "string",
@@ -58,7 +57,6 @@ export const unhealthyAction = defineLabel({
   name: "skep.unhealthy",
   grant: "none",
   on: "container",
-  level: 4,
   modes: ["replicated", "global"],
   ...oneOfWords(["replace", "keep"] as const),
   default: "replace",

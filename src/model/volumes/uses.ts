@@ -80,7 +80,6 @@ export const dataWriters = defineLabel({
   ...oneOfWords(["one", "replicas", "many"] as const),
   default: "one",
   grant: "none",
-  level: 4,
   help: 'Who may write its data at once ("one" task, its "replicas" on one node, "many" services)',
 });
 

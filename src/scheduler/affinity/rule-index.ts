@@ -4,7 +4,7 @@
 import { getOrInsert } from "../../base/index.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type DeclaredRule, declaredRulesOf, deepEqual, localDataOf, placementStrategy } from "../../model/index.js";
-import { mayWrite, nameKey, specOf, type View } from "../../store/index.js";
+import { nameKey, specOf, type View } from "../../store/index.js";
 import type { Needs } from "../decide/needs.js";
 import { Affinity, type Rule } from "./affinity.js";
 import type { Census } from "./census.js";
@@ -62,10 +62,9 @@ export class RuleIndex {
     return [...new Set([id, ...namers, ...(named ?? []), ...this.#requiring(id, name)])];
   }
 
-  /** An earlier release stored any label, and would not obey it as the leader. */
   #declaredIn(spec: ServiceSpec): Declared | undefined {
     const [rules, isPacked] = [declaredRulesOf(spec), placementStrategy.of(spec) === "pack"];
-    if ((rules.length === 0 && !isPacked) || !mayWrite(this.#view, "service.notes")) return undefined;
+    if (rules.length === 0 && !isPacked) return undefined;
     return { name: spec.annotations?.name ?? "", rules, isPacked };
   }
 
@@ -129,7 +128,6 @@ export function withCurrentCycle(view: View, serviceId: string, rule: Rule): Rul
 
 interface KnownIndex {
   readonly index: RuleIndex;
-  readonly level: number | undefined;
   /** The revision of each service that the index has read. */
   readonly revisions: Map<string, number>;
   version: number;
@@ -139,10 +137,9 @@ const indexes = new WeakMap<View, KnownIndex>();
 
 /** For readers that follow no changes. It reads the labels only of the services that are new to it, or have changed. */
 export function ruleIndexOf(view: View): RuleIndex {
-  const level = view.cluster?.level;
   let known = indexes.get(view);
-  if (known === undefined || known.level !== level)
-    indexes.set(view, (known = { index: new RuleIndex(view), level, revisions: new Map(), version: -1 }));
+  if (known === undefined)
+    indexes.set(view, (known = { index: new RuleIndex(view), revisions: new Map(), version: -1 }));
   const { index, revisions, version } = known;
   if (version === view.version) return index;
   known.version = view.version;

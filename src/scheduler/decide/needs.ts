@@ -70,7 +70,7 @@ export interface Plugin {
 export function needsOf(
   spec: ServiceSpec,
   networkDrivers: readonly string[] = [],
-  { overlayMtu = 0, encryption = false, isConfined = false } = {},
+  { overlayMtu = 0, encryption = false } = {},
 ): Needs {
   const reserved = spec.task?.resources?.reservations;
   const placement = spec.task?.placement;
@@ -86,7 +86,7 @@ export function needsOf(
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
     engine: engineRequirementOf(spec.task?.container),
-    agent: agentRequirementOf(spec, isConfined),
+    agent: agentRequirementOf(spec),
     allowances: allowancesOf(spec),
     overlayMtu,
     encryption,

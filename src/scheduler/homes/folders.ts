@@ -16,7 +16,7 @@ import {
   placementConstraints,
   satisfiesAll,
 } from "../../model/index.js";
-import { agentCan, type DataUser, dataUserOf, nodeNameById, type View } from "../../store/index.js";
+import { type DataUser, dataUserOf, nodeNameById, type View } from "../../store/index.js";
 import { filledFolderText, sharedFolderText } from "./waits.js";
 
 /** By the id of each node that answered. Undefined: the node has no such folder. */
@@ -91,7 +91,7 @@ function isEligible(view: View, { user, last }: FolderQuery, nodeId: string): bo
  */
 export function adoptsFolder(view: View, user: DataUser, node: Node, answers: FolderAnswers | undefined): boolean {
   const copy = answers?.get(node.id);
-  if (copy === undefined || copy.isFile || !holdsData(copy.name) || !agentCan(node, "copyFolders")) return false;
+  if (copy === undefined || copy.isFile || !holdsData(copy.name)) return false;
   if (asksForOneHome(user.spec)) return true;
   if ([...(answers ?? [])].some(([nodeId, other]) => nodeId !== node.id && other !== undefined)) return false;
   const isFormerPath = ({ id, service }: Volume): boolean =>

@@ -12,12 +12,11 @@ import {
   type LocalData,
   stateOf,
 } from "../../model/index.js";
-import { dataUserOf, mayWrite, type RowChange, specOf, type Transaction, type Writer } from "../../store/index.js";
+import { dataUserOf, type RowChange, specOf, type Transaction, type Writer } from "../../store/index.js";
 import type { FolderAnswers } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
 import type { Finding } from "./placement.js";
 import { type DataWarning, putRow, recordStart } from "./record.js";
-import { canListCopies } from "./rejoin.js";
 import { type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
 import { rowsSplitBy } from "./split.js";
 import { Survey, type SurveyModules } from "./survey.js";
@@ -102,7 +101,7 @@ export class Locator {
     const { copies, waitedMs } = this.#survey.answersOf(path, false);
     if (path !== id) this.#binding.set(path, (this.#binding.get(path) ?? new Set<string>()).add(id));
     const nodes = [...this.#modules.store.table("node").all()];
-    if (waitedMs < folderWaitMs && nodes.some((node) => canListCopies(node) && !copies.has(node.id))) {
+    if (waitedMs < folderWaitMs && nodes.some((node) => isResponsive(node) && !copies.has(node.id))) {
       this.#survey.prolong(path);
       return undefined;
     }
@@ -168,7 +167,7 @@ export class Locator {
   #checkStartedTask(taskId: string): boolean {
     const { store } = this.#modules;
     const task = store.table("task").get(taskId);
-    if (task === undefined || !mayWrite(store, "volume")) return false;
+    if (task === undefined) return false;
     const { data, spec } = dataUserOf(store, task);
     for (const { id, isOnlyCopy } of data) {
       const isNew =

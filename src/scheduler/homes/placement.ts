@@ -28,7 +28,6 @@ import {
   type DataUser,
   dataUserOf,
   isBoundToHome,
-  mayWrite,
   nodeNameById,
   ownerTaskOf,
   predecessorOf,
@@ -148,7 +147,7 @@ function signatureOf(view: View, user: DataUser): string {
       : data.isOnlyCopy;
   });
   const isLeaving = volumesToMove(view, user.spec, user).length > 0;
-  return JSON.stringify([user.policy, isLeaving, mayWrite(view, "volume"), rows]);
+  return JSON.stringify([user.policy, isLeaving, rows]);
 }
 
 function isSwitching({ move }: Volume): boolean {
@@ -224,7 +223,7 @@ class Decision {
     const path = data.folder ?? writtenFolderOf(data);
     const user = this.#user;
     if (path === undefined || row !== undefined || task === undefined) return undefined;
-    if (!mayWrite(view, "task.filledFolders") || hasChosenPrefer(user.spec, view.cluster)) return undefined;
+    if (hasChosenPrefer(user.spec, view.cluster)) return undefined;
     const answers = findings.inFolder(path, data.id);
     if (answers === undefined) return waiting("asking", data.id, `the nodes are being asked for ${dataName(path)}`);
     if (path === data.id) this.inputs.folders.set(path, answers);
@@ -296,7 +295,7 @@ class Decision {
   #lookUp(data: LocalData, row: Volume | undefined): Choice | undefined {
     const { view, findings } = this.#context;
     const needsLookup = data.isOnlyCopy || (data.isOwn && !isBindFolder(data.id));
-    const isUnsure = row === undefined ? needsLookup && mayWrite(view, "volume") : row.isUnverified || row.home === "";
+    const isUnsure = row === undefined ? needsLookup : row.isUnverified || row.home === "";
     if (!isUnsure) return undefined;
     const finding = findings.of(data);
     // While no node at all has answered, the question is only slow.

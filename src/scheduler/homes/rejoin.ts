@@ -4,7 +4,7 @@ import { millis } from "../../base/index.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { isResponsive } from "../../model/index.js";
-import { agentCan, type View } from "../../store/index.js";
+import { type View } from "../../store/index.js";
 
 /** A node may rejoin this long before the leader marks its former self Down. */
 const rejoinSlackMs = 60_000;
@@ -15,7 +15,7 @@ export function rejoinedNodes(view: View, row: Volume): readonly Node[] {
   if (row.home === "" || (former !== undefined && former.status?.state !== NodeState.DOWN)) return [];
   const afterMs = Math.max(millis(row.meta?.createdAt), former ? millis(former.status?.since) - rejoinSlackMs : 0);
   return [...view.table("node").by("hostname", former?.description?.hostname ?? row.hostname)].filter(
-    (node) => canListCopies(node) && !row.stale.includes(node.id) && millis(node.meta?.createdAt) >= afterMs,
+    (node) => isResponsive(node) && !row.stale.includes(node.id) && millis(node.meta?.createdAt) >= afterMs,
   );
 }
 
@@ -27,8 +27,4 @@ export function isNewerNamesake(view: View, row: Volume, node: Node): boolean {
     millis(node.meta?.createdAt) > millis((former ?? row).meta?.createdAt) &&
     !row.stale.includes(node.id)
   );
-}
-
-export function canListCopies(node: Node): boolean {
-  return isResponsive(node) && agentCan(node, "listVolumes");
 }

@@ -10,6 +10,7 @@ import {
   isBindFolder,
   isLocalVolume,
   isOnNode,
+  isResponsive,
   isWanted,
   mayStartEmpty,
   nodeName,
@@ -17,12 +18,12 @@ import {
   requiredNodeOf,
   stateOf,
 } from "../../model/index.js";
-import { agentCan, boundVolumesOf, dataUserOf, mayWrite, nodeNameById, type View } from "../../store/index.js";
+import { boundVolumesOf, dataUserOf, nodeLevel, nodeNameById, type View } from "../../store/index.js";
 import { adoptsFolder } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
 import type { Finding } from "./placement.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
-import { canListCopies, isNewerNamesake, rejoinedNodes } from "./rejoin.js";
+import { isNewerNamesake, rejoinedNodes } from "./rejoin.js";
 import { withSplitCopies } from "./split.js";
 import { type Answers, surveyTickMs } from "./survey.js";
 import { homeName } from "./waits.js";
@@ -65,7 +66,7 @@ export function resolveHome(view: View, query: HomeQuery): HomeResolution {
   if (row.home === "") return resolveForgotten(view, row, evidence);
   const next = homeAfterRejoin(view, row, evidence) ?? homeAfterLateAnswer(view, row, evidence);
   const awaited = [...row.unasked, row.home, ...rejoinedNodes(view, row).map(({ id }) => id)];
-  const isOpen = evidence.silent.some((node) => awaited.includes(node.id) && canListCopies(node));
+  const isOpen = evidence.silent.some((node) => awaited.includes(node.id) && isResponsive(node));
   if (isOpen && evidence.waitedMs < firstLookupTimeoutMs) return resolution(evidence, false);
   return resolution(evidence, true, next);
 }
@@ -73,7 +74,7 @@ export function resolveHome(view: View, query: HomeQuery): HomeResolution {
 /** Whether the nodes can now tell something new about the row. */
 export function needsVerification(view: View, row: Volume): boolean {
   if (row.isUnverified) return true;
-  const returned = row.unasked.flatMap((id) => view.table("node").get(id) ?? []).some(canListCopies);
+  const returned = row.unasked.flatMap((id) => view.table("node").get(id) ?? []).some(isResponsive);
   return row.move === undefined && (returned || rejoinedNodes(view, row).length > 0);
 }
 
@@ -115,7 +116,7 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   const user = dataUserOf(view, task);
   const isOnlyCopy = user.data.some((data) => data.id === id && data.isOnlyCopy);
   const { nodeCopies, silent, waitedMs } = evidence;
-  const isBriefWaitOver = waitedMs >= surveyTickMs || !silent.some(canListCopies);
+  const isBriefWaitOver = waitedMs >= surveyTickMs || !silent.some(isResponsive);
   if (!isOnlyCopy && evidence.isMeasured) return resolveForReader(evidence);
   const host = stateOf(task) === TaskState.RUNNING ? view.table("node").get(task.nodeId) : undefined;
   if (isOnlyCopy && isBindFolder(id) && isBriefWaitOver && host && adoptsFolder(view, user, host, evidence.copies)) {
@@ -145,7 +146,7 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   const isOwnCopyInUse = own !== undefined && isRunning && ownCopy !== undefined && isInUse(ownCopy);
   if (isOwnCopyInUse) return isBriefWaitOver ? homeAt(own) : resolution(evidence, false);
   const mayAnswer = (node: Node): boolean =>
-    user.policy === "prefer" ? canListCopies(node) : mayReturn(node, evidence);
+    user.policy === "prefer" ? isResponsive(node) : mayReturn(node, evidence);
   if (waitedMs < firstLookupTimeoutMs && silent.some(mayAnswer)) return resolution(evidence, false);
   if (own !== undefined && silent.includes(own)) return homeAt(own);
   const home = lastWritten(nodeCopies, own?.id) ?? (isRunning && ownCopy ? own : undefined);
@@ -158,7 +159,7 @@ function resolveForReader(evidence: Evidence): HomeResolution {
   const latest = nodeCopies.filter(({ copy }) => writtenAtMs(copy) === writtenAtMs(nodeCopies[0]?.copy ?? copy));
   return resolution(
     { ...evidence, nodeCopies: latest },
-    waitedMs >= firstLookupTimeoutMs || !silent.some(canListCopies),
+    waitedMs >= firstLookupTimeoutMs || !silent.some(isResponsive),
   );
 }
 
@@ -186,7 +187,6 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
   const unasked = [...silent.map(({ id }) => id), ...(isRemoved ? [row.home] : [])];
   // A restored manager may have the id of the old one, on a host that may never have had the data.
   const isGone = evidence.copies.has(row.home) && evidence.copies.get(row.home) === undefined;
-  if (isGone && !mayWrite(view, "volume.copy") && waitedMs < restoreLookupTimeoutMs) return resolution(evidence, false);
   const candidates =
     row.home === "" || isGone ? nodeCopies.filter(({ node }) => !row.stale.includes(node.id)) : nodeCopies;
   const rejoined = nodeCopies.filter(({ node }) => isNewerNamesake(view, row, node));
@@ -204,7 +204,7 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
 
 /** Finds the copies that are left. Every copy of forgotten data is stale, also on a node that has rejoined since. */
 function resolveForgotten(view: View, row: Volume, evidence: Evidence): HomeResolution {
-  if (evidence.waitedMs < firstLookupTimeoutMs && evidence.silent.some(canListCopies))
+  if (evidence.waitedMs < firstLookupTimeoutMs && evidence.silent.some(isResponsive))
     return resolution(evidence, false);
   const next = { ...withCopies(view, row, evidence), unasked: [] };
   const isSame = row.unasked.length === 0 && next.stale.toSorted().join() === row.stale.toSorted().join();
@@ -269,7 +269,7 @@ function isInUse({ containers }: VolumeCopy): boolean {
 
 function mayReturn(node: Node, { nowMs }: Evidence): boolean {
   const isLongDown = node.status?.state === NodeState.DOWN && nowMs - millis(node.status.since) > longDownMs;
-  return agentCan(node, "listVolumes") && !isLongDown;
+  return nodeLevel(node) > 0 && !isLongDown;
 }
 
 function nodeIdsOf(nodeCopies: readonly NodeCopy[]): readonly string[] {

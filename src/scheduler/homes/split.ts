@@ -3,12 +3,11 @@
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { hasChosenPrefer, sharedDataOf } from "../../model/index.js";
-import { dataUserOf, mayWrite, taskSpecOf, type View } from "../../store/index.js";
+import { dataUserOf, taskSpecOf, type View } from "../../store/index.js";
 import type { DecisionInputs } from "./placement.js";
 
 /** The rows that do not know yet that the task writes a copy away from their home. Each comes with that change. */
 export function rowsSplitBy(view: View, task: Task): readonly Volume[] {
-  if (!mayWrite(view, "volume.split")) return [];
   return splittingIdsOf(view, task).flatMap((id) => {
     const row = view.table("volume").get(id);
     if (!row?.home || row.home === task.nodeId || row.split.includes(task.nodeId)) return [];

@@ -18,9 +18,7 @@ import {
   stateOf,
 } from "../../model/index.js";
 import {
-  agentCan,
   boundVolumesOf,
-  mayWrite,
   nodeNameById,
   type RowChange,
   revisionId,
@@ -241,8 +239,7 @@ export class Verifier {
   #canAsk(row: Volume, nodeId: string): boolean {
     const { store } = this.#modules;
     const node = store.table("node").get(nodeId);
-    if (node === undefined || !isResponsive(node) || row.isUnverified || !mayWrite(store, "volume.copy")) return false;
-    return agentCan(node, nodeId === row.home ? "verifyVolumes" : "listVolumes");
+    return node !== undefined && isResponsive(node) && !row.isUnverified;
   }
 
   /** Sends questions. All questions are for one node, which is the home of all rows or of none. */

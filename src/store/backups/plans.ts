@@ -32,8 +32,6 @@ import {
   nodeName,
   stateId,
 } from "../../model/index.js";
-import { agentCan, releaseCan } from "../agent-features.js";
-import { clusterLevel } from "../format.js";
 import { specOf } from "../joins.js";
 import type { View } from "../view.js";
 import { backupRecordOf } from "./backups.js";
@@ -66,7 +64,7 @@ export interface BackupObstacle {
 /** Plans the backups of the volumes and of the state. The state comes last. It reads every service. */
 export function backupPlansOf(view: View): readonly BackupPlan[] {
   const writersOf = writersIn(view);
-  const rows = [...view.table("volume").all()].filter(({ id }) => !isBindFolder(id) || savesFolder(view, id));
+  const rows = [...view.table("volume").all()].filter(({ id }) => !isBindFolder(id) || savesFolder(id));
   const left = [...view.table("backup").all()].filter(({ id }) => id !== stateId && !view.table("volume").get(id));
   const volumes = [
     ...rows.map((row) => volumePlan(view, row.id, row, writersOf(row))),
@@ -92,9 +90,9 @@ export function dumpedVolumeOf(spec: ServiceSpec, serviceId: string, slot: numbe
   return named?.id ?? (others.every(({ id }) => id === only?.id) ? only?.id : undefined);
 }
 
-/** Whether backups save this folder. An older leader would not know the record of a folder. @compat 0.4 */
-export function savesFolder({ cluster }: View, path: string): boolean {
-  return isFolderPath(path) && holdsData(path) && releaseCan(clusterLevel(cluster), "copyFolders");
+/** Whether backups include this bind mount. */
+export function savesFolder(path: string): boolean {
+  return isFolderPath(path) && holdsData(path);
 }
 
 function volumePlan(view: View, id: string, row: Volume | undefined, writers: readonly Service[]): BackupPlan {
@@ -172,8 +170,6 @@ function obstacleOf(view: View, row: Volume | undefined): BackupObstacle | undef
   if (home === undefined) return { kind: "fault", text: `its home node ${name} has left the swarm` };
   if (home.status?.state === NodeState.DOWN) return { kind: "fault", text: `its home node ${name} is down` };
   if (isCopyLost(row)) return { kind: "fault", text: `it ${lossText(row, name)}` };
-  if (!agentCan(home, isBindFolder(row.id) ? "copyFolders" : "backups"))
-    return { kind: "fault", text: `its home node ${name} runs an older Skep version` };
   if (row.isUnverified) return { kind: "fault", text: "the nodes have not reported which copy is the newest" };
   if (!isResponsive(home)) return { kind: "brief", text: `its home node ${name} is not responding` };
   if (row.move) return { kind: "brief", text: "it is being moved or restored" };

@@ -5,7 +5,7 @@ import { macRangeOf } from "./address.js";
 import { type Batch, nft, optional } from "./batch.js";
 import { grouped } from "./collections.js";
 import { hostGatewayChains, untrackedRule } from "./gateway/rules.js";
-import { hiddenGuardChains, oldProxySet } from "./hidden-guard.js";
+import { hiddenGuardChains } from "./hidden-guard.js";
 import { leaveZone } from "./host-firewall/firewalld.js";
 import { lossChains, lossCounters } from "./host-firewall/losses.js";
 import type { FirewallRules, IngressIsolation } from "./kernel.js";
@@ -81,14 +81,12 @@ export function firewallText({
   peers,
   ports,
   engineBridges = new Set(),
-  oldProxyPorts = new Set(),
 }: Omit<FirewallRules, "isIntact">): string {
   const sets = [
     "set peers { type ipv4_addr; }",
     "set ports { type inet_proto . inet_service; }",
     "set bound { type inet_proto . inet_service . ipv4_addr; }",
     "set engine_bridges { type ifname; }",
-    `set ${oldProxySet} { type inet_service; }`,
     ...lossCounters,
   ];
   const bridges = elementsText(
@@ -101,7 +99,6 @@ export function firewallText({
     peersText("add", peers),
     portsText("add", ports),
     bridges,
-    elementsText("add", `ip skep ${oldProxySet}`, oldProxyPorts),
   ].join("");
 }
 

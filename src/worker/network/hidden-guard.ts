@@ -1,16 +1,13 @@
 // Keeps the host's programs away from the hidden ports, which lead past the rules of their sites.
 
 import type { BaseChain } from "./nft.js";
-import type { KnownNetwork } from "./rows.js";
-import { balancerAddress, oldProxyUser, proxyUser, uplinkName } from "./uplink.js";
+import { balancerAddress, proxyUser, uplinkName } from "./uplink.js";
 
 const isNew = "tcp flags & (syn | ack) == syn";
 /** Marks a connection that may only be opened and reset. It avoids the bits that VPNs and Kubernetes route by. */
 const checkMark = "0x53b";
 /** A longer first packet carries data, as with TCP Fast Open. */
 const synBytesMax = 64;
-
-export const oldProxySet = "old_proxy_ports";
 
 export const hiddenGuardChains: readonly BaseChain[] = [
   {
@@ -24,7 +21,6 @@ export const hiddenGuardChains: readonly BaseChain[] = [
       // The proxy may get the source port of a check that the kernel still tracks.
       `${isNew} ct mark ${checkMark} ct mark set 0`,
       `${isNew} meta skuid ${proxyUser} accept`,
-      `${isNew} meta skuid ${oldProxyUser} tcp dport @${oldProxySet} accept`,
       // The daemon's checks look like any program of root. They need only the task's answer to the first packet.
       `${isNew} meta skuid 0 ip length <= ${synBytesMax} ct mark set ${checkMark} accept`,
       `${isNew} drop`,
@@ -38,10 +34,3 @@ export const hiddenGuardChains: readonly BaseChain[] = [
     rules: [`oifname "${uplinkName}" ip daddr != ${balancerAddress} ${isNew} ct status ! dnat drop`],
   },
 ];
-
-/** The hidden ports that a proxy of release 0.4 may use. None has a password or an address list. @compat 0.4 */
-export function unguardedPorts(networks: Iterable<KnownNetwork>): ReadonlySet<string> {
-  const services = [...networks].flatMap((network) => (network.head.ingress ? [...network.services()] : []));
-  const ports = services.flatMap(({ hidden }) => hidden?.ports ?? []);
-  return new Set(ports.flatMap(({ port, canaryPort }) => (canaryPort ? [port, canaryPort] : [port])).map(String));
-}

@@ -68,8 +68,6 @@ export interface FirewallRules {
   readonly ports: ReadonlySet<string>;
   /** The devices of the engine's other bridge networks. Absent: none. */
   readonly engineBridges?: ReadonlySet<string> | undefined;
-  /** The hidden ports that stay open to a proxy of release 0.4 until it has ended. Absent: none. @compat 0.4 */
-  readonly oldProxyPorts?: ReadonlySet<string> | undefined;
   /** Whether no rule is missing or altered. */
   readonly isIntact: boolean;
 }

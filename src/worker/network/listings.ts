@@ -7,7 +7,6 @@ import { type Batch, listInBalancer, listTable } from "./batch.js";
 import { grouped, isSameSet } from "./collections.js";
 import { acceptRules, firewallChains, iptables, isolationChains, jumps } from "./firewall.js";
 import { gatewaysOf } from "./gateway/listings.js";
-import { oldProxySet } from "./hidden-guard.js";
 import { hostPortListCommands, hostPortsIn, reservedIn } from "./host-ports/rules.js";
 import {
   type Device,
@@ -149,13 +148,11 @@ function firewallOf({ firewall, filter }: Listings): FirewallRules | undefined {
     .map((port) => elementText(port).replaceAll(" . ", "/"));
   const engineBridges = new Set(elementsIn<string>(listed, "engine_bridges"));
   const peers = new Set(elementsIn<string>(listed, "peers"));
-  const oldProxyPorts = new Set(elementsIn(listed, oldProxySet).map(elementText));
   return {
     udpPort,
     peers,
     ports: new Set(ports),
     ...(engineBridges.size > 0 && { engineBridges }),
-    ...(oldProxyPorts.size > 0 && { oldProxyPorts }),
     isIntact,
   };
 }

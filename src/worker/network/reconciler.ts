@@ -5,7 +5,6 @@ import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
 import { FastPath } from "./fast-path/fast-path.js";
 import { withBridgesInUse, withGateways } from "./gateway/wanted.js";
-import { unguardedPorts } from "./hidden-guard.js";
 import { FirewallMonitor } from "./host-firewall/monitor.js";
 import { type Publisher, withHostPorts } from "./host-ports/wanted.js";
 import { bridgeName, type Kernel, type Tables } from "./kernel.js";
@@ -44,7 +43,6 @@ export interface ReconcilerModules extends World {
   readonly ports?: Pick<PortListeners, "current" | "allowed">;
   /** Called whenever the engine's bridges were compared with the rows, or could not be. */
   readonly bridgesSeen: () => void;
-  readonly proxy?: { readonly hasOldProcess?: boolean } | undefined;
   /** Whether the engine may also be in a Docker swarm. */
   readonly isEngineShared?: () => boolean;
 }
@@ -318,14 +316,7 @@ export class Reconciler {
     const vnis = new Set([...networks.values()].map(({ head }) => head.vni));
     const isInUse = (vni: number): boolean =>
       !this.#isConfirmed || vnis.has(vni) || this.bridges.mayUse(bridgeName(vni));
-    const old = this.#modules.proxy?.hasOldProcess && {
-      oldProxyPorts: unguardedPorts(this.#modules.networks.values()),
-    };
-    return withBridgesInUse(
-      { ...all, firewall: all.firewall && { ...all.firewall, engineBridges, ...old } },
-      have,
-      isInUse,
-    );
+    return withBridgesInUse({ ...all, firewall: all.firewall && { ...all.firewall, engineBridges } }, have, isInUse);
   }
 
   #withAllowedPorts(want: Tables, have: Tables): Tables {

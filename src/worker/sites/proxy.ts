@@ -36,8 +36,6 @@ export type ConnectOutcome = "connected" | "refused" | "lost";
 /** It outlives the daemon, but not the machine. Calls do not overlap. */
 export interface Proxy {
   readonly accessLog: AccessLog;
-  /** Whether a process of release 0.4 still runs. It is known after `recall`. @compat 0.4 */
-  readonly hasOldProcess?: boolean;
   /** It also holds for the processes of later reloads. Never rejects. */
   setLive(state: LiveState): Promise<void>;
   /** The sites that an earlier daemon has left. Never rejects. */

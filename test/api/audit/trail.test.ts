@@ -336,16 +336,6 @@ describe("reading", () => {
   });
 });
 
-test("with an older manager, changes work and the trail is refused", async () => {
-  await write(swarm, (tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 2 }));
-  expect((await swarm.create(1, "web")).status).toBe(201);
-  await swarm.create(1, "web");
-  await swarm.ask(1, "GET", "/skep/v1/backup");
-  await expect(trailOf(swarm)).rejects.toThrow("the audit trail needs a newer Skep version on every manager");
-  expect(swarm.store.table("audit").size).toBe(0);
-  expect([...swarm.store.table("revision").all()].map(({ author }) => author)).toEqual([undefined]);
-});
-
 test("the history names the author of each revision, and the user of a rollback until the next revision", async () => {
   const history = async () => {
     const { Revisions } = JSON.parse(

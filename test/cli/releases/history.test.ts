@@ -47,13 +47,13 @@ test("a failed deploy returns to a fix that a user made by hand", async () => {
   expect(image("web")).toBe("fix");
 });
 
-test("older managers get a deploy without a release, and the first release can return to it", async () => {
+test("managers of 0.4 get no deploy, and the first release can return to services that predate it", async () => {
   const { direct, deploy, ok, history, image } = await startShop();
   const older: HttpTransport = async (address, request) =>
     request.path.includes("/stacks/shop/") ? answer(404, { message: "page not found" }) : direct(address, request);
-  expect((await deploy(["web: {image: a}"], "--rollback-on-failure", older)).err).toContain("needs a newer Skep");
+  expect((await deploy(["web: {image: a}"], "", older)).err).toContain("requires Skep 0.5 or newer");
   expect(image("web")).toBeUndefined();
-  expect((await deploy(["web: {image: a}"], "", older)).exit).toBe(0);
+  await ok("service create --no-resolve-image --name shop_web --label com.docker.stack.namespace=shop a");
   await deploy([`web: {image: b, ${crash}}`]);
   expect(await history()).toEqual(["2 *|failed|web", "1|converged|-"]);
   await ok("stack rollback shop");

@@ -307,27 +307,6 @@ test("a full table refuses a new route, and forgets none", async () => {
   expect([(await skep(line)).exit, cluster.store.table("protection").size]).toEqual([0, 10_000]);
 });
 
-test("a deploy names a node of 0.4 whose users reach a protected task, also if that node has no proxy", async () => {
-  const { cluster, skep, deploy } = await start({ hosts: 1 });
-  const old = cluster.host("w1");
-  const restartAt = async (level: number) => {
-    old.level = level;
-    old.killDaemon();
-    old.startDaemon();
-    await cluster.advance(10_000);
-  };
-  await restartAt(4);
-  await skep("node update --label-add skep.http=off w1");
-  await skep("node update --availability pause m1");
-  const ports = [{ target: 9100, published: 9100, mode: "host" }];
-  const warning = "shop_web: w1 runs Skep 0.4, so its users reach a task of shop_web without the proxy";
-  expect((await deploy({ web: { ...web, ports } })).out).not.toContain("Skep 0.4");
-  expect((await deploy({ web: locked })).out).not.toContain("Skep 0.4");
-  expect(await deploy({ web: { ...locked, ports } })).toMatchObject({ exit: 0, out: expect.stringContaining(warning) });
-  await restartAt(newestLevel);
-  expect((await skep("site ls --format {{.State}}")).out).toBe("ready\n");
-});
-
 describe("beside a manager of 0.5", () => {
   const older = { level: 5 };
   const upgrade = async ({ cluster, host }: Awaited<ReturnType<typeof start>>) => {

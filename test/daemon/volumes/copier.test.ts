@@ -159,12 +159,9 @@ describe.skipIf(process.geteuid?.() !== 0)(...needs(treePrograms, "the copier, a
   });
 
   test("refuses a volume that cannot move, with the node and the reason", async () => {
-    const { a, b, copy, levels } = await rig();
+    const { a, b, copy } = await rig();
     a.use("data", "running");
     await expect(copy(true)).rejects.toThrow("node a: container db.1 runs on volume data");
-    levels["b"] = 2;
-    await expect(copy(false)).rejects.toThrow("node b runs an older Skep");
-    levels["b"] = 3;
     b.root = join(b.root, "100000.100000");
     await expect(copy(false)).rejects.toThrow("(userns-remap): none on a, 100000.100000 on b");
     a.add("data", { options: { device: "/srv", o: "bind" } });

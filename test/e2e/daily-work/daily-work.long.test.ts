@@ -13,7 +13,7 @@ import type { Image } from "../support/images.js";
 import { type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import type { RunOptions } from "../support/process.js";
-import { fourthRelease, releasedProgram } from "../support/release.js";
+import { fifthRelease, releasedProgram } from "../support/release.js";
 import { leaderOf, replaceDaemon, startSwarm } from "../support/swarm.js";
 
 const patient = { timeout: 120_000, interval: 1_000 };
@@ -96,7 +96,7 @@ onRealHosts(...needs(["postgres", "restic", "weed"], "daily work"), () => {
     hosts = await startHosts(3, { images: [] });
     [door, worker] = [hosts.host(2), hosts.host(3)];
     for (const image of [postgresWithClients, withoutShell]) await worker.importImage(image);
-    worker.daemon.program = releasedProgram(fourthRelease);
+    worker.daemon.program = releasedProgram(fifthRelease);
     await startSwarm(hosts, { managers: 2 });
     await door.skep(["swarm", "update", "--dispatcher-heartbeat", "30s"]);
     deployer = await createCredential(door, "ci", ["--role", "deployer", "--stack", "shop"]);
@@ -105,12 +105,8 @@ onRealHosts(...needs(["postgres", "restic", "weed"], "daily work"), () => {
   }, 600_000);
   afterAll(() => hosts?.end());
 
-  test("a node of 0.4 refuses a run and a port-forward, and a stopped stack survives its upgrade", long, async () => {
-    expect((await attempt("skep service port-forward shop_db 5432")).stderr).toContain("too old for port-forward");
-    expect(await attempt("skep service run shop_web true")).toMatchObject({
-      code: 125,
-      stderr: expect.stringMatching(/old|newer/),
-    });
+  test("a node of 0.5 accepts a run, and a stopped stack survives its upgrade", long, async () => {
+    await shell("skep service run shop_web true");
     await shell("skep stack stop shop");
     await replaceDaemon(hosts, worker, skepProgram, door);
     expect(await output("skep service run shop_web cat /run/secrets/key")).toBe("hush");

@@ -1,4 +1,4 @@
-// Filters and the kept lines of failed tasks, on a manager and a worker that begins with 0.4. The tests build on each
+// Filters and the kept lines of failed tasks, on a manager and a worker that begins with 0.5. The tests build on each
 // other.
 
 import { readdirSync, statSync } from "node:fs";
@@ -7,7 +7,7 @@ import { exampleOf } from "../../support/manual.js";
 import { skepProgram } from "../support/daemon.js";
 import { busybox, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { fourthRelease, hasRelease, releasedProgram } from "../support/release.js";
+import { fifthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const slowly = { timeout: 240_000, interval: 3_000 };
@@ -18,24 +18,23 @@ let hosts: Hosts;
 let h2: Host;
 
 onRealHosts("log search", () => {
-  describe.skipIf(!hasRelease(fourthRelease))("on two hosts", { timeout: 400_000 }, () => {
+  describe.skipIf(!hasRelease(fifthRelease))("on two hosts", { timeout: 400_000 }, () => {
     beforeAll(async () => {
       hosts = await startHosts(2, { images: [busybox] });
       h2 = hosts.host(2);
-      h2.daemon.program = releasedProgram(fourthRelease);
+      h2.daemon.program = releasedProgram(fifthRelease);
       await startSwarm(hosts);
       await setHeartbeat(hosts.host(1), "4s");
     }, 400_000);
     afterAll(() => hosts?.end());
 
-    test("a node of 0.4 gives the same matches as a new node", async () => {
+    test("a node of 0.5 gives the same matches as a new node", async () => {
       await create("count --mode global", "seq 20000; echo Done; sleep 900");
       await expect.poll(() => sh("skep service logs --raw -i --grep DONE count"), slowly).toBe("Done\nDone\n");
       const last = await sh("skep service logs --raw --grep 777 --tail 2 count | sort");
       expect(last).toBe("18777\n18777\n19777\n19777\n");
       expect(await sh("skep service logs --raw --until 1h count")).toBe("");
       await expect.poll(() => sh("skep service logs --raw --until 0s --tail 1 count")).toBe("Done\nDone\n");
-      expect(await sh("skep service logs --failed count")).toMatch(/keeps no lines of failed tasks.*exit 1/s);
       h2.daemon.program = skepProgram;
       await restart("SIGTERM");
       await sh("skep node update --availability pause h1");

@@ -56,7 +56,6 @@ onRealHosts("the guard of the hidden ports", () => {
       udpPort: 4789,
       peers: new Set<string>(),
       ports: new Set<string>(),
-      oldProxyPorts: new Set(["61001"]),
     };
     // The allowed clients come last, so the others have had their turn when the server has heard both.
     const script = `

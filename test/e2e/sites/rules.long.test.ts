@@ -1,22 +1,23 @@
-// The rules of a site on two hosts, of which one first runs release 0.4.
+// The rules of a site on two hosts, of which one first runs release 0.5.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { oldProxyUser, proxyUser } from "../../../src/worker/network/uplink.js";
+import { proxyUser } from "../../../src/worker/network/uplink.js";
 import { needs } from "../../support/programs.js";
 import { users } from "../../worker/sites/support.js";
 import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
-import { fourthRelease, releasedProgram } from "../support/release.js";
+import { fifthRelease, releasedProgram } from "../support/release.js";
 import { siteImage } from "../support/site-traffic/index.js";
 import { replaceDaemon, serviceContainers, startSwarm } from "../support/swarm.js";
 
 const name = "staging.example.com";
 const ann = ["-u", "ann:sesame"];
 const patiently = { timeout: 60_000, interval: 1_000 };
-const everyone = [0, 1000, oldProxyUser, proxyUser];
+const nobody = 65_534;
+const everyone = [0, 1000, nobody, proxyUser];
 let hosts: Hosts;
 let pebble: Pebble;
 let first: Host;
@@ -61,20 +62,6 @@ async function usersReaching(host: Host, site: string, address?: string): Promis
   return (await Promise.all(asked)).flat();
 }
 
-/** Sends a request to open.test. The result sends a second request on the same connection, and returns both statuses. */
-async function keepConnection({ address, folder }: Host) {
-  const [go, output] = [join(folder, "go"), join(folder, "kept")];
-  const request = String.raw`printf 'HEAD /page HTTP/1.1\r\nHost: open.test\r\n\r\n' >&3`;
-  const script = `exec 3<>/dev/tcp/${address}/80; cat <&3 & ${request}; until [ -e ${go} ]; do sleep 1; done; ${request}; wait`;
-  await first.start(["timeout", "200", "bash", "-c", script], output);
-  const seen = () => readFileSync(output, "utf8").match(/(?<=HTTP\/1.1 )\d+/g);
-  await expect.poll(seen, patiently).toEqual(["200"]);
-  return () => {
-    writeFileSync(go, "");
-    return seen();
-  };
-}
-
 function deploy(labels: object, web: object = {}) {
   const app = (more: object) => ({ image: siteImage.name, user: "1000", deploy: { labels: more } });
   const services = {
@@ -94,7 +81,7 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [siteImage] });
     [first, second] = [hosts.host(1), hosts.host(2)];
-    second.daemon.program = releasedProgram(fourthRelease);
+    second.daemon.program = releasedProgram(fifthRelease);
     pebble = await Pebble.start(hosts);
     await pebble.point(name, [second]);
     await startSwarm(hosts);
@@ -106,28 +93,25 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
   });
   afterAll(() => hosts?.end());
 
-  test("a node of 0.4 closes a site with a password, and serves it after its upgrade", async () => {
+  test("a node of 0.5 enforces a password before and after its upgrade", async () => {
     expect(await deploy({})).toMatchObject({ code: 0 });
     expect(await statuses()).toBe("200 200");
     const before = await serviceContainers(hosts, "staging_web");
-    expect(await deploy({ "skep.http.password": "users" })).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining("(h2): the site is closed there"),
-    });
+    expect(await deploy({ "skep.http.password": "users" })).toMatchObject({ code: 0 });
     expect([await statuses(), await statuses(ann), await statuses([], "http://open.test/")]).toEqual([
-      "401 404",
-      "200 404",
+      "401 401",
+      "200 200",
       "200 200",
     ]);
-    expect((await skep("site logs")).stderr).toContain("The access log of node h2 is unavailable");
-    expect([await usersReaching(second, name), await usersReaching(second, "open.test")]).toEqual([[], everyone]);
+    expect([await usersReaching(second, name), await usersReaching(second, "open.test")]).toEqual([
+      [proxyUser],
+      [proxyUser],
+    ]);
     await expectRenewal();
-    const askOldProxy = await keepConnection(second);
     await replaceDaemon(hosts, second, first.daemon.program, first);
     await expect.poll(() => statuses(ann), patiently).toBe("200 200");
     expect(await statuses()).toBe("401 401");
     expect(await usersReaching(second, name)).toEqual([proxyUser]);
-    await expect.poll(askOldProxy, patiently).toEqual(["200", "200"]);
     await expect.poll(() => usersReaching(second, "open.test"), patiently).toEqual([proxyUser]);
     expect((await serviceContainers(hosts, "staging_web")).map(({ id }) => id)).toEqual(before.map(({ id }) => id));
   });
@@ -145,7 +129,7 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
         })
       ).stdout;
     expect(await inContainer("--network=host", `--user=${proxyUser}`)).toContain("Shop");
-    for (const user of [0, oldProxyUser]) expect(await inContainer("--network=host", `--user=${user}`)).toBe("");
+    for (const user of [0, nobody]) expect(await inContainer("--network=host", `--user=${user}`)).toBe("");
     expect([await inContainer("--network=host", "--user=1000"), await inContainer()]).toEqual(["", ""]);
     const inTask = await first.skep([
       "service",

@@ -1,4 +1,4 @@
-// A swarm of 0.2 is upgraded to 0.4 and to this release, while a client sends requests through its overlay networks. The
+// A swarm of 0.2 is upgraded to 0.4, 0.6 and this release, while a client sends requests through its overlay networks. The
 // tests share one cluster and build on one another.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -7,7 +7,7 @@ import { type Host, type Hosts, startHosts } from "../support/index.js";
 import { type LoadReport, loadImage } from "../support/load/image.js";
 import { containerProcesses, inside, type Place, placeOf } from "../support/overlay.js";
 import { docker, page, soon, taskOn } from "../support/plain-containers.js";
-import { fourthRelease, hasRelease, releasedProgram, secondRelease } from "../support/release.js";
+import { fourthRelease, hasRelease, releasedProgram, secondRelease, sixthRelease } from "../support/release.js";
 import { replaceDaemon, startSwarm } from "../support/swarm.js";
 
 const timeout = 240_000;
@@ -19,12 +19,12 @@ let [h1, h2, h3] = [] as unknown as [Host, Host, Host];
 let client: Place;
 
 describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease}`, { timeout }, () => {
-  let between: readonly string[];
+  let between: readonly (readonly string[])[];
   let before: readonly string[];
 
   beforeAll(async () => {
     const old = releasedProgram(secondRelease);
-    between = releasedProgram(fourthRelease);
+    between = [fourthRelease, sixthRelease].map(releasedProgram);
     hosts = await startHosts(3, { images: [loadImage] });
     [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     for (const { daemon } of hosts.all) daemon.program = old;
@@ -49,7 +49,7 @@ describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease
   afterAll(() => hosts?.end());
 
   test("no container restarts, no request is lost, and idle ingress bridges are replaced", async () => {
-    for (const program of [between, skepProgram]) {
+    for (const program of [...between, skepProgram]) {
       for (const host of hosts.all) await replaceDaemon(hosts, host, program, h1);
     }
     for (const host of [h1, h2]) await soon(async () => expect(await legacyOn(host)).toEqual(["10.0.1.1"]));

@@ -1,4 +1,4 @@
-// Swarms with two releases. This release runs beside 0.4 and 0.5, with either as the leader, and refuses 0.3.
+// Swarms with two releases. This release runs beside 0.5 and 0.6, with either as the leader, and refuses 0.4.
 
 import { createReadStream } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { skepProgram } from "../support/daemon.js";
 import { eventually } from "../support/eventually.js";
 import { type Host, type Hosts, startHosts, web as webImage } from "../support/index.js";
 import { type ManagerHost, type Managers, startManagers } from "../support/managers.js";
-import { fifthRelease, fourthRelease, hasRelease, releasedProgram, thirdRelease } from "../support/release.js";
+import { fifthRelease, fourthRelease, hasRelease, releasedProgram, sixthRelease } from "../support/release.js";
 import { nodeStates, serviceContainers, setHeartbeat, startSwarm } from "../support/swarm.js";
 import { WriteLoad } from "../support/write-load.js";
 
@@ -60,8 +60,8 @@ const web = {
   },
 };
 
-describe.skipIf(!hasRelease(fourthRelease))(
-  `managers of ${fourthRelease}, of ${fifthRelease} and of this version`,
+describe.skipIf(!hasRelease(fifthRelease))(
+  `managers of ${fifthRelease}, of ${sixthRelease} and of this version`,
   () => {
     let all: Managers;
     let load: WriteLoad;
@@ -77,8 +77,8 @@ describe.skipIf(!hasRelease(fourthRelease))(
 
     beforeAll(async () => {
       // A build blocks this process. Under the load, that would count as a silence of the swarm.
-      releasedProgram(fifthRelease);
-      old = releasedProgram(fourthRelease);
+      releasedProgram(sixthRelease);
+      old = releasedProgram(fifthRelease);
       all = await startManagers("skep", 5, { program: old });
       await all.form(3);
       await host(1).http.ok("POST", "/services/create", { body: web });
@@ -98,13 +98,13 @@ describe.skipIf(!hasRelease(fourthRelease))(
     });
 
     test.each([
-      { number: 1, level: 4, release: fourthRelease },
-      { number: 2, level: 5, release: fifthRelease },
+      { number: 1, level: 5, release: fifthRelease },
+      { number: 2, level: 6, release: sixthRelease },
     ])(
       "h$number is upgraded beside $release: a new and then an old manager leads, and all managers accept writes",
       async ({ number, level, release }) => {
         await upgrade(host(number));
-        if (release === fifthRelease) {
+        if (release === sixthRelease) {
           old = releasedProgram(release);
           for (const each of [host(3), host(5)]) await upgrade(each, old);
         }
@@ -160,14 +160,14 @@ describe.skipIf(!hasRelease(fourthRelease))(
       const refused = await host(1).http.post(`/nodes/${worker?.ID}/update?version=${worker?.Version.Index}`, body);
       expect([refused.status, refused.text]).toEqual([
         400,
-        expect.stringContaining("node h5 supports formats up to 5"),
+        expect.stringContaining("node h5 supports formats up to 6"),
       ]);
       await host(2).end("SIGTERM");
       host(2).skep.program = old;
       await host(2)
         .start()
         .catch(() => {});
-      await eventually(() => host(2).skep.log(200).includes(`has format ${newestLevel}, this Skep reads up to 5`), {
+      await eventually(() => host(2).skep.log(200).includes(`has format ${newestLevel}, this Skep reads up to 6`), {
         what: "the old one says why",
         withinMs: 30_000,
       });
@@ -224,123 +224,120 @@ describe.skipIf(!hasRelease(fourthRelease))(
       const raised = managers().flatMap(({ skep }) => [
         ...skep.log(100_000).matchAll(/all managers support it format=(\d+)/g),
       ]);
-      return Math.max(4, ...raised.map(([, level]) => Number(level)));
+      return Math.max(5, ...raised.map(([, level]) => Number(level)));
     }
   },
 );
 
-describe.skipIf(!hasRelease(fourthRelease)).each([fourthRelease, fifthRelease])(
-  "a swarm of %s on volumes",
-  (release) => {
-    const timeout = 240_000;
-    /** The service on each worker. Each start of a container adds a line to the log in its volume. */
-    const services = { h2: "early", h3: "late" };
-    const command = ["web:1", "sh", "-c", "hostname >> /data/log; exec sleep 9999"];
-    let hosts: Hosts;
-    let before: Awaited<ReturnType<typeof starts>>;
-    const skep = async (...args: string[]): Promise<string> => (await hosts.host(1).skep(args)).stdout;
-
-    beforeAll(async () => {
-      const old = releasedProgram(release);
-      hosts = await startHosts(3, { images: [webImage("1")] });
-      for (const { daemon } of hosts.all) daemon.program = old;
-      await startSwarm(hosts);
-      await setHeartbeat(hosts.host(1), "4s");
-      for (const [node, name] of Object.entries(services)) {
-        const flags = ["--detach", "--no-resolve-image", "--stop-grace-period", "1s", "--name", name];
-        flags.push("--constraint", `node.hostname==${node}`, "--mount", `src=${name},dst=/data`);
-        await skep("service", "create", ...flags, ...command);
-      }
-      await untilSettled();
-      before = await until("both have written", async () => {
-        const found = await starts();
-        return found.length === 2 && found.every(({ log }) => log.length === 1) && found;
-      });
-    }, timeout);
-    afterAll(() => hosts?.end());
-    afterEach(({ task }) => {
-      if (task.result?.state !== "fail") return;
-      for (const { name, daemon } of hosts?.all ?? []) console.log(`--- ${name}\n${daemon.log(60)}`);
-    });
-
-    test("a worker is upgraded first, and keeps its container under the old manager", { timeout }, async () => {
-      await upgrade(hosts.host(2));
-      expect(await starts()).toEqual(before);
-    });
-
-    test("the manager is upgraded: the volumes keep their homes, and the settings stay", { timeout }, async () => {
-      await upgrade(hosts.host(1));
-      await until("both volumes have a home", async () => {
-        const rows = (await hosts.host(1).daemon.http.ok("GET", "/skep/v1/volume-records")).json as VolumeRecord[];
-        expect(rows.map(({ Name, Home }) => `${Name} ${Home?.Hostname}`).sort()).toEqual(["early h2", "late h3"]);
-        return true;
-      });
-      const { Spec } = (await hosts.host(1).daemon.http.ok("GET", "/swarm")).json as Swarm;
-      expect(Spec).toMatchObject({ Dispatcher: { HeartbeatPeriod: 4e9 }, DataPolicy: "follow" });
-      expect(await starts()).toEqual(before);
-    });
-
-    test("the old worker keeps its container through an outage", { timeout }, async () => {
-      await hosts.host(3).linkDown();
-      await until("h3 is down", async () => (await nodeStates(hosts.host(1)))["h3"] === "Down Active");
-      await hosts.host(3).linkUp();
-      await untilSettled();
-      expect(await starts()).toEqual(before);
-    });
-
-    test("the last worker is upgraded, and an update finds the data", { timeout }, async () => {
-      await upgrade(hosts.host(3));
-      expect(await starts()).toEqual(before);
-      for (const name of Object.values(services)) await skep("service", "update", "--detach", "--env-add", "A=1", name);
-      const after = await until("both have started again", async () => {
-        const found = await starts();
-        return found.length === 2 && found.every(({ log }) => log.length === 2) && found;
-      });
-      expect(after.map(({ log }) => log)).toEqual(after.map(({ id }, at) => [before[at]?.log[0], id.slice(0, 12)]));
-    });
-
-    async function upgrade(host: Host): Promise<void> {
-      await install(host, skepProgram);
-      await untilSettled();
-    }
-
-    /** Waits until each node has a session, and each service wants one task, which runs. */
-    async function untilSettled(): Promise<void> {
-      await until("the swarm has settled", async () => {
-        for (const host of hosts.all) {
-          expect((await host.skep(["system", "status"], { mayFail: true })).stdout).not.toContain("no session");
-        }
-        expect(Object.values(await nodeStates(hosts.host(1)))).toEqual(hosts.all.map(() => "Ready Active"));
-        const states = ["--format", "{{.DesiredState}} {{.CurrentState}}", "--filter", "desired-state=running"];
-        for (const name of Object.values(services)) {
-          expect(await skep("service", "ps", ...states, name)).toMatch(/^Running Running [^\n]*\n$/);
-        }
-        return true;
-      });
-    }
-
-    /** The running containers, with the log that each of them sees. */
-    async function starts(): Promise<readonly { readonly id: string; readonly log: readonly string[] }[]> {
-      const found = [];
-      for (const name of Object.values(services)) {
-        for (const { id, host } of await serviceContainers(hosts, name)) {
-          const on = hosts.all.find((each) => each.name === host);
-          const read = await on?.docker(["exec", id, "cat", "/data/log"], { to: "engine" });
-          found.push({ id, log: read?.stdout.match(/\S+/g) ?? [] });
-        }
-      }
-      return found;
-    }
-
-    async function until<T>(what: string, look: () => Promise<T | false>): Promise<T> {
-      return (await eventually(look, { what, withinMs: 90_000, everyMs: 300 })).value as T;
-    }
-  },
-);
-
-describe.skipIf(!hasRelease(thirdRelease))(`a swarm of ${thirdRelease}, which is too old`, () => {
+describe.skipIf(!hasRelease(fifthRelease)).each([fifthRelease, sixthRelease])("a swarm of %s on volumes", (release) => {
   const timeout = 240_000;
-  const way = "which cannot run beside 0.6: upgrade";
+  /** The service on each worker. Each start of a container adds a line to the log in its volume. */
+  const services = { h2: "early", h3: "late" };
+  const command = ["web:1", "sh", "-c", "hostname >> /data/log; exec sleep 9999"];
+  let hosts: Hosts;
+  let before: Awaited<ReturnType<typeof starts>>;
+  const skep = async (...args: string[]): Promise<string> => (await hosts.host(1).skep(args)).stdout;
+
+  beforeAll(async () => {
+    const old = releasedProgram(release);
+    hosts = await startHosts(3, { images: [webImage("1")] });
+    for (const { daemon } of hosts.all) daemon.program = old;
+    await startSwarm(hosts);
+    await setHeartbeat(hosts.host(1), "4s");
+    for (const [node, name] of Object.entries(services)) {
+      const flags = ["--detach", "--no-resolve-image", "--stop-grace-period", "1s", "--name", name];
+      flags.push("--constraint", `node.hostname==${node}`, "--mount", `src=${name},dst=/data`);
+      await skep("service", "create", ...flags, ...command);
+    }
+    await untilSettled();
+    before = await until("both have written", async () => {
+      const found = await starts();
+      return found.length === 2 && found.every(({ log }) => log.length === 1) && found;
+    });
+  }, timeout);
+  afterAll(() => hosts?.end());
+  afterEach(({ task }) => {
+    if (task.result?.state !== "fail") return;
+    for (const { name, daemon } of hosts?.all ?? []) console.log(`--- ${name}\n${daemon.log(60)}`);
+  });
+
+  test("a worker is upgraded first, and keeps its container under the old manager", { timeout }, async () => {
+    await upgrade(hosts.host(2));
+    expect(await starts()).toEqual(before);
+  });
+
+  test("the manager is upgraded: the volumes keep their homes, and the settings stay", { timeout }, async () => {
+    await upgrade(hosts.host(1));
+    await until("both volumes have a home", async () => {
+      const rows = (await hosts.host(1).daemon.http.ok("GET", "/skep/v1/volume-records")).json as VolumeRecord[];
+      expect(rows.map(({ Name, Home }) => `${Name} ${Home?.Hostname}`).sort()).toEqual(["early h2", "late h3"]);
+      return true;
+    });
+    const { Spec } = (await hosts.host(1).daemon.http.ok("GET", "/swarm")).json as Swarm;
+    expect(Spec).toMatchObject({ Dispatcher: { HeartbeatPeriod: 4e9 }, DataPolicy: "follow" });
+    expect(await starts()).toEqual(before);
+  });
+
+  test("the old worker keeps its container through an outage", { timeout }, async () => {
+    await hosts.host(3).linkDown();
+    await until("h3 is down", async () => (await nodeStates(hosts.host(1)))["h3"] === "Down Active");
+    await hosts.host(3).linkUp();
+    await untilSettled();
+    expect(await starts()).toEqual(before);
+  });
+
+  test("the last worker is upgraded, and an update finds the data", { timeout }, async () => {
+    await upgrade(hosts.host(3));
+    expect(await starts()).toEqual(before);
+    for (const name of Object.values(services)) await skep("service", "update", "--detach", "--env-add", "A=1", name);
+    const after = await until("both have started again", async () => {
+      const found = await starts();
+      return found.length === 2 && found.every(({ log }) => log.length === 2) && found;
+    });
+    expect(after.map(({ log }) => log)).toEqual(after.map(({ id }, at) => [before[at]?.log[0], id.slice(0, 12)]));
+  });
+
+  async function upgrade(host: Host): Promise<void> {
+    await install(host, skepProgram);
+    await untilSettled();
+  }
+
+  /** Waits until each node has a session, and each service wants one task, which runs. */
+  async function untilSettled(): Promise<void> {
+    await until("the swarm has settled", async () => {
+      for (const host of hosts.all) {
+        expect((await host.skep(["system", "status"], { mayFail: true })).stdout).not.toContain("no session");
+      }
+      expect(Object.values(await nodeStates(hosts.host(1)))).toEqual(hosts.all.map(() => "Ready Active"));
+      const states = ["--format", "{{.DesiredState}} {{.CurrentState}}", "--filter", "desired-state=running"];
+      for (const name of Object.values(services)) {
+        expect(await skep("service", "ps", ...states, name)).toMatch(/^Running Running [^\n]*\n$/);
+      }
+      return true;
+    });
+  }
+
+  /** The running containers, with the log that each of them sees. */
+  async function starts(): Promise<readonly { readonly id: string; readonly log: readonly string[] }[]> {
+    const found = [];
+    for (const name of Object.values(services)) {
+      for (const { id, host } of await serviceContainers(hosts, name)) {
+        const on = hosts.all.find((each) => each.name === host);
+        const read = await on?.docker(["exec", id, "cat", "/data/log"], { to: "engine" });
+        found.push({ id, log: read?.stdout.match(/\S+/g) ?? [] });
+      }
+    }
+    return found;
+  }
+
+  async function until<T>(what: string, look: () => Promise<T | false>): Promise<T> {
+    return (await eventually(look, { what, withinMs: 90_000, everyMs: 300 })).value as T;
+  }
+});
+
+describe.skipIf(!hasRelease(fourthRelease))(`a swarm of ${fourthRelease}, which is too old`, () => {
+  const timeout = 240_000;
+  const way = "which cannot run beside 0.7: upgrade";
   let hosts: Hosts;
   let before: Awaited<ReturnType<typeof serviceContainers>>;
   const until = (what: string, look: () => Promise<boolean>) =>
@@ -352,7 +349,7 @@ describe.skipIf(!hasRelease(thirdRelease))(`a swarm of ${thirdRelease}, which is
 
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [webImage("1")] });
-    for (const { daemon } of hosts.all) daemon.program = releasedProgram(thirdRelease);
+    for (const { daemon } of hosts.all) daemon.program = releasedProgram(fourthRelease);
     await startSwarm(hosts);
     await setHeartbeat(hosts.host(1), "4s");
     await hosts.host(1).skep("service create --detach --no-resolve-image --name web --mode global web:1".split(" "));
@@ -369,19 +366,19 @@ describe.skipIf(!hasRelease(thirdRelease))(`a swarm of ${thirdRelease}, which is
 
   test("has the version by which `swarm upgrade` recognises it", async () => {
     const { json } = await hosts.host(2).daemon.http.ok("GET", "/skep/v1/status");
-    expect(json).toMatchObject({ Node: { Version: "0.1.0" } });
+    expect(json).toMatchObject({ Node: { Version: "0.4.0" } });
   });
 
   test("an upgraded node names the way, and keeps its container", { timeout }, async () => {
     await install(hosts.host(2), skepProgram);
     await until("h2 names the way", async () => (await statusOf(hosts.host(2))).includes(way));
     expect(await serviceContainers(hosts, "web")).toEqual(before);
-    await install(hosts.host(2), releasedProgram(thirdRelease));
+    await install(hosts.host(2), releasedProgram(fourthRelease));
   });
 
   test("an upgraded leader refuses the old worker, which keeps its task", { timeout }, async () => {
     await install(hosts.host(1), skepProgram);
-    await until("h1 names the way", async () => /refuses h2: .*0\.3 or older/.test(await statusOf(hosts.host(1))));
+    await until("h1 names the way", async () => /refuses h2: .*0\.4 or older/.test(await statusOf(hosts.host(1))));
     await until("h2 logs the way", async () => hosts.host(2).daemon.log(200).includes(way));
     expect((await hosts.host(1).skep(["service", "ps", "web"])).stdout.match(/Running +Running/g)).toHaveLength(2);
     expect(await serviceContainers(hosts, "web")).toEqual(before);
@@ -395,13 +392,13 @@ describe.skipIf(!hasRelease(thirdRelease))(`a swarm of ${thirdRelease}, which is
   });
 });
 
-describe.skipIf(!hasRelease(thirdRelease))(`managers of ${thirdRelease}, which are too old`, () => {
-  const way = "which cannot run beside 0.6: upgrade";
+describe.skipIf(!hasRelease(fourthRelease))(`managers of ${fourthRelease}, which are too old`, () => {
+  const way = "which cannot run beside 0.7: upgrade";
   const waitFor = (what: string, look: () => Promise<boolean> | boolean) =>
     eventually(look, { what, withinMs: 60_000 });
 
   test("an upgraded follower refuses requests until all are upgraded, and an old node cannot join", async () => {
-    await using all = await startManagers("skep", 5, { program: releasedProgram(thirdRelease) });
+    await using all = await startManagers("skep", 5, { program: releasedProgram(fourthRelease) });
     const [h1, h2, h3, h4, h5] = all.all;
     if (!h1 || !h2 || !h3 || !h4 || !h5) throw new Error("five hosts were started");
     await h1.http.ok("POST", "/swarm/init", { body: { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: h1.address } });
@@ -420,7 +417,7 @@ describe.skipIf(!hasRelease(thirdRelease))(`managers of ${thirdRelease}, which a
     await all.untilHealthy([h1, h2, h3]);
     await follower.http.ok("POST", "/services/create", { body: web });
 
-    // The join of 0.3 does not name its release, so the refusal comes with its first session. The join keeps waiting.
+    // The join of 0.4 does not name its release, so the refusal comes with its first session. The join keeps waiting.
     const joins = Promise.allSettled([all.join(h4, h1, "Worker"), all.join(h5, h1, "Manager")]);
     for (const { name, skep } of [h4, h5]) await waitFor(`${name} logs the way`, () => skep.log(200).includes(way));
     await waitFor("h1 names both nodes", async () =>

@@ -44,7 +44,6 @@ test.each(skepLabels.map((label) => [label.name, label] as const))(
     await expect(create(withText(""))).rejects.toThrow(`the label ${name} `);
     const id = await create(labelled({}));
     await c.writer.update((tx) => putRevision(tx, id, withText("")));
-    await setLevel(2);
     await update(withText("", "b"));
     expect(explained()).toMatch(new RegExp(`WARNING: labels, .*The label ${name} .* It has no effect`));
     await update(labelled({}));
@@ -61,34 +60,12 @@ test("a label that release 0.3 does not know names its level", () => {
   expect(skepLabels.filter(({ level }) => level <= 3)).toHaveLength(27);
 });
 
-test("managers of level 3 accept the labels of that level", async () => {
-  await setLevel(3);
-  await create(labelled({ "skep.data": "pin" }));
-  expect(explained()).not.toContain("needs a newer Skep");
-});
-
 test("while an older manager remains, only the labels that it knows are accepted", async () => {
-  await setLevel(2);
-  await expect(create(labelled({ "skep.client-address": "keep" }))).rejects.toThrow(
-    "the label skep.client-address needs a newer Skep on every manager",
+  await setLevel(5);
+  await expect(create(labelled({ "skep.data.writers": "replicas" }))).rejects.toThrow(
+    "the label skep.data.writers=replicas needs a newer Skep on every manager",
   );
   await create(labelled({}, { "skep.drain": "1s" }));
-});
-
-test("while an older manager remains, a stored schedule has no effect, and explain says so", async () => {
-  const job = (labels: Labels): ServiceSpec => ({
-    ...labelled(labels),
-    mode: { $case: "globalJob", value: {} },
-    update: undefined,
-  });
-  const id = await create(job({}));
-  await c.writer.update((tx) => putRevision(tx, id, job({ "skep.cron": "@daily" })));
-  await setLevel(2);
-  const iteration = web().jobStatus?.iteration ?? 0;
-  await update(job({ "skep.cron": "@daily" }));
-  expect([web().schedule, web().jobStatus?.iteration]).toEqual([undefined, iteration + 1]);
-  expect(explained()).toContain("The label skep.cron needs a newer Skep version on every manager.");
-  await expect(c.control.jobs.run(c.request(), "web")).rejects.toThrow("needs a newer Skep version on every manager");
 });
 
 test.each<[Labels, Labels, string | undefined]>([

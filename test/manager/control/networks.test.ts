@@ -143,15 +143,6 @@ describe("R-1101 create", () => {
     const id = await create(withSubnet(""));
     expect(c.store.table("network").get(id)?.spec?.ipam).toEqual([]);
   });
-
-  test("is refused while a manager is too old, and names that manager", async () => {
-    await c.writer.update((tx) => {
-      if (tx.cluster) tx.put("cluster", { ...tx.cluster, level: 1 });
-      const old = { role: 1, spec: { desiredRole: 1 }, description: { hostname: "h3", level: 1 } } as const;
-      tx.put("node", aNode({ id: "m3", node: old }));
-    });
-    await expect(create()).rejects.toThrow("an overlay network needs a newer Skep version on every manager: upgrade");
-  });
 });
 
 // R-1107: `network rm` is refused while a service or its wanted tasks use the network. Stopping tasks keep the subnet.†
@@ -238,7 +229,7 @@ test("a node-local network needs its driver, and stays while a service names it"
   const description = { engine: { plugins: [{ type: "Network", name: "macvlan" }] } };
   await c.writer.update((tx) => tx.put("node", aNode({ id: "lan-node", node: { description } })));
   const id = await create({ name: "lan", driver: "macvlan" });
-  expect(needsWithNetworks(c.store, "", joins(id), [id])).toMatchObject({
+  expect(needsWithNetworks(c.store, joins(id), [id])).toMatchObject({
     plugins: [{ type: "Network", name: "macvlan" }],
     overlayMtu: 0,
   });

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { systemClock } from "../../../src/base/host/index.js";
 import { AccessRole, Rights } from "../../../src/gen/skep/v1/access.js";
-import { Cluster, Node, UpdateState } from "../../../src/gen/skep/v1/objects.js";
+import { Node, UpdateState } from "../../../src/gen/skep/v1/objects.js";
 import { SiteReport } from "../../../src/gen/skep/v1/sites.js";
 import { type DeepPartial, EndpointMode, PublishMode, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { type Control, findService } from "../../../src/manager/control/index.js";
@@ -179,12 +179,4 @@ test("a label that an earlier release stored has no effect until it passes the c
   expect(served()).toEqual([]);
   await update("web", http("a.test:80"));
   expect(served()).toEqual(["a.test web"]);
-});
-
-test("sites wait for the upgrade of all managers", async () => {
-  const { create, writer } = await swarm();
-  await writer.update((tx) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, level: 3 })));
-  await expect(create("web", http("a.test:80"))).rejects.toThrow(
-    "skep.http needs a newer Skep version on every manager",
-  );
 });

@@ -10,7 +10,7 @@ import { taskAssignment } from "../../../src/manager/dispatcher/task-assignment.
 import { adminSockets, adminSocketWarnings } from "../../../src/manager/insight/access.js";
 import { explainNotes } from "../../../src/manager/insight/notes.js";
 import { adminSocketSources, replacesAllTasks } from "../../../src/model/index.js";
-import { agentRequirementOf, specOf } from "../../../src/store/index.js";
+import { specOf } from "../../../src/store/index.js";
 import { aServiceSpec, putRevision } from "../../support/memory.js";
 import { type Controlled, controlled, plain } from "./support.js";
 
@@ -35,7 +35,6 @@ const stored = () => specOf(c.store, web());
 const create = (spec: ServiceSpec) => c.control.services.create(c.request(), spec);
 const update = (spec: ServiceSpec) =>
   c.control.services.update(c.request(), "web", web().meta?.version ?? 0, spec, plain);
-const setLevel = (level: number) => c.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level }));
 const rights = () => rightsOf({ kind: "task", taskId: "t1", name: "web.1" }, c.store, 0);
 
 async function startTask(
@@ -129,25 +128,16 @@ test.each([
   expect(rights).toThrow("no longer supposed to be running");
 });
 
-test("an older agent gets no such task, and could not mount Docker's socket for it", async () => {
+test("the assignment does not name Docker's socket as the mount's source", async () => {
   await create(specWith("viewer", { source: "/run//docker.sock" }));
-  expect(agentRequirementOf(stored())).toMatchObject({ feature: "roleSockets" });
   const { mounts } = taskAssignment(c.store, await startTask()).spec?.container ?? {};
   expect(mounts).toMatchObject([{ source: expect.stringContaining("needs a newer Skep"), target: "/tmp/docker.sock" }]);
-});
-
-test("the label is refused while an older manager remains", async () => {
-  await setLevel(2);
-  await expect(create(specWith("viewer"))).rejects.toThrow("the label skep.socket needs a newer Skep on every manager");
 });
 
 test("a label from an earlier release is reported, until an update has replaced its tasks", async () => {
   const id = await create(specWith(undefined));
   await c.writer.update((tx) => putRevision(tx, id, specWith("viewer")));
   await startTask();
-  await setLevel(2);
-  await update(specWith("viewer"));
-  await setLevel(3);
   expect(rights).toThrow("no role for API access");
   expect(adminSockets(c.store)).toMatchObject([{ Remedy: expect.stringContaining("update --force web") }]);
   expect(explainNotes(c.store, web())).toMatchObject([{ Message: expect.stringContaining("no effect yet") }]);

@@ -48,17 +48,14 @@ test("never reports a node without an answer as a node without copies", async ()
   expect(cluster.clock.monotonic() - startMs).toBeLessThan(5_000);
 });
 
-test.each([
-  [2, "old"],
-  [3, "silent"],
-])("a node of level %i that does not answer is %s", async (level, kind) => {
+test("a node that does not respond is silent", async () => {
   const clock = new VirtualClock();
-  const node = Node.fromPartial({ id: "n", description: { level } });
+  const node = Node.fromPartial({ id: "n" });
   const store = { table: () => ({ all: () => [node] }) } as unknown as View;
   const calls = new NodeCalls({ clock, sessionOf: () => ({ isOver: false, request: () => true }) });
   const answers = new VolumeRequests({ store, calls }).list({});
   await clock.advance(20_000);
-  expect(await answers).toMatchObject([{ unanswered: { kind } }]);
+  expect(await answers).toMatchObject([{ unanswered: { kind: "silent" } }]);
 });
 
 test("removes a volume with the containers of its ended tasks, but not under a running task", async () => {

@@ -1,40 +1,37 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type LogBatch, LogFilter, LogLine, LogReadOptions } from "../../../src/gen/skep/v1/logs.js";
-import { NodeDescription } from "../../../src/gen/skep/v1/objects.js";
 import { LogSearch, logTimestamp } from "../../../src/model/index.js";
-import { aNode, aTask, memoryStore } from "../../support/memory.js";
+import { aTask, memoryStore } from "../../support/memory.js";
 import { LogSwarm } from "./support.js";
 
-async function mixedSwarm(): Promise<LogSwarm> {
+async function twoNodes(): Promise<LogSwarm> {
   const swarm = new LogSwarm();
-  await swarm.service(["old", "new"]);
-  const description = NodeDescription.fromPartial({ level: 5 });
-  await swarm.m.writer.update((tx) => tx.put("node", aNode({ id: "new", node: { description } })));
+  await swarm.service(["a", "b"]);
   return swarm;
 }
 
-test("the leader filters for an older node, and keeps the order while a node searches", async () => {
-  const swarm = await mixedSwarm();
+test("the leader keeps the order while a node searches", async () => {
+  const swarm = await twoNodes();
   const filter = LogFilter.fromPartial({ texts: ["1"], until: "1795132820" });
   const reader = swarm.subscribe({ tail: 2, filter });
-  expect(swarm.subscriptionsOf("old").options?.tail).toBeUndefined();
-  expect(swarm.subscriptionsOf("new").options).toMatchObject({ tail: 2, filter });
-  swarm.publish("old").lines(1, 2, 10, 12, 20, 21).end();
-  const searching = swarm.publish("new");
+  expect(swarm.subscriptionsOf("b").options).toMatchObject({ tail: 2, filter });
+  swarm.publish("a").lines(10, 12).end();
+  const searching = swarm.publish("b");
   await swarm.m.clock.advance(4_000);
   searching.lines(11).end();
   await reader.over;
-  expect(reader.content).toEqual(["old 10", "new 11", "old 12"]);
+  expect(reader.content).toEqual(["a 10", "b 11", "a 12"]);
 });
 
-test("kept lines need no row, but are never those of another service, and an older node is named", async () => {
-  const swarm = await mixedSwarm();
-  await swarm.m.writer.update((tx) => tx.put("task", aTask({ id: "foreign", serviceId: "db", nodeId: "new" })));
+test("kept lines need no row, but are never those of another service", async () => {
+  const swarm = await twoNodes();
+  await swarm.m.writer.update((tx) => tx.put("task", aTask({ id: "foreign", serviceId: "db", nodeId: "b" })));
   const reader = swarm.subscribe({ filter: LogFilter.fromPartial({ failed: true }) });
-  swarm.publish("new").linesOf("deleted", 1).linesOf("foreign", 2).linesOf("a,b=c", 3).end();
+  swarm.publish("a").end();
+  swarm.publish("b").linesOf("deleted", 1).linesOf("foreign", 2).linesOf("a,b=c", 3).end();
   await reader.over;
-  expect(reader.content).toEqual(["new 1", expect.stringContaining("node old keeps no lines of failed tasks")]);
+  expect(reader.content).toEqual(["b 1"]);
 });
 
 test("an ended task of a removed node does not make a service's log incomplete", async () => {

@@ -147,14 +147,6 @@ edges("no task starts away from its home unasked", {
       return rehome(w, { move: { to: "n2", phase: MovePhase.SWITCHING } }, "mover");
     },
   ],
-  "a swarm with a manager of level 2 has no homes, but one of level 3 does": [
-    /got no home/,
-    async (w, bug) => {
-      await w.level(bug ? 3 : 2);
-      await w.service("db", { volume: "data" });
-      return homeViolations("scheduler", await assign(w, "db1"), w.store);
-    },
-  ],
   "a `service run` makes no home, but another job does": [
     /got no home/,
     async (w, bug) => {

@@ -97,7 +97,7 @@ function savedText(last: NonNullable<BackupStatus["Last"]>): string {
 }
 
 function whyUntested({ RestoreTestedAt, RestoreTestError, RestoreTestObstacle }: BackupStatus): string | undefined {
-  // @compat 0.4 Its managers ignore the request.
+  // Unsupported managers silently ignore the request.
   return (
     RestoreTestObstacle ?? (RestoreTestedAt || RestoreTestError ? undefined : "it needs a newer Skep on the managers")
   );

@@ -56,7 +56,8 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
     ...(expires !== undefined && { ExpiresIn: expires }),
   };
   const lock = await StackLock.take(options.stack, body, options.timeoutMs, context);
-  if (lock === undefined) return deployWithoutRelease(options, phases, context);
+  if (lock === undefined)
+    throw new CliError("stack deploy requires Skep 0.5 or newer on every manager. Nothing was changed.");
   try {
     const prepared = await lock
       .freeOnSignal(() => phases.prepare(context))
@@ -75,20 +76,6 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
   } finally {
     await lock.release();
   }
-}
-
-/** @compat 0.4 */
-async function deployWithoutRelease<T>(
-  options: ReleaseOptions,
-  phases: DeployPhases<T>,
-  context: CommandContext,
-): Promise<T> {
-  const needs = "needs a newer Skep on every manager";
-  if (options.rollsBack) throw new CliError(`--rollback-on-failure ${needs}. Nothing was changed.`);
-  if (options.message) context.world.stderr.write(`WARNING: --message ${needs}, so it is not stored\n`);
-  const prepared = await phases.prepare(context);
-  await phases.apply(prepared, context);
-  return prepared;
 }
 
 /** Ends the release, and returns the error with the state of the stack and one next step. */

@@ -51,7 +51,6 @@ export class StackLock {
   static async take(stack: string, body: StackLockRequest, waitMs: number | undefined, context: CommandContext) {
     const request = () => context.client.post<StackLockResponse>(stackPath(stack, "lock"), { body });
     const answer = await whenUnlocked(stack, request, waitMs, context.world).catch((error: unknown) =>
-      // @compat 0.4
       hasCode(error, "unknown-route") ? undefined : Promise.reject(error),
     );
     if (answer?.Held) throw new CliError(answer.Held);

@@ -84,7 +84,7 @@ async function findSource(name: string, client: Client): Promise<Source> {
 export async function openLogs(path: string, call: CallOptions, client: Client): Promise<HttpResponse> {
   const { query = {} } = call;
   const response = await client.stream(path, { ...call, isEndless: isSearch(query) || query["follow"] === 1 });
-  // @compat 0.4
+  // An unsupported leader would silently return the unfiltered log.
   if (isSearch(query) && response.headers[logFiltersHeader] === undefined)
     throw new CliError("--grep, --until and --failed need a newer Skep on the leader");
   return response;

@@ -21,7 +21,6 @@ export const endDrill = verb({
 
 /** Refuses a daemon that knows no drills. It would ignore the flag, and restore a swarm that acts for real. */
 export async function requireDrills({ client }: CommandContext): Promise<void> {
-  // @compat 0.4
   await client.get("/skep/v1/drill").catch((error: unknown) => {
     if (!hasCode(error, "unknown-route")) throw error;
     throw new CliError("--drill needs a newer Skep on this node: nothing was restored");

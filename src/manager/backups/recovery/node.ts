@@ -13,7 +13,7 @@ import {
   type NodeCopies,
   nodeName,
 } from "../../../model/index.js";
-import { agentCan, type View } from "../../../store/index.js";
+import { type View } from "../../../store/index.js";
 import { type Group, moveGroupOf, nodeObstacle, rankedNodes } from "../../volumes/mover/index.js";
 import { overwriteHint, successorOf } from "../../volumes/transfer/index.js";
 import { isDown, isEmpty } from "./loss.js";
@@ -54,13 +54,10 @@ export function chooseNode(view: View, query: NodeQuery): Node {
 export function obstacleToDownload(node: Node, query: NodeQuery): string | undefined {
   const { volume, snapshot, answers, overwrites } = query;
   if (isDown(node)) return "it is down";
-  if (!agentCan(node, isBindFolder(volume) ? "copyFolders" : "backups")) return "its Skep version is too old";
-  // @compat 0.4
-  if (overwrites && !agentCan(node, "eraseVolumes")) return "its Skep version is too old for --overwrite";
   const answer = answers.find((each) => each.node.id === node.id);
   if (answer?.copies === undefined) return "it is not responding";
   const { copyObstacle, freeBytes = Number.POSITIVE_INFINITY } = answer;
-  const needed = spaceOf(snapshot, node) + copyReserveBytes;
+  const needed = spaceOf(snapshot) + copyReserveBytes;
   // A folder may be on another disk than the volumes. The first step of its restore measures that disk.
   if (freeBytes < needed && !isBindFolder(volume)) {
     const text = `the data needs ${megabytes(needed)}, but the node has only ${megabytes(freeBytes)} free`;
@@ -71,9 +68,8 @@ export function obstacleToDownload(node: Node, query: NodeQuery): string | undef
 }
 
 /** The space that a restore is known to need. A snapshot of release 0.4 tells only its length, so the node finds out. */
-export function spaceOf({ bytes, tree }: NodeQuery["snapshot"], node: Node): number {
-  // @compat 0.4 Its nodes would fill their disk in the attempt.
-  return tree?.diskBytes ?? (agentCan(node, "restoreHoles") ? 0 : bytes);
+export function spaceOf({ tree }: NodeQuery["snapshot"]): number {
+  return tree?.diskBytes ?? 0;
 }
 
 /** Why the volume's tasks will not run on a node that a user chose. */
@@ -97,7 +93,7 @@ export function liveHome(view: View, row: Volume | undefined): Node | undefined 
 /** Why the data would take room that the node's tasks need. The node that the data came from has had it before. */
 function crowding(node: Node, { volume, snapshot, answers }: NodeQuery): string | undefined {
   const answer = answers.find((each) => each.node.id === node.id);
-  const [bytes, freeBytes] = [spaceOf(snapshot, node), answer?.copies && answer.freeBytes];
+  const [bytes, freeBytes] = [spaceOf(snapshot), answer?.copies && answer.freeBytes];
   if (freeBytes === undefined || isBindFolder(volume) || nodeName(node) === snapshot.hostname) return undefined;
   if (!crowdsTasks(bytes, freeBytes)) return undefined;
   return `its tasks would have only ${megabytes(freeBytes - bytes)} of free space left; select it with --node to restore there anyway`;

@@ -32,7 +32,7 @@ import {
   volumeRepositoryName,
 } from "../../../model/index.js";
 import { rejoinedNodes } from "../../../scheduler/index.js";
-import { agentCan, backupPlansOf, type View } from "../../../store/index.js";
+import { backupPlansOf, type View } from "../../../store/index.js";
 import { formerFolderOf } from "../../control/index.js";
 import {
   type Archives,
@@ -115,7 +115,7 @@ export class Recovery {
       const source =
         snapshot.kind === "dump"
           ? this.#dumpSourceOf(placed, snapshot, json.Warnings)
-          : this.#sourceOf(placed, snapshot, node, json.Warnings);
+          : this.#sourceOf(placed, snapshot, json.Warnings);
       await source.confirm?.();
       return {
         volume: as,
@@ -258,9 +258,7 @@ export class Recovery {
     if (request.as !== undefined) (request.isInto ? requireKnown : requireUnused)(store, query);
     const node = nodeId === undefined ? chooseNode(store, query) : store.table("node").get(nodeId);
     if (node === undefined) throw new SwarmError("NotFound", `node ${nodeId} is no longer in the swarm`);
-    // @compat 0.4
-    const cannotLoad = snapshot.kind === "dump" && !agentCan(node, "loadDumps");
-    const obstacle = cannotLoad ? "its Skep version is too old to load a dump" : obstacleToDownload(node, query);
+    const obstacle = obstacleToDownload(node, query);
     if (obstacle !== undefined)
       throw new SwarmError("FailedPrecondition", `node ${nodeName(node)} cannot store volume ${volume}: ${obstacle}`);
     const row = requireReplaceable(store, { volume, nodeId: node.id, isHomeOff: true });
@@ -288,12 +286,7 @@ export class Recovery {
     }
   }
 
-  #sourceOf(
-    request: SnapshotRestoreRequest,
-    snapshot: BackupSnapshot,
-    node: Node,
-    warnings: readonly string[],
-  ): RestoreSource {
+  #sourceOf(request: SnapshotRestoreRequest, snapshot: BackupSnapshot, warnings: readonly string[]): RestoreSource {
     const { jobs, store } = this.#modules;
     const { volume, as } = request;
     const { restic, repository } = this.#open(volume);
@@ -302,7 +295,7 @@ export class Recovery {
       ([key]) => as === undefined || !key.startsWith("com.docker."),
     );
     return {
-      totalBytes: spaceOf(snapshot, node),
+      totalBytes: spaceOf(snapshot),
       async fill({ nodeId, order, requireIdMapping }, { signal, progress }: ProgressReporter) {
         requireIdMapping(snapshot.idMapping);
         progress("downloading", 0, snapshot.bytes);

@@ -11,14 +11,7 @@ import {
   type RightsChange,
   validateCredential,
 } from "../../../model/index.js";
-import {
-  mayWrite,
-  nameKey,
-  requireWritable,
-  serviceConfinement,
-  type Transaction,
-  type View,
-} from "../../../store/index.js";
+import { nameKey, requireWritable, serviceConfinement, type Transaction, type View } from "../../../store/index.js";
 import type { PartModules } from "../write.js";
 
 /** @limit Access: credentials of a swarm, including expired ones */
@@ -50,7 +43,6 @@ export class Credentials {
   /** Signs after the commit. So a repeated request gets a second certificate for the same credential. */
   async create(requestId: string, request: CredentialRequest): Promise<IssuedCredential> {
     const { store, writes, clock, accessPki } = this.#modules;
-    requireWritable(store, "credential", "access create");
     validateCredential(request);
     requireKnownRights(store, request.rights.stacks, request.rights.grants);
     if (accessPki === undefined) throw new SwarmError("Unimplemented", "this manager cannot sign credentials");
@@ -158,7 +150,6 @@ function removeCredential(tx: Transaction, id: string): void {
 
 /** Stores the marks that follow from the credential, and returns whether the write became too full for further marks. */
 function markServices(tx: Transaction, id: string): boolean {
-  if (!mayWrite(tx, "service.confinement")) return false;
   let bytes = 0;
   for (const service of [...tx.table("service").all()].filter(({ confinement }) => !confinement)) {
     const confinement = serviceConfinement(tx, service.id);

@@ -3,16 +3,14 @@
 import { rpcError } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { requestedSocket, socketRole } from "../../../model/index.js";
-import { mayWrite, type View } from "../../../store/index.js";
 
 /**
  * Turns the label into the stored field. The field is part of the task's spec, so a change replaces the tasks. A label
- * from an earlier release has no field, and takes effect with the service's first update after all managers were
- * upgraded.
+ * from an earlier release has no field, and takes effect with the service's first update after the upgrade.
  */
-export function withTaskSocket(view: View, spec: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
+export function withTaskSocket(spec: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
   refuseContainerLabel(spec, stored);
-  const socket = mayWrite(view, "revision.spec.task.socket") ? requestedSocket(spec) : undefined;
+  const socket = requestedSocket(spec);
   if (spec.task === undefined || (socket === undefined && spec.task.socket === undefined)) return spec;
   return { ...spec, task: { ...spec.task, socket } };
 }

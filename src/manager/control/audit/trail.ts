@@ -1,7 +1,7 @@
 // Writes the audit trail during one term of leadership.
 
 import type { AuditRecord } from "../../../gen/skep/v1/audit.js";
-import { mayWrite, requireWritable, type Transaction } from "../../../store/index.js";
+import { type Transaction } from "../../../store/index.js";
 import type { PartModules } from "../write.js";
 import { appendRecord, isRing, type Ring } from "./rings.js";
 
@@ -23,24 +23,15 @@ export class Trail {
     this.#dayBeganMs = modules.clock.monotonic();
   }
 
-  /** False while an older manager remains. */
-  get isKept(): boolean {
-    return mayWrite(this.#modules.store, "audit");
-  }
-
-  requireKept(): void {
-    requireWritable(this.#modules.store, "audit", "the audit trail");
-  }
-
   /** Adds a record to the transaction of its change. */
   add(tx: Transaction, record: AuditRecord): void {
-    if (mayWrite(tx, "audit")) appendRecord(tx, this.#ringOf(record), record);
+    appendRecord(tx, this.#ringOf(record), record);
   }
 
   /** Adds records in a transaction of their own, unless a write with this request id was made. */
   async addOnce(requestId: string, records: readonly AuditRecord[]): Promise<void> {
     const { store, writes } = this.#modules;
-    if (records.length === 0 || !this.isKept || store.table("request").get(requestId)) return;
+    if (records.length === 0 || store.table("request").get(requestId)) return;
     await writes.once(requestId, (tx) => {
       for (const record of records) this.add(tx, record);
       return "";

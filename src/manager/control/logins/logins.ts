@@ -3,7 +3,6 @@
 import { type AskCredentialHelper, type RegistryCredentials, SwarmError } from "../../../base/index.js";
 import type { Login } from "../../../gen/skep/v1/login.js";
 import { loginServer } from "../../../model/index.js";
-import { requireWritable } from "../../../store/index.js";
 import type { Writes } from "../write.js";
 
 /** @limit Images: registry logins */
@@ -38,7 +37,6 @@ export class Logins {
   /** Replaces a login with the same id. */
   async put(requestId: string, login: LoginRequest): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
-      requireWritable(tx, "login", "registry login");
       const before = tx.table("login").get(login.id);
       if (before === undefined && tx.table("login").size >= loginsMax) {
         throw new SwarmError(

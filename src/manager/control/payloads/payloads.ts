@@ -11,7 +11,7 @@ import {
   stackOf,
   validatePayload,
 } from "../../../model/index.js";
-import { mayWrite, requireWritable, type Transaction } from "../../../store/index.js";
+import { type Transaction } from "../../../store/index.js";
 import { deployerOf } from "../access/confinement/guard.js";
 import { certificateUsers } from "../certificates/users.js";
 import { checkPreviewObject } from "../previews/rules.js";
@@ -40,7 +40,6 @@ export class Payloads {
     const row = { id: newId(this.#modules.random), meta: undefined, spec, number: 1 };
     const name = payloadName(row);
     return this.#modules.writes.once(requestId, (tx) => {
-      requireWritable(tx, kind, `a ${kind}`);
       deployerOf(tx)?.requirePayloadLabel(kind, row, undefined);
       checkPreviewObject(tx, kind, name, stackOf(spec));
       if (versionsOf(tx, kind, name).length > 0) throw rpcError("AlreadyExists", `${kind} ${name} already exists`);
@@ -113,8 +112,7 @@ export class Payloads {
 
 /** Deletes the row, or stores it as removed. Returns the services that keep it. */
 function removeVersion(tx: Transaction, kind: PayloadKind, removed: Payload): readonly string[] {
-  // @compat 0.4
-  const keepers = mayWrite(tx, `${kind}.removedAt`) ? servicesKeeping(tx, kind, removed) : [];
+  const keepers = servicesKeeping(tx, kind, removed);
   if (keepers.length > 0) tx.put(kind, removed);
   else tx.delete(kind, removed.id);
   return keepers;

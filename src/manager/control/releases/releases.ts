@@ -9,7 +9,7 @@ import {
   type StartedDeploy,
 } from "../../../gen/skep/v1/releases.js";
 import { acceptFindings, lockLeaseMs, releasedServicesMax, withAllowed } from "../../../model/index.js";
-import { mayWrite, requireWritable, type Transaction, type View } from "../../../store/index.js";
+import { requireWritable, type Transaction, type View } from "../../../store/index.js";
 import { endPreview, extendPreview } from "../previews/open.js";
 import type { NodeFacts } from "../volumes/facts.js";
 import type { PartModules } from "../write.js";
@@ -29,7 +29,6 @@ interface RollbackRequest extends RollbackOptions {
   readonly wasConverged: boolean;
 }
 
-/** Empty: a manager is too old for releases. */
 interface LockResult {
   readonly token?: string;
   /** Why the command has nothing to do. */
@@ -52,8 +51,6 @@ export class Releases {
     const { origin, isRemoval } = request;
     if (origin.auto !== undefined) requireWritable(store, "stack", "--auto");
     if (request.preview) requireWritable(store, "stack", "--expires");
-    // @compat 0.4
-    if (!mayWrite(store, "stackLock")) return {};
     const token = newId(random);
     const answer = await writes.once(requestId, (tx) => {
       const denial = takeLock(tx, name, request, token, clock.now());
@@ -115,7 +112,6 @@ export class Releases {
   /** Fails as the rollback would, also for a deployer's rights. Nothing is written. */
   planRollback(stack: string, options: RollbackOptions, facts: NodeFacts): RollbackPlan {
     const { store, writes, clock } = this.#modules;
-    requireWritable(store, "release", "the rollback of a stack");
     const plan = planRollback(new Stack(store, stack), options, facts, clock.now());
     return { ...plan, steps: store.dryRun((draft) => trySteps(writes.guard(draft), stack, plan.steps, this.#modules)) };
   }

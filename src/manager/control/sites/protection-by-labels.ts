@@ -20,7 +20,6 @@ import {
   claimFor,
   isProtectedByLabels,
   leftGuardsId,
-  mayWrite,
   protectionsOf,
   sitesOf,
   specOf,
@@ -113,7 +112,6 @@ function refuseOpenPath(view: View, change: LabelChange, guard: SiteGuard): void
 
 /** Notes the protected routes that a service gives up or gains, and forgets the routes that it opens on purpose. */
 function recordLeftGuards(tx: Transaction, { serviceId, before, after }: SpecChange): void {
-  if (!mayWrite(tx, "leftGuards")) return;
   const [id, known] = [leftGuardsId(after ?? before), leftOf(tx, after ?? before)];
   // An automatic rollback drops the gained routes, and control does not see it.
   const noted = before ? [...leftBy(tx, serviceId, before, after), ...leftBy(tx, serviceId, after, before)] : [];

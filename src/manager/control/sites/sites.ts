@@ -33,14 +33,12 @@ import {
   stackOf,
   traefikProtectionFault,
   validateLabels,
-  withoutUnsetMarks,
 } from "../../../model/index.js";
 import {
   checkOwnCertificate,
   claimsOfRevision,
   heldSpecOf,
   ingressOf,
-  mayWrite,
   revisionOf,
   type ServiceClaim,
   sitePayloadOf,
@@ -64,8 +62,8 @@ export function withCheckedEndpoint(
   stored?: ServiceSpec,
 ): ServiceSpec {
   refuseContainerLabel(asked, stored);
-  const { sites: _, ...plain } = withStorableSettings(view, asked);
-  if (httpRoutes.of(asked) !== undefined && mayWrite(view, "revision.spec.sites")) {
+  const { sites: _, ...plain } = asked;
+  if (httpRoutes.of(asked) !== undefined) {
     const spec = { ...plain, sites: payloadNames(view, asked, stored) };
     const isInherited = inheritsLabels(asked, stored);
     try {
@@ -121,16 +119,6 @@ export function otherClaims(view: View, serviceId: string): readonly ServiceClai
   return [...view.table("service").all()].flatMap((service) =>
     service.id === serviceId ? [] : revisionsInForce(view, service).flatMap((n) => claimsOfRevision(view, service, n)),
   );
-}
-
-/**
- * Gives the update settings that a site leaves out Docker's defaults, while an older manager may lead.
- * @compat 0.4
- */
-function withStorableSettings(view: View, spec: ServiceSpec): ServiceSpec {
-  if (mayWrite(view, "revision.spec.update.isOrderUnset")) return spec;
-  const { update, rollback } = spec;
-  return { ...spec, update: update && withoutUnsetMarks(update), rollback: rollback && withoutUnsetMarks(rollback) };
 }
 
 function inheritsLabels(asked: ServiceSpec, stored: ServiceSpec | undefined): boolean {

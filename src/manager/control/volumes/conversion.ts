@@ -19,7 +19,7 @@ import {
   stackLabel,
   stackOf,
 } from "../../../model/index.js";
-import { agentCan, nodeNameById, requireWritable, specOf, type Transaction, type View } from "../../../store/index.js";
+import { nodeNameById, specOf, type Transaction, type View } from "../../../store/index.js";
 import { putSpec } from "../update.js";
 import { composeLinesFor } from "./mounts.js";
 import { nodesWriting, volumeUsers } from "./users.js";
@@ -36,7 +36,6 @@ export async function planConversion(
   { folder, volume: asked }: Pick<Conversion, "folder" | "volume">,
   look: (names: readonly string[]) => Promise<readonly NodeCopies[]>,
 ): Promise<Conversion> {
-  requireWritable(view, "volume.convertedTo", "volume convert");
   const users = convertibleUsersOf(view, folder);
   const [stack, ...otherStacks] = new Set(users.map((service) => stackOf(specOf(view, service))));
   const own = otherStacks.length === 0 ? stack : undefined;
@@ -135,7 +134,6 @@ function sourceNodeOf(view: View, folder: string, users: readonly Service[], ans
   const answer = answers.find(({ node }) => node.id === nodeIds[0]);
   if (answer?.copies === undefined) throw refusal(folder, `its node ${names} does not answer`);
   const copy = copyIn(answer);
-  if (!agentCan(answer.node, "copyFolders")) throw refusal(folder, `Skep on ${names} is too old`);
   if (copy === undefined || (row && isCopyLost(row))) throw refusal(folder, `its data is missing on ${names}`);
   if (copy.isFile) throw refusal(folder, "it is a file");
   if (copy.isShared) throw refusal(folder, "it is on a network file system, where other hosts may write it");

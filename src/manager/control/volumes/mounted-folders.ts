@@ -87,7 +87,7 @@ export function recordLastChange(tx: Transaction, path: string, changedMs: numbe
 /** Notes the folders that a removed service wrote. */
 export function recordLeftFolders(tx: Transaction, name: string, spec: ServiceSpec): void {
   const folders = [...writtenBy(spec)].filter((paths) => paths.every(isFolderPath)).slice(0, foldersMax);
-  if (folders.length === 0 || !hasOneSlot(spec) || !mayWrite(tx, "leftFolders")) return;
+  if (folders.length === 0 || !hasOneSlot(spec)) return;
   makeRoom(tx, "leftFolders", servicesMax);
   tx.put("leftFolders", { id: name, meta: undefined, targets: Object.fromEntries(folders), stack: stackOf(spec) });
 }

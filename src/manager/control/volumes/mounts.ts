@@ -1,13 +1,8 @@
 // Checks and completes what a spec says about its data.
 
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { stackOf, withPin } from "../../../model/index.js";
-import { keyOf, mayWrite, type View } from "../../../store/index.js";
-
-/** Stores the pin if the swarm can. An older manager would not keep the replicas together. @compat 0.4 */
-export function withStoredPin(view: View, spec: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
-  return mayWrite(view, "revision.spec.isPinned") ? withPin(spec, stored) : spec;
-}
+import { stackOf } from "../../../model/index.js";
+import { keyOf, type View } from "../../../store/index.js";
 
 /** The lines of a Compose file that mount the volume in place of the folder. */
 export function composeLinesFor(specs: readonly ServiceSpec[], folder: string, volume: string): readonly string[] {

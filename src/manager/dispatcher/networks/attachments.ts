@@ -4,7 +4,7 @@ import { SwarmError } from "../../../base/index.js";
 import type { AttachmentRefusals, AttachmentReport } from "../../../gen/skep/v1/dispatcher.js";
 import { Attachment, type AttachmentSpec } from "../../../gen/skep/v1/objects.js";
 import { attachmentId, attachmentNamesLengthMax, attachmentsMax, deepEqual } from "../../../model/index.js";
-import { mayWrite, type Transaction, type View, type Writer } from "../../../store/index.js";
+import { type Transaction, type View, type Writer } from "../../../store/index.js";
 
 /** Rows written in one transaction. */
 const rowsMax = 100;
@@ -52,7 +52,7 @@ function isWellFormed([key, { network, ip, ip6, containerId, names }]: Entry): b
 
 /** Returns whether rows are left to write. */
 function storeBatch(tx: Transaction, nodeId: string, entries: readonly Entry[]): boolean {
-  if (!mayWrite(tx, "attachment") || tx.table("node").get(nodeId) === undefined) return false;
+  if (tx.table("node").get(nodeId) === undefined) return false;
   const table = tx.table("attachment");
   const wanted = new Map(entries.map(([key, spec]) => [attachmentId(nodeId, key), spec]));
   for (const { id } of [...table.by("node", nodeId)]) if (!wanted.has(id)) tx.delete("attachment", id);

@@ -13,9 +13,9 @@ import {
   serviceOfAlias,
 } from "../../../model/index.js";
 import {
-  agentCan,
   ingressOf,
   needsChallenges,
+  nodeLevel,
   type RowChange,
   revisionId,
   type Store,
@@ -28,7 +28,6 @@ import type { SiteSet } from "./site-set.js";
 
 /** A change of any of their rows can change the sites. */
 export const siteTables: readonly TableName[] = ["secret", "config", "certificate", "acmeAccount", "protection"];
-const closedText = "the site is closed there, because its rules need Skep 0.5: upgrade that node";
 
 export class SiteFeed implements ProxyFacts {
   readonly requests: SiteRequestCounts;
@@ -99,8 +98,6 @@ export class SiteFeed implements ProxyFacts {
       const siteFault = report && Object.hasOwn(report.siteFaults, name) ? report.siteFaults[name] : undefined;
       const fault = report?.fault || siteFault;
       if (fault) return { node, state: "failed", fault };
-      // @compat 0.4
-      const isUnable = site?.sealed !== undefined && !agentCan(node, "siteRules");
       const has = served?.sites.get(name);
       if (!served || !has || !site || served.settings.acmeThumbprint !== config.settings.acmeThumbprint)
         return { node, state: "waiting", fault: "" };
@@ -110,7 +107,6 @@ export class SiteFeed implements ProxyFacts {
       );
       const isNewest =
         hasRules && deepEqual(has, site) && deepEqual(served.certificates.get(id), config.certificates.get(id));
-      if (isNewest && isUnable) return { node, state: "failed", fault: closedText };
       const route = has.routes.find((each) => each.path === path);
       return { node, state: isNewest ? "serving" : "stale", fault: "", reach: route && set?.reachOf(route.port) };
     });
@@ -175,5 +171,5 @@ function isUp({ status }: Node): boolean {
 
 function runsProxy(view: View, node: Node): boolean {
   const ingress = ingressOf(view);
-  return !isProxyOff(node) && agentCan(node, "serveSites") && !(ingress && networkUnsupportedReason(node, ingress));
+  return !isProxyOff(node) && nodeLevel(node) > 0 && !(ingress && networkUnsupportedReason(node, ingress));
 }

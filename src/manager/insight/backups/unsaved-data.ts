@@ -14,7 +14,6 @@ import {
   type DataUse,
   dataPolicy,
   isBindFolder,
-  isFolderPath,
   isGlobal,
   isOnNode,
   isWanted,
@@ -119,10 +118,7 @@ function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse)
     const remedies = [`'skep volume convert ${shellQuote(id)}'`, ...(mount.bind?.createMountpoint ? pin : [])];
     return because("it is a bind mount without a home node", ...remedies, `mount ${id} read-only if it holds no data`);
   }
-  if (isBindFolder(id) && !savesFolder(view, id))
-    return because(
-      isFolderPath(id) ? "a manager runs an older Skep version" : "its path is too long, or is not normalized",
-    );
+  if (isBindFolder(id) && !savesFolder(id)) return because("its path is too long, or is not normalized");
   const data = localDataOf(spec, service.id, 1).find((each) => each.id === id);
   // The placement of the first task gives a local volume its home.
   if (!home && data?.isOnlyCopy) return placed.length > 0 ? because("it has no home node") : undefined;

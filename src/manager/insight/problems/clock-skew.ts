@@ -3,7 +3,6 @@
 import { humanDuration, millis } from "../../../base/index.js";
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
 import { clockSkewMinMs, nodeName } from "../../../model/index.js";
-import { agentCan } from "../../../store/index.js";
 import type { Finding, SwarmFacts } from "./kind.js";
 
 interface Vote {
@@ -50,7 +49,7 @@ function voteOf({ view }: SwarmFacts): Vote {
 }
 
 function tellsTime(node: Node): boolean {
-  return node.status?.state === NodeState.READY && agentCan(node, "tellTime");
+  return node.status?.state === NodeState.READY;
 }
 
 function offsetOf({ status }: Node): number {

@@ -3,7 +3,6 @@
 import { listSome, plural } from "../../../base/index.js";
 import { type SiteFault, type SiteRoute, stallLimitMs } from "../../../docker/index.js";
 import { type Node, NodeState, type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { PublishMode } from "../../../gen/skep/v1/specs.js";
 import {
   type AbsentProxy,
   type CertificateState,
@@ -24,7 +23,6 @@ import {
   statusAtMs,
 } from "../../../model/index.js";
 import {
-  agentCan,
   certificateStateOf,
   type ServiceClaim,
   type Site,
@@ -104,7 +102,6 @@ export class SiteJudge {
       certificate && certificateJudgement(certificate),
       proxyJudgement(states),
       ...(redirectTo === undefined ? this.#serviceJudgements(service, states ?? []) : [targetJudgement(first)]),
-      "Protection" in guards ? bypassJudgement(this.#view, service) : undefined,
       absenceJudgement(this.#absent, Object.keys(guards).length > 0),
     ].filter((each) => each !== undefined);
     const worst = byUrgency.flatMap((state) => judgements.filter(({ State }) => State === state))[0];
@@ -246,18 +243,6 @@ function reachJudgement(
   const waiting = states.filter(({ reach }) => reach !== undefined);
   if (waiting.length === 0) return undefined;
   return fault("pending", "wait", `waiting for the proxy on ${namesOf(waiting)} to reach ${service}`);
-}
-
-/** A node of 0.4 lets its programs reach every port of a task that has a host port. @compat 0.4 */
-function bypassJudgement(view: View, { id, name }: Service): Judgement | undefined {
-  const hasHostPort = (task: Task): boolean =>
-    taskSpecOf(view, task).endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.HOST) ?? false;
-  const node = [...view.table("task").by("service", id)]
-    .flatMap((task) => (isActive(task) && hasHostPort(task) && view.table("node").get(task.nodeId)) || [])
-    .find((each) => !agentCan(each, "siteRules"));
-  if (node === undefined) return undefined;
-  const reason = `${nodeName(node)} runs Skep 0.4, so its users reach a task of ${name} without the proxy: upgrade that node`;
-  return fault("degraded", "unconfirmed", reason, `upgrade ${nodeName(node)}, or drain it`);
 }
 
 function absenceJudgement(absent: readonly AbsentProxy[], isGuarded: boolean): Judgement | undefined {

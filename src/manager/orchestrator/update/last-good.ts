@@ -29,7 +29,7 @@ export function markCompleted(context: ServiceContext, slots: readonly SlotProgr
 export function markRunning(context: ServiceContext, slots: readonly SlotProgress[]): Decision {
   const { service, spec } = context;
   const isUnknown = service.lastGoodRevision === undefined && isPausedByFailure(service);
-  if (!context.storesLastGood || (!isUnknown && fallbackRevisionOf(service) === undefined)) return { step: [] };
+  if (!isUnknown && fallbackRevisionOf(service) === undefined) return { step: [] };
   const tasks = slots.flatMap(({ slot }) => slot.replica);
   // An old task that still serves shows what worked before the update, if no row says so.
   const old = isUnknown ? tasks.find((task) => isRunning(task) && isTaskDirty(context, task)) : undefined;
@@ -42,8 +42,6 @@ export function markRunning(context: ServiceContext, slots: readonly SlotProgres
   return requeueAfterMs > 0 ? { step: [], requeueAfterMs } : { step: mark(context, (old ?? service).revision) };
 }
 
-function mark({ service, storesLastGood }: ServiceContext, revision: number): Step {
-  return storesLastGood && revision !== service.lastGoodRevision
-    ? [{ kind: "lastGood", serviceId: service.id, revision }]
-    : [];
+function mark({ service }: ServiceContext, revision: number): Step {
+  return revision !== service.lastGoodRevision ? [{ kind: "lastGood", serviceId: service.id, revision }] : [];
 }

@@ -10,7 +10,7 @@ import {
   type NodeVolumes,
   type VolumeCopier,
 } from "../../../model/index.js";
-import { type LoopModules, mayWrite, nodeNameById, type Transaction, type View } from "../../../store/index.js";
+import { type LoopModules, nodeNameById, type Transaction, type View } from "../../../store/index.js";
 import { mayHaveRun, runningSlots } from "./arrival.js";
 import { askForMoves } from "./facts.js";
 import { moveGroupOf, mustLeave } from "./group.js";
@@ -260,7 +260,7 @@ export class Move {
       return "moved";
     }
     const { undoes } = move;
-    const isTargetUnfit = this.#isPreparing && !move.isRequested && mayWrite(tx, "volume.failure.tried");
+    const isTargetUnfit = this.#isPreparing && !move.isRequested;
     const failed = undoes
       ? { move: { ...move, id: undoes.id }, message: `${undoes.message}, and the data could not return: ${message}` }
       : { move, message };

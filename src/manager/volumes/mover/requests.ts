@@ -3,7 +3,7 @@
 import { SwarmError, shellQuote, type WallTime } from "../../../base/index.js";
 import { MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
 import { isBindFolder, nodeName } from "../../../model/index.js";
-import { requireWritable, type Transaction, type View } from "../../../store/index.js";
+import { type Transaction, type View } from "../../../store/index.js";
 import { findNode } from "../../control/index.js";
 import { moveGroupOf } from "./group.js";
 import { beginMove, dropMove, plainMove } from "./rows.js";
@@ -18,7 +18,6 @@ interface MoveRequest {
 
 /** Returns the id of the move, or "" if the volume is on that node. The same request again joins the first. */
 export function requestMove(tx: Transaction, request: MoveRequest): string {
-  requireWritable(tx, "volume", "moving a volume");
   const volume = homedVolume(tx, request.volume);
   const node = findNode(tx, request.node);
   if (isBindFolder(volume.id))

@@ -15,7 +15,7 @@ import {
   nodeName,
 } from "../../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../../scheduler/index.js";
-import { agentCan, anonymousVolumesOf, networkIdsOf, type View, visitorsCutOffFrom } from "../../../store/index.js";
+import { anonymousVolumesOf, networkIdsOf, type View, visitorsCutOffFrom } from "../../../store/index.js";
 import { type MoveFacts, noFacts, sourceObstacle, targetObstacle } from "./facts.js";
 import { type Group, isLive, moveGroupOf, type VolumeConsumer } from "./group.js";
 
@@ -66,7 +66,6 @@ function groupObstacle(view: View, { home, volumes, users }: Group): string | un
   const node = view.table("node").get(home);
   if (node === undefined) return `its node ${home} was removed`;
   if (node.status?.state === NodeState.DOWN) return `its node ${nodeName(node)} is down`;
-  if (!agentCan(node, "copyVolumes")) return `Skep on its node ${nodeName(node)} is too old: upgrade that node`;
   if (volumes.some(({ isUnverified }) => isUnverified)) return "the nodes have not yet said which copy is the newest";
   const lost = volumes.find(isCopyLost);
   if (lost) return `volume ${lost.id} ${lossText(lost, nodeName(node))}`;
@@ -91,7 +90,6 @@ function pinObstacle(view: View, { users }: Group): string | undefined {
 export function nodeObstacle(view: View, group: Group, node: Node): string | undefined {
   if (node.status?.state === NodeState.DOWN) return "it is down";
   if (node.spec?.availability === NodeAvailability.DRAIN) return "it is drained";
-  if (!agentCan(node, "copyVolumes")) return "its Skep is too old";
   const info = nodeInfoOf(view, node);
   for (const { service, spec, slot } of arrivingAt(view, node.id, group).flatMap(needingRoom)) {
     const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec));

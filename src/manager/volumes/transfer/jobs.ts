@@ -18,7 +18,7 @@ import {
   TransferStep,
 } from "../../../gen/skep/v1/transfer.js";
 import type { NodeCaller, Unanswered } from "../../../model/index.js";
-import { type AgentFeature, agentCan, type View } from "../../../store/index.js";
+import { type View } from "../../../store/index.js";
 import type { Order } from "./orders.js";
 import type { Bytes, PipeEnd } from "./pipes.js";
 
@@ -121,7 +121,7 @@ export class TransferJobs {
           signal,
         },
       );
-      mayRun = "kind" in answer && answer.kind !== "old";
+      mayRun = "kind" in answer;
       if ("kind" in answer) throw unansweredError(answer, this.nameOf(nodeId));
       const { outcome } = answer;
       invariant(outcome !== undefined, "a final report has an outcome", { jobId });
@@ -140,19 +140,12 @@ export class TransferJobs {
     return job.pipe.attach(fromNode);
   }
 
-  can(nodeId: string, feature: AgentFeature): boolean {
-    const node = this.#modules.store.table("node").get(nodeId);
-    return node !== undefined && agentCan(node, feature);
-  }
-
   nameOf(nodeId: string): string {
     return this.#modules.store.table("node").get(nodeId)?.description?.hostname ?? nodeId;
   }
 }
 
 function unansweredError({ kind, message }: Unanswered, node: string): SwarmError {
-  if (kind === "old")
-    return new SwarmError("FailedPrecondition", `node ${node} runs an older Skep that cannot copy volumes: upgrade it`);
   if (kind === "silent") return new SwarmError("DeadlineExceeded", `node ${node} did not end a step within an hour`);
   return new SwarmError("Unavailable", `node ${node} ${message}`);
 }

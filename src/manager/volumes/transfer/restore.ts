@@ -14,14 +14,7 @@ import {
   isWanted,
   nodeName,
 } from "../../../model/index.js";
-import {
-  nodeNameById,
-  raiseGeneration,
-  requireWritable,
-  type Transaction,
-  type View,
-  type Writer,
-} from "../../../store/index.js";
+import { nodeNameById, raiseGeneration, type Transaction, type View, type Writer } from "../../../store/index.js";
 import type { BackupModules } from "./backup.js";
 import type { ProgressReporter } from "./events.js";
 import { requireNoInnerWriter } from "./folder-restore.js";
@@ -86,7 +79,6 @@ export class Restore {
     this.#order = order;
     this.#modules = modules;
     this.#common = { volume: order.volume, moveId: order.moveId, isRestore: true };
-    requireWritable(modules.store, "volume", "restoring a volume");
     requireReplaceable(modules.store, order);
   }
 

@@ -5,7 +5,7 @@ import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js
 import { PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { HomeCopyState, MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
 import { isOnNode, keptMountsOf } from "../../../model/index.js";
-import { mayWrite, type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
+import { type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
 
 const slotTemplate = "{{.Task.Slot}}";
 
@@ -82,7 +82,7 @@ export function policyOf(task: Task, view: View): string | undefined {
 
 function placementProblem(task: Task, view: View): string | undefined {
   const use = volumeUse(task, view);
-  if (use === undefined || !mayWrite(view, "volume")) return undefined;
+  if (use === undefined) return undefined;
   const row = view.table("volume").get(use.name);
   // A `service run` follows a home, and makes none.
   const needsHome = use.isOnlyCopy && !view.table("service").get(task.serviceId)?.oneOffOf;

@@ -5,15 +5,11 @@
 import { createServer } from "node:net";
 
 const name = "\0skep-overlay-networks";
-/** @compat 0.4: its name server ends if the daemon closes a connection without this greeting. */
-const greeting = "skep\n";
 
 /** True when this process manages the networks from now on. */
 export function claimNetworks(): Promise<boolean> {
   return new Promise((resolve) => {
-    const server = createServer((socket) =>
-      socket.on("error", () => undefined).write(greeting, () => socket.destroy()),
-    );
+    const server = createServer((socket) => socket.destroy());
     server.once("error", () => resolve(false));
     server.listen(name, () => {
       server.unref();

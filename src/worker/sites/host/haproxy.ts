@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { makeFolders } from "../../../base/host/index.js";
 import { type Log, messageOf, onAbort } from "../../../base/index.js";
 import { type ProxyCertificate, type SiteRequests } from "../../../gen/skep/v1/sites.js";
-import { balancerAddress, oldProxyUser, uplinkAddress } from "../../network/uplink.js";
+import { balancerAddress, uplinkAddress } from "../../network/uplink.js";
 import { AccessLog } from "../access-log.js";
 import {
   controlFile,
@@ -27,7 +27,7 @@ import { checkedSites } from "../site-checks.js";
 import { closingCommands, lacksBcrypt } from "./guards.js";
 import { placeholderIn } from "./placeholder.js";
 import { numberOf, Processes } from "./processes.js";
-import { check, findProgram, isReplaced, type Program, processesOf, programFolders, runsAs, start } from "./program.js";
+import { check, findProgram, isReplaced, type Program, programFolders, start } from "./program.js";
 import { savedSites, saveLog, saveSites, sitesFile, takeSavedLog } from "./saved.js";
 
 /** Later releases must read this file, and find the processes as program.ts does. */
@@ -62,15 +62,9 @@ export class Haproxy implements Proxy {
   #disobeys: string | undefined = "";
   /** Why HAProxy refuses a certificate, by its text. */
   #refused = new Map<string, string>();
-  /** The processes of release 0.4. @compat 0.4 */
-  #oldPids: readonly number[] = [];
 
   constructor(options: HaproxyOptions) {
     this.#options = options;
-  }
-
-  get hasOldProcess(): boolean {
-    return this.#oldPids.length > 0;
   }
 
   async recall(): Promise<SiteSet | undefined> {
@@ -78,7 +72,6 @@ export class Haproxy implements Proxy {
     if (!existsSync(await locate().catch(() => ""))) return undefined;
     try {
       const root = await open();
-      await this.#keepOldPids([...(await processesOf(root)).keys()]);
       return await savedSites(root);
     } catch {
       return noSites;
@@ -113,7 +106,6 @@ export class Haproxy implements Proxy {
   }
 
   async takeRequests(): Promise<readonly SiteRequests[]> {
-    await this.#keepOldPids(this.#oldPids);
     return (await this.#processes?.takeRequests()) ?? [];
   }
 
@@ -139,7 +131,6 @@ export class Haproxy implements Proxy {
     if (root === undefined) return;
     await rm(join(root, sitesFile), { force: true });
     await new Processes(root, this.#options.log, this.accessLog, () => {}).stop();
-    this.#oldPids = [];
     await rm(root, { recursive: true, force: true });
   }
 
@@ -149,11 +140,6 @@ export class Haproxy implements Proxy {
       if (this.#root && this.#processes) saveLog(this.#root, this.accessLog.lines);
       this.#release();
     });
-  }
-
-  async #keepOldPids(pids: readonly number[]): Promise<void> {
-    const areOld = await Promise.all(pids.map((pid) => runsAs(pid, oldProxyUser)));
-    this.#oldPids = pids.filter((_, at) => areOld[at]);
   }
 
   #release(): void {

@@ -153,7 +153,7 @@ export class Processes {
     await Promise.all([this.#current && this.#count(this.#current), ...this.#old.map((old) => this.#checkOld(old))]);
     if (this.#current?.ring?.destroyed) this.#follow(this.#current);
     // A start that fails beside an unknown process replaces that process's socket. Only a new process mends that.
-    if (this.#current && (await this.#hasLostHop(this.#current))) await this.#kill(this.#current);
+    if (this.#current && (await this.#hasLostHop())) await this.#kill(this.#current);
     return this.#requests.splice(0);
   }
 
@@ -192,15 +192,14 @@ export class Processes {
     this.#requests.push(...requests);
   }
 
-  async #hasLostHop({ control }: Process): Promise<boolean> {
+  async #hasLostHop(): Promise<boolean> {
     const socket = connect(join(this.#root, jailFolder, hopFile));
     const isLost = await once(socket, "connect").then(
       () => false,
       ({ code }: NodeJS.ErrnoException) => code === "ECONNREFUSED" || code === "ENOENT",
     );
     socket.destroy();
-    // @compat 0.4: its process has no such socket, and serves on while a new process cannot start.
-    return isLost && /^hop$/m.test((await control?.ask("show backend").catch(() => "")) ?? "");
+    return isLost;
   }
 
   async #checkOld(old: Process): Promise<void> {

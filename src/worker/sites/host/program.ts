@@ -117,12 +117,6 @@ export async function signalProcess(pid: number, root: string, name: "SIGUSR1" |
   }
 }
 
-/** Whether the process runs, and has this user. */
-export async function runsAs(pid: number, user: number): Promise<boolean> {
-  const status = await readFile(`/proc/${pid}/status`, "utf8").catch(() => "");
-  return status.includes(`\nUid:\t${user}\t`) && !status.includes("\nState:\tZ");
-}
-
 /** 0: the process has ended. */
 export async function memoryOf(pid: number): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, "utf8").catch(() => "");

@@ -334,14 +334,6 @@ test("a run belongs to its caller, and a connection needs a recorded port-forwar
   );
 });
 
-test("beside a manager of 0.4, a stop and a run are refused, and a restart works", async () => {
-  const { writer, ci } = await twoStacks();
-  await writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 4 }));
-  for (const path of ["stacks/shop/stop", "services/shop_web/run"])
-    expect((await ci(`POST /skep/v1/${path}`, {})).message).toContain("needs a newer Skep version on every manager");
-  expect(await ci("POST /skep/v1/stacks/shop/restart")).toMatchObject(accepted);
-});
-
 describe("a change between the check and the write", () => {
   test("is seen by the transaction", async () => {
     const { control, store } = await twoStacks();

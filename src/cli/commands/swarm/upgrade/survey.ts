@@ -63,6 +63,10 @@ export async function surveyNodes(
       throw new CliError(
         `${name} runs Skep 0.3 or older, which cannot run beside ${build.version}. Upgrade all nodes to 0.4 first`,
       );
+    if (compareVersions(version, "0.5.0") < 0 && compareVersions(build.version, "0.7.0") >= 0)
+      throw new CliError(
+        `${name} runs Skep ${version}, which cannot run beside ${build.version}. Upgrade all nodes to 0.5 or 0.6 first`,
+      );
     if (compareVersions(build.version, "0.5.0") >= 0 && (await isBeforeThirdRelease(machine, version)))
       throw new CliError(
         `${name} runs Skep 0.2 or older, which cannot run beside ${build.version}. Upgrade all nodes to 0.3 first`,

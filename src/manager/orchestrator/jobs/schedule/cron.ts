@@ -11,7 +11,7 @@ import {
   scheduleSettingsOf,
   withSchedule,
 } from "../../../../model/index.js";
-import { LeaderLoop, type LoopModules, mayWrite, type RowChange, specOf, type View } from "../../../../store/index.js";
+import { LeaderLoop, type LoopModules, type RowChange, specOf, type View } from "../../../../store/index.js";
 import { serviceContextOf } from "../../service-context.js";
 import { take } from "../../take.js";
 import { exposeSchedules } from "./metrics.js";
@@ -58,7 +58,6 @@ export class Cron extends LeaderLoop<LoopModules> {
         // A task with an outage may bring the news of a lost run.
         if (this.#runs.has(serviceId) || (row?.outage && row.jobIteration !== undefined)) this.#queued.add(serviceId);
       } else if (table === "node") for (const id of this.#runs.keys()) this.#queued.add(id);
-      else if (table === "cluster" && row?.level !== previous?.level) for (const _ of this.rebuild());
     }
     if (this.#queued.size > 0) this.wakeup.notify();
   }
@@ -103,7 +102,7 @@ export class Cron extends LeaderLoop<LoopModules> {
     const service = view.table("service").get(id);
     const ageMs = this.#runAgeMs(id, service);
     const settings = service && scheduleSettingsOf(specOf(view, service));
-    if (service === undefined || settings === undefined || !mayWrite(view, "service.schedule")) return {};
+    if (service === undefined || settings === undefined) return {};
     if (!activityOf(service).startsTasks) return {};
     const nowMs = this.modules.clock.now();
     const tasks = () => view.table("task").by("service", id);
