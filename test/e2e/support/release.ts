@@ -20,7 +20,7 @@ export const fifthRelease = "02451098";
 /** The release with stored format 6. */
 export const sixthRelease = "e4d4c45b";
 /** The release whose scripts the checkout must run. `SKEP_LAST_RELEASE` names another commit. */
-export const lastRelease = process.env["SKEP_LAST_RELEASE"] ?? fifthRelease;
+export const lastRelease = process.env["SKEP_LAST_RELEASE"] ?? sixthRelease;
 
 const folder = resolve(".cache/releases");
 

@@ -1,6 +1,8 @@
 // Users' scripts run on the last release and on the checkout, each on a real host. A command keeps its exit code, and a
 // default table keeps its columns. old-scripts/allowed.ts lists the exceptions.
 //   SKEP_SCRIPT_SEEDS=1..100 or 7,12   other seeds
+//   SKEP_OPERATION_SEEDS=1..10         other seeds for the scripts on two nodes
+//   SKEP_NEXT_RELEASE=COMMIT           compares with that commit instead of the checkout
 //   SKEP_TRANSCRIPT=1                  prints each script with its results
 
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
@@ -10,12 +12,15 @@ import { Hosts, startHosts } from "../support/hosts.js";
 import { hasRelease, lastRelease, releasedProgram } from "../support/release.js";
 import { replaceDaemon } from "../support/swarm.js";
 import { compare, type Ran } from "./old-scripts/compare.js";
+import { operationsOf } from "./old-scripts/operations.js";
 import { type Step, scriptOf } from "./old-scripts/script.js";
-import { images, Server } from "./old-scripts/server.js";
+import { Server } from "./old-scripts/server.js";
 import { tour } from "./old-scripts/tour.js";
 
 const usualSeeds = "3,4,8,21,34";
 const seeds = parseSeeds(process.env["SKEP_SCRIPT_SEEDS"] ?? usualSeeds);
+const operationSeeds = parseSeeds(process.env["SKEP_OPERATION_SEEDS"] ?? "1,2");
+const nextRelease = process.env["SKEP_NEXT_RELEASE"];
 
 /** The stacks of this many seeds also go through an upgrade. */
 const upgradedMax = 8;
@@ -34,15 +39,14 @@ describe.skipIf(!hasRelease(lastRelease))(
   ...needs(["docker-29", "haproxy", "git"], title, { timeout: 3_600_000 }),
   () => {
     let hosts: Hosts;
+    let next: readonly string[];
     let servers: readonly [Server, Server];
 
     beforeAll(async () => {
       const old = releasedProgram(lastRelease);
-      hosts = await startHosts(2, { images });
-      servers = await Promise.all([
-        Server.start(hosts.host(1), old, old),
-        Server.start(hosts.host(2), skepProgram, old),
-      ]);
+      next = nextRelease ? releasedProgram(nextRelease) : skepProgram;
+      hosts = await startHosts(4, { images: [] });
+      servers = await Promise.all([Server.start(hosts.host(1), old, old), Server.start(hosts.host(2), next, old)]);
     }, 600_000);
     afterAll(() => hosts?.end());
 
@@ -72,6 +76,22 @@ describe.skipIf(!hasRelease(lastRelease))(
       expect(ran.some(({ step, was }) => step.kind === "deploy" && was.code === 0)).toBe(true);
     });
 
+    // Restarts and drains affect all stacks, so these scripts run one at a time.
+    describe("on two nodes", () => {
+      beforeAll(async () => {
+        await Promise.all(servers.map((server, at) => server.addWorker(hosts.host(3 + at))));
+      }, 600_000);
+      afterAll(() => Promise.all(servers.map((server) => server.removeWorker())));
+
+      test.each(operationSeeds)("operations %i: tasks see the same image and files", async (seed) => {
+        const script = operationsOf(seed);
+        const ran = await run(`ops${seed}`, script);
+        expect(ran).toHaveLength(script.length);
+        expect(ran.filter(({ step, is }) => !step.reads && is.code !== 0)).toEqual([]);
+        expect(ran.at(-1)?.is.stdout).toMatch(/^web task user=1000$.*^wiki task user=1000$/ms);
+      });
+    });
+
     test("after an upgrade of the CLI, and then of the daemon, an unchanged deploy replaces no container", async () => {
       const [server] = servers;
       const deploys = seeds.flatMap((seed) => firstDeployOf(seed)).slice(0, upgradedMax);
@@ -83,24 +103,24 @@ describe.skipIf(!hasRelease(lastRelease))(
       const before = await Promise.all(deploys.map(again));
       expect(before.filter(({ containers }) => containers.length === 0)).toEqual([]);
       const unchanged = deploys.map(({ setUp: _setUp, ...step }) => step);
-      server.installCli(skepProgram);
+      server.installCli(next);
       expect(await Promise.all(unchanged.map(again))).toEqual(before);
-      await replaceDaemon(new Hosts(hosts.run, [hosts.host(1)]), hosts.host(1), skepProgram);
+      await replaceDaemon(new Hosts(hosts.run, [hosts.host(1)]), hosts.host(1), next);
       expect(await Promise.all(unchanged.map(again))).toEqual(before);
     });
   },
 );
 
-/** The first deploy of the seed, for another stack. The release sent no files from a laptop, so those deploys differ. */
+/** The first deploy of the seed, for another stack. */
 function firstDeployOf(seed: number): readonly Step[] {
   const first = scriptOf(seed, "kept").find(({ kind }) => kind === "deploy");
-  return first === undefined || first.deploys?.folder === "laptop" ? [] : [first];
+  return first === undefined ? [] : [first];
 }
 
 function parseSeeds(text: string): readonly number[] {
   return text.split(",").flatMap((part) => {
     const [first = 0, last = first] = part.split("..").map(Number);
-    if (!(first > 0 && last >= first)) throw new Error(`SKEP_SCRIPT_SEEDS must look like 1..100 or 7,12, not ${part}`);
+    if (!(first > 0 && last >= first)) throw new Error(`seeds must look like 1..100 or 7,12, not ${part}`);
     return Array.from({ length: last - first + 1 }, (_, at) => first + at);
   });
 }

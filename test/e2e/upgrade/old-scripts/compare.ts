@@ -2,9 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Result } from "../../support/process.js";
-import { allowed, undoesRefusedDeploy } from "./allowed.js";
+import { allowed } from "./allowed.js";
 import type { Step } from "./script.js";
 import type { Server } from "./server.js";
+import { type ViewChange, viewChanges } from "./view.js";
 
 /** A step, with its result under the release and under the checkout. */
 export interface Ran {
@@ -16,6 +17,8 @@ export interface Ran {
 export interface Difference extends Ran {
   /** The script's steps before this one. */
   readonly earlier: readonly Ran[];
+  /** For a view: one of its changes. Each needs its own entry. */
+  readonly seen?: ViewChange;
 }
 
 /** The proxy learns of a change a moment after the API does. So a step that only reads gets further tries. */
@@ -29,27 +32,32 @@ export async function compare(
 ): Promise<readonly Ran[]> {
   const earlier: Ran[] = [];
   const faults: string[] = [];
+  const reported = new Set<string>();
   const onBoth = async (step: Step): Promise<Ran> => {
     const [was, is] = await Promise.all([release.run(name, step), checkout.run(name, step)]);
     return { step, was, is };
   };
   for (const step of script) {
     let ran = await onBoth(step);
-    const entryFor = (each: Ran) => allowed.find(({ covers }) => covers({ ...each, earlier }));
-    const isFault = () => differs(ran) && !entryFor(ran);
+    const isFault = () => differencesOf(ran, earlier).some((each) => !entryFor(each));
     for (let reads = 1; step.reads && reads < readsMax && faults.length === 0 && isFault(); reads++) {
       console.log(`${name}: repeats, because the results differ: ${step.line}`);
       await sleep(reads * 1000);
       ran = await onBoth(step);
     }
-    if (isFault()) faults.push(summary(ran));
-    else if (differs(ran)) console.log(`${name}: allowed: ${summary(ran)}\n  ${entryFor(ran)?.wrongResult}`);
+    for (const difference of differencesOf(ran, earlier)) {
+      const text = summary(difference);
+      if (reported.has(text)) continue;
+      const entry = entryFor(difference);
+      const cause = earlier.findLast((each) => !each.step.reads)?.step.kind;
+      if (entry) console.log(`${name}: allowed after ${cause}: ${text}\n  ${entry.wrongResult}`);
+      else {
+        reported.add(text);
+        faults.push(`after ${cause}: ${text}`);
+      }
+    }
     earlier.push(ran);
-    // The checkout went on where the release refused by mistake, and then failed for another reason.
-    const wentOn = ran.was.code !== 0 && entryFor({ ...ran, is: { ...ran.is, code: 0 } }) !== undefined;
-    // The checkout has one revision less, so its rollback goes further back.
-    if (undoesRefusedDeploy({ ...ran, earlier })) break;
-    if (!step.reads && (differs(ran) || wentOn || isLeftToChance(ran))) break;
+    if (!step.reads && (differs(ran) || isLeftToChance(ran))) break;
   }
   if (faults.length > 0) throw new Error(`${faults.join("\n")}\n\n${transcript(earlier)}`);
   if (process.env["SKEP_TRANSCRIPT"]) console.log(`# ${name}\n${transcript(earlier)}`);
@@ -62,7 +70,17 @@ function isLeftToChance({ step, was }: Ran): boolean {
 }
 
 function differs(ran: Ran): boolean {
-  return changeOf(ran) !== undefined;
+  return differencesOf(ran, []).length > 0;
+}
+
+function differencesOf(ran: Ran, earlier: readonly Ran[]): readonly Difference[] {
+  if (ran.step.reads === "view")
+    return viewChanges(ran.was.stdout, ran.is.stdout).map((seen) => ({ ...ran, earlier, seen }));
+  return changeOf(ran) === undefined ? [] : [{ ...ran, earlier }];
+}
+
+function entryFor(difference: Difference) {
+  return allowed.find(({ covers }) => covers(difference));
 }
 
 function changeOf({ step, was, is }: Ran): string | undefined {
@@ -83,7 +101,8 @@ function fieldsOf({ stdout }: Result): readonly string[] {
   return [...new Set(rows.flatMap(Object.entries).map(([name, value]) => `${name}: ${typeof value}`))];
 }
 
-function summary(ran: Ran): string {
+function summary({ seen, ...ran }: Difference): string {
+  if (seen) return `${seen.service} ${seen.subject}: the ${seen.attribute} was "${seen.was}", and is "${seen.is}"`;
   return `${ran.step.line}: ${changeOf(ran)}`;
 }
 

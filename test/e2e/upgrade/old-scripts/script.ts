@@ -21,8 +21,8 @@ export interface Step {
   /** Shell lines that come first and must succeed. */
   readonly setUp?: string;
   readonly stack: string;
-  /** A step that only reads can be repeated. The columns of a `table` and the fields of `json` count too. */
-  readonly reads?: "exit code" | "table" | "json";
+  /** A step that only reads can be repeated. Columns of a `table`, fields of `json` and all of a `view` count too. */
+  readonly reads?: "exit code" | "table" | "json" | "view";
   /** For a deploy: what it deploys, from which folder, and the edit since the last deploy. */
   readonly deploys?: { readonly project: Project; readonly folder: string; readonly edit: string };
 }
@@ -128,6 +128,7 @@ function checks({ random, cli, stack, project }: State): Step[] {
     ...(place ? [check("data", `${exec(place.name)} test -f ${place.path}/upload`)] : []),
     ...(file ? [check("settings", `${exec(name)} grep -qw ${project.version} ${file}`)] : []),
     ...(random.chance(0.4) ? [check("table", `${cli} ${table}`, "table")] : []),
+    check("view", "task-view", "view"),
   ];
 }
 

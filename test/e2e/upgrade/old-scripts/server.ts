@@ -1,14 +1,16 @@
-// A real host with a swarm of one and a registry, on which scripts run. Each script has a folder of its own.
+// A swarm on real hosts. Scripts run on its manager, each in its own directory. It has one node until `addWorker`.
 
-import { mkdirSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { programPath } from "../../../support/programs.js";
 import { hostEnv } from "../../support/daemon.js";
 import { layBusybox } from "../../support/images.js";
 import { eventually, type Host, type Image, type Result } from "../../support/index.js";
+import { join as joinSwarm } from "../../support/swarm.js";
 import { registry } from "./project.js";
 import type { Step } from "./script.js";
+import { viewProgram } from "./view.js";
 
 const serve = `#!/bin/sh
 trap 'exit 0' TERM
@@ -19,15 +21,27 @@ httpd -f -p 80 -h /www &
 wait
 `;
 
-export const images: readonly Image[] = ["app:1", "app:2", "blog:1", "blog:2"].map((name) => ({
-  name,
-  changes: ['CMD ["/bin/serve"]', `ENV IMAGE=${name}`, ...(name.startsWith("blog") ? ["VOLUME /uploads"] : [])],
-  recipe: "old-scripts-1",
-  async fill(root) {
-    await layBusybox(root);
-    writeFileSync(join(root, "bin/serve"), serve, { mode: 0o755 });
-  },
-}));
+export const images: readonly Image[] = ["app:1", "app:2", "blog:1", "blog:2", "nonroot:1", "nonroot:2", "wiki:1"].map(
+  (name) => ({
+    name,
+    changes: [
+      'CMD ["/bin/serve"]',
+      `ENV IMAGE=${name}`,
+      ...(/blog|wiki/.test(name) ? ["VOLUME /uploads"] : []),
+      ...(/nonroot|wiki/.test(name) ? ["USER 1000:1000"] : []),
+    ],
+    recipe: "old-scripts-2",
+    async fill(root) {
+      await layBusybox(root);
+      writeFileSync(join(root, "bin/serve"), serve, { mode: 0o755 });
+      writeFileSync(join(root, "bin/task-view"), viewProgram, { mode: 0o755 });
+      for (const path of ["www", "uploads"]) {
+        mkdirSync(join(root, path), { recursive: true });
+        chmodSync(join(root, path), 0o777);
+      }
+    },
+  }),
+);
 
 const stepMsMax = 600_000;
 /** A task that waits forever must not hold the script up. */
@@ -35,6 +49,7 @@ const settleMsMax = 60_000;
 
 export class Server {
   readonly #host: Host;
+  #worker: Host | undefined;
 
   private constructor(host: Host) {
     this.#host = host;
@@ -47,6 +62,8 @@ export class Server {
       docker: `exec ${programPath("docker-29")} "$@"`,
       // Only this command sees the checkout in the folder `remote`. The node does not.
       "on-laptop": `exec unshare --mount sh -ec 'mount --bind . ../remote; cd ../remote; exec "$@"' - "$@"`,
+      // `retag IMAGE FROM TO` moves a tag in the registry, as a build on another machine does.
+      retag: `at=http://${registry}/v2/$1/manifests; type=$(curl -fsS -o manifest -w '%{content_type}' $at/$2) && curl -fsS -X PUT -H "Content-Type: $type" --data-binary @manifest $at/$3`,
       get: 'url=$1; shift; curl -fsS -m 5 -o /dev/null --connect-to ::127.0.0.1: "http://$url" "$@" || exit 1',
     };
     mkdirSync(join(host.folder, "bin"));
@@ -55,9 +72,28 @@ export class Server {
     server.installCli(program);
     writeFileSync(join(host.folder, "home/.gitconfig"), "[user]\nname = Ann\nemail = ann@example.com\n");
     host.daemon.program = program;
-    await Promise.all([startRegistry(host), host.startDaemon()]);
+    await Promise.all([startRegistry(host, host).then(() => pushImages(host)), host.startDaemon()]);
     await host.skep(["swarm", "init", "--advertise-addr", host.address, "--dispatcher-heartbeat", "20s"]);
     return server;
+  }
+
+  /** The worker runs the manager's version, and has the same registry but none of the projects. */
+  async addWorker(worker: Host): Promise<void> {
+    const scripts = join(this.#host.folder, "scripts");
+    mkdirSync(scripts, { recursive: true });
+    await worker.exec(["mount", "-t", "tmpfs", "-o", "mode=755", "none", scripts]);
+    worker.daemon.program = this.#host.daemon.program;
+    await Promise.all([startRegistry(worker, this.#host), worker.startDaemon()]);
+    await joinSwarm(worker, this.#host, "worker");
+    this.#worker = worker;
+  }
+
+  async removeWorker(): Promise<void> {
+    if (this.#worker === undefined) return;
+    await this.#worker.skep(["swarm", "leave", "--force"]);
+    await this.#host.skep(["node", "rm", "--force", this.#worker.name]);
+    await this.#host.skep(["node", "update", "--availability", "active", this.#host.name]);
+    this.#worker = undefined;
   }
 
   installCli(program: readonly string[]): void {
@@ -66,17 +102,20 @@ export class Server {
 
   /** The ids of the stack's running containers. */
   async containers(stack: string): Promise<readonly string[]> {
-    return (await this.#host.containers([`com.docker.stack.namespace=${stack}`])).map(({ id }) => id).sort();
+    return (await this.#containersOf(stack)).map(({ id }) => id).sort();
   }
 
   /** Runs a step in the script's folder. After a change it waits until the stack is at rest. */
-  async run(script: string, { setUp, line, stack, reads }: Step): Promise<Result> {
+  async run(script: string, { kind, setUp, line, stack, reads }: Step): Promise<Result> {
+    if (reads === "view") return this.#inEachTask(stack, line);
+    if (kind === "daemon restart") await this.#restartDaemon();
     const root = join(this.#host.folder, "scripts", script);
     for (const name of ["certs", "remote"]) mkdirSync(join(root, name), { recursive: true });
     writeFileSync(join(root, "certs/ca.pem"), "a certificate\n");
     const socket = `unix://${this.#host.daemon.socketPath}`;
     const PATH = `${this.#host.folder}/bin:${hostEnv["PATH"] ?? process.env["PATH"]}`;
-    const env = { PATH, ROOT: root, STACK: stack, SKEP_HOST: socket, DOCKER_HOST: socket };
+    const nodes = { MANAGER: this.#host.name, WORKER: this.#worker?.name ?? "" };
+    const env = { ...nodes, PATH, ROOT: root, STACK: stack, SKEP_HOST: socket, DOCKER_HOST: socket };
     const shell = (lines: string) => ["sh", "-ec", `cd "$ROOT"\n${lines}`];
     if (setUp) await this.#host.exec(shell(setUp), { env });
     const result = await this.#host.exec(shell(line), { env, mayFail: true, timeoutMs: stepMsMax });
@@ -87,6 +126,40 @@ export class Server {
   async removeServices(stack: string): Promise<void> {
     for (const { ID } of await this.#list<Listed>("services", stack))
       await this.#host.daemon.http.ok("DELETE", `/services/${ID}`);
+  }
+
+  get #nodes(): readonly Host[] {
+    return this.#worker ? [this.#host, this.#worker] : [this.#host];
+  }
+
+  async #containersOf(stack: string) {
+    const on = async (host: Host) =>
+      (await host.containers([`com.docker.stack.namespace=${stack}`])).map((each) => ({ ...each, host }));
+    return (await Promise.all(this.#nodes.map(on))).flat();
+  }
+
+  /** Merges the output of a program in all running containers. A container that has just exited adds nothing. */
+  async #inEachTask(stack: string, program: string): Promise<Result> {
+    const outputs = (await this.#containersOf(stack)).map(async ({ host, id, labels }) => {
+      const { code, stdout } = await host.docker(["exec", id, program], { to: "engine", mayFail: true });
+      const service = labels["com.docker.swarm.service.name"]?.slice(stack.length + 1);
+      return code === 0
+        ? stdout
+            .trim()
+            .split("\n")
+            .map((line) => `${service} ${line}`)
+        : [];
+    });
+    return { code: 0, stdout: [...new Set((await Promise.all(outputs)).flat())].sort().join("\n"), stderr: "" };
+  }
+
+  async #restartDaemon(): Promise<void> {
+    await this.#host.killDaemon("SIGTERM");
+    await this.#host.startDaemon();
+    for (const { name, daemon } of this.#nodes) {
+      const hasSession = async () => !(await daemon.http.ok("GET", "/skep/v1/status")).text.includes("no session");
+      await eventually(hasSession, { what: `${name} has a session`, withinMs: 90_000, everyMs: 300 });
+    }
   }
 
   #addCommand(name: string, line: string): void {
@@ -152,15 +225,20 @@ function isOf(task: Task, { TaskTemplate }: Listed["Spec"]): boolean {
   return key(task.Spec) === key(TaskTemplate);
 }
 
-async function startRegistry(host: Host): Promise<void> {
+async function startRegistry(host: Host, storage: Host): Promise<void> {
   const server = resolve("test/e2e/support/registry-server.mjs");
-  const command = [process.execPath, server, "5000", join(host.folder, "registry"), ""];
+  const command = [process.execPath, server, "5000", join(storage.folder, "registry"), ""];
   await host.start(command, join(host.folder, "registry.log"));
   await eventually(() => host.exec(["curl", "-f", `http://${registry}/v2/`]), {
     what: "the registry answers",
     withinMs: 60_000,
   });
-  for (const { name } of images) {
+}
+
+async function pushImages(host: Host): Promise<void> {
+  for (const image of images) {
+    const { name } = image;
+    await host.importImage(image);
     await host.docker(["tag", name, `${registry}/${name}`], { to: "engine" });
     await host.docker(["push", `${registry}/${name}`], { to: "engine" });
   }

@@ -1,0 +1,87 @@
+// Generates a script that operates one stack on two nodes. Every seed runs all operations, in its own order.
+
+import { SeededRandom } from "../../../../src/sim/random.js";
+import { one, registry } from "./project.js";
+import type { Step } from "./script.js";
+
+type Fault = "crash" | "wrong tag";
+
+const services = ["web", "wiki"];
+
+export function operationsOf(seed: number): readonly Step[] {
+  const random = new SeededRandom(seed);
+  const stack = `ops${seed}`;
+  // Odd seeds have the project on the manager only. No node has that of an even seed.
+  const directory = seed % 2 === 1 ? "server" : "laptop";
+  const mode = one(random, [":ro", ":ro", ""]);
+  const policy = one(random, ["missing", "if_not_present", "missing", "always"]);
+  const skep = `${directory === "laptop" ? "on-laptop " : ""}skep`;
+  let version = 0;
+
+  const step = (kind: string, line: string): Step => ({ kind, line, stack });
+  const deploy = (kind: string, fault?: Fault): Step => {
+    const compose = JSON.stringify(composeOf(stack, mode, policy, fault));
+    const command = `cd ${directory} && ${skep} stack deploy --timeout ${fault === "wrong tag" ? "15s" : "3m"} ${stack}`;
+    const line = fault ? `${command} || skep stack rollback --timeout 3m ${stack}` : command;
+    return { ...step(kind, line), setUp: checkout(directory, compose, ++version) };
+  };
+  const isEmpty = (label: string) => `test -z "$(docker ps -q --filter label=com.docker.${label})"`;
+  const operations: (() => readonly Step[])[] = [
+    () => [step("daemon restart", "skep node ls")],
+    () => [step("new build", `retag nonroot 2 ${stack}`), deploy("same tag")],
+    () => [deploy("failed deploy", "crash")],
+    () => [deploy("unknown tag", "wrong tag")],
+    () => [step("edit in place", `echo edited > ${directory}/conf/app.conf`)],
+    () => [step("update", `skep service update --force ${stack}_wiki`)],
+    () => [{ ...step("run", `skep service run ${stack}_wiki test -f /uploads/upload`), reads: "exit code" }],
+  ];
+  const shuffled = operations.map((make) => ({ make, rank: random.next() })).sort((a, b) => a.rank - b.rank);
+  const view: Step = { ...step("view", "task-view"), reads: "view" };
+  return [
+    // Tasks start on the manager, so that their placement is the same in both swarms.
+    step(
+      "pause",
+      'skep node update --availability pause "$WORKER" && skep node update --availability active "$MANAGER"',
+    ),
+    step("new build", `retag nonroot 1 ${stack}`),
+    deploy("deploy"),
+    step("upload", `skep service exec ${stack}_wiki touch /uploads/upload`),
+    view,
+    ...shuffled.flatMap(({ make }) => [...make(), view]),
+    step("second node", 'skep node update --availability active "$WORKER"'),
+    deploy("deploy"),
+    view,
+    step(
+      "drain",
+      `skep node update --availability drain "$MANAGER"; for i in $(seq 20); do ${isEmpty(`stack.namespace=${stack}`)} && break; sleep 1; done`,
+    ),
+    ...services.map(
+      (name): Step => ({ ...step("drained", isEmpty(`swarm.service.name=${stack}_${name}`)), reads: "exit code" }),
+    ),
+    view,
+  ];
+}
+
+/** Both images run as user 1000. `wiki` declares the volume /uploads. */
+function composeOf(stack: string, mode: string, policy: string, fault: Fault | undefined): object {
+  const quick = { update_config: { monitor: "1ms" }, rollback_config: { monitor: "1ms" } };
+  const web = {
+    image: `${registry}/nonroot:${fault === "wrong tag" ? "wrong" : stack}`,
+    pull_policy: policy,
+    volumes: [`./conf:/conf${mode}`],
+    deploy: quick,
+    ...(fault === "crash" && { command: ["false"], deploy: { ...quick, update_config: { monitor: "30s" } } }),
+  };
+  return { services: { web, wiki: { image: `${registry}/wiki:1`, deploy: quick } } };
+}
+
+/** The private key belongs to the user that the task runs as. */
+function checkout(directory: string, compose: string, version: number): string {
+  return [
+    `mkdir -p ${directory}/conf && cd ${directory}`,
+    `echo '${compose}' > compose.yaml`,
+    `echo 'version ${version}' > conf/app.conf`,
+    "[ -f conf/key ] || { echo test-only > conf/key; chown 1000:1000 conf/key; chmod 600 conf/key; }",
+    "git init -q && git add . && git commit -q --allow-empty -m edit",
+  ].join("\n");
+}
