@@ -8,7 +8,7 @@ import { run } from "../support/process.js";
 
 const folder = "test/e2e/upgrade/releases";
 const timeoutMs = 600_000;
-const programs = ["curl", "restic", "rsync", "haproxy", "pebble"];
+const programs = ["curl", "restic", "rsync", "haproxy", "pebble", "wg", "wireguard-go"];
 
 const releasesWith = (script: string): readonly string[] =>
   readdirSync(folder, { recursive: true, encoding: "utf8" })

@@ -32,7 +32,11 @@ export async function check(what, body) {
 
 /** Says so, if the check cannot run here. `root` stands for namespaces of its own. */
 export function skips(what, ...needs) {
-  const facts = { root: isAlone, "x86-64": process.arch === "x64" };
+  const facts = {
+    root: isAlone,
+    "x86-64": process.arch === "x64",
+    "a loop device": fs.existsSync("/dev/loop-control"),
+  };
   const lacking = needs.filter((need) => !(facts[need] ?? absent(need).length === 0));
   if (lacking.length > 0) console.log(`skip  ${what}: it needs ${lacking.join(" and ")}`);
   return lacking.length > 0;

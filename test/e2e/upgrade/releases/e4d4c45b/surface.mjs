@@ -1,4 +1,4 @@
-// The commands, flags, routes, fields, labels, metrics and kinds of problems of 0.5, which include those of 0.3 and 0.4.
+// The commands, flags, routes, fields, labels, metrics and kinds of problems of 0.6, which include those of 0.3 to 0.5.
 // The routes are asked on stored swarms, whose waiting, failed and updated services fill the optional fields.
 import { generateKeyPairSync } from "node:crypto";
 import fs from "node:fs";
@@ -240,8 +240,8 @@ async function api() {
     if (hasRestic) await ask("GET /kept-backups");
     await ask("POST /backups/update", { body: { Verify: "off" } });
   }
-  await opened(fixture, "stacks", names, useStacks);
-  await opened(fixture, "shop", ["m1"], useShop);
+  await opened(path.join(fixture, "../02451098"), "stacks", names, useStacks);
+  await opened(path.join(fixture, "../02451098"), "shop", ["m1"], useShop);
   await opened(earlier, "plain", names, async () => {
     await until(
       "the swarm works",
