@@ -2,7 +2,9 @@
 
 import { expect, test } from "vitest";
 import { allowed } from "./allowed.js";
+import { operationsOf } from "./operations.js";
 import { type Step, scriptOf } from "./script.js";
+import { viewChanges } from "./view.js";
 
 const success = { code: 0, stdout: "ID  NAME\n", stderr: "" };
 const failure = { code: 1, stdout: "", stderr: "a planted refusal\n" };
@@ -29,4 +31,40 @@ test.each([
   });
   expect(differences.length).toBeGreaterThan(10);
   expect(allowed.filter(({ covers }) => differences.some(covers)).map(({ wrongResult }) => wrongResult)).toEqual([]);
+});
+
+const operations = operationsOf(2).map((step) => ({ step, was: success, is: success }));
+
+/** Whether an entry covers this change in the last view, in which 0.6 had made /conf root's and private. */
+function coversView(key: string, was: string, is: string, earlier = operations): boolean {
+  const damaged = "web /conf mode=700\nweb /conf/key owner=0:0\nweb /conf/app.conf owner=0:0";
+  const [seen = expect.unreachable()] = viewChanges(`${key}=${was}`, `${key}=${is}`);
+  const last = operations.at(-1) ?? expect.unreachable();
+  return allowed.some(({ covers }) => covers({ ...last, was: { ...success, stdout: damaged }, earlier, seen }));
+}
+
+test.each([
+  ["web /conf/key content", "unreadable", "test-only", true],
+  ["web /conf/key content", "test-only", "unreadable", false],
+  ["web /conf/key content", "unreadable", "absent", false],
+  ["web /conf/key owner", "0:0", "1001:1001", false],
+  ["web /conf/key mode", "600", "644", false],
+  ["web /conf/app.conf content", "unreadable", "version 1", false],
+  ["web task image", "nonroot:1", "nonroot:2", false],
+  ["wiki /uploads/upload mode", "644", "absent", false],
+])("%s changes from %s to %s: allowed is %s", (key, was, is, isAllowed) => {
+  expect(coversView(key, was, is)).toBe(isAllowed);
+});
+
+test("a mode may differ only after a daemon restart", () => {
+  const noRestart = operations.filter(({ step }) => step.kind !== "daemon restart");
+  const results = [operations, noRestart].map((earlier) =>
+    coversView("web /conf/app.conf mode", "600", "644", earlier),
+  );
+  expect(results).toEqual([true, false]);
+});
+
+test("no operation may start to fail", () => {
+  const differences = operations.map((each, at) => ({ ...each, is: failure, earlier: operations.slice(0, at) }));
+  expect(allowed.filter(({ covers }) => differences.some(covers))).toEqual([]);
 });

@@ -2,6 +2,7 @@
 // Keep an entry as narrow as its reason. The list is emptied after each release.
 
 import type { Difference } from "./compare.js";
+import { valueIn } from "./view.js";
 
 export interface Allowed {
   /** What the release did, and why that was wrong. */
@@ -9,4 +10,37 @@ export interface Allowed {
   readonly covers: (difference: Difference) => boolean;
 }
 
-export const allowed: readonly Allowed[] = [];
+export const allowed: readonly Allowed[] = [
+  {
+    wrongResult: "Project files belonged to root despite the image's USER, so the task could not read its private key.",
+    covers: (difference) => {
+      const { seen, was } = difference;
+      const wasRoots = valueIn(was.stdout, `web ${seen?.subject} owner`) === "0:0";
+      return wasRoots && (seen?.attribute === "owner" || seen?.was === "unreadable") && isAsDeployed(difference);
+    },
+  },
+  {
+    wrongResult: "A daemon restart made project files private, so a non-root task could not read them.",
+    covers: (difference) => {
+      const { seen, was, earlier } = difference;
+      const wasPrivate = ["/conf", seen?.subject].some((path) =>
+        valueIn(was.stdout, `web ${path} mode`).endsWith("00"),
+      );
+      return wasPrivate && earlier.some(({ step }) => step.kind === "daemon restart") && isAsDeployed(difference);
+    },
+  },
+  {
+    wrongResult: "service run got an empty volume instead of the service's retained anonymous volume.",
+    covers: ({ step, is }) => step.kind === "run" && step.line.endsWith(" /uploads/upload") && is.code === 0,
+  },
+  {
+    wrongResult: "A drain never moved a service whose only data was its image's VOLUME.",
+    covers: ({ step, is }) => step.kind === "drained" && step.line.includes("_wiki") && is.code === 0,
+  },
+];
+
+/** Whether the task now sees exactly what the script's last successful deploy contained. */
+function isAsDeployed({ seen, earlier }: Difference): boolean {
+  const view = earlier.findLast(({ step }) => step.intendedView)?.step.intendedView ?? [];
+  return seen !== undefined && view.includes(`${seen.service} ${seen.subject} ${seen.attribute}=${seen.is}`);
+}

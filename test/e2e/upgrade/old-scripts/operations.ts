@@ -23,7 +23,11 @@ export function operationsOf(seed: number): readonly Step[] {
     const compose = JSON.stringify(composeOf(stack, mode, policy, fault));
     const command = `cd ${directory} && ${skep} stack deploy --timeout ${fault === "wrong tag" ? "15s" : "3m"} ${stack}`;
     const line = fault ? `${command} || skep stack rollback --timeout 3m ${stack}` : command;
-    return { ...step(kind, line), setUp: checkout(directory, compose, ++version) };
+    return {
+      ...step(kind, line),
+      setUp: checkout(directory, compose, ++version),
+      ...(!fault && { intendedView: viewOf(version) }),
+    };
   };
   const isEmpty = (label: string) => `test -z "$(docker ps -q --filter label=com.docker.${label})"`;
   const operations: (() => readonly Step[])[] = [
@@ -84,4 +88,15 @@ function checkout(directory: string, compose: string, version: number): string {
     "[ -f conf/key ] || { echo test-only > conf/key; chown 1000:1000 conf/key; chmod 600 conf/key; }",
     "git init -q && git add . && git commit -q --allow-empty -m edit",
   ].join("\n");
+}
+
+function viewOf(version: number): readonly string[] {
+  const files = {
+    "/conf": ["mode=755"],
+    "/conf/app.conf": ["mode=644", `content=version ${version}`],
+    "/conf/key": ["mode=600", "content=test-only"],
+  };
+  return Object.entries(files).flatMap(([path, facts]) =>
+    ["owner=1000:1000", ...facts].map((fact) => `web ${path} ${fact}`),
+  );
 }

@@ -25,6 +25,8 @@ export interface Step {
   readonly reads?: "exit code" | "table" | "json" | "view";
   /** For a deploy: what it deploys, from which folder, and the edit since the last deploy. */
   readonly deploys?: { readonly project: Project; readonly folder: string; readonly edit: string };
+  /** For a deploy that should succeed: the lines of a view that describe its project files. */
+  readonly intendedView?: readonly string[];
 }
 
 interface State {
