@@ -19,7 +19,7 @@ import { tour } from "./old-scripts/tour.js";
 
 const usualSeeds = "3,4,8,21,34";
 const seeds = parseSeeds(process.env["SKEP_SCRIPT_SEEDS"] ?? usualSeeds);
-const operationSeeds = parseSeeds(process.env["SKEP_OPERATION_SEEDS"] ?? "1,2");
+const operationSeeds = parseSeeds(process.env["SKEP_OPERATION_SEEDS"] ?? "2,5");
 const nextRelease = process.env["SKEP_NEXT_RELEASE"];
 
 /** The stacks of this many seeds also go through an upgrade. */

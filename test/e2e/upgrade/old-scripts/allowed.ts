@@ -35,7 +35,7 @@ export const allowed: readonly Allowed[] = [
   },
   {
     wrongResult: "A drain never moved a service whose only data was its image's VOLUME.",
-    covers: ({ step, is }) => step.kind === "drained" && step.line.includes("_wiki") && is.code === 0,
+    covers: ({ step, is }) => step.kind === "drained" && step.line.includes("_notes") && is.code === 0,
   },
 ];
 

@@ -6,7 +6,7 @@ import type { Step } from "./script.js";
 
 type Fault = "crash" | "wrong tag";
 
-const services = ["web", "wiki"];
+const services = ["web", "wiki", "notes"];
 
 export function operationsOf(seed: number): readonly Step[] {
   const random = new SeededRandom(seed);
@@ -30,12 +30,13 @@ export function operationsOf(seed: number): readonly Step[] {
     };
   };
   const isEmpty = (label: string) => `test -z "$(docker ps -q --filter label=com.docker.${label})"`;
+  const edit = step("edit in place", `echo edited > ${directory}/conf/app.conf`);
   const operations: (() => readonly Step[])[] = [
     () => [step("daemon restart", "skep node ls")],
     () => [step("new build", `retag nonroot 2 ${stack}`), deploy("same tag")],
     () => [deploy("failed deploy", "crash")],
     () => [deploy("unknown tag", "wrong tag")],
-    () => [step("edit in place", `echo edited > ${directory}/conf/app.conf`)],
+    () => [edit],
     () => [step("update", `skep service update --force ${stack}_wiki`)],
     () => [{ ...step("run", `skep service run ${stack}_wiki test -f /uploads/upload`), reads: "exit code" }],
   ];
@@ -49,11 +50,13 @@ export function operationsOf(seed: number): readonly Step[] {
     ),
     step("new build", `retag nonroot 1 ${stack}`),
     deploy("deploy"),
-    step("upload", `skep service exec ${stack}_wiki touch /uploads/upload`),
+    ...["wiki", "notes"].map((name) => step("upload", `skep service exec ${stack}_${name} touch /uploads/upload`)),
     view,
     ...shuffled.flatMap(({ make }) => [...make(), view]),
     step("second node", 'skep node update --availability active "$WORKER"'),
     deploy("deploy"),
+    view,
+    edit,
     view,
     step(
       "drain",
@@ -66,7 +69,7 @@ export function operationsOf(seed: number): readonly Step[] {
   ];
 }
 
-/** Both images run as user 1000. `wiki` declares the volume /uploads. */
+/** All run as user 1000. The image of `wiki` and `notes` declares the volume /uploads. `notes` is never updated. */
 function composeOf(stack: string, mode: string, policy: string, fault: Fault | undefined): object {
   const quick = { update_config: { monitor: "1ms" }, rollback_config: { monitor: "1ms" } };
   const web = {
@@ -76,7 +79,8 @@ function composeOf(stack: string, mode: string, policy: string, fault: Fault | u
     deploy: quick,
     ...(fault === "crash" && { command: ["false"], deploy: { ...quick, update_config: { monitor: "30s" } } }),
   };
-  return { services: { web, wiki: { image: `${registry}/wiki:1`, deploy: quick } } };
+  const wiki = { image: `${registry}/wiki:1`, deploy: quick };
+  return { services: { web, wiki, notes: wiki } };
 }
 
 /** The private key belongs to the user that the task runs as. */
