@@ -32,7 +32,10 @@ export class MigrationControl {
       const under = cluster.moveIn?.dockerClusterId;
       if (under === dockerClusterId) return "";
       if (under !== undefined)
-        throw new SwarmError("AlreadyExists", `a move from the Docker swarm ${under} is under way: finish it first`);
+        throw new SwarmError(
+          "AlreadyExists",
+          `a migration from the Docker swarm ${under} is in progress: finish it first`,
+        );
       tx.put("cluster", { ...cluster, moveIn: { dockerClusterId, startedAt: this.#now() } });
       return "";
     });
