@@ -324,7 +324,7 @@ test("a second command takes over from one that is still running", async () => {
   const onWrite = (write: string) => void (second ??= write.includes("/kill") ? swarms.begin("back") : undefined);
   expect(await swarms.run("start", { onWrite })).toMatchObject({
     exit: 1,
-    err: "another skep move command has taken over\n",
+    err: "another 'skep move' command has taken over the migration\n",
   });
   expect(await swarms.cluster.do(Promise.resolve(second), 600_000)).toMatchObject({ exit: 0 });
   await expectAllIn(swarms, "docker");

@@ -88,7 +88,7 @@ onRealHosts("a worker's disk", () => {
       await create("--name web --replicas 2");
       await runsOn("web", "h1", "h2");
       await sh(2, script(folder));
-      await messageIs(`disk unusable: ${use === "skep" ? "Skep's" : "the engine's"} folder ${folder} ${fault}`);
+      await messageIs(`disk unusable: ${use === "skep" ? "Skep's" : "the engine's"} directory ${folder} ${fault}`);
       await until("it is a problem", async () =>
         expect(await problems()).toContain("h2 cannot accept new tasks, because"),
       );

@@ -190,7 +190,7 @@ describe("backup restore", () => {
     await w.skep("backup run data");
     expect((await w.skep("backup snapshots data --format {{.State}}")).out).toBe("latest\nunconfirmed\n");
     expect(await w.skep("backup restore --all -y")).toMatchObject(
-      failed("data is not restored: the volume was replaced or emptied"),
+      failed("data was not restored: the volume was replaced or emptied"),
     );
     w.accept(0);
     expect(await w.skep("backup restore data -y")).toMatchObject({
