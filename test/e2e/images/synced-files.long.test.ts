@@ -197,8 +197,10 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
       await run("deploy");
       await swarm.skep("node update --availability active h3");
       await swarm.skep("service scale -d keys_web=2");
-      await expect.poll(() => serviceContainers(swarm.hosts, "keys_web")).toHaveLength(2);
-      expect((await swarm.h(3).exec(["ls", "/srv"])).stdout).not.toContain("keys");
+      await expect
+        .poll(async () => (await swarm.skep("service ps --no-trunc keys_web")).stdout)
+        .toContain("bind source path does not exist: /srv/keys/b.key");
+      expect((await swarm.h(3).exec(["find", "/srv"])).stdout).not.toContain("b.key");
       await swarm.skep("service scale keys_web=1");
       const clone = { checkout: "ci", script: "rm conf/a.key b.key; printf 2 > conf/app" };
       expect(await laptop.stack("deploy", clone)).toEqual({ code: 1, text: expect.stringContaining("has: a.key") });

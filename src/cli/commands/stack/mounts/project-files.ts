@@ -72,15 +72,12 @@ export class ProjectFiles {
         kind !== "bind" || (local === "nothing" && found.every(({ Having }) => Having === 0)),
     );
     this.#report();
-    const unsentFiles = this.#all.flatMap(({ plan, state }) =>
-      plan.isLeftBehind && state.local === "file" ? plan.source : [],
-    );
-    // The engine would create a directory in place of the file.
-    return withBinds(stack, ({ BindOptions, ...mount }) =>
-      unsentFiles.includes(mount.Source ?? "")
-        ? [{ ...mount, BindOptions: { ...BindOptions, CreateMountpoint: false } }]
-        : undefined,
-    );
+    const required = this.#all.flatMap((each) => (this.#mustExist(each) ? each.plan.source : []));
+    return withBinds(stack, ({ BindOptions, ...mount }) => {
+      if (!required.includes(mount.Source ?? "")) return undefined;
+      const { CreateMountpoint: _, ...options } = BindOptions ?? {};
+      return [Object.keys(options).length === 0 ? mount : { ...mount, BindOptions: options }];
+    });
   }
 
   isSynced(source: string | undefined): boolean {
@@ -101,6 +98,17 @@ export class ProjectFiles {
 
   get #all(): readonly Resolved[] {
     return [...this.#resolved.values()];
+  }
+
+  /**
+   * Whether a node that lacks this unsent file must reject the task, because its engine would create a directory. The
+   * scheduler already keeps a writer with its file, and a mount that works today is not changed.
+   */
+  #mustExist({ plan, state: { local, path } }: Resolved): boolean {
+    if (plan.kind !== "bind" || local !== "file") return false;
+    const mounts = this.#options.members.flatMap(({ Spec }) => mountsOf(Spec));
+    const isInUse = mounts.some(({ Source, BindOptions }) => Source === plan.source && BindOptions?.CreateMountpoint);
+    return plan.isLeftBehind === true || (!path.isWritten && !isInUse);
   }
 
   /** Resolves the paths that are new, or that have been given another directory. */
