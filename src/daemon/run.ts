@@ -40,7 +40,7 @@ const diskFullExtensionMs = 30_000;
 
 /**
  * If the daemon has not stopped after this time, its process is ended.
- * @limit Nodes: stopping the daemon
+ * @limit Nodes: daemon shutdown timeout
  */
 const stopTimeoutMs = 15_000;
 
@@ -77,7 +77,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
     process.exit(code);
   } catch (error) {
     if (stopping.signal.aborted && error === stopping.signal.reason) return exitCodes.stopped;
-    // @log `error` gives the cause: the data folder or the address is in use, or a flag is wrong.
+    // @log `error` gives the cause: the data directory or the address is in use, or a flag is wrong.
     log.error("daemon failed to start", { error: messageOf(error) });
     return exitCodes.refused;
   }
@@ -96,7 +96,7 @@ async function engineAt(address: EngineAddress, serveImage: ServeImage): Promise
  */
 function exitOnBug(log: Log, error: Error): never {
   const at = error.stack?.split("\n")[1]?.trim() ?? "";
-  // @log Bug: `at` names the place. The daemon exits with 70.
+  // @log Bug: `at` gives the source location. The daemon exits with code 70.
   log.error("internal error, daemon exiting", { error: error.message, at });
   process.exit(exitCodes.fatal);
 }
@@ -216,11 +216,11 @@ class Daemon {
     const ended = await Promise.race([signalled, this.#fatal]);
     stopping.abort(new Error("the daemon is stopping"));
     await ready;
-    // @log The daemon exits with 70. If this repeats, read the line before.
+    // @log The daemon exits with code 70. If this recurs, check the preceding log line.
     if (ended instanceof Error) this.#log.error("fatal error, daemon exiting", { error: ended.message });
     else this.#log.info("daemon stopping", { signal: ended });
     const stopTimer = setTimeout(() => {
-      // @log The daemon ended after 15 s. Containers continue.
+      // @log The daemon exited after the 15 s timeout. Containers keep running.
       this.#log.error("daemon shutdown timed out", { boundMs: stopTimeoutMs });
       process.exit(exitCodes.fatal);
     }, stopTimeoutMs);

@@ -25,7 +25,7 @@ import type { AskManager, Blobs, Bytes, ManagerAddress, StoredBlob } from "./blo
 
 const checkEveryMs = 30_000;
 const retryMs = 3_000;
-/** @limit Images: time that a manager keeps an uploaded layer that became no image */
+/** @limit Images: retention of an uploaded layer that no image references */
 const strayMs = 24 * 3_600_000;
 /** For this long, the blobs that an upload relies on stay without a row. */
 const leaseMs = 3_600_000;
@@ -58,7 +58,7 @@ export class ImageReplica {
     this.blobs = modules.blobs;
     const texts = {
       level: "error",
-      // @log The manager tries again. 'skep image ls' shows which images have too few copies.
+      // @log The manager retries. 'skep image ls' shows which images have too few copies.
       failureMessage: "copying an image to this manager failed",
       recoveryMessage: "this manager has all images again",
     } as const;
