@@ -1,6 +1,6 @@
 // Carries out the steps between this node and a backup target. The bytes do not pass the leader.
 
-import { type Log, messageOf, SwarmError } from "../../base/index.js";
+import { type Log, listSome, messageOf, SwarmError } from "../../base/index.js";
 import type { Engine, EngineVolume } from "../../engine/index.js";
 import type { Repository, TransferOrder, TreeSize } from "../../gen/skep/v1/transfer.js";
 import {
@@ -106,7 +106,7 @@ export class BackupSteps {
     }
   }
 
-  /** `verifies`: also compares the files with what the backup saw. */
+  /** `verifies`: also compares the files with what the backup saw, and a sample with the live files. */
   async download(staging: EngineVolume, step: Step, verifies = false): Promise<StepResult> {
     const { files } = this.#modules;
     const { order, onProgress } = step;
@@ -116,6 +116,7 @@ export class BackupSteps {
       await restic.restoreFolder(repository, order.snapshotId, path, { size, verifies, signal, onProgress });
       if (verifies && order.tree && (await files.describe(path, step)).digest !== order.tree.digest)
         throw new SwarmError("FailedPrecondition", "the restored files differ from the files that were saved");
+      if (verifies) await this.#compareWithLiveFiles(path, { ...step, signal });
     };
     await files.fill(staging, restore, step);
     return {};
@@ -148,6 +149,22 @@ export class BackupSteps {
     if (free === undefined || hasSpareRoom(needed, free)) return this.download(staging, step, true);
     const text = `${megabytes(needed.bytes)} would leave its tasks too little of the ${megabytes(free.bytes)} that are free`;
     throw new SwarmError("ResourceExhausted", text);
+  }
+
+  async #compareWithLiveFiles(path: string, step: Step): Promise<void> {
+    const { increments } = this.#modules.files;
+    const differing = (await increments?.compareSample(path, step)) ?? [];
+    if (differing.length === 0) return;
+    // Otherwise each incremental backup would inherit the wrong content.
+    await increments?.forget(step.order.volume);
+    const names = listSome(
+      differing.map((name) => JSON.stringify(name)),
+      3,
+    );
+    throw new SwarmError(
+      "FailedPrecondition",
+      `the backup has the wrong content for ${names}: the live data differs, but has not been modified since. Run a new backup, which will read all files`,
+    );
   }
 
   /** The backup is saved, so this must not fail it. */

@@ -44,10 +44,17 @@ async function rig(script: string) {
     await restic.restoreFolder(repository, parents["data"] ?? "", restored, { signal });
     expect(sh(restored, printTree)).toBe(sh(source, printTree));
   };
+  const testRestore = () =>
+    step({
+      step: TransferStep.TEST_RESTORE,
+      repository,
+      snapshotId: parents["data"] ?? "",
+      size: { bytes: 0, files: 0 },
+    });
   sh(source, script);
   await makeCopy();
   await upload();
-  return { a, restic, source, copy, parents, signal, step, makeCopy, upload, expectEqualBackup };
+  return { a, restic, source, copy, parents, signal, step, makeCopy, upload, expectEqualBackup, testRestore };
 }
 
 const title = needs(["restic", ...treePrograms], "a backup after the first, as root");
@@ -91,6 +98,31 @@ describe.skipIf(!canRun)(...title, () => {
     expect(snapshots()).toBe(before);
     await w.makeCopy();
     expect(sh(w.copy, "cat cold")).toBe("1\n");
+  });
+
+  test.each([
+    ["zeros, among more files than the sample holds", 1_000, "head -c 6 /dev/zero"],
+    ["other bytes", 3, "echo wrong"],
+  ])("fails its restore test if a file was saved as %s, and the next backup repairs it", async (_, count, plant) => {
+    const w = await rig(`for n in $(seq ${count}); do echo $n > f$n; done`);
+    sh(w.source, "echo right > 'a é'; touch -d @9 a*");
+    await w.makeCopy();
+    sh(w.copy, `${plant} > 'a é'; touch -d @9 a*`);
+    await w.upload();
+    await expect(w.testRestore()).rejects.toThrow('the backup has the wrong content for "./a é":');
+    await w.makeCopy();
+    await w.upload();
+    await w.testRestore();
+  });
+
+  test("passes its restore test with real zeros, and with files that changed after the backup", async () => {
+    const names = "same grown gone pipe alias x/f";
+    const w = await rig(
+      `${makeTree} mkdir x y; echo 1 | tee ${names}; echo 2 > y/f; truncate -s 9k nil filled; touch -d @9 same ?/f`,
+    );
+    sh(w.source, "echo 2 > same; touch -d @9 same; echo 2 >> grown; echo 2 1<> filled; mv x z; mv y x; mv z y");
+    sh(w.source, "rm gone pipe alias; mkfifo pipe; ln -s grown alias");
+    await w.testRestore();
   });
 
   test("leaves no backup if the node stops before it has checked the snapshot", async () => {

@@ -61,6 +61,11 @@ export interface Increments {
   hollowCopyOf(staging: EngineVolume, step: Step): Promise<HollowCopy | undefined>;
   /** Notes the files of a new snapshot: those of `staging`, or else those of the step's `base` and `pass`. */
   remember(volume: EngineVolume, snapshotId: string, step: Step, staging?: EngineVolume): Promise<void>;
+  /**
+   * Compares a sample of the step's snapshot, restored at `path`, with the live files that are unchanged since. Returns
+   * the names that differ. Without the snapshot's listing, no file is known to be unchanged.
+   */
+  compareSample(path: string, step: Step): Promise<readonly string[]>;
   forget(volume: string): Promise<void>;
 }
 

@@ -14,6 +14,7 @@ import { inside } from "./jail.js";
 import { compare, type Entry, encoding, entriesOf, listingName, selectFiles } from "./listing.js";
 import { absent, flush, made, type Notes, readNote, shortNameOf, writeNote } from "./notes.js";
 import { run } from "./programs.js";
+import { differingFiles, pickSample } from "./sample.js";
 import { emptyFolder, hollowParentOf, requireCommitted, sidePath, treePath } from "./staging.js";
 
 /** The space of a folder or a link. */
@@ -102,6 +103,16 @@ export class HostIncrements implements Increments {
     await keep(trusted, names.trusted);
     if (staging) await keep(all, names.all);
     await writeNote<Saved>(join(folder, names.note), { snapshotId, mountpoint });
+  }
+
+  async compareSample(copy: string, { order, signal }: Step): Promise<readonly string[]> {
+    const folder = this.#folderOf(order.volume);
+    const saved = await readNote<Saved>(join(folder, names.note));
+    if (saved?.snapshotId !== order.snapshotId || !(await stat(saved.mountpoint).catch(absent))) return [];
+    const sample = await pickSample(join(folder, names.trusted), copy, signal).catch(absent);
+    // A newer backup may have replaced the listing in the meantime.
+    if (sample === undefined || !(await this.knows(order.volume, order.snapshotId))) return [];
+    return this.#notes.use(order, (notes) => differingFiles(sample, { volume: saved.mountpoint, copy, notes }, signal));
   }
 
   forget(volume: string): Promise<void> {

@@ -16,6 +16,8 @@ import { type Command, run } from "./programs.js";
 
 /** Keeps every byte of a name that is not UTF-8. */
 export const encoding = "latin1";
+/** The format in which `find` prints an `Entry`. */
+export const recordFormat = "%y %n %s %i %C@ %Ts %p\\0";
 const blockBytes = 512;
 /** A file system may keep a tiny file without a block. */
 const holeBytesMin = 4_096;
@@ -67,7 +69,7 @@ export function listingName(pass: string): string {
  * A file that came with a renamed folder has another inode at its path.
  */
 export async function list(name: string, place: Place, alsoDo: readonly string[] = []): Promise<Measure> {
-  const size = await measure(place, ["-fprintf", join(inside.notes, name), "%y %n %s %i %C@ %Ts %p\\0", ...alsoDo]);
+  const size = await measure(place, ["-fprintf", join(inside.notes, name), recordFormat, ...alsoDo]);
   const path = join(place.notes, name);
   await run([...sort(path), "--output", path], place);
   return size;
