@@ -46,6 +46,8 @@ function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): 
   const mounts = spec.task?.container?.mounts ?? [];
   const [rows, reported] = [keptVolumesOf(view, spec), unnamedVolumesOf(task)];
   const paths = new Set([...rows.map(({ keptAt }) => keptAt.path), ...reported.map(({ path }) => path)]);
+  // A volume that is mounted twice can take over the files of only one path.
+  const claimed = new Set<string>();
   return [...paths].flatMap((path): readonly Volume[] => {
     const ownName = keptMount(service, stackOf(spec), path).source;
     const row = rows.find(({ keptAt }) => keptAt.path === path);
@@ -53,6 +55,8 @@ function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): 
     const mount = mountAt(mounts, path);
     const isFromMount = !volume?.isDeclared && (row?.keptAt.isFromMount ?? mount !== undefined);
     const keptBy = (id: string, home: string, from: readonly string[]): readonly KeptVolume[] => {
+      if (claimed.has(id)) return [];
+      claimed.add(id);
       const hostname = view.table("node").get(home)?.description?.hostname ?? "";
       const copy = from.length > 0 ? optionalCopy : undefined;
       const next = view.table("volume").get(id) ?? Volume.fromPartial({ id, home, hostname, service, slot: 1, copy });

@@ -141,14 +141,17 @@ function addToHost(
       .map((mount) => ({ ...mount, Target: cleanPath(mount.Target) }))
       .sort((a, b) => b.Target.length - a.Target.length);
     const mountOf = (path: string) => mounts.find(({ Target }) => isWithin(path, Target));
+    const contents = () =>
+      mounts.flatMap((mount) =>
+        [...folderOf(mount.Source ?? "")]
+          .map(([file, writtenMs]) => ({ path: `${mount.Target}/${file}`, volume: mount.Source ?? "", writtenMs }))
+          .filter(({ path }) => mountOf(path) === mount),
+      );
     return {
+      contents,
       files: () =>
-        mounts
-          .flatMap((mount) =>
-            [...folderOf(mount.Source ?? "").keys()]
-              .map((file) => `${mount.Target}/${file}`)
-              .filter((path) => mountOf(path) === mount),
-          )
+        contents()
+          .map(({ path }) => path)
           .sort(),
       /** Returns the volume that took the file, or undefined if the path is in no writable volume. */
       write(path: string): string | undefined {

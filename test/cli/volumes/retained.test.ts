@@ -2,7 +2,7 @@
 import { text } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
 import { backupPlansOf } from "../../../src/store/index.js";
-import { transportOf } from "../support/cluster.js";
+import { commandLineOf, transportOf } from "../support/cluster.js";
 import { type App, startBlog } from "./blog.js";
 
 const step = (file: string, more = {}) => ({ command: "sleep 1", environment: [`TOUCH=/www/${file}`], ...more });
@@ -165,4 +165,98 @@ test.each<[string, App]>([
   const { deploy, rows } = await start();
   await deploy(app);
   expect(rows()).toEqual([]);
+});
+
+test("a renamed service starts empty, and the warning names the volume that brings its files back", async () => {
+  const { deployAndWrite, deploy, seen } = await start();
+  await deployAndWrite();
+  const [, name] =
+    /in the volume (\S+)\. .*external volume/.exec(await deploy({ name: "web" })) ?? expect.unreachable();
+  expect(seen("blog_web")).toEqual([]);
+  await deploy({ name: "web", volumes: ["old:/www"], declared: { old: { external: true, name } } });
+  expect(seen("blog_web")).toEqual(["upload"]);
+});
+
+test("the update that takes a retained volume from a scaled-up service warns, and the next one does not", async () => {
+  const { deployAndWrite, deploy, ok } = await start();
+  await deployAndWrite();
+  await ok("service scale blog_app=2");
+  expect(await deploy({ replicas: 2 })).toContain("without the files that it wrote at /www");
+  expect(await deploy({ replicas: 2 })).not.toContain("without the files");
+});
+
+test("a config that covers a retained file causes a warning, and one beside it does not", async () => {
+  const { cluster, deployAndWrite, ok } = await start();
+  await deployAndWrite();
+  for (const name of ["upload", "beside"]) {
+    await commandLineOf(cluster)(`config create ${name} -`, { stdin: "text" });
+    const out = await ok(`service update --config-add source=${name},target=/www/${name} blog_app`);
+    expect(out.includes("no longer see"), out).toBe(name === "upload");
+  }
+});
+
+test("a named volume that replaces two retained volumes takes over one, and the deploy warns about the other", async () => {
+  const { deployAndWrite, deploy, write, seen } = await start();
+  await deployAndWrite({ volumes: ["/data"] });
+  await write("rows", { path: "/data" });
+  expect(await deploy({ volumes: ["site:/www", "site:/data"] })).toContain("without the files that it wrote at /data");
+  expect(seen()).toEqual(["upload"]);
+});
+
+describe("cases reported against other products", () => {
+  const sourceless = { image: "plain:1", volumes: ["/www"] };
+
+  // https://github.com/docker-archive/compose-cli/issues/1815, https://github.com/docker/compose/issues/7444
+  test("files survive another image, and the removal and redeploy of their stack", async () => {
+    const { deployAndWrite, deploy, ok, seen } = await start(sourceless);
+    await deployAndWrite();
+    await deploy({ image: "plain:2" });
+    expect(seen()).toEqual(["upload"]);
+    await ok("stack rm blog");
+    await deploy();
+    expect(seen()).toEqual(["upload"]);
+  });
+
+  // https://github.com/docker/compose/issues/12404
+  test("an unchanged file replaces no task", async () => {
+    const { cluster, deployAndWrite, deploy } = await start({ ...sourceless, keys: { environment: [] } });
+    await deployAndWrite();
+    const before = cluster.running("blog_app")[0]?.containerId;
+    await deploy();
+    expect(cluster.running("blog_app").map(({ containerId }) => containerId)).toEqual([before]);
+  });
+
+  // https://github.com/moby/moby/issues/37517
+  test("a database whose volume has a mistyped target keeps a copy of its files at 0 replicas", async () => {
+    const { cluster, ok, write } = await start();
+    await ok("service create --no-resolve-image --name db --mount source=rows,target=/ww blog:2");
+    await write("rows", { service: "db" });
+    expect(await ok("service scale db=0")).toContain("set-aside copy");
+    await cluster.advance(30_000);
+    expect(await ok("volume ls")).toContain("db-anonymous-www");
+  });
+
+  // https://github.com/mighty840/orca/issues/184
+  test("a new image whose VOLUME lies above the named volume keeps the files of both", async () => {
+    const { deploy, write, containersOf } = await start({ volumes: ["site:/www/data"] });
+    await deploy({ image: "plain:1" });
+    await write("old", { path: "/www/data" });
+    await deploy();
+    await write("18/new");
+    await deploy();
+    expect(containersOf("blog_app")[0]?.files()).toEqual(["/www/18/new", "/www/data/old"]);
+  });
+
+  // https://github.com/docker/compose/issues/2912, https://github.com/containers/podman-compose/issues/1556
+  test("a run sees the service's files, and leaves no volume behind", async () => {
+    const { cluster, deployAndWrite, run } = await start({ ...sourceless, volumes: ["/www", "/a", "/b"] });
+    const { signal } = new AbortController();
+    const volumes = () => cluster.do(Promise.all(cluster.hosts.map(({ engine }) => engine.volumes({}, signal))));
+    await deployAndWrite();
+    const before = await volumes();
+    expect((await run()).container?.files()).toEqual(["/www/upload"]);
+    expect(await volumes()).not.toEqual(before);
+    await cluster.advance(90_000);
+    expect(await volumes()).toEqual(before);
+  });
 });

@@ -89,6 +89,20 @@ export class NodeFacts implements DataFacts {
     return this.#written.get(id) ?? true;
   }
 
+  /** Whether a volume may have files at or below `subpath`, which starts with a slash. */
+  hasFilesAt(volume: string, subpath: string): boolean {
+    const home = this.#view.table("volume").get(volume)?.home;
+    const [copy] = copiesIn(
+      this.#answersOn(volume)?.filter(({ node }) => node.id === home),
+      volume,
+    );
+    if (copy === undefined) return this.contentOf(volume) === "unknown";
+    const path = copy.mountpoint + subpath;
+    // A task controls the symlinks in its volume, and must not learn about the host's files through them.
+    const isInside = this.realPathOf(path) === this.realPathOf(copy.mountpoint) + subpath;
+    return isInside && this.isWritten(path);
+  }
+
   /** Whether the tasks only read the folder. An empty folder is there to be written, and a task needs to have run. */
   isOnlyRead(id: string): boolean {
     if (!isBindFolder(id) || this.hasHome(id) || this.contentOf(id) !== "files") return false;

@@ -33,6 +33,7 @@ import {
   withKeptVolumes,
 } from "../../../store/index.js";
 import type { NodeFacts } from "./facts.js";
+import { hiddenFiles, takeoverConflicts } from "./hidden-files.js";
 import { leftFoldersOf, mountedSinceMs } from "./mounted-folders.js";
 import { composeLinesFor } from "./mounts.js";
 import { unnamedLosses } from "./unnamed.js";
@@ -61,6 +62,14 @@ export function judgeDataChange(view: View, change: DataChange, facts: NodeFacts
     ...after.flatMap((spec) => judgeMounts(view, spec, earlierOf(spec), facts)),
     ...after.flatMap((spec) => firstUses(view, spec, earlierOf(spec), facts)),
     ...unnamedLeft(view, kept),
+    ...kept.after.flatMap((spec) =>
+      hiddenFiles(
+        kept.before.find((old) => nameOf(old) === nameOf(spec)),
+        spec,
+        facts,
+      ),
+    ),
+    ...after.flatMap((spec) => takeoverConflicts(view, spec, facts)),
     ...secondWriters(change, added, facts),
     ...(cause === "rollback" || cause === "return" ? olderImages(kept, facts) : []),
     ...(cause === "deploy" ? newFolders(view, change, facts) : []),

@@ -54,13 +54,17 @@ export function unnamedLosses(view: View, before: ServiceSpec, after?: ServiceSp
   const followed = new Set([...mounted, ...used.flatMap(({ keptAt }) => keptAt.from)]);
   const texts = new Map<string, string>();
   const loses = `${service} ${after ? "will start without" : "leaves behind"}`;
-  for (const { source, target } of keptMountsOf(before).filter((mount) => !followed.has(mount.source)))
+  const replaced = startedTasksOf(view, id).filter(
+    (task) => !after || replicasOf(after) === 0 || replacesAllTasks(taskSpecOf(view, task), after),
+  );
+  // After a scale-up, the first task still has its retained volumes until it is replaced.
+  const retained = [before, ...replaced.map((task) => taskSpecOf(view, task))].flatMap((spec) => keptMountsOf(spec));
+  for (const { source, target } of retained.filter((mount) => !followed.has(mount.source)))
     texts.set(
       target,
-      `${loses} the files that it wrote at ${target}. They stay in the volume ${source}. ${remedy(after, target)}`,
+      `${loses} the files that it wrote at ${target}. They stay in the volume ${source}. ${after ? remedy(after, target) : "To use them in another service, mount that volume as an external volume"}`,
     );
-  for (const task of startedTasksOf(view, id)) {
-    if (after && replicasOf(after) !== 0 && !replacesAllTasks(taskSpecOf(view, task), after)) continue;
+  for (const task of replaced) {
     const node = view.table("node").get(task.nodeId);
     for (const path of task.status?.container?.anonymousVolumes?.paths ?? []) {
       const volume = unnamedVolumesOf(task).find((each) => each.path === path);
@@ -72,12 +76,6 @@ export function unnamedLosses(view: View, before: ServiceSpec, after?: ServiceSp
       texts.set(path, `${loses} ${volume ? "the" : "any"} files that it wrote at ${path}${why}. ${place}. ${how}`);
     }
   }
-  for (const { id: name, keptAt, copy } of used)
-    if (keptAt.from.length > 0 && copy?.mark && !allMountsOf(before).some(({ source }) => source === name))
-      texts.set(
-        keptAt.path,
-        `the volume ${name} is not new. If it has files of the same names, ${loses} the files that it wrote at ${keptAt.path}. To be sure, mount a new volume there`,
-      );
   return [...texts.values()].map((text) => ({ service, text }));
 }
 
