@@ -109,7 +109,7 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
     const other = spawn(programPath("restic"), args, { env, stdio: ["pipe", "ignore", "ignore"] });
     onTestFinished(() => void other.kill("SIGKILL"));
     await expect.poll(() => readdirSync(pathOf("locks")).length, patiently).toBe(1);
-    await expect(restic.prune(volume, signal)).rejects.toThrow("another restic has locked");
+    await expect(restic.prune(volume, signal)).rejects.toThrow("another restic process has locked");
     other.kill("SIGKILL");
     await once(other, "exit");
     await restic.prune(volume, signal);
@@ -150,15 +150,15 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
   test("refuses a folder that is not the mounted target", async () => {
     const create = (url: string) => restic.create(repository("volume-a", url), signal);
     await expect(create(join(folder, "missing"))).rejects.toThrow("does not exist on this host");
-    await expect(create(folder)).rejects.toThrow("lacks the swarm's backups");
+    await expect(create(folder)).rejects.toThrow("does not contain the swarm's backups");
     await expect(restic.requireUsable({ url: "/etc", env: {} }, signal)).rejects.toThrow("root disk");
     expect(existsSync(join(folder, "volume-a"))).toBe(false);
   });
 
   test.each([
-    [401, "refuses the keys"],
+    [401, "rejected the credentials"],
     [507, "is full"],
-    [503, "limits the requests"],
+    [503, "rate-limiting requests"],
     [500, "keeps failing"],
   ])("gives up on a server that answers %i", async (status, text) => {
     const url = await serve((_request, response) => void response.writeHead(status).end());

@@ -14,9 +14,9 @@ test.each([
   [[retry("client.PutObject: Storage backend has reached its minimum free drive threshold.")], "target is full"],
   [
     ["Fatal: The Access Key Id KEYID does not exist in our records."],
-    "refuses the keys, or their rights, for s3:s/b/state (The Access Key Id ***",
+    "rejected the credentials or denied access to s3:s/b/state (The Access Key Id ***",
   ],
-  [["write /v/a.skep-staging-1/tree.download/tree/f: no space left on device"], "this host's disk"],
+  [["write /v/a.skep-staging-1/tree.download/tree/f: no space left on device"], "disk space on this host"],
   [[retry("connection refused"), "Fatal: ciphertext verification failed"], "is damaged"],
   [["Fatal: something\u001b new"], "restic failed on s3:s/b/state: something new"],
 ])("%j becomes a clear message", (lines, text) => {

@@ -149,7 +149,7 @@ test("a constraint moves no data to a node that its visitors do not reach", asyn
   await cluster.advance(30_000);
   await deploy();
   await until(UpdateState.PAUSED);
-  expect(update()?.message).toContain("w3: the overlay network does not lead there from w1");
+  expect(update()?.message).toContain("w3: it is unreachable over the overlay network from w1");
   expect(isUntouched()).toBe(true);
 });
 

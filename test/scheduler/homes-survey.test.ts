@@ -103,7 +103,7 @@ describe("a node that does not answer", () => {
     for (const name of ["n1", "n2", "n3"]) w.mute.add(name);
     await w.add("db1");
     await w.clock.advance(5_000);
-    expect(w.where("db1")).not.toContain("has not answered");
+    expect(w.where("db1")).not.toContain("has not responded");
     w.mute.clear();
     await w.clock.advance(15_000);
     expect(w.where("db1")).toBe("n1");
@@ -115,10 +115,10 @@ describe("a node that does not answer", () => {
     else w.mute.add("n3");
     await w.add("db1");
     await w.clock.advance(14_000);
-    expect(w.where("db1")).toBe("waiting for its data (volume data may be on a node that has not answered: n3)");
+    expect(w.where("db1")).toBe("waiting for its data (volume data may be on a node that has not responded: n3)");
     await w.clock.advance(1_100);
     expect([w.where("db1"), w.row().unasked]).toEqual(["n1", ["n3"]]);
-    expect(w.warnings).toEqual(["db.1 was placed on n1 with a new volume data, while n3 did not answer"]);
+    expect(w.warnings).toEqual(["db.1 was placed on n1 with a new volume data, while n3 did not respond"]);
   });
 
   test("gets the task if it returns with the data in time", async () => {
@@ -210,7 +210,7 @@ describe("a row from a backup", () => {
     await w.home("n1", { isUnverified: true });
     await w.add("db1");
     await w.clock.advance(40_000);
-    expect(w.where("db1")).toContain("has not answered: n3");
+    expect(w.where("db1")).toContain("has not responded: n3");
     await w.node("n3");
     await w.clock.advance(1_000);
     expect([w.where("db1"), w.row().stale, w.row().isUnverified, w.warnings]).toEqual(["n3", ["n1"], false, []]);
@@ -279,7 +279,7 @@ describe("a row from a backup", () => {
     await w.add("db1");
     await w.clock.advance(61_000);
     expect(w.where("db1")).toBe("n1");
-    expect(w.warnings).toEqual(["after the restore volume data has its home on n1, although n3 did not answer"]);
+    expect(w.warnings).toEqual(["after the restore volume data has its home on n1, although n3 did not respond"]);
   });
 });
 
@@ -348,6 +348,8 @@ describe("a bind folder", () => {
     const w = await started({ mounts, constraints: ["node.id!=n3"] });
     w.copy("n3", 0, { name, driver: "" });
     await w.add("db1");
-    expect(w.warnings).toEqual(["db.1 was placed on n1 with a new folder /srv/db, but n3 has that folder"]);
+    expect(w.warnings).toEqual([
+      "db.1 was placed on n1 with a new directory /srv/db, but n3 already has that directory",
+    ]);
   });
 });

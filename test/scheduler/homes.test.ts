@@ -82,7 +82,7 @@ describe.each(["follow", "pin"])("under %s a task", (policy) => {
     expect(w.where("db1")).toBe("waiting for its data (volume data is on old, which has left the swarm)");
     for (const id of ["n1", "n2", "n3"]) w.copy(id, 1);
     await w.home("", { stale: ["n1", "n2", "n3"] });
-    expect(w.where("db1")).toContain("volume data was forgotten, and no suitable node is without a stale copy");
+    expect(w.where("db1")).toContain("volume data was forgotten, and every suitable node has a stale copy");
     await w.node("n4");
     expect([w.where("db1"), w.row().home, w.row().stale]).toEqual(["n4", "n4", ["n1", "n2", "n3"]]);
   });

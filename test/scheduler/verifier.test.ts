@@ -74,7 +74,7 @@ describe("a task whose home is asked", () => {
     w.mute.add("n1");
     await w.end("db1");
     await w.clock.advance(2_500);
-    expect(w.where("db2")).toBe("waiting for its data (its home is being asked for volume data)");
+    expect(w.where("db2")).toBe("waiting for its data (checking its home node for volume data)");
   });
 
   test("gets no new reason if the home answers soon", async () => {

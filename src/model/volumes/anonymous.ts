@@ -43,14 +43,14 @@ function isBelow(path: string, folder: string): boolean {
 
 /** One sentence, without its full stop. */
 export function nestedText({ service, path, source, target }: NestedVolume): string {
-  return `${service} keeps ${path} in an anonymous volume, so ${source} at ${target} lacks those files, and each new task starts without them`;
+  return `${service} keeps ${path} in an anonymous volume, so ${source} at ${target} does not contain those files, and each new task starts without them`;
 }
 
 export function nestedRemedy({ service, path, source, isFollowed }: NestedVolume): string {
   const name = `${source.startsWith("/") ? service : source}-${nameFromPath(path.slice(path.lastIndexOf("/")))}`;
   const files = isFollowed
-    ? "The volume then gets the files"
-    : `The old files stay for ${anonymousKeptDays} days as a set-aside copy`;
+    ? "Skep then moves the files into that volume"
+    : `The old files are kept for ${anonymousKeptDays} days as a set-aside copy`;
   return `add the mount type=volume,source=${name},target=${path}. ${files}`;
 }
 
@@ -61,7 +61,7 @@ export function nestedWarning(nested: NestedVolume): string {
 /** For the anonymous volumes of a single replica that are below no named mount. */
 export function anonymousText(service: string, paths: readonly string[]): string {
   const what = paths.length === 1 ? "an anonymous volume" : "anonymous volumes";
-  return `${service} keeps ${paths.join(", ")} in ${what}, so each new task starts without those files. Old files stay for ${anonymousKeptDays} days as a set-aside copy. A named volume at that path keeps them.`;
+  return `${service} keeps ${paths.join(", ")} in ${what}, so each new task starts without those files. Old files are kept for ${anonymousKeptDays} days as a set-aside copy. To persist them, mount a named volume at that path.`;
 }
 
 /** The labels of an anonymous volume's set-aside copy. */

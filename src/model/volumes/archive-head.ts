@@ -36,7 +36,7 @@ export function readArchiveHead(bytes: Buffer): ArchiveHead | undefined {
 /** Why no restore takes the archive. Skep's own backup of an empty volume is only in doubt. */
 export function archiveRefusal({ isFromSkep, content }: ArchiveHead): string | undefined {
   if (isFromSkep || content !== "nothing") return undefined;
-  return "the archive has no files, so nothing was restored: check the command that made it";
+  return "the archive has no files, so nothing was restored: check the command that created it";
 }
 
 /** Why a user must confirm that the archive is to replace `target`. A set-aside copy counts as its volume. */

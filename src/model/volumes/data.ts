@@ -57,7 +57,7 @@ export function oneHomeRemedy(spec: ServiceSpec): string {
   const obstacle = hasOneSlot(spec) ? undefined : whyReplicasSpread(spec);
   const label = `the label ${hasOneSlot(spec) ? `${dataLabel}=pin` : `${dataWriters.name}=replicas`}`;
   const how =
-    hasOneSlot(spec) && hasOlderPin(spec) ? `remove ${label} of the earlier release, and set it again` : label;
+    hasOneSlot(spec) && hasOlderPin(spec) ? `remove ${label} (set by an earlier version) and add it again` : label;
   return `${how} to keep all tasks on one node${obstacle ? `, without ${obstacle}` : ""}`;
 }
 
@@ -158,7 +158,7 @@ export function hasLocalMounts(spec: ServiceSpec): boolean {
 
 /** `volume db`, or `folder /srv/db`. */
 export function dataName(id: string): string {
-  return `${isBindFolder(id) ? "folder" : "volume"} ${id}`;
+  return `${isBindFolder(id) ? "directory" : "volume"} ${id}`;
 }
 
 /** Whether the id is a folder's path. A bind folder never moves to another node. */

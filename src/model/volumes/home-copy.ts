@@ -17,7 +17,7 @@ export function mayStartEmpty({ copy }: Volume): boolean {
 /** What follows `volume db` for a lost copy. */
 export function lossText({ copy }: Volume, home: string): string {
   return copy?.state === HomeCopyState.REPLACED
-    ? `was replaced on ${home} by another of that name`
+    ? `was replaced on ${home} by a different one with the same name`
     : `is missing on ${home}`;
 }
 

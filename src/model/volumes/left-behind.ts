@@ -104,7 +104,7 @@ function judgeTarget(
   const targets = uses.filter((use) => use.id === id).map(({ mount }) => withPlainSlashes(mount.target));
   if (!writer || targets.length === 0 || targets.includes(withPlainSlashes(target)) || !facts.isWritten(id))
     return undefined;
-  const text = `${service} gets the files of the ${dataName(id)} at ${targets[0]}, and no longer at ${target}. If its program does not look there, it starts empty`;
+  const text = `${service} will mount the ${dataName(id)} at ${targets[0]} instead of ${target}. If the application does not look there, it starts empty`;
   return { service, text };
 }
 
@@ -188,7 +188,7 @@ function judge(change: DataChange, data: HeldData, swap: Swap | undefined, facts
   const mayHaveFiles = old === "files" || old === "unknown";
   // A folder that has vanished is kept too, so that the task waits for its data.
   if (to && kind === "checkout" && next !== "files" && (writer || mayHaveFiles)) {
-    const text = `${service} keeps its data in ${from}, and does not get ${to}. Do not delete that folder. ${convertCommand(from)} makes the data independent of any checkout`;
+    const text = `${service} keeps its data in ${from} instead of switching to ${to}. Do not delete that directory. ${convertCommand(from)} makes the data independent of any checkout`;
     return { service, text, keeps: { from, to } };
   }
   if (!mayHaveFiles || (to && facts.realPathOf(from) === facts.realPathOf(to))) return undefined;
@@ -221,7 +221,7 @@ function judge(change: DataChange, data: HeldData, swap: Swap | undefined, facts
   const risk = next === "files" ? "" : ", and may start empty";
   return {
     service,
-    text: `${service} gets the ${dataName(to)} in place of the ${dataName(from)}${risk}. The old data stays, and a rollback returns to it`,
+    text: `${service} will mount the ${dataName(to)} in place of the ${dataName(from)}${risk}. The old data is kept, and a rollback mounts it again`,
   };
 }
 
@@ -234,33 +234,33 @@ function refusalOf(
 ) {
   const refuse = (text: string, ...remedies: readonly string[]) => ({ text, remedies });
   const startsEmpty = `${heir} would start empty, because its data is in ${from} and not in ${to}`;
-  const stay = `to keep the data, deploy from its checkout, or write ${from} into the file`;
+  const stay = `to keep the data, deploy from its checkout, or specify ${from} in the Compose file`;
   const convert = writer ? [`keep the data in a named volume: ${convertCommand(from)}`] : [];
   const isNew = next === "missing" || next === "unknown";
   const remove = `run 'skep service rm ${heir}' first`;
   if (kind === "checkout")
     return refuse(
-      `${heir} has its data in ${from}, but ${to} holds files too`,
+      `${heir} has its data in ${from}, but ${to} also contains files`,
       stay,
       `to switch to the other files, stop ${heir}, and rename ${from}`,
       "if the files come with the project, mount them read-only",
     );
   if (kind === "moved" && next !== "files" && isKnown)
-    return refuse(startsEmpty, stay, ...convert, `to start empty, rename ${from} on its node while no task runs`);
+    return refuse(startsEmpty, stay, ...convert, `to start empty, rename ${from} on its node while no task is running`);
   if (kind === "deeper" && isNew)
     return refuse(
       startsEmpty,
       `stop ${heir}, and move its files into ${to}`,
       ...convert,
-      `to start empty, make the folder ${to} on its node`,
+      `to start empty, create the directory ${to} on its node`,
     );
   if (kind === "volume" && isNew)
     return refuse(startsEmpty, `keep the data: ${convertCommand(from, to)}`, `to start empty, ${remove}`);
   if (kind !== "converted") return undefined;
   return refuse(
     `the data of ${heir} is now in the volume ${from}, and not in ${to}`,
-    "mount that volume in the file",
-    `to give it up, ${remove}`,
+    "mount that volume in the Compose file",
+    `to abandon the data, ${remove}`,
   );
 }
 

@@ -26,7 +26,7 @@ export function validateMount(mount: Mount): void {
       if (mount.source === "") throwInvalid("invalid image source, source must not be empty");
       return;
     case MountType.CLUSTER:
-      return throwInvalid("cluster volumes are not built yet; use a volume of the node (type=volume)");
+      return throwInvalid("cluster volumes are not supported; use a local volume (type=volume)");
     default:
       return mount.type satisfies never;
   }

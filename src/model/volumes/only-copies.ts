@@ -10,5 +10,5 @@ export function onlyCopiesText(node: string, ids: readonly string[]): string {
 }
 
 export function onlyCopiesRefusal(node: string, ids: readonly string[]): string {
-  return `${onlyCopiesText(node, ids)}. A drain or 'skep volume move' takes volumes to other nodes, and --force goes on without this data. It deletes nothing: the data stays on the host`;
+  return `${onlyCopiesText(node, ids)}. Drain the node or run 'skep volume move' to move its volumes, or use --force to continue without this data. --force does not delete the data from the host`;
 }

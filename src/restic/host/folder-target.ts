@@ -14,18 +14,18 @@ export async function requireMounted(
   signal: AbortSignal,
 ): Promise<void> {
   const refuse = (reason: string): never => {
-    throw new SwarmError("FailedPrecondition", `the backup folder ${folder} ${reason}: mount it on every node`);
+    throw new SwarmError("FailedPrecondition", `the backup directory ${folder} ${reason}: mount it on every node`);
   };
   // A dead file server blocks the process that asks, so that is not the daemon.
   const script = 'cd "$1" && pwd -P && if [ -e "$2/config" ]; then echo found; fi';
   const command = ["sh", "-c", script, "sh", folder, repository ?? "."];
   const { stdout: output, fault } = await runProgram(command, { timeoutMs: lookMsMax, signal });
-  if (fault) refuse("does not answer");
+  if (fault) refuse("is not responding");
   const [path = "", found] = output.split("\n");
   if (path === "") refuse("does not exist on this host");
   if (!mountPoints(await readFile("/proc/self/mountinfo", "utf8")).some((each) => `${path}/`.startsWith(`${each}/`)))
-    refuse("is on this host's root disk, but needs another disk or a share");
-  if (repository !== undefined && found !== "found") refuse("lacks the swarm's backups on this host");
+    refuse("is on this host's root disk, but must be on a separate disk or a network share");
+  if (repository !== undefined && found !== "found") refuse("does not contain the swarm's backups on this host");
 }
 
 function mountPoints(mountinfo: string): string[] {

@@ -115,7 +115,7 @@ class Run {
     this.#exit = new Promise((resolve) => {
       child.once("exit", (code) => resolve(code ?? undefined));
       child.once("error", (error) => {
-        this.#stopped ??= { error: new SwarmError("Unknown", `restic did not start: ${error.message}`) };
+        this.#stopped ??= { error: new SwarmError("Unknown", `restic failed to start: ${error.message}`) };
         resolve(undefined);
       });
     });
@@ -149,7 +149,8 @@ class Run {
     const code = this.#stopped ? undefined : await this.#exit;
     if (this.#stopped) throw this.#stopped.error;
     if (code === 0) return;
-    if (code === undefined) throw new SwarmError("Aborted", "restic was killed, perhaps for lack of memory");
+    if (code === undefined)
+      throw new SwarmError("Aborted", "restic was killed, possibly because the host ran out of memory");
     await atMost(systemClock, tickMs, this.#complaintsRead);
     const sshLog = await readFile(sshLogPath, "utf8").catch(() => "");
     throw failureOf(this.#repository, code, [...(sshLog.slice(-lineLengthMax).match(/.+/g) ?? []), ...this.#lines]);
@@ -161,7 +162,7 @@ class Run {
     const { pid, exitCode } = this.#child;
     const isClean = pid === undefined || (exitCode !== null && this.#stopped === undefined);
     if (isClean) killGroup(this.#child);
-    this.#stop(new SwarmError("Aborted", "restic has ended"));
+    this.#stop(new SwarmError("Aborted", "restic has exited"));
     // A process that waits for a dead file server cannot be killed.
     await atMost(systemClock, 10 * tickMs, this.#exit);
     for (const stream of Object.values(this.#streams)) stream.destroy();
@@ -210,9 +211,10 @@ class Run {
   #judge(verdict: Verdict | undefined): void {
     const repository = this.#repository;
     if (verdict === "failing") this.#stop(failureOf(repository, undefined, this.#lines));
-    if (verdict === "silent") this.#stop(new ResticFailure("unreachable", repository, "it does not answer"));
-    if (verdict === "peer") this.#stop(new SwarmError("DeadlineExceeded", "no byte of the dump moved for 30 minutes"));
-    if (verdict === "long") this.#stop(new SwarmError("DeadlineExceeded", "restic did not end within a day"));
+    if (verdict === "silent") this.#stop(new ResticFailure("unreachable", repository, "it is not responding"));
+    if (verdict === "peer")
+      this.#stop(new SwarmError("DeadlineExceeded", "the dump timed out: no data was transferred for 30 minutes"));
+    if (verdict === "long") this.#stop(new SwarmError("DeadlineExceeded", "restic timed out after 24 hours"));
   }
 
   #stop(error: unknown): void {

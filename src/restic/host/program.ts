@@ -18,9 +18,9 @@ export async function findRestic(folders: readonly string[]): Promise<string> {
     const { stdout: text } = await runProgram([path, "version"], { env: {}, timeoutMs: versionTimeoutMs });
     const [, version, release = "0"] = /^restic ((\d+\.\d+)\S*)/.exec(text) ?? [];
     if (compareVersions(release, resticVersionMin) >= 0) return path;
-    found = version === undefined ? `${path} does not run` : `${path} is restic ${version}`;
+    found = version === undefined ? `${path} cannot be executed` : `${path} is restic ${version}`;
   }
-  const remedy = `backups need restic ${resticVersionMin} or newer: put it into /usr/local/bin`;
+  const remedy = `backups need restic ${resticVersionMin} or newer: install it in /usr/local/bin`;
   throw new SwarmError("FailedPrecondition", `${found}, and ${remedy}`);
 }
 

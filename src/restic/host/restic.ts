@@ -162,7 +162,10 @@ export class HostRestic implements Restic {
     await makeFolders(target, 0o700);
     await this.withCache(repository, () => this.#restore(repository, checkedId(snapshotId), target, call));
     if (!(await lstat(join(target, name)).catch(() => undefined))?.isDirectory())
-      throw new SwarmError("FailedPrecondition", `snapshot ${snapshotId.slice(0, 8)} does not hold a volume's files`);
+      throw new SwarmError(
+        "FailedPrecondition",
+        `snapshot ${snapshotId.slice(0, 8)} does not contain a volume's files`,
+      );
     await rename(join(target, name), path);
   }
 
@@ -231,7 +234,7 @@ export class HostRestic implements Restic {
         if (isSnapshotId(id)) skipped = countOf(message, "files_unmodified");
       }
       if (parent && skipped !== parent.unchangedFiles)
-        throw new SwarmError("Unknown", `restic found ${skipped} unchanged files, and not ${parent.unchangedFiles}`);
+        throw new SwarmError("Unknown", `restic found ${skipped} unchanged files instead of ${parent.unchangedFiles}`);
     };
     try {
       await this.#unlocked({ ...invocation, args: ["backup", "--json", ...args] }, save);
@@ -310,7 +313,7 @@ export class HostRestic implements Restic {
   async *#run(invocation: Command): AsyncIterable<Buffer> {
     const { repository, args, writtenBytes, signal } = invocation;
     if (!/^[a-z][\w.-]*$/.test(repository.name))
-      throw new SwarmError("InvalidArgument", `${JSON.stringify(repository.name)} is not the name of a repository`);
+      throw new SwarmError("InvalidArgument", `${JSON.stringify(repository.name)} is not a valid repository name`);
     await this.requireUsable(repository, signal);
     const program = await this.#findProgram();
     const folder = scratchCommands.includes(args[0] ?? "") && (await this.#scratch.open(repository.name, writtenBytes));
@@ -336,5 +339,5 @@ export class HostRestic implements Restic {
 
 function checkedId(id: string): string {
   if (isSnapshotId(id)) return id;
-  throw new SwarmError("InvalidArgument", `${JSON.stringify(id)} is not the id of a snapshot`);
+  throw new SwarmError("InvalidArgument", `${JSON.stringify(id)} is not a valid snapshot ID`);
 }

@@ -185,7 +185,7 @@ class Decision {
     if (moving?.move)
       return waiting("moving", moving.id, `${dataName(moving.id)} is moving to ${nodeNameById(view, moving.move.to)}`);
     const old = named.find(({ row }) => row?.convertedTo !== undefined)?.row;
-    if (old) return waiting("converted", old.id, `${dataName(old.id)} has become the volume ${old.convertedTo}`);
+    if (old) return waiting("converted", old.id, `${dataName(old.id)} was converted to the volume ${old.convertedTo}`);
     if (isGlobal(this.#user.spec)) return anywhere;
     // All are looked up before the task waits for the first, so that the nodes get one question.
     const [unknown] = named.flatMap(({ data, row }) =>
@@ -210,7 +210,7 @@ class Decision {
   #awaitHomes(homed: readonly Volume[]): Choice | undefined {
     const { view, findings } = this.#context;
     const [unsure] = homed.filter((row) => !findings.isCurrent(row));
-    if (unsure) return waiting("asking", unsure.id, `its home is being asked for ${dataName(unsure.id)}`);
+    if (unsure) return waiting("asking", unsure.id, `checking its home node for ${dataName(unsure.id)}`);
     const lost = homed.find(isCopyLost);
     if (lost === undefined || hasChosenPrefer(this.#user.spec, view.cluster)) return undefined;
     return waiting("missing", lost.id, lostCopy(view, lost).text);
@@ -225,7 +225,7 @@ class Decision {
     if (path === undefined || row !== undefined || task === undefined) return undefined;
     if (hasChosenPrefer(user.spec, view.cluster)) return undefined;
     const answers = findings.inFolder(path, data.id);
-    if (answers === undefined) return waiting("asking", data.id, `the nodes are being asked for ${dataName(path)}`);
+    if (answers === undefined) return waiting("asking", data.id, `checking the nodes for ${dataName(path)}`);
     if (path === data.id) this.inputs.folders.set(path, answers);
     const last = lastPlacedTask(view, task, ({ status }) => !!status?.container?.containerId);
     const need = data.folder && folderNeedOf(view, { user, data, path, answers, last });
@@ -302,11 +302,11 @@ class Decision {
     const isSlow = finding?.isFinal === false && finding.silent.length === view.table("node").size;
     if (finding?.isFinal === false && !isSlow) {
       const names = finding.silent.slice(0, listedNodesMax).map((id) => nodeNameById(view, id));
-      const text = `${dataName(data.id)} may be on a node that has not answered: ${names.join(", ")}`;
+      const text = `${dataName(data.id)} may be on a node that has not responded: ${names.join(", ")}`;
       return waiting("unanswered", data.id, text);
     }
     if (finding === undefined || isSlow || row?.isUnverified)
-      return waiting("asking", data.id, `the nodes are being asked for ${dataName(data.id)}`);
+      return waiting("asking", data.id, `checking the nodes for ${dataName(data.id)}`);
     this.inputs.findings.set(data.id, finding);
     return undefined;
   }
@@ -416,7 +416,7 @@ class Decision {
     const [best] = fitting.filter((info) => staleOn(info) === undefined).sort(order);
     if (best !== undefined) return { kind: "node", info: best };
     const id = (fitting.map(staleOn)[0] ?? forgotten[0])?.id ?? "";
-    return waiting("stale", id, `${dataName(id)} was forgotten, and no suitable node is without a stale copy`);
+    return waiting("stale", id, `${dataName(id)} was forgotten, and every suitable node has a stale copy`);
   }
 
   /** The slot's last node, or a node that has the data. A node on which such tasks keep failing is not preferred. */

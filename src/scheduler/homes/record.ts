@@ -114,7 +114,7 @@ export function newVolumeRow({ serviceName, slot }: DataUser, id: string): Volum
 
 export function unansweredText(view: View, silent: readonly string[]): string {
   const names = silent.slice(0, listedNodesMax).map((id) => nodeNameById(view, id));
-  return `${listSome(names, listedNodesMax, silent.length)} did not answer`;
+  return `${listSome(names, listedNodesMax, silent.length)} did not respond`;
 }
 
 /** A task starts on a node. */
@@ -143,7 +143,7 @@ function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInp
   const begins = `${taskName(user)} was placed on ${nodeName(node)} with a new ${dataName(data.id)}`;
   const [holder] = holders;
   if (isFolder && holder !== undefined)
-    return { row, warning: `${begins}, but ${nodeNameById(view, holder)} has that folder` };
+    return { row, warning: `${begins}, but ${nodeNameById(view, holder)} already has that directory` };
   return { row, warning: unasked.length > 0 ? `${begins}, while ${unansweredText(view, unasked)}` : undefined };
 }
 

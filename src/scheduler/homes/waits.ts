@@ -114,11 +114,11 @@ function filterCause(info: NodeInfo, failed: Filter, request: PlacementRequest):
 }
 
 export function sharedFolderText(path: string): string {
-  return `folder ${path} is on a network file system, which no suitable node has mounted`;
+  return `directory ${path} is on a network file system, which no suitable node has mounted`;
 }
 
 export function filledFolderText(path: string, holder: string): string {
-  return `folder ${path} had content on ${holder}, and no suitable node has it`;
+  return `directory ${path} had content on ${holder}, and no suitable node has it`;
 }
 
 /** Only the scheduler has the nodes' answers, so others read these waits from the task's reason. */

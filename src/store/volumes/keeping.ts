@@ -147,7 +147,7 @@ function endTakeover(tx: Transaction, task: Task, name: string, left: readonly s
     if (home === task.nodeId && stale.length === 0 && !left.includes(id)) tx.delete("volume", id);
   }
   const { service, path } = row.keptAt;
-  const message = `${service} started without its former files at ${path}, because volume ${name} has files of the same names. They stay on ${nodeNameById(tx, task.nodeId)}, in a volume or a set-aside copy that 'skep volume ls' lists`;
+  const message = `${service} started without its previous files at ${path}, because volume ${name} already has files with the same names. They remain on ${nodeNameById(tx, task.nodeId)}, in a volume or a set-aside copy that 'skep volume ls' lists`;
   const warning = left.length > 0 ? { message, at } : row.warning;
   tx.put("volume", { ...row, keptAt: { ...row.keptAt, from: [] }, warning });
 }

@@ -68,8 +68,8 @@ export function rivalRemedies({ id }: Rival): readonly [string, ...string[]] {
   if (!isBindFolder(id)) return [`remove the volume's "name" or "external", so that each stack gets its own`, share];
   const folder = `./${lastNameOf(id)}`;
   return [
-    `give each stack a named volume: 'skep volume convert ${shellQuote(id)}' keeps the present data`,
-    `give each stack a folder, such as ${folder}-\${COMPOSE_PROJECT_NAME} (${folder}/\${COMPOSE_PROJECT_NAME} only if no stack writes ${folder})`,
+    `give each stack a named volume: 'skep volume convert ${shellQuote(id)}' preserves the current data`,
+    `give each stack its own directory, such as ${folder}-\${COMPOSE_PROJECT_NAME} (${folder}/\${COMPOSE_PROJECT_NAME} only if no stack writes ${folder})`,
     share,
   ];
 }

@@ -93,7 +93,7 @@ export class DumpLoader {
       const lists = await readSockets?.(await this.#pidOf(id, signal));
       if (lists && listensOnTcp(lists)) return;
     }
-    throw await this.#failure(id, `opened no TCP port within ${listenMs / 1_000} s`, signal);
+    throw await this.#failure(id, `did not listen on any TCP port within ${listenMs / 1_000} s`, signal);
   }
 
   async #feed(containerId: string, argv: readonly string[], read: ReadDump, signal: AbortSignal): Promise<void> {
@@ -117,10 +117,11 @@ export class DumpLoader {
           if (stream === "stderr") complaint = (complaint + Buffer.from(payload).toString()).slice(-complaintLengthMax);
         hasEnded = true;
         const code = await command.exitCode();
-        if (code !== 0) throw new SwarmError("Unknown", `the load command ended with code ${code}${quoted(complaint)}`);
+        if (code !== 0)
+          throw new SwarmError("Unknown", `the load command exited with code ${code}${quoted(complaint)}`);
       };
       await Promise.all([send(), listen()]);
-      if (isUnread) throw new SwarmError("Unknown", "the load command ended before it had read the whole dump");
+      if (isUnread) throw new SwarmError("Unknown", "the load command exited before reading the whole dump");
     } finally {
       life.abort();
     }
@@ -133,7 +134,7 @@ export class DumpLoader {
     const state = (await engine.inspect(id, signal))?.state;
     // A program may pass the stop signal on as its code: 130 for SIGINT, and 143 for SIGTERM.
     if (state?.kind !== "exited" || ![0, 130, 143].includes(state.exitCode))
-      throw await this.#failure(id, "did not stop in order, so it may not have written everything", signal);
+      throw await this.#failure(id, "did not shut down cleanly, so it may not have written everything", signal);
   }
 
   /** Throws unless the container runs, with its data in the copy. */
@@ -141,9 +142,16 @@ export class DumpLoader {
     const { state, anonymous } = (await this.#modules.engine.inspect(id, signal)) ?? {};
     const nested = anonymous?.mounts.find(({ isNested }) => isNested);
     if (nested)
-      throw new SwarmError("FailedPrecondition", `the image keeps ${nested.path} apart: mount the volume there`);
+      throw new SwarmError(
+        "FailedPrecondition",
+        `the image declares a separate VOLUME at ${nested.path}: mount the volume there`,
+      );
     if (state?.kind === "running") return state.pid;
-    throw await this.#failure(id, state?.kind === "exited" ? `ended with code ${state.exitCode}` : "has ended", signal);
+    throw await this.#failure(
+      id,
+      state?.kind === "exited" ? `exited with code ${state.exitCode}` : "has ended",
+      signal,
+    );
   }
 
   /** Makes an error with the last lines of the container's log. */
@@ -155,7 +163,7 @@ export class DumpLoader {
     } catch {
       // The engine may keep no logs.
     }
-    return new SwarmError("FailedPrecondition", `the container for the load ${what}${quoted(text)}`);
+    return new SwarmError("FailedPrecondition", `the container that loads the dump ${what}${quoted(text)}`);
   }
 }
 

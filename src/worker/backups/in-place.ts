@@ -130,7 +130,10 @@ export class InPlaceBackup {
       const tree = await files.describe(volume.mountpoint, step);
       const saved = await restic.saveDraft(repository, volume.mountpoint, pass, step);
       if (!isLive && (await files.describe(volume.mountpoint, step)).digest !== tree.digest)
-        throw new SwarmError("Aborted", `${volume.name} changed during the pause: a process may still write to it`);
+        throw new SwarmError(
+          "Aborted",
+          `${volume.name} changed during the pause: a process may still be writing to it`,
+        );
       return { saved, tree, timeMs };
     });
     await Promise.allSettled(reads);

@@ -54,6 +54,6 @@ export async function onParents<T>(volumes: readonly string[], files: VolumeFile
     if (volumes.length === 0 || !kinds.some((kind) => isKind(error, kind))) throw error;
     for (const volume of volumes) await files.increments?.forget(volume);
     if (isKind(error, "NotFound")) throw error;
-    throw new SwarmError("Aborted", `the next try reads all files, because ${messageOf(error)}`);
+    throw new SwarmError("Aborted", `the next attempt will read all files, because ${messageOf(error)}`);
   }
 }

@@ -16,7 +16,10 @@ export function loadContainer(
   const { PortBindings: _bindings, LogConfig: _logs, Mounts = [], ...host } = own.HostConfig;
   const dumped = Mounts.find(({ Target }) => Target === copy.Target);
   if (dumped?.VolumeOptions?.["Subpath"] || Mounts.some((each) => each !== dumped && each.Source === dumped?.Source))
-    throw new SwarmError("FailedPrecondition", "a dump is loaded only into a volume that is mounted once, and whole");
+    throw new SwarmError(
+      "FailedPrecondition",
+      "a dump can only be loaded into a volume that is mounted once and without a subpath",
+    );
   const others = Mounts.filter((each) => each !== dumped && !isWithin(each.Target, initFolder)).map(harmless);
   return {
     ...config,

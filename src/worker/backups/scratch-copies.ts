@@ -111,7 +111,9 @@ export class ScratchCopies {
     };
     while (this.#watches.get(copy.name) === watch) {
       if (watch.steps.size === 0 && clock.monotonic() - watch.usedMs >= (watch.isOrphan ? orphanMsMax : idleMsMax)) {
-        await remove(new SwarmError("Aborted", `the staging copy ${copy.name} was removed, because nobody used it`));
+        await remove(
+          new SwarmError("Aborted", `the staging copy ${copy.name} was removed, because it was no longer in use`),
+        );
         return this.forget(copy.name);
       }
       const free = watch.lost.signal.aborted ? undefined : await copy.room();
@@ -120,7 +122,10 @@ export class ScratchCopies {
         // @log The disk is filling up, so the scratch copy is deleted. A scheduled backup continues without it.
         log.warn("a scratch copy gives its room to the tasks", { name: copy.name, left });
         await remove(
-          new SwarmError("ResourceExhausted", `the copy gave its room to the tasks: only ${left} were left`),
+          new SwarmError(
+            "ResourceExhausted",
+            `the copy was deleted to free disk space for tasks: only ${left} were left`,
+          ),
         );
       }
       await sleep(clock, free ? pollMs : idlePollMs, signal);

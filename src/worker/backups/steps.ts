@@ -125,7 +125,7 @@ export class BackupSteps {
   async load(staging: EngineVolume, step: Step): Promise<StepResult> {
     const { files, loader } = this.#modules;
     const { load, volume } = step.order;
-    if (load === undefined) throw new SwarmError("InvalidArgument", "the order names no load");
+    if (load === undefined) throw new SwarmError("InvalidArgument", "the request specifies no load");
     if (!loader || !files.whileMountable) throw new SwarmError("Unimplemented", "it cannot load a dump");
     const read = (signal: AbortSignal): Bytes => this.#savedDump({ ...step, signal });
     const write = async (path: string, signal: AbortSignal): Promise<void> => {
@@ -147,7 +147,7 @@ export class BackupSteps {
     const needed = { bytes: tree?.diskBytes ?? size?.bytes ?? 0, files: tree?.files ?? 0 };
     const free = await this.#modules.files.room(staging);
     if (free === undefined || hasSpareRoom(needed, free)) return this.download(staging, step, true);
-    const text = `${megabytes(needed.bytes)} would leave its tasks too little of the ${megabytes(free.bytes)} that are free`;
+    const text = `restoring ${megabytes(needed.bytes)} would leave its tasks too little of the ${megabytes(free.bytes)} that are free`;
     throw new SwarmError("ResourceExhausted", text);
   }
 
@@ -202,10 +202,10 @@ export class BackupSteps {
   async *#dumpOutput({ order, signal }: Step): Bytes {
     const { engine } = this.#modules;
     const { taskId = "", argv = [] } = order.dump ?? {};
-    if (taskId === "" || argv.length === 0) throw new SwarmError("InvalidArgument", "the order names no dump");
+    if (taskId === "" || argv.length === 0) throw new SwarmError("InvalidArgument", "the request specifies no dump");
     if (engine.exec === undefined) throw new SwarmError("Unimplemented", "its engine cannot run a dump");
     const container = (await engine.list({ [taskLabel]: taskId }, signal)).find(({ state }) => state === "running");
-    if (container === undefined) throw new SwarmError("FailedPrecondition", `task ${taskId} does not run`);
+    if (container === undefined) throw new SwarmError("FailedPrecondition", `task ${taskId} is not running`);
     const config = {
       containerId: container.id,
       argv,
@@ -225,7 +225,7 @@ export class BackupSteps {
     if (code === 0) return;
     const words =
       complaint.replace(/\p{Cc}+/gu, " ").trim() || (code >= 126 && code <= 127 ? "it could not be run" : "");
-    throw new SwarmError("Unknown", `the dump command ended with code ${code}${words && `: ${words}`}`);
+    throw new SwarmError("Unknown", `the dump command exited with code ${code}${words && `: ${words}`}`);
   }
 
   #restic(): Restic {
@@ -244,11 +244,11 @@ function spaceFor({ size, tree, keptFree }: TransferOrder, free: TreeSize | unde
 }
 
 function repositoryOf({ repository }: Pick<TransferOrder, "repository">): Repository {
-  if (repository === undefined) throw new SwarmError("InvalidArgument", "the order names no repository");
+  if (repository === undefined) throw new SwarmError("InvalidArgument", "the request specifies no repository");
   return repository;
 }
 
 function factsOf({ snapshot }: TransferOrder, kind: SnapshotFacts["kind"], facts: ArchiveFacts): SnapshotFacts {
-  if (snapshot === undefined) throw new SwarmError("InvalidArgument", "the order describes no snapshot");
+  if (snapshot === undefined) throw new SwarmError("InvalidArgument", "the request specifies no snapshot");
   return { kind, ...snapshot, ...facts };
 }

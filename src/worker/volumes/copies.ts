@@ -68,7 +68,7 @@ export async function listCopies(request: CopiesRequest, modules: Modules, signa
     const room = request.asksRoom ? await roomFor(modules, signal) : { copyObstacle: "" };
     const answer = { number, copies, error: "", removedMarks, keepsData: marks !== undefined, ...room };
     if (CopiesAnswer.encode(answer).finish().length <= copiesAnswerBytesMax) return answer;
-    const error = `its ${found.length} volumes are too many for one answer: ask by name`;
+    const error = `its ${found.length} volumes do not fit in one response: request them by name`;
     return CopiesAnswer.fromPartial({ number, error });
   } catch (error) {
     return CopiesAnswer.fromPartial({ number, error: messageOf(error) });
@@ -79,7 +79,7 @@ async function roomFor(
   { engine, volumeFiles }: Modules,
   signal: AbortSignal,
 ): Promise<Pick<CopiesAnswer, "freeBytes" | "copyObstacle">> {
-  if (volumeFiles === undefined) return { copyObstacle: "its engine is remote, so it cannot reach volumes" };
+  if (volumeFiles === undefined) return { copyObstacle: "its engine is remote, so it cannot access volumes" };
   const copyObstacle = await volumeFiles.check(undefined).then(() => "", messageOf);
   return { copyObstacle, freeBytes: await volumeFiles.freeBytes((await engine.info(signal)).dataRoot ?? "") };
 }

@@ -13,7 +13,7 @@ export async function requireOwnFolders({ data }: TaskAssignment, files: HostFil
     if (mine === own) continue;
     const theirs = await realPathOf(other, files);
     if (!isWithin(mine, theirs) && !isWithin(theirs, mine)) continue;
-    const text = `a link leads the folder ${own} to ${mine}, which ${service} writes: change the link, or set the label ${dataWriters.name}=many`;
+    const text = `the directory ${own} resolves to ${mine}, which ${service} writes: change the symlink, or set the label ${dataWriters.name}=many`;
     throw new SwarmError("FailedPrecondition", text);
   }
 }

@@ -46,7 +46,7 @@ export class QuiescedVolumes {
   /** open → closed. */
   close(volume: string): void {
     if (this.#gates.has(volume))
-      throw new SwarmError("FailedPrecondition", `another backup of volume ${volume} is under way`);
+      throw new SwarmError("FailedPrecondition", `another backup of volume ${volume} is in progress`);
     this.#gates.set(volume, "closed");
   }
 

@@ -44,5 +44,7 @@ async function volumeFault(
   const [volume] = await engine.describeVolumes(signal, name);
   if (volume === undefined) return gone;
   const found = mark === "" ? undefined : await marks.read(volume);
-  return found === undefined || found === mark ? undefined : "was replaced on this node by another volume of that name";
+  return found === undefined || found === mark
+    ? undefined
+    : "was replaced on this node by a different volume with the same name";
 }

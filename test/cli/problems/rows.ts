@@ -276,7 +276,7 @@ export const rows = {
     },
   },
   "data-unsaved": {
-    says: "No backup holds all that web writes to /srv/db, because it is a bind mount without a home node.",
+    says: "No backup covers everything that web writes to /srv/db, because it is a bind mount without a home node.",
     cause(scene) {
       scene.tx.put("cluster", Cluster.fromPartial({ ...scene.tx.cluster, backups: { target: "/mnt/backups" } }));
       const mounts = [{ type: MountType.BIND, source: "/srv/db", target: "/data" }];

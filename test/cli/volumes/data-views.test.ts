@@ -128,7 +128,7 @@ describe("node update", () => {
     await cluster.advance(30_000);
     expect(cluster.spread("db")).toMatchObject({ w1: 1 });
     expect(await problems()).toEqual(["! data: failed move."]);
-    expect((await skep("volume dismiss data")).err).toContain("must still leave its node");
+    expect((await skep("volume dismiss data")).err).toContain("still has to move off its node");
   });
 
   test("a drain names the data on stderr", async () => {

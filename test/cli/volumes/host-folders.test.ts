@@ -33,7 +33,7 @@ test("a later link to the folder of another stack refuses only the tasks that wo
   const old = cluster.running("staging_db");
   folders["/staging/data"] = { realPath: "/shop/data" };
   expect((await skep("service update --force staging_db", { isMerged: true })).out).toContain(
-    "a link leads the folder /staging/data to /shop/data, which shop_db writes",
+    "the directory /staging/data resolves to /shop/data, which shop_db writes",
   );
   expect([cluster.running("staging_db"), (await skep("service update --force shop_db")).exit]).toEqual([old, 0]);
   expect((await skep("service update --label-add skep.data.writers=many staging_db")).exit).toBe(0);
@@ -59,7 +59,7 @@ test.each([
   const { cluster, skep, create } = await start({ "/uploads": facts });
   const splits = () =>
     scan({ view: cluster.store, managers: new Map(), nowMs: cluster.clock.now() }).filter(({ message }) =>
-      message.includes("separate copies of the folder /uploads, on w1, w2"),
+      message.includes("separate copies of the directory /uploads, on w1, w2"),
     );
   await create("shop", "/uploads");
   await skep("service scale shop_db=2");

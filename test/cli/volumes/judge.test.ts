@@ -8,7 +8,7 @@ import { startServer } from "./server.js";
 const site = 'deploy: {labels: {skep.http: "http://shop.test:80"}}';
 const service = (key: string, image: string, mounts: string, rest = "") =>
   `${key}: {image: ${image}, volumes: [${mounts}], ${rest}}`;
-const quiet = { exit: 0, err: expect.not.stringMatching(/data|folder|stop-first/) };
+const quiet = { exit: 0, err: expect.not.stringMatching(/data|folder|directory|stop-first/) };
 
 describe("files of the project without :ro", () => {
   test.each([
@@ -48,7 +48,10 @@ describe("files of the project without :ro", () => {
     await deploy("/1", [service("web", "a", "./html:/www")]);
     await taskWrites("shop_web", "/www");
     await deploy("/1", [service("app", "a", "./html:/www")]);
-    const refusal = { exit: 1, err: expect.stringContaining("has its data in /1/html, but /2/html holds files too") };
+    const refusal = {
+      exit: 1,
+      err: expect.stringContaining("has its data in /1/html, but /2/html also contains files"),
+    };
     expect(await deploy("/2", [service("app", "a", "./html:/www")])).toMatchObject(refusal);
     await skep("stack rm shop");
     expect(await deploy("/2", [service("site", "a", "./html:/www")])).toMatchObject(refusal);
@@ -110,7 +113,7 @@ describe("two stacks", () => {
     await taskWrites("staging_app", "/certs");
     await cluster.advance(90_000);
     expect(problems()).toContainEqual(
-      expect.stringContaining("staging_app and prod_app both write the folder /shop/certs"),
+      expect.stringContaining("staging_app and prod_app both write the directory /shop/certs"),
     );
   });
 
@@ -118,7 +121,7 @@ describe("two stacks", () => {
     const { write, deploy, run, taskWrites } = await startServer();
     await write(...files);
     await run("deploy -d", "/shop", [service("app", "a", "./certs:/certs", "deploy: {replicas: 0}")], "prod");
-    const refusal = { exit: 1, err: expect.stringContaining("prod_app already writes the folder /shop/certs") };
+    const refusal = { exit: 1, err: expect.stringContaining("prod_app already writes the directory /shop/certs") };
     expect(await deploy("/shop", app, "staging")).toMatchObject(refusal);
     await deploy("/shop", app, "prod");
     await taskWrites("prod_app", "/certs");
@@ -138,7 +141,7 @@ describe("two stacks", () => {
     expect(await deploy("/reader", file(program), "reader")).toMatchObject(quiet);
     await skep("stack rm reader");
     await taskWrites("shop_postgres", target);
-    const err = expect.stringContaining("shop_postgres already writes the folder /srv/data");
+    const err = expect.stringContaining("shop_postgres already writes the directory /srv/data");
     expect(await deploy("/maps", file(program), "maps")).toMatchObject({ exit, err });
   });
 
@@ -148,7 +151,7 @@ describe("two stacks", () => {
     const maps = (rest = "") =>
       deploy("/maps", [service("database", "postgis/postgis", "/srv/data:/data", rest)], "maps");
     const { exit, err } = await maps();
-    expect([exit, err.match(/shop_db already writes the folder \/srv\/data/g)?.length]).toEqual([0, 1]);
+    expect([exit, err.match(/shop_db already writes the directory \/srv\/data/g)?.length]).toEqual([0, 1]);
     expect(problems()).toContainEqual(expect.stringContaining("maps_database and shop_db both write"));
     await maps("deploy: {labels: {skep.data.writers: many}}");
     expect(problems()).toEqual([]);
@@ -160,7 +163,7 @@ test("a folder with settings is no problem for the backups, until a task writes 
   await write("/mqtt/config/mosquitto.conf");
   await skep("backup init /mnt/backups");
   await deploy("/mqtt", [service("broker", "a", "./config:/mosquitto/config")]);
-  const unsaved = () => problems().filter((message) => message.startsWith("No backup holds"));
+  const unsaved = () => problems().filter((message) => message.startsWith("No backup covers"));
   for (let round = 0; round < 18; round++) {
     expect(unsaved()).toEqual([]);
     await cluster.advance(10_000);
@@ -182,7 +185,7 @@ test.each([
   await deploy("/shop", [service("db", "a", "./redis.conf:/redis.conf")]);
   await cluster.do(writer.update(change));
   await skep("backup init /mnt/backups");
-  const unsaved = () => problems().filter((message) => message.startsWith("No backup holds"));
+  const unsaved = () => problems().filter((message) => message.startsWith("No backup covers"));
   for (let round = 0; round < 18; round++) {
     expect(unsaved()).toEqual([]);
     await cluster.advance(10_000);
@@ -202,7 +205,7 @@ test("old uploads are a problem for the backups, although no task has changed th
   await deploy("/shop", [service("web", "a", "./uploads:/uploads")]);
   for (const waitMs of [0, 180_000]) {
     await cluster.advance(waitMs);
-    expect(problems()).toContainEqual(expect.stringContaining("No backup holds all that shop_web writes"));
+    expect(problems()).toContainEqual(expect.stringContaining("No backup covers everything that shop_web writes"));
   }
 });
 
@@ -213,7 +216,7 @@ describe("findings", () => {
       service("db", "a", "./postgres:/d"),
       service("web", "a", "./repos:/r, ./log:/l"),
     ]);
-    expect(err.match(/(?<=the folder )\S+(?= cannot move)/g)).toEqual(["/git/postgres", "/git/repos", "/git/log"]);
+    expect(err.match(/(?<=the directory )\S+(?= cannot move)/g)).toEqual(["/git/postgres", "/git/repos", "/git/log"]);
   });
 
   test("a plan and a deploy print all of them, and the same", async () => {
@@ -225,9 +228,9 @@ describe("findings", () => {
     const [plan, refusal] = [await run("plan", "/2", next), await deploy("/2", next)];
     expect(plan).toEqual(refusal);
     expect(refusal.err).toMatchInlineSnapshot(`
-      "WARNING: shop_c gets the volume shop_data17 in place of the volume shop_data, and may start empty. The old data stays, and a rollback returns to it.
-      /2/compose.yaml:2: services.a: shop_a has its data in /1/a, but /2/a holds files too. Choose one:
-        - to keep the data, deploy from its checkout, or write /1/a into the file
+      "WARNING: shop_c will mount the volume shop_data17 in place of the volume shop_data, and may start empty. The old data is kept, and a rollback mounts it again.
+      /2/compose.yaml:2: services.a: shop_a has its data in /1/a, but /2/a also contains files. Choose one:
+        - to keep the data, deploy from its checkout, or specify /1/a in the Compose file
         - to switch to the other files, stop shop_a, and rename /1/a
         - if the files come with the project, mount them read-only
       /2/compose.yaml:3: services.b: shop_b would start empty, because its data is in /1/b and not in shop_cache. Choose one:
@@ -245,10 +248,12 @@ describe("findings", () => {
     expect(await swap("data")).toMatchObject(quiet);
     await taskWrites("db", "/d");
     expect((await swap("dta")).err).toContain(
-      "db gets the volume dta in place of the volume data, and may start empty",
+      "db will mount the volume dta in place of the volume data, and may start empty",
     );
     await taskWrites("db", "/d");
-    expect((await skep("service rollback db")).err).toContain("db gets the volume data in place of the volume dta.");
+    expect((await skep("service rollback db")).err).toContain(
+      "db will mount the volume data in place of the volume dta.",
+    );
   });
 
   test("a deploy names written data that it drops, also if the mount was read-only in between", async () => {
@@ -265,7 +270,9 @@ describe("findings", () => {
     await deploy("/1", [service("db", "a", "data:/d")]);
     await taskWrites("shop_db", "/d");
     const { err } = await run("deploy", "/1", [service("postgres", "a", "data:/d")]);
-    expect(err).toContain("shop_db is not in the file, and goes on writing the volume shop_data beside shop_postgres");
+    expect(err).toContain(
+      "shop_db is no longer in the Compose file, but keeps writing to the volume shop_data alongside shop_postgres",
+    );
   });
 });
 
@@ -277,7 +284,7 @@ describe("a rollback", () => {
       await deploy("/1", [service("git", image, "data:/d", site), service("proxy", image, "./a.conf:/a.conf")]);
     await taskWrites("shop_git", "/d");
     expect((await skep("stack rollback --plan shop")).err).toBe(
-      "WARNING: shop_git returns to its earlier image, which must read what the newer image wrote to shop_data.\n",
+      "WARNING: shop_git reverts to its earlier image, which must be able to read what the newer image wrote to shop_data.\n",
     );
   });
 

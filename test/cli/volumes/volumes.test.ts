@@ -245,7 +245,7 @@ test("stack rm --volumes keeps the data of another service that has no task now"
   const home = row("shop_data")?.hostname ?? "";
   const { err } = await skep("stack rm --volumes shop");
   expect(namesOn(home)).toContain("shop_data");
-  expect(err).toContain("stack shop keeps its volumes: shop_data is in use by service other");
+  expect(err).toContain("cannot remove the volumes of stack shop: shop_data is in use by service other");
 });
 
 describe("against a fake daemon", () => {

@@ -49,7 +49,7 @@ describe.skipIf(process.geteuid?.() !== 0)(...needs(treePrograms, "a backup, as 
       await second;
     });
     expect(await backUp()).toContain("precious");
-    expect(await second).toContain("another backup or restore of volume data is under way");
+    expect(await second).toContain("another backup or restore of volume data is in progress");
     expect(await backUp()).toContain("precious");
   });
 });

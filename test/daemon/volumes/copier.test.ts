@@ -152,16 +152,16 @@ describe.skipIf(process.geteuid?.() !== 0)(...needs(treePrograms, "the copier, a
     hooks.onOrder = (_node, { step }) => {
       if (step === TransferStep.INSTALL) queueMicrotask(() => nodes.b.jobs.sessionEnded());
     };
-    await expect(copy(true)).rejects.toThrow("node b: it lost the leader");
+    await expect(copy(true)).rejects.toThrow("node b: it lost its connection to the leader");
     hooks.onOrder = (_node, { step }) => void (step === TransferStep.INSTALL && b.use("data", "running"));
-    await expect(copy(true)).rejects.toThrow("node b: container db.1 runs on volume data");
+    await expect(copy(true)).rejects.toThrow("node b: container db.1 is using volume data");
     expect(sh(target, "cat file")).toBe("live\n");
   });
 
   test("refuses a volume that cannot move, with the node and the reason", async () => {
     const { a, b, copy } = await rig();
     a.use("data", "running");
-    await expect(copy(true)).rejects.toThrow("node a: container db.1 runs on volume data");
+    await expect(copy(true)).rejects.toThrow("node a: container db.1 is using volume data");
     b.root = join(b.root, "100000.100000");
     await expect(copy(false)).rejects.toThrow("(userns-remap): none on a, 100000.100000 on b");
     a.add("data", { options: { device: "/srv", o: "bind" } });
@@ -192,6 +192,6 @@ describe.skipIf(process.geteuid?.() !== 0)(...needs(treePrograms, "the copier, a
         .catch(String);
     };
     await copy(false);
-    expect(await taken).toContain("the leader ordered no such transfer");
+    expect(await taken).toContain("the leader did not request this transfer");
   });
 });

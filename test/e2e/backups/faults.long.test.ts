@@ -234,7 +234,7 @@ describe.skipIf(!hasRelease(fifthRelease))(...title, () => {
     const before = await snapshotCount();
     await label("sh -c 'pg_dump -h 127.0.0.1 -U postgres postgres; pg_dump -h 127.0.0.1 -U nobody postgres'");
     const failed = await attempt(`backup run ${volume}`);
-    expect([failed.code, failed.stderr]).toEqual([1, expect.stringMatching(/ended with code 1: .*"nobody"/)]);
+    expect([failed.code, failed.stderr]).toEqual([1, expect.stringMatching(/exited with code 1: .*"nobody"/)]);
     expect(await snapshotCount()).toBe(before);
     await skep("service update --detach --no-resolve-image --label-rm skep.backup.dump shop_db");
     await expectSaved();

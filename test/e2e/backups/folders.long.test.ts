@@ -54,7 +54,7 @@ onRealHosts(
       await sql(swarm.worker, "drop table counted");
 
       expect(await project.run("skep backup restore ./data --yes")).toContain(
-        `in folder ${project.folder}/data.skep-aside-`,
+        `in directory ${project.folder}/data.skep-aside-`,
       );
       await sql(swarm.worker, "select 1");
       expect(await writer.lost(saved)).toEqual([]);

@@ -152,7 +152,7 @@ onRealHosts(...needs(["postgres", "rsync"], "a backup"), () => {
   test("keeps the archive but fails if the task does not come back", async () => {
     await serve("once", "test -f was && exit 7; touch was; exec sleep 9999", "--restart-condition", "none");
     const { code, stderr } = await backUp("once", "--mode", "stop");
-    expect([code, stderr]).toEqual([1, expect.stringContaining("did not start again: task: non-zero exit (7)")]);
+    expect([code, stderr]).toEqual([1, expect.stringContaining("failed to restart: task: non-zero exit (7)")]);
     expect(readFileSync(file("backup.tar"), "latin1")).toContain("./was");
   });
 
@@ -162,7 +162,7 @@ onRealHosts(...needs(["postgres", "rsync"], "a backup"), () => {
       `service create -d --no-resolve-image --name job --mode replicated-job --mount src=shared,dst=/d ${busybox.name} sleep 9999`,
     );
     const id = await containerOf("job");
-    expect((await backUp("shared", "--mode", "stop")).stderr).toContain("a stop would run it twice");
+    expect((await backUp("shared", "--mode", "stop")).stderr).toContain("stopping it would run it twice");
     expect([(await backUp("shared")).code, await containerOf("job")]).toEqual([0, id]);
   });
 

@@ -121,7 +121,7 @@ onRealHosts(...needs(programs, "on a small disk", { timeout: 900_000 }), () => {
     const failure = swarm.failure("backup restore -q --yes small");
     await swarm.until("the download begins", () => swarm.inVolume("small", "ls -d ../../small.*/tree.download"));
     await leaveFree(100);
-    expect(await failure).toContain("gave its room to the tasks");
+    expect(await failure).toContain("deleted to free disk space for tasks");
     await growDatabase(40);
     await swarm.inVolume("pg", "rm ../ballast");
     await swarm.lose("small");

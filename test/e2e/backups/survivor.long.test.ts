@@ -60,7 +60,7 @@ onRealHosts(...needs(["restic", "weed", "rsync"], "a worker that survives its ma
     expect(
       await skep(h2, `system restore ${bucket.url} --env-file ${bucket.envFile} --recovery-key-file ${keyFile}`, 1),
     ).toContain("keeps its volumes");
-    expect(await skep(h2, "swarm leave", 1)).toContain("the data stays on the host");
+    expect(await skep(h2, "swarm leave", 1)).toContain("does not delete the data from the host");
 
     const guide = /## The only manager is lost.*?```sh\n(.*?)\n```/s.exec(
       readFileSync("docs/guides/recovery.md", "utf8"),

@@ -116,7 +116,7 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
     await swarm.skep("service rm pair");
   });
 
-  test("says that the bucket is unreachable or refuses the keys, and the earlier backup stays", async () => {
+  test("says that the bucket is unreachable or rejected the credentials, and the earlier backup stays", async () => {
     await save("before the faults");
     await onWorker("ip route add unreachable 10.30.0.210");
     const cutOff = await failsToSave();
@@ -127,7 +127,7 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
     await swarm.server.startS3("another-secret");
     const refusal = await failsToSave();
     await swarm.server.startS3();
-    expect(refusal).toContain("refuses the keys");
+    expect(refusal).toContain("rejected the credentials");
     expect(await restored()).toBe("before the faults");
   });
 
@@ -186,7 +186,7 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
     for (const folder of [shared, url]) mkdirSync(folder);
     await swarm.manager.exec(["mount", "--bind", shared, url]);
     await swarm.init({ url });
-    expect(await failsToSave()).toMatch(/node h2: the backup folder .* mount it on every node/);
+    expect(await failsToSave()).toMatch(/node h2: the backup directory .* mount it on every node/);
     expect(readdirSync(url)).toEqual([]);
     await swarm.worker.exec(["mount", "--bind", shared, url]);
     await save("in a folder");

@@ -88,7 +88,7 @@ export class DataSwarm {
       const reasons = (json as readonly { Status: { State: string; Err?: string } }[]).map(
         ({ Status }) => (Status.State === "pending" && Status.Err) || "",
       );
-      return reasons.find((reason) => reason.startsWith("waiting for its data") && !reason.includes("being asked"));
+      return reasons.find((reason) => reason.startsWith("waiting for its data") && !reason.includes("(checking "));
     });
   }
 

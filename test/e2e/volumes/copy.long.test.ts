@@ -70,7 +70,7 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
 
     expect((await volume("restore", "twin", "-i", file("tree.tar"))).stderr).toContain("of volume tree, not of twin");
     expect((await volume("restore", "twin", "-y", "-i", file("tree.tar"))).stderr).toContain(
-      "has no home: name a --node",
+      "has no home: specify a --node",
     );
     await shell(
       door,
@@ -156,7 +156,7 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
       `$SKEP volume restore big --node ${leader.name} < big.tar 2>&1 || true`,
     );
     // The node watches the free space, and may end the copy just before the disk does.
-    expect(late).toMatch(/the disk of its volumes is full|the copy gave its room to the tasks/);
+    expect(late).toMatch(/its volume disk is full|the copy was deleted to free disk space for tasks/);
     expect([await volumesOn(leader), await shell(leader, volumes, "ls")]).toEqual([[], ""]);
   });
 

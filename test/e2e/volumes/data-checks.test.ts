@@ -105,7 +105,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     expect(await s.hostOf("files_app")).toBe(s.h(2));
     const old = await idsOf("files_app");
     await drain(s.h(2));
-    expect(await s.outcomeOf("files_app", old)).toContain("folder /srv/own had content on h2");
+    expect(await s.outcomeOf("files_app", old)).toContain("directory /srv/own had content on h2");
     expect(await idsOf("files_app")).toEqual(old);
     expect((await s.attempt("service explain files_app")).text).toContain("copy or mount /srv/own");
     expect((await s.h(3).exec(["ls", "/srv"])).stdout).not.toContain("own");
@@ -118,7 +118,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     await s.h(1).skep("stack deploy -c - made".split(" "), { input });
     const [home, old] = [await s.hostOf("made_app"), await idsOf("made_app")];
     expect((await drain(home)).text).toContain(
-      `The folder /srv/made cannot be moved off ${home.name}: bind folders are never copied`,
+      `The directory /srv/made cannot be moved off ${home.name}: bind mounts are never copied`,
     );
     await s.until("the drain is a problem", async () => (await s.record("/srv/made"))?.Problems.length === 1);
     expect(await idsOf("made_app")).toEqual(old);
@@ -201,7 +201,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     await create("conf", "--mount src=conf,dst=/d --mount type=bind,src=/srv/conf,dst=/conf,readonly");
     await s.skep("node update --availability active h3");
     const old = await idsOf("conf");
-    expect((await drain(s.h(2))).text).toContain("h3: it lacks the bind folder /srv/conf");
+    expect((await drain(s.h(2))).text).toContain("h3: it does not have the bind mount source /srv/conf");
     await s.until("the move is refused", async () => (await s.record("conf"))?.Failure?.Message.includes("/srv/conf"));
     expect(await idsOf("conf")).toEqual(old);
   });

@@ -136,7 +136,7 @@ onRealHosts("a database", { timeout: 600_000 }, () => {
       });
       expect(record).toMatchObject({
         Home: { Hostname: home.name },
-        Failure: { Message: expect.stringContaining("lacks the image") },
+        Failure: { Message: expect.stringContaining("could not pull the image") },
       });
       expect((await db.expectWhole()).containerId).toBe(containerId);
       await other.importImage(postgres);

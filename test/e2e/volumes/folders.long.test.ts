@@ -35,7 +35,7 @@ onRealHosts(...needs(["postgres", "rsync", "docker-buildx"], "a database in ./da
 
   test("a second stack from the same folder is refused before anything is made", async () => {
     const text = await alice.refusal(`export PORT=5433; ${deploy} staging`);
-    expect(text).toContain("shop_db already writes the folder /srv/alice/data");
+    expect(text).toContain("shop_db already writes the directory /srv/alice/data");
     expect(text).toContain(perStack);
     expect(await alice.run("skep service ls; skep network ls")).not.toContain("staging");
     expect(await rows()).toBe("100");
@@ -46,7 +46,7 @@ onRealHosts(...needs(["postgres", "rsync", "docker-buildx"], "a database in ./da
     async (source) => {
       const linked = await new Checkout(s.h(1), "/srv/linked").write({ "compose.yaml": databaseFile(source) });
       const text = await linked.refusal(`ln -sfn ../alice/data data; export PORT=5433; ${deploy} staging`);
-      expect(text).toContain("shop_db already writes the folder /srv/alice/data");
+      expect(text).toContain("shop_db already writes the directory /srv/alice/data");
       expect(await alice.run("skep service ls; skep network ls")).not.toContain("staging");
     },
   );
@@ -87,7 +87,7 @@ onRealHosts(...needs(["postgres", "rsync", "docker-buildx"], "a database in ./da
 
   test("a deploy is refused if both folders hold files", async () => {
     await bob.write({ "data/PG_VERSION": "15" });
-    expect(await bob.refusal(`${deploy} shop`)).toContain("in /srv/alice/data, but /srv/bob/data holds files too");
+    expect(await bob.refusal(`${deploy} shop`)).toContain("in /srv/alice/data, but /srv/bob/data also contains files");
     await bob.run("rm -r data");
   });
 
@@ -103,7 +103,7 @@ onRealHosts(...needs(["postgres", "rsync", "docker-buildx"], "a database in ./da
   test("the task waits if a new clone replaces the folder, and runs when the folder is back", async () => {
     const before = await containers();
     await alice.run("mv data saved; mkdir data; skep service update -d --force shop_db");
-    expect(await s.outcomeOf("shop_db", before)).toContain("folder /srv/alice/data was replaced on h1");
+    expect(await s.outcomeOf("shop_db", before)).toContain("directory /srv/alice/data was replaced on h1");
     await s.until("the loss is a problem", async () => (await dataProblems(s.h(1))).includes("volume-lost"));
     await s.until("the old server has stopped", async () => (await containers()).length === 0);
     await alice.run("mv -T saved data");
@@ -119,7 +119,9 @@ onRealHosts(...needs(["postgres", "rsync", "docker-buildx"], "a database in ./da
 
   test("a conversion that fails leaves the database on its folder", async () => {
     await s.engine(s.h(1), `run -d --name stray --network none -v /srv/bob/data:/d ${postgres.name} sleep 600`);
-    expect(await bob.refusal("skep volume convert ./data")).toContain("container stray runs on folder /srv/bob/data");
+    expect(await bob.refusal("skep volume convert ./data")).toContain(
+      "container stray is using directory /srv/bob/data",
+    );
     await s.engine(s.h(1), "rm -f stray");
     expect(await rows()).toBe("100");
     expect(await bob.run("skep volume ls")).not.toContain("shop_data");
@@ -136,8 +138,8 @@ onRealHosts(...needs(["postgres", "rsync", "docker-buildx"], "a database in ./da
     await writer.stop();
     const before = await containers();
 
-    expect(await bob.refusal(`${deploy} shop`)).toContain("has become the volume shop_data");
-    expect(await bob.refusal("skep service rollback shop_db")).toContain("has become the volume shop_data");
+    expect(await bob.refusal(`${deploy} shop`)).toContain("was converted to the volume shop_data");
+    expect(await bob.refusal("skep service rollback shop_db")).toContain("was converted to the volume shop_data");
     expect(await alice.refusal(`${deploy} shop`)).toContain("is now in the volume shop_data");
     await bob.write({ "compose.yaml": databaseFile("data") });
     await bob.run(`rm -r data; ${deploy} shop; skep volume ls`);

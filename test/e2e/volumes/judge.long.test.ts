@@ -99,14 +99,14 @@ onRealHosts(...needs(["restic", "weed", "rsync", "haproxy"], "the judge of data"
     const project = await checkout("git", file(2));
     await project.run(`${deploy} git; skep service exec git_git touch /data/repository`);
     expect((await project.run("skep stack rollback --plan git")).match(/WARNING.*/g)).toEqual([
-      "WARNING: git_git returns to its earlier image, which must read what the newer image wrote to git_data.",
+      "WARNING: git_git reverts to its earlier image, which must be able to read what the newer image wrote to git_data.",
     ]);
   });
 
   test("another program of another stack on /srv/data gets a warning and a problem", async () => {
     await (await checkout("a", [service("db", "/srv/data:/data")])).run(`${deploy} a`);
     const other = await checkout("b", [service("database", "/srv/data:/gis", { tag: 2 })]);
-    expect(await other.run(`${deploy} b`)).toContain("WARNING: a_db already writes the folder /srv/data");
+    expect(await other.run(`${deploy} b`)).toContain("WARNING: a_db already writes the directory /srv/data");
     expect(await dataProblems(swarm.manager)).toEqual(["data-shared", "data-shared"]);
   });
 
@@ -117,7 +117,9 @@ onRealHosts(...needs(["restic", "weed", "rsync", "haproxy"], "the judge of data"
     expect(await project.run(`${deploy} staging`)).not.toContain("WARNING");
     expect(await dataProblems(swarm.manager)).toEqual([]);
     await project.run("skep service exec prod_app touch /certs/new");
-    expect(await project.refusal(`${deploy} third`)).toContain("prod_app already writes the folder /srv/twins/certs");
+    expect(await project.refusal(`${deploy} third`)).toContain(
+      "prod_app already writes the directory /srv/twins/certs",
+    );
     await expect.poll(() => dataProblems(swarm.manager), { timeout: 120_000 }).toContain("data-shared");
   });
 
@@ -142,7 +144,9 @@ onRealHosts(...needs(["restic", "weed", "rsync", "haproxy"], "the judge of data"
       `${deploy} typo; skep service exec typo_db touch /data/row`,
     );
     const text = await (await checkout("typo", [service("db", "data17:/data")])).run(`${deploy} typo`);
-    expect(text).toMatch(/typo_db gets the volume typo_data17 in place of the volume typo_data.*Updating service/s);
+    expect(text).toMatch(
+      /typo_db will mount the volume typo_data17 in place of the volume typo_data.*Updating service/s,
+    );
   });
 
   // https://github.com/ovumcy/ovumcy-web/pull/201
@@ -151,9 +155,7 @@ onRealHosts(...needs(["restic", "weed", "rsync", "haproxy"], "the judge of data"
       `${deploy} path; skep service exec path_db touch /pg/data/row`,
     );
     const text = await (await checkout("path", [service("db", "data:/pg")])).run(`${deploy} path`);
-    expect(text).toMatch(
-      /path_db gets the files of the volume path_data at \/pg, and no longer at \/pg\/data.*Updating/s,
-    );
+    expect(text).toMatch(/path_db will mount the volume path_data at \/pg instead of \/pg\/data.*Updating/s);
   });
 
   // https://github.com/Dokploy/dokploy/issues/254
@@ -171,7 +173,9 @@ onRealHosts(...needs(["restic", "weed", "rsync", "haproxy"], "the judge of data"
     const text = await (await checkout("row", [service("new", "data:/data")])).run(
       `${deploy.replace(" --prune", "")} row`,
     );
-    expect(text).toMatch(/row_old is not in the file, and goes on writing the volume row_data.*Creating service/s);
+    expect(text).toMatch(
+      /row_old is no longer in the Compose file, but keeps writing to the volume row_data.*Creating service/s,
+    );
   });
 
   test("pin warns of new replicas on one volume, and writers=replicas lets them follow a drain", async () => {

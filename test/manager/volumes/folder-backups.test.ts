@@ -40,8 +40,8 @@ test("after a conversion, the restore of an archive names the volume", async () 
 });
 
 test.each([
-  ["staging", "/srv/data/inner", "h1", "RUNNING", "move that folder out"],
-  ["staging", "/srv/data/inner", "h1", "SHUTDOWN", "move that folder out"],
+  ["staging", "/srv/data/inner", "h1", "RUNNING", "move that directory out"],
+  ["staging", "/srv/data/inner", "h1", "SHUTDOWN", "move that directory out"],
   ["shop", "/srv/data/inner", "h1", "RUNNING", "scale that service to 0"],
   ["shop", "/srv/data/inner", "h1", "SHUTDOWN", ""],
   ["staging", "/srv/data/inner", "h2", "RUNNING", ""],

@@ -397,7 +397,7 @@ describe("a task's container", () => {
     ],
     ["a template of nothing", withContainer({ env: ["A={{.Task.Nothing}}"] }), "Nothing"],
     ["a broken template", withContainer({ hostname: "{{.Task" }), "unclosed action"],
-    ["a cluster volume", mount({ type: MountType.CLUSTER, target: "/b", source: "v" }), "not built yet"],
+    ["a cluster volume", mount({ type: MountType.CLUSTER, target: "/b", source: "v" }), "not supported"],
   ])("is refused: %s", (_, task, message) => {
     expect(() => containerConfig(task, theNode)).toThrow(message);
   });

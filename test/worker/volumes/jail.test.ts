@@ -21,11 +21,11 @@ test("a live backup whose jail fails is an error, and sends no checksum", async 
     yield* [];
   }
   const packing = pack(volume, { labels: {}, idMapping: "" }, { order: TransferOrder.fromPartial({}), signal, pipe });
-  await expect(packing).rejects.toThrow("tar could not be started apart from the host's files: ");
+  await expect(packing).rejects.toThrow("tar could not be started in its sandbox: ");
   expect(sent).toEqual([]);
 });
 
 test("a listing whose jail fails is an error, and not an empty volume", async () => {
   const listing = run(["find", "."], { folders: { volume }, signal, tolerated: 1 });
-  await expect(listing).rejects.toThrow("find could not be started apart from the host's files: ");
+  await expect(listing).rejects.toThrow("find could not be started in its sandbox: ");
 });

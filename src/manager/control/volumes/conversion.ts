@@ -91,7 +91,7 @@ export function finishConversion(tx: Transaction, { folder, volume, nodeId }: Co
 
 function convertibleUsersOf(view: View, folder: string): readonly Service[] {
   const converted = view.table("volume").get(folder)?.convertedTo;
-  if (converted) throw refusal(folder, `it has become the volume ${converted} already`);
+  if (converted) throw refusal(folder, `it was already converted to the volume ${converted}`);
   const users = [...view.table("service").all()].filter((service) => {
     const spec = specOf(view, service);
     const sources = (spec.task?.container?.mounts ?? [])
@@ -99,7 +99,7 @@ function convertibleUsersOf(view: View, folder: string): readonly Service[] {
       .filter((source) => isWithin(source, folder));
     if (sources.length === 0) return false;
     const part = sources.find((source) => source !== folder);
-    if (part) throw refusal(folder, `${service.name} mounts ${part}, which would stay behind`);
+    if (part) throw refusal(folder, `${service.name} mounts ${part}, which would be left behind`);
     if (isGlobal(spec)) throw refusal(folder, `the global service ${service.name} uses it on each node`);
     if (canaryCount.of(spec) !== undefined)
       throw refusal(
@@ -109,7 +109,7 @@ function convertibleUsersOf(view: View, folder: string): readonly Service[] {
     return true;
   });
   if (users.length > 0) return users;
-  throw new SwarmError("NotFound", `no service mounts the folder ${folder}: 'skep service inspect' shows the paths`);
+  throw new SwarmError("NotFound", `no service mounts the directory ${folder}: 'skep service inspect' shows the paths`);
 }
 
 function requireFreeName(view: View, volume: string, answers: readonly NodeCopies[]): void {
@@ -117,7 +117,7 @@ function requireFreeName(view: View, volume: string, answers: readonly NodeCopie
   if (!exists && !view.table("volume").get(volume) && !volumeUsers(view).has(volume)) return;
   throw new SwarmError(
     "AlreadyExists",
-    `volume ${volume} exists: give another name, or remove it with 'skep volume rm ${volume}'`,
+    `volume ${volume} already exists: choose a different name, or remove it with 'skep volume rm ${volume}'`,
   );
 }
 
@@ -129,14 +129,14 @@ function sourceNodeOf(view: View, folder: string, users: readonly Service[], ans
   const holders = answers.filter(({ copies }) => copies?.some((copy) => copy.name === folder && !isBlankFolder(copy)));
   const nodeIds = [...new Set(used.length > 0 ? used : holders.map(({ node }) => node.id))];
   const names = listSome(nodeIds.map((id) => nodeNameById(view, id)).sort(), namesMax);
-  if (nodeIds.length === 0) throw refusal(folder, "no node that answers has files in it");
+  if (nodeIds.length === 0) throw refusal(folder, "no reachable node has files in it");
   if (nodeIds.length > 1) throw refusal(folder, `it is on ${names}, so run its tasks on one node first`);
   const answer = answers.find(({ node }) => node.id === nodeIds[0]);
-  if (answer?.copies === undefined) throw refusal(folder, `its node ${names} does not answer`);
+  if (answer?.copies === undefined) throw refusal(folder, `its node ${names} is not responding`);
   const copy = copyIn(answer);
   if (copy === undefined || (row && isCopyLost(row))) throw refusal(folder, `its data is missing on ${names}`);
   if (copy.isFile) throw refusal(folder, "it is a file");
-  if (copy.isShared) throw refusal(folder, "it is on a network file system, where other hosts may write it");
+  if (copy.isShared) throw refusal(folder, "it is on a network file system, where other hosts may write to it");
   return answer.node;
 }
 
@@ -155,5 +155,5 @@ function withVolume(spec: ServiceSpec, folder: string, source: string): ServiceS
 }
 
 function refusal(folder: string, reason: string): SwarmError {
-  return new SwarmError("FailedPrecondition", `folder ${folder} cannot become a volume: ${reason}`);
+  return new SwarmError("FailedPrecondition", `directory ${folder} cannot be converted to a volume: ${reason}`);
 }

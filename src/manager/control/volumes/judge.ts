@@ -109,7 +109,7 @@ export function judgeMounts(
       return { service, text: `${writes}, and ${service} would change or destroy its data`, remedies };
     return {
       service,
-      text: `${writes}, and ${service} gets it too. Two servers destroy a database. If you mean ${remedies.at(-1)}`,
+      text: `${writes}, and ${service} will mount it too. Two servers on the same files can corrupt a database. If you intend ${remedies.at(-1)}`,
     };
   });
   const converted = dataUsesOf(spec).flatMap(({ id }): ChangeFinding | readonly [] => {
@@ -117,9 +117,13 @@ export function judgeMounts(
     if (volume === undefined) return [];
     const remedies = [
       ["mount that volume instead", ...composeLinesFor([spec], id, volume)].join("\n"),
-      `'skep volume dismiss ${shellQuote(id)}' allows the old files again`,
+      `'skep volume dismiss ${shellQuote(id)}' allows mounting the old directory again`,
     ];
-    return { service, text: `the folder ${id} has become the volume ${volume}, and lacks all later writes`, remedies };
+    return {
+      service,
+      text: `the directory ${id} was converted to the volume ${volume}, and does not contain any later writes`,
+      remedies,
+    };
   });
   return [...shared, ...converted];
 }
@@ -132,8 +136,10 @@ export function judgeRun(
 ): readonly ChangeFinding[] {
   if (entrypoint.length > 0 || (argv.length > 0 && !deepEqual(argv, spec.task?.container?.args))) return [];
   return singleWriterUsesOf(withReplicas(spec, 1)).flatMap(({ id }) => {
-    const text = `the program of ${nameOf(spec)} would be a second writer of the ${dataName(id)}`;
-    return facts.isOnlyRead(id) ? [] : { service: nameOf(spec), text, remedies: ["name another command, such as sh"] };
+    const text = `the default command of ${nameOf(spec)} would be a second writer of the ${dataName(id)}`;
+    return facts.isOnlyRead(id)
+      ? []
+      : { service: nameOf(spec), text, remedies: ["specify a different command, such as sh"] };
   });
 }
 
@@ -146,7 +152,7 @@ export function judgeRemoval(view: View, stack: string, volumes: readonly string
     const [why, remedy] = service
       ? [`is in use by service ${service}`, "remove that service first"]
       : ["is moving", "try again later"];
-    return { service, text: `stack ${stack} keeps its volumes: ${id} ${why}`, remedies: [remedy] };
+    return { service, text: `cannot remove the volumes of stack ${stack}: ${id} ${why}`, remedies: [remedy] };
   });
 }
 
@@ -183,10 +189,10 @@ function firstUses(view: View, spec: ServiceSpec, before: ServiceSpec | undefine
   return localDataOf(spec, "", 1).flatMap(({ id, folder = id, isOnlyCopy }): ChangeFinding | readonly [] => {
     if (!isOnlyCopy || known.includes(id)) return [];
     if (folder !== id && !facts.isShared(folder)) {
-      const text = `The volume ${id} binds ${folder}, which is on no network file system. It stays on the node of its first task: Skep cannot move it, and the task waits while that node is down`;
+      const text = `The volume ${id} binds ${folder}, which is not on a network file system. It stays on the node of its first task: Skep cannot move it, and the task waits while that node is down`;
       return { service, text };
     }
-    const text = `The ${dataName(id)} was removed, so ${service} may start empty. 'skep backup restore ${shellQuote(id)}' brings its data back`;
+    const text = `The ${dataName(id)} was removed, so ${service} may start empty. 'skep backup restore ${shellQuote(id)}' restores its data`;
     return !before && view.table("backup").get(id)?.last && !view.table("volume").get(id) ? { service, text } : [];
   });
 }
@@ -206,7 +212,7 @@ function secondWriters({ before, staying }: DataChange, added: readonly ServiceS
     .flatMap((orphan) =>
       added.flatMap((spec) => {
         const data = isJob(spec) ? undefined : sharedSingleWriterData(orphan, spec, facts);
-        const text = `${nameOf(orphan)} is not in the file, and goes on writing the ${dataName(data ?? "")} beside ${nameOf(spec)}. Two servers destroy a database. --prune removes it`;
+        const text = `${nameOf(orphan)} is no longer in the Compose file, but keeps writing to the ${dataName(data ?? "")} alongside ${nameOf(spec)}, which can corrupt a database. Use --prune to remove it`;
         return data === undefined ? [] : { service: nameOf(spec), text };
       }),
     );
@@ -221,7 +227,7 @@ function olderImages({ before, after }: DataChange, facts: NodeFacts): readonly 
       const isPair = nameOf(newer) === nameOf(spec) || !(isIn(before, spec) || isIn(after, newer));
       const isOlder = isPair && newer.task?.container?.image !== spec.task?.container?.image;
       const data = isOlder ? sharedSingleWriterData(newer, spec, facts) : undefined;
-      const text = `${nameOf(spec)} returns to its earlier image, which must read what the newer image wrote to ${data}`;
+      const text = `${nameOf(spec)} reverts to its earlier image, which must be able to read what the newer image wrote to ${data}`;
       return data === undefined ? [] : { service: nameOf(spec), formerService: nameOf(newer), data, text };
     }),
   );
@@ -251,7 +257,7 @@ function newFolders(view: View, { before, after, ends }: DataChange, facts: Node
         (mountedSinceMs(view, id) !== undefined && facts.isOnlyRead(id))
       )
         return [];
-      const text = `the folder ${id} cannot move to another node, and is lost if someone deletes the project. ${convertCommand(id)} turns it into a named volume`;
+      const text = `the directory ${id} cannot move to another node, and is lost if someone deletes the project. ${convertCommand(id)} turns it into a named volume`;
       return { service: nameOf(spec), text, newFolder: id };
     }),
   );

@@ -77,7 +77,7 @@ export class VolumeRecords {
       else if (isCopyLost(row))
         throw new SwarmError("FailedPrecondition", `volume ${name} is missing: restore it, or forget it`);
       else if (failure) {
-        const text = `volume ${name} must still leave its node: remove the cause of the failure, or let its tasks stay`;
+        const text = `volume ${name} still has to move off its node: fix the cause of the failure, or undo the drain or constraint`;
         throw new SwarmError("FailedPrecondition", text);
       }
       return name;
@@ -106,12 +106,13 @@ export function requireForgettable(view: View, name: string, { force, home }: Fo
   if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home, so there is nothing to forget`);
   if (row.home === "") return row;
   const refuse = (text: string) => new SwarmError("FailedPrecondition", `volume ${name} ${text}`);
-  if (row.move) throw refuse("is moving: wait until the move has ended");
-  if (home !== "" && home !== row.home) throw refuse("has got another home meanwhile: look at it again");
+  if (row.move) throw refuse("is moving: wait for the move to finish");
+  if (home !== "" && home !== row.home)
+    throw refuse("has moved to another node in the meantime: inspect it and try again");
   const node = view.table("node").get(row.home);
   if (node?.status?.state !== NodeState.READY || isCopyLost(row) || force) return row;
   throw refuse(
-    `is on ${node.description?.hostname || node.id}, which is Ready: 'skep volume move' takes the data to another node, and --force gives it up`,
+    `is on ${node.description?.hostname || node.id}, which is Ready: use 'skep volume move' to move the data to another node, or --force to abandon it`,
   );
 }
 

@@ -81,9 +81,10 @@ export function unnamedLosses(view: View, before: ServiceSpec, after?: ServiceSp
 
 function remedy(after: ServiceSpec | undefined, path: string): string {
   const first = "To keep them, first mount a new named volume there";
-  if (after === undefined) return `${first}, in a deploy of its own`;
-  const accept = `The label ${dataLabel}=prefer accepts the loss`;
-  if (!hasOneTask(after)) return `${first}, while one replica runs without canaries and autoscaling. ${accept}`;
+  if (after === undefined) return `${first}, in a separate deploy`;
+  const accept = `To accept the loss, set the label ${dataLabel}=prefer`;
+  if (!hasOneTask(after))
+    return `${first}, while the service has one replica and no canaries or autoscaling. ${accept}`;
   if (!isUnnamedAt(after.task?.container?.mounts ?? [], path)) return "To keep them, mount a new local volume instead";
   return `To keep them, mount a new named volume there. ${accept}`;
 }

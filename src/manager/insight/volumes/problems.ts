@@ -43,7 +43,7 @@ type Rows = Pick<SwarmFacts, "view">;
 
 export const serviceDataKinds = {
   "data-split": {
-    about: "Replicas on several nodes write a volume or a folder, so each node has other files.",
+    about: "Replicas on several nodes write to a volume or bind mount, so each node has different files.",
     find({ service, spec }: Subject, { view }: Rows) {
       const shared = sharedDataOf(spec, service.id);
       if (shared.length === 0 || hasChosenPrefer(spec, view.cluster)) return undefined;
@@ -57,17 +57,17 @@ export const serviceDataKinds = {
     },
   },
   "data-shared": {
-    about: "Services of two stacks write one folder or volume.",
+    about: "Services of two stacks write to the same directory or volume.",
     find({ service, spec }: Subject, { view }: Rows) {
       const rivals = rivalsOf(view, spec).filter((each) => isContested(view, each));
       const rival = rivals.find(({ isSameService }) => isSameService) ?? rivals[0];
       if (rival === undefined) return undefined;
-      const message = `${service.name} and ${rival.service} both write the ${dataName(rival.id)}. That destroys a database.`;
+      const message = `${service.name} and ${rival.service} both write the ${dataName(rival.id)}. This can corrupt a database.`;
       return { severity: rival.isSameService ? "failure" : "warning", message, remedies: rivalRemedies(rival) };
     },
   },
   "data-unsaved": {
-    about: "Backups are on, and none holds some data that a service writes.",
+    about: "Backups are enabled, but do not cover some data that a service writes.",
     find({ service, spec, running, waiting, tasks }, { view, nowMs }) {
       // Data gets its home when the first task is placed.
       const isStarting = running === 0 && waiting.length > 0;
@@ -80,13 +80,13 @@ export const serviceDataKinds = {
         .map(({ name, target, reason, remedies }): Finding => {
           const accept = `the label ${backupUnsaved.name}=${target} to accept that`;
           if (seemsSettings({ name, target })) {
-            const message = `No backup holds ${name}, which ${service.name} may write. It has changed on its node.`;
+            const message = `No backup covers ${name}, which ${service.name} may write. It has changed on its node.`;
             const own = `mount ${name} read-only if the change was yours`;
             const theirs = "a named volume if tasks write it";
             return { severity: "warning", message, remedies: [own, theirs, accept], key: name };
           }
           const [first, ...others] = [...remedies, accept];
-          const message = `No backup holds all that ${service.name} writes to ${name}, because ${reason}.`;
+          const message = `No backup covers everything that ${service.name} writes to ${name}, because ${reason}.`;
           return { severity: "warning", message, remedies: [first, ...others], key: name };
         });
     },
@@ -95,7 +95,7 @@ export const serviceDataKinds = {
 
 export const splitVolumeKinds = {
   "volume-split": {
-    about: "Replicas have left copies on other nodes, whose files the home may lack.",
+    about: "Replicas have left copies on other nodes, with files that may be missing on the home node.",
     find({ Name, Services, Split = [] }, { view }: Rows) {
       if (Split.length === 0) return undefined;
       const services = Services.flatMap((name) => [...view.table("service").by("name", nameKey(name))]);
@@ -108,7 +108,7 @@ export const splitVolumeKinds = {
         message: `Replicas wrote their own copies of the ${dataName(Name)} on ${listSome(left, namesMax)}. The tasks do not see those files.`,
         remedies: [
           `'skep volume backup ${Name} --node ${left[0]} -o FILE' to get the files of a copy`,
-          `'skep volume dismiss ${Name}' once you need the copies no longer`,
+          `'skep volume dismiss ${Name}' once you no longer need the copies`,
         ],
       };
     },

@@ -61,7 +61,7 @@ export function sourceObstacle(view: View, { home, volumes }: Group, facts: Move
     if (copy && Object.keys(copy.options).length > 0)
       return `volume ${id} has driver options, and Skep copies only plain local volumes`;
     if (known?.state === HomeCopyState.PRESENT && known.mark && copy?.mark !== undefined && copy.mark !== known.mark)
-      return `volume ${id} was replaced on ${name} by another of that name`;
+      return `volume ${id} was replaced on ${name} by a different one with the same name`;
   }
   return undefined;
 }
@@ -75,11 +75,11 @@ export function targetObstacle(group: Group, nodeId: string, facts: MoveFacts): 
     const [own, theirs] = [copyOn(source, id), copyOn(target, id)];
     if (own === undefined) continue;
     const isCreated = foldersOf(group).every((each) => each.id !== id || each.folder !== undefined);
-    if (theirs === undefined && !(isCreated && own.isEmpty)) return `it lacks the bind folder ${id}`;
-    if (theirs?.isEmpty && !own.isEmpty && isOwn && isWritten) return `its bind folder ${id} is empty`;
+    if (theirs === undefined && !(isCreated && own.isEmpty)) return `it does not have the bind mount source ${id}`;
+    if (theirs?.isEmpty && !own.isEmpty && isOwn && isWritten) return `its bind mount source ${id} is empty`;
   }
   const used = group.volumes.find(({ id }) => copyOn(target, id)?.containers.some(({ isRunning }) => isRunning));
-  if (used) return `a container runs on its older copy of ${used.id}`;
+  if (used) return `a container is using its older copy of ${used.id}`;
   const bytes = group.volumes.reduce(
     (sum, { id }) => sum + (copyOn(source, id)?.usage?.diskBytes ?? 0),
     copyReserveBytes,

@@ -185,7 +185,7 @@ export class Move {
     for (const { id, copy } of marked) {
       const mark = answer.copies.find(({ name }) => name === id)?.mark;
       if (mark !== undefined && mark !== copy?.mark)
-        throw aborted(`volume ${id} was replaced on ${home} by another of that name`);
+        throw aborted(`volume ${id} was replaced on ${home} by a different one with the same name`);
     }
   }
 
@@ -262,7 +262,10 @@ export class Move {
     const { undoes } = move;
     const isTargetUnfit = this.#isPreparing && !move.isRequested;
     const failed = undoes
-      ? { move: { ...move, id: undoes.id }, message: `${undoes.message}, and the data could not return: ${message}` }
+      ? {
+          move: { ...move, id: undoes.id },
+          message: `${undoes.message}, and the data could not be moved back: ${message}`,
+        }
       : { move, message };
     failMove(tx, volumesOfMove(tx, move.id), { ...failed, at, isTargetUnfit, installed: this.#installed });
     return "failed";

@@ -23,7 +23,7 @@ export function requestMove(tx: Transaction, request: MoveRequest): string {
   if (isBindFolder(volume.id))
     throw cannotMoveError(
       volume,
-      `it is a bind folder, and bind folders are never copied to other nodes: 'skep volume convert ${shellQuote(volume.id)}' makes it a volume`,
+      `it is a bind mount, and bind mounts are never copied to other nodes: 'skep volume convert ${shellQuote(volume.id)}' converts it to a volume`,
     );
   if (volume.move === undefined && volume.home === node.id) return "";
   if (volume.move?.to === node.id && volume.home !== node.id) return volume.move.id;
@@ -47,7 +47,8 @@ export function cancelMove(tx: Transaction, name: string): void {
   const { move, home } = homedVolume(tx, name);
   const refuse = (why: string): SwarmError => new SwarmError("FailedPrecondition", `volume ${name} ${why}`);
   if (move === undefined || move.to === home) throw refuse("is not being moved");
-  if (!move.isRequested) throw refuse("follows its task: take back the drain or the constraint to keep it where it is");
+  if (!move.isRequested)
+    throw refuse("is moving with its task: undo the drain or the constraint to keep it where it is");
   if (move.phase === MovePhase.SWITCHING) throw refuse("is in the last step of its move: move it back afterwards");
   dropMove(tx, move.id);
 }
@@ -60,7 +61,7 @@ export function homedVolume(view: View, name: string): Volume {
 
 function busyText(view: View, { id, home, move }: Volume): string {
   const target = view.table("node").get(move?.to ?? "");
-  if (target === undefined || target.id === home) return `a backup or a restore of ${id} is under way`;
+  if (target === undefined || target.id === home) return `a backup or restore of ${id} is in progress`;
   return `${id} is being moved to ${nodeName(target)}`;
 }
 

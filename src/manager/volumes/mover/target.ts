@@ -57,7 +57,9 @@ export function obstacleTo(view: View, group: Group, node: Node, facts = noFacts
 export function pathObstacle(view: View, { users, home }: Group, node: Node): string | undefined {
   const lost = users.flatMap(({ task }) => (task?.nodeId === home ? visitorsCutOffFrom(view, node.id, task) : []));
   const names = [...new Set(lost.map(nodeName))];
-  return names.length > 0 ? `the overlay network does not lead there from ${listSome(names, reasonsMax)}` : undefined;
+  return names.length > 0
+    ? `it is unreachable over the overlay network from ${listSome(names, reasonsMax)}`
+    : undefined;
 }
 
 const foldersNamedMax = 5;
@@ -66,17 +68,17 @@ function groupObstacle(view: View, { home, volumes, users }: Group): string | un
   const node = view.table("node").get(home);
   if (node === undefined) return `its node ${home} was removed`;
   if (node.status?.state === NodeState.DOWN) return `its node ${nodeName(node)} is down`;
-  if (volumes.some(({ isUnverified }) => isUnverified)) return "the nodes have not yet said which copy is the newest";
+  if (volumes.some(({ isUnverified }) => isUnverified))
+    return "the nodes have not yet reported which copy is the newest";
   const lost = volumes.find(isCopyLost);
   if (lost) return `volume ${lost.id} ${lossText(lost, nodeName(node))}`;
   const commands = volumes.flatMap(({ id }) => (isBindFolder(id) ? convertCommand(id) : []));
-  if (commands.length > 0)
-    return `bind folders are never copied, so its tasks need ${listSome(commands, foldersNamedMax)}`;
+  if (commands.length > 0) return `bind mounts are never copied, so first run ${listSome(commands, foldersNamedMax)}`;
   const { service, path } = volumes.find(({ keptAt }) => keptAt?.from.length)?.keptAt ?? {};
   if (service)
-    return `the files of ${service} at ${path} get into it when a new task starts: 'skep service update --force ${service}' starts one`;
+    return `the files of ${service} at ${path} are only moved into it when a new task starts: 'skep service update --force ${service}' starts one`;
   const [nested] = users.flatMap(({ service, spec }) => anonymousVolumesOf(view, service, spec).nested);
-  if (nested) return `${nestedText(nested)} ('skep service explain ${nested.service}' has the remedy)`;
+  if (nested) return `${nestedText(nested)} ('skep service explain ${nested.service}' suggests a fix)`;
   const everywhere = users.find(({ slot, task }) => slot === 0 && task !== undefined);
   return everywhere && `the global service ${everywhere.service.name} uses a volume of that name on each node`;
 }

@@ -52,7 +52,7 @@ export class Archives implements VolumeArchives {
     const row = this.#modules.store.table("volume").get(volume);
     if (row?.home === nodeId && isCopyLost(row)) {
       const text = `the data of volume ${volume} is no longer on its home ${this.#modules.jobs.nameOf(nodeId)}`;
-      throw new SwarmError("FailedPrecondition", `${text}: restore it, or name a --node that has an older copy`);
+      throw new SwarmError("FailedPrecondition", `${text}: restore it, or specify a --node that has an older copy`);
     }
     if (row?.move && mode !== "live") {
       throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
@@ -74,8 +74,9 @@ export class Archives implements VolumeArchives {
     const { volume } = request;
     requireUnconverted(this.#modules.store, volume);
     const nodeId = this.#nodeOf(request);
-    if (nodeId === undefined) throw new SwarmError("InvalidArgument", `volume ${volume} has no home: name a --node`);
-    if (parseCopyName(volume)) throw new SwarmError("InvalidArgument", `${volume} is a name for Skep's own copies`);
+    if (nodeId === undefined) throw new SwarmError("InvalidArgument", `volume ${volume} has no home: specify a --node`);
+    if (parseCopyName(volume))
+      throw new SwarmError("InvalidArgument", `${volume} is reserved for Skep's internal copies`);
     requireHarmlessRestore(this.#modules.store, volume, nodeId);
     const [id, upload] = [newId(this.#modules.random), new Upload(this.#modules.clock)];
     const source = archiveSource(upload, totalBytes, this.#modules);
@@ -134,7 +135,7 @@ export class Archives implements VolumeArchives {
       throw new SwarmError("ResourceExhausted", `${archivesMax} backups and restores are running: try again later`);
     }
     const lifetime = childController(client);
-    const onLeadershipLost = (): void => lifetime.abort(new SwarmError("Unavailable", "the swarm changed its leader"));
+    const onLeadershipLost = (): void => lifetime.abort(new SwarmError("Unavailable", "the swarm's leader changed"));
     leadership.addEventListener("abort", onLeadershipLost, { once: true });
     this.#count += 1;
     try {
@@ -150,10 +151,10 @@ export class Archives implements VolumeArchives {
   #nodeOf({ volume, nodeId }: ArchiveRequest): string | undefined {
     const { store } = this.#modules;
     if (isBindFolder(volume) && !store.table("volume").get(volume))
-      throw new SwarmError("InvalidArgument", `${volume} is a bind folder without a home`);
+      throw new SwarmError("InvalidArgument", `${volume} is a bind mount without a home`);
     const node = store.table("node").get(nodeId ?? store.table("volume").get(volume)?.home ?? "");
     if (node?.status?.state !== NodeState.DOWN) return node?.id;
-    const text = `node ${nodeName(node)} is down${nodeId ? "" : `, and it is the home of ${volume}: --node names another`}`;
+    const text = `node ${nodeName(node)} is down${nodeId ? "" : `, and it is the home of ${volume}: use --node to choose another node`}`;
     throw new SwarmError("FailedPrecondition", text);
   }
 
@@ -163,17 +164,17 @@ export class Archives implements VolumeArchives {
     const answers = await volumes.list({ names: [volume] });
     const holders = answers.filter(({ copies }) => copies?.length).map(({ node }) => node);
     const [only, ...others] = holders;
-    if (only === undefined) throw new SwarmError("NotFound", `no node that answers has a volume ${volume}`);
+    if (only === undefined) throw new SwarmError("NotFound", `no reachable node has a volume ${volume}`);
     const isSure = answers.every(({ copies }) => copies) && !store.table("volume").get(volume);
     if (others.length === 0 && isSure) return only.id;
     const names = holders.map(nodeName).toSorted().slice(0, 10).join(", ");
-    throw new SwarmError("InvalidArgument", `volume ${volume} has no home: name a --node that has it (${names})`);
+    throw new SwarmError("InvalidArgument", `volume ${volume} has no home: specify a --node that has it (${names})`);
   }
 
   #uploadOf(id: string): Upload {
     const upload = this.#uploads.get(id);
     if (upload) return upload;
-    throw new SwarmError("NotFound", "no such restore: it has ended, or the swarm has another leader");
+    throw new SwarmError("NotFound", "no such restore: it has finished, or the swarm's leader changed");
   }
 }
 

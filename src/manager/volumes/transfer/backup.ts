@@ -130,9 +130,9 @@ export class Backup {
 }
 
 const liveWarning =
-  "no task was stopped, so the files are from different moments: a database may not start from this backup";
+  "no task was stopped, so the files are not from a single point in time: a database may not start from this backup";
 const fullDiskWarning =
-  "the node's disk is too full to start a task again, so the tasks were paused and not stopped: the archive is as after a crash";
+  "the node's disk is too full to restart a task, so the tasks were paused instead of stopped: the archive is crash-consistent";
 const liveHint = "Skep stops only the tasks of a volume that has a home. With --mode live, containers keep running.";
 const stopHint = "With --mode stop, a backup needs no space, but the tasks stop until it ends.";
 

@@ -25,7 +25,7 @@ export async function convertFolder<T>(
       signal,
     );
   const finish = async (home: string): Promise<T> => {
-    if (home !== nodeId) throw new SwarmError("Aborted", `folder ${folder} got another home during the copy`);
+    if (home !== nodeId) throw new SwarmError("Aborted", `directory ${folder} changed its home node during the copy`);
     await copy("stopping");
     await copier.install(nodeId, { volume, moveId: order.moveId, labels }, leadership);
     return commit();

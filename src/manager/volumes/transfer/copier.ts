@@ -158,7 +158,7 @@ export class Copier implements VolumeCopier {
       isFinal ? jobs.run(from, { ...atSource, step: TransferStep.DIGEST }, signal) : undefined,
     ]);
     if (original && original.digest !== copy.digest) {
-      const reason = `the copy of volume ${volume} differs from the original: a process may still write to it`;
+      const reason = `the copy of volume ${volume} differs from the original: a process may still be writing to it`;
       return { kind: "incomplete", reason };
     }
     onBytes(totalBytes);

@@ -53,6 +53,6 @@ export async function* streamEvents<Result>(
     yield { $case: "progress", value: progress };
     yield { $case: "result", value: await result };
   } finally {
-    lifetime.abort(new SwarmError("Aborted", "the client has gone", { code: "outcome-unknown" }));
+    lifetime.abort(new SwarmError("Aborted", "the client disconnected", { code: "outcome-unknown" }));
   }
 }

@@ -13,7 +13,7 @@ export function requireUnconverted(view: View, folder: string, saved?: string): 
     saved === undefined
       ? `skep volume restore ${volume}`
       : `skep backup restore ${shellQuote(saved)}${saved === volume ? "" : ` --into ${volume}`}`;
-  const text = `the folder ${folder} has become the volume ${volume}, so no service would get the files: '${command}' restores the volume`;
+  const text = `the directory ${folder} was converted to the volume ${volume}, so no service would get the files: '${command}' restores the volume`;
   throw new SwarmError("FailedPrecondition", text);
 }
 
@@ -38,7 +38,7 @@ export function requireNoInnerWriter(view: View, folder: string, nodeId: string)
       const writes = localDataOf(spec, service.id, row?.slot || 1).some(
         ({ id, isWritten }) => id === path && isWritten,
       );
-      if (writes && isHere && !stacks.has(stackOf(spec))) throw refusal("move that folder out and change its mount");
+      if (writes && isHere && !stacks.has(stackOf(spec))) throw refusal("move that directory out and change its mount");
       if (nodesWriting(view, service.id, path).includes(nodeId))
         throw refusal("scale that service to 0 to restore both");
     }

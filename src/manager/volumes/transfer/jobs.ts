@@ -136,7 +136,8 @@ export class TransferJobs {
   /** Serves the pipe that a node opens for a job (T3). */
   attach(nodeId: string, jobId: string, fromNode: Bytes): Bytes {
     const job = this.#jobs.get(jobId);
-    if (job?.nodeId !== nodeId || !job.pipe) throw new SwarmError("NotFound", "the leader ordered no such transfer");
+    if (job?.nodeId !== nodeId || !job.pipe)
+      throw new SwarmError("NotFound", "the leader did not request this transfer");
     return job.pipe.attach(fromNode);
   }
 
@@ -146,7 +147,8 @@ export class TransferJobs {
 }
 
 function unansweredError({ kind, message }: Unanswered, node: string): SwarmError {
-  if (kind === "silent") return new SwarmError("DeadlineExceeded", `node ${node} did not end a step within an hour`);
+  if (kind === "silent")
+    return new SwarmError("DeadlineExceeded", `node ${node} timed out: a step did not finish within an hour`);
   return new SwarmError("Unavailable", `node ${node} ${message}`);
 }
 

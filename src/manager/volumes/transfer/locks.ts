@@ -13,7 +13,7 @@ export class VolumeLocks {
   async during<T>(volumes: readonly string[], work: () => Promise<T>): Promise<T> {
     const taken = volumes.find((volume) => this.#locked.has(volume));
     if (taken !== undefined)
-      throw new SwarmError("FailedPrecondition", `another backup or restore of volume ${taken} is under way`);
+      throw new SwarmError("FailedPrecondition", `another backup or restore of volume ${taken} is in progress`);
     for (const volume of volumes) this.#locked.add(volume);
     try {
       return await work();

@@ -60,7 +60,7 @@ export class Pipes {
     );
   }
 
-  close(reason: unknown = new SwarmError("Aborted", "the transfer is over")): void {
+  close(reason: unknown = new SwarmError("Aborted", "the transfer has ended")): void {
     this.#closed.abort(reason);
   }
 
@@ -81,7 +81,10 @@ export class Pipes {
   async #watch(): Promise<void> {
     while (this.#clock.monotonic() - this.#lastByteAtMs < stallMs) await sleep(this.#clock, stallCheckMs, this.signal);
     this.close(
-      new SwarmError("DeadlineExceeded", `the transfer stalled: no byte moved for ${stallMs / 60_000} minutes`),
+      new SwarmError(
+        "DeadlineExceeded",
+        `the transfer stalled: no data was transferred for ${stallMs / 60_000} minutes`,
+      ),
     );
   }
 }

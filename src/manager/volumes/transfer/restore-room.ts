@@ -13,7 +13,7 @@ interface RoomQuery {
   readonly isCopy: boolean;
 }
 
-export const overwriteHint = "'skep backup restore --overwrite' deletes the present files first";
+export const overwriteHint = "'skep backup restore --overwrite' deletes the current files first";
 
 /** Returns what the node must keep free. Refuses a second copy that would take the room of the tasks. */
 export function restoreRoom(

@@ -100,7 +100,10 @@ export class Restore {
   /** Adds to an error what has become of the data, if the node may already have the order to erase or to install. */
   explain(error: unknown): unknown {
     if (this.#isErasing && error instanceof SwarmError)
-      return new SwarmError(error.kind, `${error.message}. The previous files may be deleted: run the restore again`);
+      return new SwarmError(
+        error.kind,
+        `${error.message}. The previous files may have been deleted: run the restore again`,
+      );
     if (!this.#isInstalling || !isKind(error, "Unavailable")) return error;
     return new SwarmError("Unavailable", `${error.message}: the restore may or may not have happened`, {
       code: "outcome-unknown",
@@ -236,8 +239,8 @@ export function requireReplaceable(view: View, { volume, nodeId, isHomeOff }: Re
   if (home === undefined || home.status?.state === NodeState.DOWN) {
     if (isHomeOff) return row;
     const name = home ? nodeName(home) : row.hostname || row.home;
-    const text = `${name} is the home of volume ${volume}, and may only be cut off. Then its task still confirms writes, which the restored volume will lack`;
-    throw new SwarmError("FailedPrecondition", `${text}. Switch ${name} off, and confirm that with --yes`, {
+    const text = `${name} is the home of volume ${volume}, and may only be partitioned from the swarm. In that case its task is still accepting writes, which the restored volume will not contain`;
+    throw new SwarmError("FailedPrecondition", `${text}. Power off ${name}, then confirm with --yes`, {
       code: "home-may-run",
     });
   }

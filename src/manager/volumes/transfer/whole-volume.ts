@@ -13,7 +13,7 @@ export function requireWholeBackup(view: View, volume: string): void {
   const left = remembered?.find(({ service }) => serviceIdOf(view, service) === undefined);
   if (left === undefined) return;
   throw refusal(
-    `the removed service ${left.service} kept ${left.path} in an anonymous volume, so ${volume} lacks those files. Back up the set-aside copy that 'skep volume ls' lists. Then 'skep volume dismiss ${volume}' allows this backup.`,
+    `the removed service ${left.service} kept ${left.path} in an anonymous volume, so ${volume} does not contain those files. Back up the set-aside copy that 'skep volume ls' lists. Then 'skep volume dismiss ${volume}' allows this backup.`,
   );
 }
 

@@ -119,7 +119,11 @@ export class AnonymousKeeper {
       const source = await this.holderOf(name, signal);
       if (source === undefined) return true;
       const user = source.containers.map(toCopyUser).find(({ isRunning }) => isRunning);
-      if (user) throw new SwarmError("FailedPrecondition", `${user.name} still writes the files for ${target.name}`);
+      if (user)
+        throw new SwarmError(
+          "FailedPrecondition",
+          `${user.name} is still writing the files that must move to ${target.name}`,
+        );
       return isPlain(target) && (await this.#modules.volumeFiles.merge?.(source, target)) === true;
     };
     return this.#turns.run(0, move, signal);

@@ -91,7 +91,7 @@ export class VolumesAndFolders {
   }
 
   get #folders(): HostFolders {
-    if (this.#hostFolders === undefined) throw new SwarmError("Unimplemented", "it cannot reach bind folders");
+    if (this.#hostFolders === undefined) throw new SwarmError("Unimplemented", "it cannot access bind mounts");
     return this.#hostFolders;
   }
 }

@@ -89,12 +89,12 @@ export class TransferJobs {
 
   ordered(order: TransferOrder, orderer: OrderSession): void {
     const { jobId } = order;
-    if (order.step === TransferStep.CANCEL) return this.#end(jobId, "the leader ended the step");
+    if (order.step === TransferStep.CANCEL) return this.#end(jobId, "the leader canceled the step");
     if (this.#signal === undefined) return;
     const job = this.#jobs.get(jobId) ?? this.#start({ order, orderer, life: childController(this.#signal) });
     job.orderer = orderer;
     job.lease?.cancel();
-    job.lease = this.#modules.clock.after(leaseMs, () => this.#end(jobId, "the leader fell silent"));
+    job.lease = this.#modules.clock.after(leaseMs, () => this.#end(jobId, "the leader stopped responding"));
     this.#recent.add(order.moveId);
     orderer.report({ jobId, outcome: job.outcome, progress: job.progress });
   }
@@ -104,7 +104,7 @@ export class TransferJobs {
     this.#steps?.scratch.sessionEnded();
     for (const { order, life } of this.#running.keys()) {
       if (order.step === TransferStep.INSTALL || order.step === TransferStep.ERASE)
-        life.abort(new SwarmError("Unavailable", "it lost the leader"));
+        life.abort(new SwarmError("Unavailable", "it lost its connection to the leader"));
     }
   }
 
@@ -123,10 +123,10 @@ export class TransferJobs {
   /** Starts a step, after ending and awaiting an earlier leader's steps on the same files. */
   #start(job: Job): Job {
     const earlier = [...this.#running].filter(([{ order }]) => jobsConflict(order, job.order));
-    for (const [{ life }] of earlier) life.abort(new SwarmError("Aborted", "a newer order replaced the step"));
+    for (const [{ life }] of earlier) life.abort(new SwarmError("Aborted", "a newer request superseded the step"));
     const ended = Promise.all(earlier.map(([, end]) => end)).then(async () => {
       job.outcome = await this.#runStep(job);
-      job.life.abort(new SwarmError("Aborted", "the step is over"));
+      job.life.abort(new SwarmError("Aborted", "the step has ended"));
       this.#running.delete(job);
       job.orderer.report({ jobId: job.order.jobId, outcome: job.outcome, progress: job.progress });
     });
@@ -139,7 +139,7 @@ export class TransferJobs {
     const { order, orderer } = job;
     const { signal } = job.life;
     try {
-      if (!this.#steps) throw new SwarmError("Unimplemented", "its engine is remote, so it cannot reach volumes");
+      if (!this.#steps) throw new SwarmError("Unimplemented", "its engine is remote, so it cannot access volumes");
       signal.throwIfAborted();
       const result = await this.#steps.run({
         order,
@@ -148,7 +148,7 @@ export class TransferJobs {
           job.progress = progress;
         },
         pipe: (outgoing) => {
-          if (!orderer.pipe) throw new SwarmError("Unavailable", "its session cannot carry files");
+          if (!orderer.pipe) throw new SwarmError("Unavailable", "its session does not support file transfers");
           return orderer.pipe(order.jobId, outgoing, signal);
         },
       });

@@ -199,8 +199,8 @@ export class Quiescer {
       const task = tasks.find(({ id }) => id === labels[taskLabel]);
       if (task && !task.isJob) return task;
       const text = task
-        ? `the job ${name} writes to volume ${namesOf(volumes)}, and a stop would run it twice: wait for its end`
-        : `container ${name} runs on volume ${namesOf(volumes)}: stop it first`;
+        ? `the job ${name} writes to volume ${namesOf(volumes)}, and stopping it would run it twice: wait for it to finish`
+        : `container ${name} is using volume ${namesOf(volumes)}: stop it first`;
       throw new SwarmError("FailedPrecondition", text);
     });
   }
@@ -210,11 +210,12 @@ export class Quiescer {
     const { clock } = this.#modules;
     for (const endMs = clock.monotonic() + comebackMsMax; ; await sleep(clock, pollMs, signal)) {
       for (const { id, comeback } of tasks) {
-        if (typeof comeback === "object") return `task ${id} did not start again: ${comeback.failure}`;
+        if (typeof comeback === "object") return `task ${id} failed to restart: ${comeback.failure}`;
       }
       const pending = tasks.find(({ comeback }) => comeback === "pending");
       if (pending === undefined) return "";
-      if (clock.monotonic() >= endMs) return `task ${pending.id} is not back after ${comebackMsMax / 60_000} minutes`;
+      if (clock.monotonic() >= endMs)
+        return `task ${pending.id} did not restart within ${comebackMsMax / 60_000} minutes`;
     }
   }
 
@@ -231,7 +232,7 @@ export class Quiescer {
       now.find(({ id, state }) => state !== "paused" || !paused.some((each) => each.id === id)) ??
       paused.find(({ id }) => !now.some((each) => each.id === id));
     if (active)
-      throw new SwarmError("Aborted", `container ${active.name} ran on volume ${namesOf(volumes)} during the copy`);
+      throw new SwarmError("Aborted", `container ${active.name} used volume ${namesOf(volumes)} during the copy`);
     return value;
   }
 

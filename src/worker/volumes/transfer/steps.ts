@@ -69,10 +69,10 @@ export class TransferSteps {
       (name) => !/^[a-zA-Z0-9][\w.-]*$/.test(name) && !isFolderPath(name),
     );
     if (odd !== undefined) {
-      throw new SwarmError("InvalidArgument", `${JSON.stringify(odd)} is not the name of a volume`);
+      throw new SwarmError("InvalidArgument", `${JSON.stringify(odd)} is not a valid volume name`);
     }
     if (order.moveId === "" || !/^[a-zA-Z0-9]+$/.test(order.moveId + order.pass + order.base)) {
-      throw new SwarmError("InvalidArgument", "the ids of a transfer have only letters and digits");
+      throw new SwarmError("InvalidArgument", "transfer IDs may contain only letters and digits");
     }
     if (order.step === TransferStep.DISCARD) this.scratch.forget(stagingName(order));
     if (order.keptFree) await this.#watchRestore(step, order.keptFree);
@@ -172,7 +172,10 @@ export class TransferSteps {
       case TransferStep.DISCARD:
         return this.#discard(order, signal).then(() => ({}));
       default:
-        throw new SwarmError("Unimplemented", `its Skep does not know step ${order.step} of a transfer: upgrade it`);
+        throw new SwarmError(
+          "Unimplemented",
+          `its Skep version does not support step ${order.step} of a transfer: upgrade it`,
+        );
     }
   }
 
@@ -198,7 +201,7 @@ export class TransferSteps {
     await engine
       .pull(image, registryAuth, () => {}, signal)
       .catch((error: unknown) => {
-        throw new SwarmError("FailedPrecondition", `it lacks the image ${image}: ${messageOf(error)}`);
+        throw new SwarmError("FailedPrecondition", `it could not pull the image ${image}: ${messageOf(error)}`);
       });
     return {};
   }
@@ -459,7 +462,7 @@ function refuseUnmovable(volume: EngineVolume): void {
 function refuseRunning({ name, containers }: EngineVolume): void {
   const user = containers.find((each) => toCopyUser(each).isRunning);
   if (user)
-    throw new SwarmError("FailedPrecondition", `container ${user.name} runs on ${dataName(name)}: stop it first`);
+    throw new SwarmError("FailedPrecondition", `container ${user.name} is using ${dataName(name)}: stop it first`);
 }
 
 /** With userns-remap, the engine keeps its data in a folder that is named after the ids of the mapped root. */

@@ -93,7 +93,7 @@ test("a newer order replaces a step on the same files, and a cancelled step ends
   await clock.advance(100);
   const stop = new AbortController();
   void run(scan, stop.signal);
-  expect(await clock.finish(first, 100)).toContain("a newer order replaced the step");
+  expect(await clock.finish(first, 100)).toContain("a newer request superseded the step");
   await clock.advance(100);
   stop.abort();
   await clock.settle();
@@ -105,7 +105,7 @@ test.each([{ volume: "../etc" }, { moveId: "../m" }, { moveId: "" }, { base: "/x
   async (bad) => {
     const { clock, state, run } = await rig();
     expect(await clock.finish(run({ ...scan, ...bad }), 100)).toMatch(
-      /not the name of a volume|only letters and digits/,
+      /not a valid volume name|only letters and digits/,
     );
     expect(state.scans).toEqual([]);
   },

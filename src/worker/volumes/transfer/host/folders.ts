@@ -15,7 +15,7 @@ export const hostFolders: HostFolders = {
 
   async exists(path) {
     const found = await stat(path).catch(absent);
-    if (found?.isDirectory() === false) throw new SwarmError("FailedPrecondition", `${path} is not a folder`);
+    if (found?.isDirectory() === false) throw new SwarmError("FailedPrecondition", `${path} is not a directory`);
     return found !== undefined;
   },
 
@@ -24,7 +24,7 @@ export const hostFolders: HostFolders = {
     const mount = mounts.find(({ point }) => isWithin(point, path));
     if (mount === undefined) return;
     const remedy = `restore it under another name with --as, and copy the files`;
-    const text = `folder ${path} cannot be set aside, because ${mount.point} is a mount point: ${remedy}`;
+    const text = `directory ${path} cannot be set aside, because ${mount.point} is a mount point: ${remedy}`;
     throw new SwarmError("FailedPrecondition", text);
   },
 

@@ -62,7 +62,7 @@ export class HostPauseGuard implements PauseGuard {
       return { disarm, fire: () => void child.stdin?.destroy() };
     }
     await disarm();
-    throw new SwarmError("Unknown", "the process that would end the pause did not start");
+    throw new SwarmError("Unknown", "the watchdog process that unpauses containers failed to start");
   }
 
   async resumeLeftOver(): Promise<void> {

@@ -51,7 +51,7 @@ export async function requirePrograms(): Promise<void> {
   const folders = searchPath();
   for (const [program, source] of Object.entries(packages)) {
     if ((await findPrograms(program, folders)).length > 0) continue;
-    const text = `${program} is not installed, and volumes need it to be copied: install the package ${source}`;
+    const text = `${program} is not installed, but is required to copy volumes: install the package ${source}`;
     throw new SwarmError("FailedPrecondition", text);
   }
 }
@@ -92,7 +92,7 @@ export function start(command: Command, { signal, folders, usesSocket = false }:
     child.once("close", (code) => {
       const message = oneLine(stderrText);
       if (hasRun || code === null) resolve({ code: code ?? -1, message });
-      else resolve({ code: -1, message: `${command[0]} could not be started apart from the host's files: ${message}` });
+      else resolve({ code: -1, message: `${command[0]} could not be started in its sandbox: ${message}` });
     });
   }).finally(() => signal.removeEventListener("abort", kill));
   return { input, output, exit };
@@ -150,7 +150,7 @@ export async function runOnPipe(
 }
 
 export function exitError(program: string, { code, message }: Exit): SwarmError {
-  return new SwarmError("Unknown", message || `${program} ended with ${code < 0 ? "a signal" : `code ${code}`}`);
+  return new SwarmError("Unknown", message || `${program} exited with ${code < 0 ? "a signal" : `code ${code}`}`);
 }
 
 /** A program that ends without reading all of its input resets its socket. That is an end like any other. */

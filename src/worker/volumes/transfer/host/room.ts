@@ -24,7 +24,7 @@ export async function whileRoomIsLeft(
     beforeBytes = freeBytes;
     const soonBytes = Math.min(freeBytes, Math.max(endBytes, freeBytes - takenBytes));
     if (takenBytes <= 0 || soonBytes >= copyReserveBytes) return;
-    const text = `the disk of its volumes has no room for the staging copy: only ${megabytes(freeBytes)} were left`;
+    const text = `its volume disk has too little free space for the staging copy: only ${megabytes(freeBytes)} were left`;
     bounded.abort(new SwarmError("ResourceExhausted", text));
   };
   const timer = setInterval(() => void look().catch(() => undefined), pollMs);

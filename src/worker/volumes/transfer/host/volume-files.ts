@@ -70,10 +70,10 @@ export class HostVolumeFiles implements VolumeFiles {
 
   async check(volume: EngineVolume | undefined): Promise<void> {
     if (process.geteuid?.() !== 0)
-      throw new SwarmError("FailedPrecondition", "its daemon must be root to copy volumes");
+      throw new SwarmError("FailedPrecondition", "its daemon must run as root to copy volumes");
     await requirePrograms();
     if (volume === undefined || (await stat(volume.mountpoint).catch(absent))) return;
-    throw new SwarmError("FailedPrecondition", `its daemon cannot see the engine's folder ${volume.mountpoint}`);
+    throw new SwarmError("FailedPrecondition", `its daemon cannot access the engine's directory ${volume.mountpoint}`);
   }
 
   async freeBytes(dataRoot: string): Promise<number | undefined> {
@@ -153,7 +153,7 @@ export class HostVolumeFiles implements VolumeFiles {
     if (isLive) return { size, quiescedMs: Math.round(performance.now() - startedMs) };
     const original = await hashOf(join(notes, "digest"), step.signal);
     const { digest } = await this.commit(staging, { ...step, order: { ...order, isFinal: true, size } });
-    const incomplete = `the copy of volume ${order.volume} differs from the original: a process may still write to it`;
+    const incomplete = `the copy of volume ${order.volume} differs from the original: a process may still be writing to it`;
     return digest === original ? { size } : { incomplete };
   }
 
@@ -168,7 +168,7 @@ export class HostVolumeFiles implements VolumeFiles {
 
   async send({ mountpoint: volume }: EngineVolume, step: Step): Promise<StepResult> {
     const { order } = step;
-    if (order.run === undefined) throw new SwarmError("InvalidArgument", "the order names no run");
+    if (order.run === undefined) throw new SwarmError("InvalidArgument", "the request specifies no run");
     const notes = await this.#notes.use(order, (path) => Promise.resolve(path));
     return send({ volume, notes }, listingName(order.pass), order.run, step);
   }
@@ -397,7 +397,7 @@ async function freeBytesAt(path: string): Promise<TreeSize> {
 
 async function refuseFull({ mountpoint }: EngineVolume): Promise<void> {
   const { bytes, files } = await freeBytesAt(mountpoint);
-  if (bytes < fullBytes || files === 1) throw new SwarmError("ResourceExhausted", "the disk of its volumes is full");
+  if (bytes < fullBytes || files === 1) throw new SwarmError("ResourceExhausted", "its volume disk is full");
 }
 
 async function inodeOf(path: string): Promise<string> {
