@@ -125,7 +125,7 @@ onRealHosts(...needs(["restic", "weed", "rsync", "haproxy"], "the judge of data"
 
   test("the first deploy names each folder, and a drain names the way out for each", async () => {
     const project = await checkout("mqtt", [service("broker", "./log:/log, ./data:/data")]);
-    const named = (await project.run(`${deploy} mqtt`)).match(/(?<=the folder )\S+(?= cannot move)/g);
+    const named = (await project.run(`${deploy} mqtt`)).match(/(?<=the directory )\S+(?= cannot move)/g);
     expect(named).toEqual(["/srv/mqtt/log", "/srv/mqtt/data"]);
     await project.run("skep node update --availability active h2");
     const { text } = await project.attempt("skep node update --availability drain h1");
