@@ -303,7 +303,7 @@ describe("a node that rejoins under a new id", () => {
     w.copy("other", 1);
     await w.node("other");
     await w.node("again", { hostname: "n3" });
-    expect(w.where("db1")).toContain("which has joined again without it");
+    expect(w.where("db1")).toContain("which has rejoined without it");
   });
 
   test("is not confused with an older node of the same hostname", async () => {

@@ -78,7 +78,7 @@ export function lostCopy(view: View, row: Volume): Obstacle {
 
 /** The wait for a home whose name a Ready node has. Neither "down" nor "left" would be true to a user. */
 export function rejoinedHome(view: View, row: Volume, cause: DataCause): Obstacle {
-  return { cause, text: `${dataName(row.id)} was on ${homeName(view, row)}, which has joined again without it` };
+  return { cause, text: `${dataName(row.id)} was on ${homeName(view, row)}, which has rejoined without it` };
 }
 
 export function removedHome(row: Volume): Obstacle {

@@ -119,7 +119,7 @@ onRealHosts("a database", { timeout: 600_000 }, () => {
       expect(await explain()).toMatch(new RegExp(`bring ${home.name} back.*${remedies}`, "s"));
       await s.skep(`node rm --force ${home.name}`);
       await join(home, s.h(1), "worker");
-      await s.until("explain names the state", async () => (await explain()).includes("has joined again without it"));
+      await s.until("explain names the state", async () => (await explain()).includes("has rejoined without it"));
       expect(await explain()).toMatch(new RegExp(remedies, "s"));
       expect(await explain()).not.toMatch(/join h\d (again|to the swarm)|has left the swarm/);
     });
