@@ -16,3 +16,12 @@ test("a delay beyond what setTimeout can hold does not run at once, but when it 
   await vi.advanceTimersByTimeAsync(1);
   expect(seen).toEqual(["60 days"]);
 });
+
+test("a deadline in the past fires without a negative delay, which Node 24 warns about", async () => {
+  const spy = vi.spyOn(globalThis, "setTimeout");
+  const fired = new Promise<void>((resolve) => systemClock.after(-65, resolve));
+  const delayMs = spy.mock.lastCall?.[1];
+  spy.mockRestore();
+  await Promise.all([fired, vi.advanceTimersByTimeAsync(1)]);
+  expect(delayMs).toBe(0);
+});

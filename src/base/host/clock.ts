@@ -5,7 +5,8 @@ export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   after(delayMs, fn) {
-    let timer = setTimeout(next, Math.min(delayMs, timeoutMaxMs), delayMs - timeoutMaxMs);
+    // A deadline may have passed already, and Node 24 prints a warning for a negative delay.
+    let timer = setTimeout(next, Math.min(Math.max(0, delayMs), timeoutMaxMs), delayMs - timeoutMaxMs);
     function next(leftMs: number): void {
       if (leftMs <= 0) fn();
       else timer = setTimeout(next, Math.min(leftMs, timeoutMaxMs), leftMs - timeoutMaxMs);
