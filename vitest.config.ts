@@ -48,7 +48,7 @@ const alone = ["test/e2e/{manual/demo,managers/failover,harness/hosts,install/pa
 const week = ["test/e2e/week/week.test.ts"];
 
 /** Without recorded durations, vitest starts the smallest files last. These are small but slow, and would leave a core idle. */
-const startsFirst = /e2e\/(week|upgrade|manual)\/|e2e\/.*\/(chaos|compose|providers)\.test/;
+const startsFirst = /e2e\/(week|upgrade|manual)\/|e2e\/.*\/(chaos|compose|matrix|providers)\.test/;
 
 class SlowFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
