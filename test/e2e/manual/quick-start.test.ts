@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { BareHost } from "../support/bare-host.js";
-import { type Image, startHosts, web } from "../support/index.js";
+import { asRoot, type Image, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
 import { testDeb } from "../support/tarball.js";
@@ -52,9 +52,9 @@ onRealHosts(...needs(["systemd", "dpkg-deb", "haproxy", "pebble"], "the README's
   });
 });
 
-/** Test hosts reach no registry. Like the real images, this stand-in exits on SIGTERM. */
+/** Test hosts reach no registry. Like the real images, this stand-in starts as root and exits on SIGTERM. */
 function standIn(name: string): Image {
-  return { ...web("1"), name, changes: ['CMD ["sh", "-c", "trap exit TERM; /bin/serve & wait"]'] };
+  return { ...asRoot(web("1")), name, changes: ['CMD ["sh", "-c", "trap exit TERM; /bin/serve & wait"]'] };
 }
 
 function blocksOf(language: string): readonly string[] {
