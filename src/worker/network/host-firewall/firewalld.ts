@@ -3,9 +3,14 @@
 // not permanent.
 
 import type { Batch } from "../batch.js";
+import { tunnelName } from "../tunnel/tables.js";
 import { uplinkName } from "../uplink.js";
 
-const devices = [uplinkName, "skn+"];
+/**
+ * A decrypted frame enters the host a second time, on the tunnel device and the VXLAN port, which is closed to the
+ * internet. The zone exposes nothing else to peers, because Skep's own rules drop all other packets from that device.
+ */
+const devices = [uplinkName, "skn+", tunnelName];
 
 /** firewall-cmd starts slowly, so it runs only where firewalld has made its folder. */
 const isAbsent: Batch = { command: ["test", "!", "-d", "/run/firewalld"] };
