@@ -34,7 +34,7 @@ const simulation = [
   "test/manager/{takeover*,work-per-event*}.test.ts",
   "test/api/{audit/trail,fuzz/fuzz}.test.ts",
   "test/cli/{bad-releases,probes,stack,stack-plan,stack-stop,stack-takeover}.test.ts",
-  "test/cli/{images/pulls,migration/start-and-back,progress/{deploy,stall,standstill},volumes/{judge,retained,unnamed}}.test.ts",
+  "test/cli/{images/pulls,migration/start-and-back,progress/{deploy,stall,standstill},volumes/{validation,retained,unnamed}}.test.ts",
   "test/cli/{releases/*,sites/{protection,rules}}.test.ts",
 ];
 

@@ -29,7 +29,7 @@ import {
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import type { Node, Service } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
-import type { Control, JudgeService, ServiceRequest, StackRequest, View } from "../manager/control/index.js";
+import type { Control, ServiceEvaluator, ServiceRequest, StackRequest, View } from "../manager/control/index.js";
 import {
   type AccessLogQuery,
   type ArchiveEvent,
@@ -100,10 +100,10 @@ export interface Insight {
   convergence(view: View, service: Service, nowMs: number): Convergence;
   /** `service`: id, name or id prefix. `nowMs`: wall time. */
   explain(view: View, service: string, nowMs: number): Explanation;
-  /** Judges the routes of services by the state at this moment. */
+  /** Evaluates the routes of services by the state at this moment. */
   sites(control: Control, nowMs: number): { routesOf(service: Service): readonly SiteRoute[] };
   siteHistory(control: Control, service: Service, nowMs: number): SiteHistory;
-  releaseJudge(control: Control, nowMs: number): JudgeService;
+  releaseEvaluator(control: Control, nowMs: number): ServiceEvaluator;
   /** Never rejects: an output says why its lines are missing. */
   outputs(
     view: View,

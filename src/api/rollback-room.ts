@@ -6,7 +6,7 @@ import { type RollbackPlan, runningInPlaceOf } from "../manager/control/index.js
 import type { ChangeFinding } from "../model/index.js";
 import type { LeaderCall } from "./call.js";
 
-export async function judgeRoom(
+export async function validateCapacity(
   { control, shared }: LeaderCall,
   { steps }: RollbackPlan,
 ): Promise<readonly ChangeFinding[]> {

@@ -160,7 +160,7 @@ export interface TaskFacts {
   readonly waitCause: WaitCause | undefined;
 }
 
-export function judgeConvergence(service: ServiceFacts, nowMs: number): Convergence {
+export function evaluateConvergence(service: ServiceFacts, nowMs: number): Convergence {
   const { spec, update, changedAtMs } = service;
   const { Replicated, ReplicatedJob, Global, GlobalJob } = spec.Mode;
   const isJob = Boolean(ReplicatedJob ?? GlobalJob);
@@ -213,8 +213,8 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
     const isStalled = !(isJob && running > 0) && idleMs >= stallLimitMs + configuredDelaysMs(spec);
     return { State: isStalled ? "stalled" : "progressing", Reason: convergenceReason(slots, isUpdating) };
   };
-  const judged = verdict();
-  const isOpen = (judged.State === "progressing" || judged.State === "stalled") && !update?.Canary && idleMs > 0;
+  const evaluated = verdict();
+  const isOpen = (evaluated.State === "progressing" || evaluated.State === "stalled") && !update?.Canary && idleMs > 0;
   const patienceMs = crashLoopMs + (isUpdating ? configuredDelaysMs(spec) : 0);
   const loop = { changedAtMs, nowMs, deadlineMs: nowMs - idleMs + patienceMs };
   const failedAtMs = isOpen ? crashLoopFailureAtMs(slots, tasks, loop) : undefined;
@@ -224,7 +224,7 @@ export function judgeConvergence(service: ServiceFacts, nowMs: number): Converge
     ["running", "complete", "failed"].includes(state) || (state === "starting" && age(sinceMs) >= settledMs);
   return {
     ID: service.id,
-    ...judged,
+    ...evaluated,
     ...(update && { Update: update }),
     Mode: spec.Mode,
     Done: done,

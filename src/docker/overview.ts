@@ -23,7 +23,7 @@ export interface OverviewBatchEnd {
 }
 
 /** A row of an object that can have problems. */
-export interface Judged {
+export interface WithSeverity {
   /** That of the object's worst problem. */
   readonly Severity?: ProblemSeverity | "none";
 }
@@ -47,7 +47,7 @@ export interface Capacity {
   readonly MemoryBytes: number;
 }
 
-export interface NodeOverview extends Judged {
+export interface NodeOverview extends WithSeverity {
   readonly ID: string;
   readonly Name: string;
   readonly Role: NodeRole;
@@ -66,7 +66,7 @@ export interface NodeOverview extends Judged {
   readonly NetworkWarnings?: readonly string[];
 }
 
-export interface ServiceOverview extends Judged {
+export interface ServiceOverview extends WithSeverity {
   readonly ID: string;
   readonly Name: string;
   /** Empty for a service outside of stacks. */
@@ -118,7 +118,7 @@ export interface NetworkOverview {
 }
 
 /** A volume or a bind folder that has a home, or had one. Its ID is its name. */
-export interface VolumeOverview extends VolumeRecord, Judged {
+export interface VolumeOverview extends VolumeRecord, WithSeverity {
   readonly ID: string;
   /** As in `volume ls`. */
   readonly State: string;

@@ -26,7 +26,7 @@ import { Dispatcher, findOnNodes, taskAssignment } from "./dispatcher/index.js";
 import { ExecBroker, OneOffReaper } from "./exec/index.js";
 import type { ManagerFiles, ManagerHost } from "./host-modules.js";
 import { ImageKeeper, type ImageReplica, Intake } from "./images/index.js";
-import { listPaths, publicProblems, releaseJudge } from "./insight/index.js";
+import { listPaths, publicProblems, releaseEvaluator } from "./insight/index.js";
 import { LogBroker } from "./logs/index.js";
 import {
   type Consensus,
@@ -131,7 +131,7 @@ export class LeaderRuntime {
       samples: usage.samples.bind(usage),
       sampledSinceMs: usage.sampledSinceMs.bind(usage),
       samplesOf: (serviceId: string) => usage.current({ serviceId }).Tasks,
-      judge: () => releaseJudge(control, modules.clock.now()),
+      evaluate: () => releaseEvaluator(control, modules.clock.now()),
       problems: () => publicProblems(control, modules.clock.now()),
     });
     this.recovery = new Recovery({ ...featureOf("backups"), taskAssignment });

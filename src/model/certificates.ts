@@ -57,7 +57,7 @@ export function certificateRemedy(fault: CertificateFault, name: string, secret 
 /** @limit Sites: advance warning before a certificate expires */
 const expiryWarningMaxMs = 30 * 24 * 3_600_000;
 
-/** Judges a certificate. It is near its end in its last sixth, when half of the time for its renewal has passed. */
+/** Evaluates a certificate. It is near its end in its last sixth, when half of the time for its renewal has passed. */
 export function validityAt(
   { notBeforeMs, notAfterMs }: { readonly notBeforeMs: number; readonly notAfterMs: number },
   nowMs: number,

@@ -94,7 +94,7 @@ describe("R-605 which specs are kept", () => {
 });
 
 // Tasks that no longer fit an active node are rejected and replaced. If resources are short, the newest tasks go
-// first.† During an update, each task is judged by its own spec.†
+// first.† During an update, each task is evaluated by its own spec.†
 describe("R-606 tasks that no longer fit a changed node", () => {
   const placed = (id: string, service: ServiceOptions, task: TaskOptions = {}) => {
     const taskSpec = aServiceSpec(service);
@@ -119,7 +119,7 @@ describe("R-606 tasks that no longer fit a changed node", () => {
     expect(ids(aNode({ id: "n", labels: { disk: "ssd" } }), [placed("t1", ssd)])).toEqual([]);
   });
 
-  test("are judged by the service's current constraints", () => {
+  test("are evaluated by the service's current constraints", () => {
     expect(ids(aNode({ id: "n" }), [{ ...placed("t1", {}), current: aServiceSpec(ssd) }])).toEqual(["t1"]);
   });
 

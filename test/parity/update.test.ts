@@ -374,7 +374,7 @@ describe("R-412 a task without progress", () => {
     } as Task;
   };
   const longAgo = { updateStatus: status({ startedAt: wallTime(startedMs) }), atMs: nowMs };
-  const judged = (task: Task) => {
+  const evaluated = (task: Task) => {
     const { steps, requeueAfterMs } = supervise(contextOf(longAgo), [task]);
     return { lines: lines(steps), requeueAfterMs };
   };
@@ -390,7 +390,7 @@ describe("R-412 a task without progress", () => {
       requeueAfterMs: 10 * minutes,
     },
   ])("preparing: $title", ({ idleMs, lines: expected, requeueAfterMs }) => {
-    expect(judged(late({ nodeId: "n1", state: "PREPARING", idleMs }))).toEqual({ lines: expected, requeueAfterMs });
+    expect(evaluated(late({ nodeId: "n1", state: "PREPARING", idleMs }))).toEqual({ lines: expected, requeueAfterMs });
   });
 
   test("gets its healthcheck's start period as well", () => {
@@ -404,9 +404,9 @@ describe("R-412 a task without progress", () => {
   test("is counted once, also when it ends later", () => {
     const overdueAt = wallTime(nowMs - 1);
     expect(
-      judged(late({ nodeId: "n1", state: "PREPARING", idleMs: 20 * minutes, restart: { overdueAt } })).lines,
+      evaluated(late({ nodeId: "n1", state: "PREPARING", idleMs: 20 * minutes, restart: { overdueAt } })).lines,
     ).toEqual([]);
-    const ended = judged(late({ nodeId: "n1", state: "FAILED", idleMs: 0, restart: { overdueAt } }));
+    const ended = evaluated(late({ nodeId: "n1", state: "FAILED", idleMs: 0, restart: { overdueAt } }));
     expect(ended.lines[0]).not.toContain("count failure");
   });
 
@@ -419,14 +419,14 @@ describe("R-412 a task without progress", () => {
     expect(lines(supervise(context, [task]).steps)).toEqual(["count failure + record new1"]);
   });
 
-  test("is not judged while it is delayed, or outside an update", () => {
-    expect(judged(late({ nodeId: "n1", state: "READY", desired: "READY", idleMs: 20 * minutes })).lines).toEqual([
+  test("is not evaluated while it is delayed, or outside an update", () => {
+    expect(evaluated(late({ nodeId: "n1", state: "READY", desired: "READY", idleMs: 20 * minutes })).lines).toEqual([
       "new1 RUNNING",
     ]);
     const restarted = { backoffMs: 1 };
-    expect(judged(late({ nodeId: "n1", state: "PREPARING", idleMs: 20 * minutes, restart: restarted })).lines).toEqual(
-      [],
-    );
+    expect(
+      evaluated(late({ nodeId: "n1", state: "PREPARING", idleMs: 20 * minutes, restart: restarted })).lines,
+    ).toEqual([]);
   });
 
   const overdue = late({

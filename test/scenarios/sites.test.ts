@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
 import { serviceRow } from "../../src/manager/dispatcher/networks/rows.js";
-import { SiteJudge } from "../../src/manager/insight/index.js";
+import { SiteEvaluator } from "../../src/manager/insight/index.js";
 import { convergenceWithWarnings } from "../../src/manager/insight/volumes/anonymous.js";
 import { isWanted, stateOf, trafficNoteOf } from "../../src/model/index.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
@@ -30,7 +30,7 @@ async function withSite(labels: Record<string, string> = {}, replicas = 2) {
   );
   const service = (name = "web") => findService(cluster.store, name);
   const routes = (name = "web") =>
-    new SiteJudge(cluster.store, cluster.leading?.control.proxies(), cluster.clock.now()).routesOf(service(name));
+    new SiteEvaluator(cluster.store, cluster.leading?.control.proxies(), cluster.clock.now()).routesOf(service(name));
   await cluster.eventually("the site is ready", () => routes()[0]?.State === "ready");
   await cluster.eventually("all run", () => cluster.running("web").length === replicas);
   await cluster.advance(5_000);

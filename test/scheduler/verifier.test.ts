@@ -35,7 +35,7 @@ describe("a bind folder that the engine makes at the start", () => {
     ["exits with an error before it is reported as running", "FAILED", "task: non-zero exit (1)", "MISSING"],
     ["cannot start", "FAILED", "starting container failed: no such file", "OPTIONAL"],
     ["is stopped before its start", "SHUTDOWN", "", "OPTIONAL"],
-  ])("is judged after a task that %s", async (_, state, err, expected) => {
+  ])("is evaluated after a task that %s", async (_, state, err, expected) => {
     const w = await placed(folder(path));
     await w.setState("db1", "STARTING", undefined, { container });
     await w.setState("db1", state, undefined, { err });

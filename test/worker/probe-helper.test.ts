@@ -52,7 +52,7 @@ describe.runIf(process.getuid?.() === 0)(title, options, () => {
     ["HTTP/1.1 404 secret\r\n\r\n", failed("answers with status 404")],
     ["SSH-2.0-OpenSSH_9.2\r\n", refusesHttp("does not answer with HTTP")],
     ["", refusesHttp("closes the connection without an answer")],
-  ])("judges the answer %j", async (answer, result) => {
+  ])("evaluates the answer %j", async (answer, result) => {
     let request = "";
     const port = await serve((socket) =>
       socket.once("data", (data) => {

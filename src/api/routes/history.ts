@@ -12,7 +12,7 @@ import { type ApiResponse, jsonText } from "../http.js";
 import { seesService } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
 import { invalid } from "../texts.js";
-import { judgeService } from "../volumes/judge.js";
+import { validateServiceData } from "../volumes/validation.js";
 
 export const historyRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/services/{id}/history", ["read", "service", "view"], history),
@@ -37,7 +37,7 @@ async function rollback(call: LeaderCall): Promise<ApiResponse> {
   const to = revisionNumber(query.get("to"));
   const service = findService(control.view, id);
   const target = control.view.table("revision").get(revisionId(service.id, to))?.spec;
-  const data = target && (await judgeService(call, target, specOf(control.view, service), true));
+  const data = target && (await validateServiceData(call, target, specOf(control.view, service), true));
   const warnings = acceptFindings(data?.findings ?? []);
   await control.history.rollBackTo(request.id, id, to, version, data);
   return jsonText(JSON.stringify({ Warnings: warnings.length > 0 ? warnings : null }));

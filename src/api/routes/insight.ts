@@ -35,7 +35,7 @@ import { readBody } from "../decode/body.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { seesService, viewWithPublicErrors } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
-import { judgeService } from "../volumes/judge.js";
+import { validateServiceData } from "../volumes/validation.js";
 
 export const insightRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/convergence", ["read", "service", "view"], convergence),
@@ -92,7 +92,7 @@ async function plan(call: LeaderCall): Promise<ApiResponse> {
   const { clock } = call.shared.modules;
   const insight = await call.shared.modules.insight();
   const nowMs = clock.now();
-  const request = await judged(call, decodeServiceChange(call, readBody(call.request, "PlanRequest"), nowMs));
+  const request = await validated(call, decodeServiceChange(call, readBody(call.request, "PlanRequest"), nowMs));
   const planned = await insight.plan(call.control, request, nowMs, call.shared.modules.node.leading()?.volumes);
   return jsonText(toJson(answerOf(planned, acceptFindings(request.options.data?.findings ?? []))));
 }
@@ -104,7 +104,7 @@ async function planStack(call: LeaderCall): Promise<ApiResponse> {
   const asked = body
     .objects("Services")
     .map((each) => ({ ...decodeServiceChange(call, each, nowMs), after: each.texts("After") }));
-  const changes = await Promise.all(asked.map((each) => judged(call, each)));
+  const changes = await Promise.all(asked.map((each) => validated(call, each)));
   const planned = await insight.planStack(
     call.control,
     { removals: body.texts("Remove"), changes },
@@ -125,12 +125,12 @@ function droppedBy({ control }: LeaderCall, request: StackRequest, rotated: read
   return droppedHotfixes(stack, new Stack(control.services.dryRunAll(request).draft, stack.name), rotated);
 }
 
-async function judged<T extends ServiceRequest>(call: LeaderCall, request: T): Promise<T> {
+async function validated<T extends ServiceRequest>(call: LeaderCall, request: T): Promise<T> {
   const { view } = call.control;
   const { rollback } = request.options;
   const service = request.service === undefined ? undefined : findService(view, request.service);
   const spec = (rollback && service && previousSpecOf(view, service)) || request.spec;
-  const data = await judgeService(call, spec, service && specOf(view, service), rollback);
+  const data = await validateServiceData(call, spec, service && specOf(view, service), rollback);
   return { ...request, options: { ...request.options, data } };
 }
 

@@ -4,7 +4,7 @@ import { SwarmError } from "../../base/index.js";
 import { toJson } from "../../docker/index.js";
 import { ExecCommand } from "../../gen/skep/v1/exec.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
-import { findService, judgeRun, readOnlyPathsOf, runSpecOf, specOf } from "../../manager/control/index.js";
+import { findService, readOnlyPathsOf, runSpecOf, specOf, validateRunData } from "../../manager/control/index.js";
 import { acceptFindings, permissionDenied } from "../../model/index.js";
 import { changesService, runsCommand, startsTasks } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
@@ -12,7 +12,7 @@ import { decodeRun, decodeSize } from "../decode/exec.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
 import { leaderPart } from "../to-leader.js";
-import { withNodeFacts } from "../volumes/judge.js";
+import { withNodeFacts } from "../volumes/validation.js";
 import { createExec, ownerOf } from "./exec.js";
 
 export const oneOffRoutes: readonly Route[] = [
@@ -25,7 +25,7 @@ export const oneOffRoutes: readonly Route[] = [
 async function create(call: LeaderCall): Promise<ApiResponse> {
   const { control, request, id } = call;
   const [command, spec] = [decodeRun(request), runSpecOf(control.view, findService(control.view, id))];
-  acceptFindings(await withNodeFacts(call, (facts) => judgeRun(spec, command, facts)));
+  acceptFindings(await withNodeFacts(call, (facts) => validateRunData(spec, command, facts)));
   const ID = await control.services.run(request.id, id, command, ownerOf(request.caller));
   return jsonText(toJson({ ID, ReadOnly: readOnlyPathsOf(control.view, ID) }), 201);
 }

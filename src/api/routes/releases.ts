@@ -26,10 +26,10 @@ import {
 } from "../decode/releases.js";
 import { encodeRollback, encodeStackHistory } from "../encode/releases.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
-import { judgeRoom } from "../rollback-room.js";
+import { validateCapacity } from "../rollback-room.js";
 import { atLeader, type Route } from "../route.js";
-import { withNodeFacts } from "../volumes/judge.js";
 import { requireNodeVolumes } from "../volumes/nodes.js";
+import { withNodeFacts } from "../volumes/validation.js";
 
 const ownStack: DeployerRule = { check: (deployer, call) => deployer.requireOwnStack(nameOf(call)) };
 
@@ -154,7 +154,7 @@ async function checkedPlan(call: LeaderCall) {
     plan: call.control.releases.planRollback(nameOf(call), options, facts),
   }));
   const notes = plan.warnings.map((text) => ({ service: "", text: text.replace(/\.$/, "") }));
-  const findings = [...notes, ...plan.findings, ...(await judgeRoom(call, plan))];
+  const findings = [...notes, ...plan.findings, ...(await validateCapacity(call, plan))];
   return { facts, plan: { ...plan, warnings: acceptFindings(withAllowed(findings, options.allowed)) } };
 }
 
@@ -182,8 +182,8 @@ async function rollBack(call: LeaderCall): Promise<ApiResponse> {
 
 /** Whether the stack is in a state that is worth returning to. */
 async function isWorking({ control, id, shared }: LeaderCall): Promise<boolean> {
-  const judge = (await shared.modules.insight()).releaseJudge(control, shared.modules.clock.now());
+  const evaluate = (await shared.modules.insight()).releaseEvaluator(control, shared.modules.clock.now());
   const stack = new Stack(control.view, id);
   if (stack.isStopped) return false;
-  return [...stack.services.values()].every((service) => stack.runsOnce(service) || judge(service) === "converged");
+  return [...stack.services.values()].every((service) => stack.runsOnce(service) || evaluate(service) === "converged");
 }

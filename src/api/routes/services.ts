@@ -62,7 +62,7 @@ import {
   withoutBlankSettings,
   withRollbackAsPause,
 } from "../update-defaults.js";
-import { judgeService } from "../volumes/judge.js";
+import { validateServiceData } from "../volumes/validation.js";
 
 const filterKeys = ["id", "label", "mode", "name", "runtime"];
 
@@ -98,7 +98,7 @@ function rowsFor({ control, rights, shared }: LeaderCall, service: Service): Row
 async function create(call: LeaderCall): Promise<ApiResponse> {
   const { control, request, version } = call;
   const spec = withoutCleared(specOfRequest(request, version));
-  const data = await judgeService(call, spec);
+  const data = await validateServiceData(call, spec);
   const found = acceptFindings(data.findings);
   const id = await control.services.create(request.id, spec, { deploySince: deploySinceOf(call, spec), data });
   const service = control.view.table("service").get(id);
@@ -171,7 +171,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     deploySince: deploySinceOf(call, spec),
   };
   const wanted = options.rollback ? previousSpecOf(control.view, service) : spec;
-  const data = await judgeService(call, wanted ?? stored, stored, options.rollback);
+  const data = await validateServiceData(call, wanted ?? stored, stored, options.rollback);
   const found = acceptFindings(data.findings);
   await control.services.update(request.id, id, query.version("service"), spec, { ...options, data });
   const now = control.view.table("service").get(service.id);

@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../base/index.js";
 import { type NodeVolumesReport, stackLabel, toJson } from "../../docker/index.js";
-import { judgeRemoval, specOf, volumeUsers } from "../../manager/control/index.js";
+import { specOf, validateDataRemoval, volumeUsers } from "../../manager/control/index.js";
 import { acceptFindings } from "../../model/index.js";
 import { prunesStackVolumes } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
@@ -67,5 +67,5 @@ async function refuseVolumesInUse(call: LeaderCall): Promise<void> {
   const query = { names: needed.map(({ id }) => id), nodeIds: [...new Set(needed.map(({ home }) => home))] };
   const copies = (await requireNodeVolumes(call).list(query)).flatMap(({ copies = [] }) => copies);
   const own = copies.flatMap(({ name, labels }) => (labels[stackLabel] === call.id ? name : []));
-  acceptFindings(judgeRemoval(view, call.id, own));
+  acceptFindings(validateDataRemoval(view, call.id, own));
 }

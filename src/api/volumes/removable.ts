@@ -65,10 +65,10 @@ export function copiesToPrune(volume: SwarmVolume, all: boolean): PruneResult {
     (copy) => isReachable(copy) && copy.Containers.length === 0 && copy.Role !== "remote",
   );
   if (all && volume.Services.length === 0 && free.length === volume.Copies.length) return { copies: free, kept: [] };
-  const judged = free.filter(isSpare).map((copy) => ({ copy, reason: reasonToKeep(volume, copy) }));
+  const evaluated = free.filter(isSpare).map((copy) => ({ copy, reason: reasonToKeep(volume, copy) }));
   return {
-    copies: judged.filter(({ reason }) => reason === undefined).map(({ copy }) => copy),
-    kept: judged.flatMap(({ copy, reason }) =>
+    copies: evaluated.filter(({ reason }) => reason === undefined).map(({ copy }) => copy),
+    kept: evaluated.flatMap(({ copy, reason }) =>
       reason ? `${copy.Name} on ${copy.Node.Hostname} was not removed: ${reason}` : [],
     ),
   };

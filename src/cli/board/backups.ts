@@ -1,4 +1,4 @@
-// Judges the backups that a board shows.
+// Evaluates the backups that a board shows.
 
 import type { BackupList, BackupStatus } from "../../docker/index.js";
 import { errorsOf, skippedTestText } from "../commands/backups/words.js";

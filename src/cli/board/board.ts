@@ -1,6 +1,6 @@
 // The live model of the cluster that `skep top` and `skep ui` show. This file also runs in the browser.
 
-import type { Judged, OverviewChange, OverviewRows, SiteRoute, Usage } from "../../docker/index.js";
+import type { OverviewChange, OverviewRows, SiteRoute, Usage, WithSeverity } from "../../docker/index.js";
 
 /** A board never changes. The next board shares the maps and rows that stayed the same. */
 export interface Board extends Tables {
@@ -21,7 +21,7 @@ export type Tables = { readonly [T in keyof OverviewRows]: ReadonlyMap<string, O
 export type Health = "ok" | "idle" | "busy" | "warning" | "failed";
 
 /** The colour of a row's worst problem. Undefined: the leader lists none. */
-export function severityHealth({ Severity }: Judged): Health | undefined {
+export function severityHealth({ Severity }: WithSeverity): Health | undefined {
   return Severity === "failure" ? "failed" : Severity === "warning" ? "warning" : undefined;
 }
 

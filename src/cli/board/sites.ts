@@ -1,4 +1,4 @@
-// Judges the sites of a board, and writes their figures.
+// Evaluates the sites of a board, and writes their figures.
 
 import type { SiteCertificate, SiteChangeMark, SiteRoute } from "../../docker/index.js";
 import { compareNatural, humanDuration, parseTimeMs } from "../words.js";

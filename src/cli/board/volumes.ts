@@ -1,4 +1,4 @@
-// Judges the volumes of a board, and describes their changes.
+// Evaluates the volumes of a board, and describes their changes.
 
 import type { VolumeOverview } from "../../docker/index.js";
 import { humanDuration, parseTimeMs } from "../words.js";
@@ -6,8 +6,8 @@ import { type Health, severityHealth } from "./board.js";
 
 export function volumeHealth(volume: VolumeOverview): Health {
   const { Problems, Move, Services } = volume;
-  const judged = severityHealth(volume);
-  if (judged) return judged;
+  const evaluated = severityHealth(volume);
+  if (evaluated) return evaluated;
   if (Problems.length > 0) return Problems.every(({ Kind }) => Kind === "failed move") ? "warning" : "failed";
   if (Move) return "busy";
   return Services.length === 0 ? "idle" : "ok";

@@ -10,7 +10,7 @@ import { type Finding, failure, warning } from "./finding.js";
 import { gather, skepFacts, type Target } from "./gather.js";
 import { atOuterAddresses, withoutOpenPaths } from "./nat.js";
 import { probePorts } from "./port-probe.js";
-import { judge } from "./rules/judge.js";
+import { runChecks } from "./rules/run-checks.js";
 import { daemon, swarmFindings } from "./rules/swarm.js";
 import { type Reached, type SettingOptions, settingOf } from "./setting.js";
 
@@ -58,7 +58,7 @@ export async function checkHosts(
   const direct = await probe(reached, options);
   const outer = atOuterAddresses(reached, direct);
   const context = outer === undefined ? direct : withoutOpenPaths(await probe(outer, options), direct);
-  return [...judge(context), ...unreachable];
+  return [...runChecks(context), ...unreachable];
 }
 
 async function probe(reached: readonly Reached[], options: CheckOptions): Promise<Context> {

@@ -111,7 +111,7 @@ export interface PortProbes {
   readonly dials: readonly { readonly from: Host; readonly address: string; readonly isOpen: boolean }[];
 }
 
-/** What the rules know beside the host that they judge. */
+/** What the rules know beside the host that they evaluate. */
 export interface Context {
   readonly hosts: readonly Host[];
   readonly udpPort: number;

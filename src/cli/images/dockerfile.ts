@@ -1,4 +1,4 @@
-// Finds the images that a Dockerfile reads. It refuses nothing, because BuildKit judges the file. Pure.
+// Finds the images that a Dockerfile reads. It refuses nothing, because BuildKit validates the file. Pure.
 
 /** An argument that doubles itself on each line must not fill the memory. */
 const valueLengthMax = 4096;

@@ -2,7 +2,7 @@
 import { getOrInsert } from "../../base/index.js";
 import {
   type Convergence,
-  judgeConvergence,
+  evaluateConvergence,
   type Node,
   type Service,
   stackLabel,
@@ -66,8 +66,8 @@ export class ConvergencePoller {
   }
 
   /**
-   * Judges the services from Docker's lists, because Docker's own swarm (SKEP_ALLOW_ENGINE) gives no verdict. The tasks
-   * are read first: after a rollback the old tasks are up to date, and the service must show that rollback.
+   * Evaluates the services from Docker's lists, because Docker's own swarm (SKEP_ALLOW_ENGINE) gives no verdict. The
+   * tasks are read first: after a rollback the old tasks are up to date, and the service must show that rollback.
    */
   async #evaluateLocally(signal: AbortSignal): Promise<readonly Convergence[]> {
     const [client, selection] = [this.#client, this.#selection];
@@ -98,7 +98,7 @@ export class ConvergencePoller {
         });
       const nodeCount = (ServiceStatus?.DesiredTasks ?? 0) + (ServiceStatus?.CompletedTasks ?? 0);
       const changedAtMs = getOrInsert(this.#seenAtMs, change, () => nowMs);
-      return judgeConvergence({ id, spec, update, changedAtMs, nodeCount, tasks: own }, nowMs);
+      return evaluateConvergence({ id, spec, update, changedAtMs, nodeCount, tasks: own }, nowMs);
     });
   }
 

@@ -37,7 +37,7 @@ export async function checkName(acme: Acme, facts: CheckFacts, signal: AbortSign
 }
 
 /**
- * Judges what the leader has seen. Silence is no proof, because many routers let no host reach their outer address.
+ * Evaluates what the leader has seen. Silence is no proof, because many routers let no host reach their outer address.
  * Neither is a redirect, which the authority follows.
  */
 function faultIn(sightings: readonly Sighting[], { name, nodeAddresses }: CheckFacts): Fault | undefined {

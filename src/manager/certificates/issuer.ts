@@ -159,12 +159,12 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
     try {
       if (row.order?.directory === context.settings.directory) {
         const answers = this.#pacing.answers(row, this.modules.confirmations);
-        return this.#pacing.judge(row.id, await advanceOrder(row.id, row.order, answers, context));
+        return this.#pacing.evaluate(row.id, await advanceOrder(row.id, row.order, answers, context));
       }
       const outcome = await placeOrder(row, context, () => this.#stepOf(row, context.account).kind === "order");
-      return outcome.kind === "waiting" ? outcome : this.#pacing.judge(row.id, outcome);
+      return outcome.kind === "waiting" ? outcome : this.#pacing.evaluate(row.id, outcome);
     } catch (error) {
-      return this.#pacing.judge(row.id, await failedWith(row.id, error, context));
+      return this.#pacing.evaluate(row.id, await failedWith(row.id, error, context));
     }
   }
 

@@ -74,7 +74,7 @@ export class Pacing {
   }
 
   /** Notes the outcome of a step. An order that never ends, or that the authority loses at once, becomes a failure. */
-  judge(name: string, outcome: Outcome): Outcome {
+  evaluate(name: string, outcome: Outcome): Outcome {
     const nowMs = this.#clock.monotonic();
     const pace = this.#paceOf(name);
     if (outcome.kind === "ordered") {

@@ -7,7 +7,7 @@ import { findService } from "./find.js";
 import { specChanges } from "./spec-changes.js";
 import { returnToRevision, withOverlap } from "./update.js";
 import { checkVersion } from "./version.js";
-import type { DataVerdict } from "./volumes/judge.js";
+import type { DataVerdict } from "./volumes/validation.js";
 import type { PartModules } from "./write.js";
 
 export interface HistoryEntry {

@@ -64,7 +64,7 @@ export { droppedHotfixes, shownHoldOf } from "./releases/hold.js";
 export { holderText } from "./releases/lock.js";
 export { ReleaseLoop } from "./releases/loop.js";
 export { type RollbackOptions, type RollbackPlan, runningInPlaceOf } from "./releases/plan.js";
-export type { JudgeService, ServiceProgress } from "./releases/progress.js";
+export type { ServiceEvaluator, ServiceProgress } from "./releases/progress.js";
 export { lockedStackWarning, underLock } from "./releases/releases.js";
 export { Stack } from "./releases/stack.js";
 export { stackStateOf, stackStates } from "./releases/state.js";
@@ -78,18 +78,18 @@ export { hasOlderManagers, requireStorableCluster, requireStorableSpec } from ".
 export type { UpdateOptions } from "./update.js";
 export { planConversion } from "./volumes/conversion.js";
 export { NodeFacts } from "./volumes/facts.js";
-export {
-  changeOfService,
-  type DataVerdict,
-  judgeDataChange,
-  judgeRemoval,
-  judgeRun,
-  onlyReads,
-} from "./volumes/judge.js";
 export { formerFolderOf } from "./volumes/mounts.js";
 export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
 export { unnamedLosses } from "./volumes/unnamed.js";
 export { nodesWriting, type VolumeUser, volumeUsers } from "./volumes/users.js";
+export {
+  changeOfService,
+  type DataVerdict,
+  onlyReads,
+  validateDataChange,
+  validateDataRemoval,
+  validateRunData,
+} from "./volumes/validation.js";
 export { SharedFolderWatcher } from "./volumes/watcher.js";
 export type { CallWebhook, Webhooks } from "./webhooks.js";
 export { lostLeadership, noLeaderMessage, Writes } from "./write.js";

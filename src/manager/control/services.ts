@@ -30,9 +30,9 @@ import { putRevision } from "./revisions.js";
 import { recordRoutes } from "./sites/protection.js";
 import { withCheckedEndpoint } from "./sites/sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
-import { type DataVerdict, judgeMounts } from "./volumes/judge.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
 import { keepUnnamedVolumes } from "./volumes/unnamed.js";
+import { type DataVerdict, validateMountedData } from "./volumes/validation.js";
 import type { PartModules } from "./write.js";
 
 /** How often a free name is looked for; after that the name gets a number. */
@@ -203,7 +203,7 @@ export function createService(
   }
   checkTaskCapacity(tx, asked);
   checkPayloadsExist(tx, asked);
-  acceptFindings(judgeMounts(tx, asked, running));
+  acceptFindings(validateMountedData(tx, asked, running));
   const spec = withCheckedEndpoint(
     tx,
     id,

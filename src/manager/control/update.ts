@@ -40,9 +40,9 @@ import { previousSpecOf, putRevision } from "./revisions.js";
 import { recordRoutes } from "./sites/protection.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
 import { checkVersion } from "./version.js";
-import { type DataVerdict, judgeMounts } from "./volumes/judge.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
 import { keepUnnamedVolumes } from "./volumes/unnamed.js";
+import { type DataVerdict, validateMountedData } from "./volumes/validation.js";
 
 export interface UpdateOptions {
   /** Whether to go back to the spec before this one. Then the spec in the request does not count. */
@@ -81,7 +81,7 @@ export function updateService(
   checkPreviewSpec(tx, asked);
   checkTaskCapacity(tx, asked, current);
   checkPayloadsExist(tx, asked, current);
-  acceptFindings(judgeMounts(tx, asked, current));
+  acceptFindings(validateMountedData(tx, asked, current));
   validateHealthTest(asked, current);
   const resolved = withNetworkIds(tx, withStoredImage(tx, withStoredOrder(asked, current), current));
   const completed = withRegistryAuth(tx, service, resolved, options);
@@ -99,7 +99,7 @@ export function updateService(
   putSpec(tx, withJobState(tx, started, spec, options.nowMs), current, spec);
 }
 
-/** Lets the update of this transaction start first, if the judge allows it. */
+/** Lets the update of this transaction start first, if the validator allows it. */
 export function withOverlap(tx: Transaction, service: Service, data: DataVerdict | undefined): Service {
   return { ...service, onlyReadVersion: data?.mayOverlap ? tx.version + 1 : undefined };
 }
@@ -155,7 +155,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkRollbackPayloads(tx, spec);
   checkRollbackImage(tx, spec, specOf(tx, service));
   checkNetworksExist(tx, spec);
-  acceptFindings(judgeMounts(tx, spec, specOf(tx, service)));
+  acceptFindings(validateMountedData(tx, spec, specOf(tx, service)));
   checkEndpoint(tx, service.id, spec);
   recordRoutes(tx, { serviceId: service.id, before: specOf(tx, service), after: spec, isRollback: true });
   recordFolders(tx, { before: specOf(tx, service), after: spec }, millis(now));

@@ -345,7 +345,7 @@ export class Dispatcher {
 
   /** Returns how long to wait before the next check. */
   #checkLiveness(nowMs: number): number {
-    const { changed, nextMs } = this.#liveness.judge(nowMs);
+    const { changed, nextMs } = this.#liveness.evaluate(nowMs);
     for (const nodeId of changed) {
       if (this.#liveness.isLost(nodeId)) this.#sessions.endLost(nodeId);
       if (!this.#rows.isStale(this.#modules.store, nodeId)) continue;

@@ -150,7 +150,7 @@ export class Liveness {
   /**
    * Marks nodes as lost whose time is over. Returns the nodes whose status may have changed, and when to check again.
    */
-  judge(nowMs: number): { readonly changed: readonly string[]; readonly nextMs: number } {
+  evaluate(nowMs: number): { readonly changed: readonly string[]; readonly nextMs: number } {
     if (this.#isMassFailure(nowMs)) this.#extendGrace(nowMs);
     const changed: string[] = [];
     let nextMs = Number.POSITIVE_INFINITY;

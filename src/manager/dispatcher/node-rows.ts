@@ -77,9 +77,9 @@ export class NodeRows {
     // @compat 0.6
     const storable =
       verdict?.diskFault && !mayWrite(view, "node.status.diskFault") ? { ...verdict, diskFault: undefined } : verdict;
-    const judged = storable ? withVerdict(node.status, storable, now) : node.status;
+    const evaluated = storable ? withVerdict(node.status, storable, now) : node.status;
     const offsetMs = this.#modules.liveness.clocks.of(node.id);
-    const timed = judged && offsetMs !== undefined ? withClockOffset(judged, offsetMs, now) : judged;
+    const timed = evaluated && offsetMs !== undefined ? withClockOffset(evaluated, offsetMs, now) : evaluated;
     const bounds = diskBounds(view.cluster?.spec?.diskLimit);
     const status = timed && withDiskPressure(timed, this.#modules.liveness.diskSpaces.get(node.id), bounds, now);
     return status && addr !== undefined && addr !== status.addr ? { ...status, addr } : status;

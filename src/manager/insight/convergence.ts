@@ -1,11 +1,11 @@
-// Judges a service from the store. One pass over its tasks gathers the facts.
+// Evaluates a service from the store. One pass over its tasks gathers the facts.
 
 import { millis } from "../../base/index.js";
 import {
   type Convergence,
   encodeService,
   encodeServiceSpec,
-  judgeConvergence,
+  evaluateConvergence,
   type Service as ServiceJson,
   shownDesiredState,
   type TaskFacts,
@@ -41,13 +41,13 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
   const spec = specOf(view, service);
   const iteration = isJob(spec) ? (service.jobStatus?.iteration ?? 0) : undefined;
   // A canary that runs must not hide an old task that fails.
-  const isJudged = (task: Task): boolean =>
+  const isRelevant = (task: Task): boolean =>
     service.updateStatus?.canary
       ? roleOf(task) !== "canary" || (isWanted(task) && stateOf(task) < TaskState.RUNNING)
       : isUpToDate(view, task) && roleOf(task) !== "canary";
   const all = [...view.table("task").by("service", service.id)];
   const own = all
-    .filter((task) => (iteration === undefined || task.jobIteration === iteration) && isJudged(task))
+    .filter((task) => (iteration === undefined || task.jobIteration === iteration) && isRelevant(task))
     .sort((a, b) => createdAtMs(b) - createdAtMs(a));
   const tasks = own.map((task) => taskFacts(view, task, nowMs)).reverse();
   const { UpdateStatus: update }: Partial<ServiceJson> = encodeService(service)[1];
@@ -59,7 +59,7 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
     const ms = oldest.restart?.backoffMs ?? 0;
     if (ms > delayMs && ms < backoffMaxMs) changedAtMs = Math.max(changedAtMs, createdAtMs(oldest) - ms / 2);
   }
-  const judged = judgeConvergence(
+  const evaluated = evaluateConvergence(
     {
       id: service.id,
       spec: encodeServiceSpec(spec),
@@ -72,8 +72,8 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
     },
     nowMs,
   );
-  if (isStopped(service)) return asStopped(judged);
-  return service.schedule && !isStaged(service) ? { ...judged, State: "converged", Reason: "scheduled" } : judged;
+  if (isStopped(service)) return asStopped(evaluated);
+  return service.schedule && !isStaged(service) ? { ...evaluated, State: "converged", Reason: "scheduled" } : evaluated;
 }
 
 function asStopped({ ID, Mode, Running, IdleMs, Outcome }: Convergence): Convergence {

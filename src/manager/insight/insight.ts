@@ -14,9 +14,9 @@ import { rebalancePlan } from "./plan/rebalance.js";
 import { planStack } from "./plan/stack.js";
 import { selectProblems } from "./problems/select.js";
 import { type ProblemSource, trackerOf } from "./problems/tracker.js";
-import { releaseJudge } from "./releases.js";
+import { releaseEvaluator } from "./releases.js";
 import { siteHistory } from "./sites/history.js";
-import { SiteJudge } from "./sites/sites.js";
+import { SiteEvaluator } from "./sites/sites.js";
 import { convergenceWithWarnings } from "./volumes/anonymous.js";
 import { type AskedNodes, withMoveFacts } from "./volumes/move-facts.js";
 
@@ -24,12 +24,12 @@ export function createInsight(turn: Turn) {
   return {
     convergence: convergenceWithWarnings,
     explain,
-    releaseJudge,
+    releaseEvaluator,
     runStatus: runStatusOf,
     siteHistory,
     backups: listBackups,
     outputs: outputsOf,
-    sites: (control: Control, nowMs: number) => new SiteJudge(control.view, control.proxies(), nowMs),
+    sites: (control: Control, nowMs: number) => new SiteEvaluator(control.view, control.proxies(), nowMs),
     plan: (control: Control, request: ServiceRequest, nowMs: number, nodes?: AskedNodes) =>
       withMoveFacts(
         control.view,

@@ -3,7 +3,6 @@
 
 import {
   encodeStackState,
-  type Judged,
   type OverviewChange,
   type Problem,
   type ProblemSeverity,
@@ -11,6 +10,7 @@ import {
   type StackState,
   stateOfHome,
   type VolumeOverview,
+  type WithSeverity,
 } from "../../docker/index.js";
 import type { Network, Node, Service, Task } from "../../gen/skep/v1/objects.js";
 import type { Release, StackRecord } from "../../gen/skep/v1/releases.js";
@@ -64,11 +64,11 @@ export class Overview {
 
     for (const ID of nodeIds) {
       const node = this.#nodes.get(ID);
-      yield { Table: "nodes", ID, Row: node && this.#judged("node", nodeOverview(view, node, managers.get(ID))) };
+      yield { Table: "nodes", ID, Row: node && this.#withSeverity("node", nodeOverview(view, node, managers.get(ID))) };
     }
     for (const ID of serviceIds) {
       const service = view.table("service").get(ID);
-      const row = service && this.#judged("service", serviceOverview(view, service, nowMs));
+      const row = service && this.#withSeverity("service", serviceOverview(view, service, nowMs));
       const StackState = this.#stackStates.get(row?.Stack);
       const Row = row && StackState ? { ...row, StackState } : row;
       // The tasks of another service can break a rule.
@@ -102,7 +102,7 @@ export class Overview {
     }
   }
 
-  #judged<Row extends { readonly ID: string }>(type: string, row: Row): Row & Required<Judged> {
+  #withSeverity<Row extends { readonly ID: string }>(type: string, row: Row): Row & Required<WithSeverity> {
     return { ...row, Severity: this.#severities.get(objectKey(type, row.ID)) ?? "none" };
   }
 
@@ -151,7 +151,7 @@ export class Overview {
     this.#volumes = new Map(
       volumeRecords(view).map((each) => [
         each.Name,
-        this.#judged("volume", { ...each, ID: each.Name, State: stateOfHome(each), ...backups(each.Name) }),
+        this.#withSeverity("volume", { ...each, ID: each.Name, State: stateOfHome(each), ...backups(each.Name) }),
       ]),
     );
     for (const ID of new Set([...before.keys(), ...this.#volumes.keys()])) {

@@ -1,15 +1,15 @@
-// Judges the services of a release as a deploy does: by their tasks, and then by their sites.
+// Evaluates the services of a release as a deploy does: by their tasks, and then by their sites.
 
 import { type Convergence, type SiteRoute, stallLimitMs } from "../../docker/index.js";
-import type { Control, JudgeService, ServiceProgress } from "../control/index.js";
-import { SiteJudge } from "./sites/sites.js";
+import type { Control, ServiceEvaluator, ServiceProgress } from "../control/index.js";
+import { SiteEvaluator } from "./sites/sites.js";
 import { convergenceWithWarnings } from "./volumes/anonymous.js";
 
 /** A site may still report the errors of the release before. */
 const siteFaultWaitMs = 30_000;
 
-export function releaseJudge(control: Control, nowMs: number): JudgeService {
-  const sites = new SiteJudge(control.view, control.proxies(), nowMs);
+export function releaseEvaluator(control: Control, nowMs: number): ServiceEvaluator {
+  const sites = new SiteEvaluator(control.view, control.proxies(), nowMs);
   return (service) => progressOf(convergenceWithWarnings(control.view, service, nowMs), sites.routesOf(service));
 }
 

@@ -35,7 +35,7 @@ export function managerStatusesOf(modules: ManagerStatusesModules): ManagerStatu
   };
 }
 
-/** Judges a manager. A follower gets messages only from the leader, so it knows nothing about the other managers. */
+/** Evaluates a manager. A follower gets messages only from the leader, so it knows nothing about the other managers. */
 function reachabilityOf(
   raftId: number,
   isLeader: boolean,

@@ -22,20 +22,20 @@ export interface RebalancePlan {
 
 export function* planRebalance(view: View, ids: readonly string[], nowMs: number): Generator<void, RebalancePlan> {
   const found = yield* survey(view, nowMs);
-  const judged = [];
+  const evaluated = [];
   for (const id of ids.toSorted()) {
     const service = view.table("service").get(id);
     if (service === undefined) continue;
     const obstacle = service.rebalance?.move ? undefined : obstacleOf(view, service);
     const subject = obstacle ? undefined : subjectOf(view, found, service, () => true);
-    judged.push({ service, subject, why: obstacle ?? restingReason(view, service) });
+    evaluated.push({ service, subject, why: obstacle ?? restingReason(view, service) });
     yield;
   }
-  const subjects = judged.flatMap(({ subject }) => subject ?? []);
+  const subjects = evaluated.flatMap(({ subject }) => subject ?? []);
   const steps = yield* allSteps(found, subjects, plannedMax);
   const busy = new Set(steps.map(({ subject }) => subject.group.serviceId));
   const isComplete = steps.length < plannedMax;
-  const staying = judged
+  const staying = evaluated
     .filter(({ service, subject }) => !busy.has(service.id) && (isComplete || subject === undefined))
     .map(({ service, why: { reason, text } }) => ({ service, reason, text }));
   return { steps, isComplete, staying };

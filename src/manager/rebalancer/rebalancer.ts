@@ -1,4 +1,4 @@
-// The rebalancer's loop. It judges the steps under way, and then chooses the next step. It does nothing
+// The rebalancer's loop. It evaluates the steps under way, and then chooses the next step. It does nothing
 // while no service has a request or rebalances automatically.
 
 import { getOrInsert } from "../../base/index.js";

@@ -1,5 +1,5 @@
-// Judges a step of a rebalance from the rows: it goes on, is done, or has failed. The orchestrator starts and stops its
-// tasks. Pure.
+// Evaluates a step of a rebalance from the rows: it goes on, is done, or has failed. The orchestrator starts and stops
+// its tasks. Pure.
 
 import { humanDuration } from "../../base/index.js";
 import {

@@ -3,7 +3,7 @@
 import { onAbort } from "../../base/index.js";
 import type { ProxyFacts, RequestCount } from "../../model/index.js";
 import type { LoopModules } from "../../store/index.js";
-import { SiteJudge } from "../insight/index.js";
+import { SiteEvaluator } from "../insight/index.js";
 
 export { AccessLogs } from "../insight/index.js";
 
@@ -22,9 +22,9 @@ export async function offerSiteMetrics(modules: SiteMetricsModules, signal: Abor
     );
   // @metric {url, service, state} On the leader. The state is that of `skep site ls`.
   metrics.collected("skep_site_state", "1 for the state of a route.", () => {
-    const judge = new SiteJudge(store, proxies, clock.now());
+    const evaluator = new SiteEvaluator(store, proxies, clock.now());
     return routed()
-      .flatMap((service) => judge.routesOf(service))
+      .flatMap((service) => evaluator.routesOf(service))
       .map(({ URL, ServiceName, State }) => ({ labels: { url: URL, service: ServiceName, state: State }, value: 1 }));
   });
   // @metric {service, side} Resets on a leader change, so use `rate`. The side is `stable` or `canary`.

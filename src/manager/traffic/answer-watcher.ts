@@ -13,8 +13,8 @@ import {
 } from "../../model/index.js";
 import { LeaderLoop, type RowChange, specOf, type View, type WriterModules } from "../../store/index.js";
 import { blocksPromotion, type Finding } from "./decide.js";
-import { type AnswerVerdict, canaryRequestsMin, judgeAnswers, shareOf } from "./error-test.js";
-import type { Verdict } from "./judge.js";
+import { type AnswerVerdict, canaryRequestsMin, evaluateAnswers, shareOf } from "./error-test.js";
+import type { Verdict } from "./evaluate.js";
 import { changed, servingTasks, youngestCanary } from "./rows.js";
 
 /** The nodes report as often. */
@@ -79,14 +79,14 @@ export class AnswerWatcher extends LeaderLoop<AnswerWatcherModules> {
     watch.span ??= { atMs: nowMs, totals };
     const [all, latest] = [since(watch.first, totals), since(watch.span.totals, totals)];
     if (nowMs - watch.span.atMs >= spanMs) watch.span = { atMs: nowMs, totals };
-    const worse = [all, latest].find((counts) => judgeAnswers(counts) === "worse");
+    const worse = [all, latest].find((counts) => evaluateAnswers(counts) === "worse");
     if (worse) return this.#write((view) => condemned(view, id, watch.revision, worse));
     const [service, youngest] = [store.table("service").get(id), youngestCanary(servingTasks(store, id))];
     if (service === undefined || youngest === undefined) return;
     const spec = specOf(store, service);
     // A user who promotes needs no count, and the orchestrator promotes canaries whose traffic is optional.
     if (canaryPromoteAfter.of(spec) === undefined || canaryTraffic.of(spec) === "optional") return;
-    const verdict = verdictOf(judgeAnswers(all));
+    const verdict = verdictOf(evaluateAnswers(all));
     if (watch.blocked?.is !== blocksPromotion(verdict))
       watch.blocked = { is: blocksPromotion(verdict), sinceMs: nowMs };
     const ageMs = this.#ages.of(id, statusAtMs(youngest));

@@ -14,7 +14,7 @@ import {
   withNote,
   withoutNote,
 } from "../../model/index.js";
-import type { Verdict } from "./judge.js";
+import type { Verdict } from "./evaluate.js";
 
 /** A proxy needs a while to find a new task. So canaries that are not due get their note only after this time. */
 const noteAfterMs = 20_000;

@@ -9,7 +9,7 @@
  * TW4 A site's canaries are rolled back only by a statistical test that stays valid under repeated evaluation. A new
  *     leader restarts the count of their responses.
  *
- * Start at judge.ts. tally.ts sums the readings, and watcher.ts is the loop. For sites, start at error-test.ts.
+ * Start at evaluate.ts. tally.ts sums the readings, and watcher.ts is the loop. For sites, start at error-test.ts.
  */
 import { AnswerWatcher, type AnswerWatcherModules } from "./answer-watcher.js";
 import { TrafficWatcher, type TrafficWatcherModules } from "./watcher.js";

@@ -7,7 +7,7 @@ import type { Task } from "../../gen/skep/v1/objects.js";
 import { canaryPromoteAfter, type NodeCaller, roleOf, statusAtMs, trafficNoteOf } from "../../model/index.js";
 import { LeaderLoop, type RowChange, specOf, type View, type WriterModules } from "../../store/index.js";
 import { blocksPromotion } from "./decide.js";
-import { judgeTraffic, type Verdict } from "./judge.js";
+import { evaluateTraffic, type Verdict } from "./evaluate.js";
 import { changed, isWatched, servingTasks, youngestCanary } from "./rows.js";
 import { type Tally, tallied } from "./tally.js";
 
@@ -161,7 +161,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
       if (!isCanary && !tallies.has(id)) endedRequests = Math.max(endedRequests, requests);
     const service = store.table("service").get(youngest.serviceId);
     const wasStarved = service !== undefined && trafficNoteOf(service)?.reason === "no-traffic";
-    const verdict = judgeTraffic({ running: [...tallies.values()], endedRequests, wasStarved });
+    const verdict = evaluateTraffic({ running: [...tallies.values()], endedRequests, wasStarved });
     const isSame = before !== undefined && blocksPromotion(before.verdict) === blocksPromotion(verdict);
     const wasBlocked = wasStarved || before?.wasBlocked === true || verdict.kind === "starved";
     return {

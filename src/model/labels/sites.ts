@@ -46,7 +46,7 @@ export const httpRedirects: SkepLabel<readonly string[]> = defineLabel({
 
 export const httpCertificate: SkepLabel<string> = defineLabel({
   name: "skep.http.certificate",
-  // Control judges the secret that the name leads to.
+  // Control validates the secret that the name leads to.
   grant: "none",
   values: "the name of a secret",
   placeholder: "string",

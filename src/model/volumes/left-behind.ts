@@ -57,7 +57,7 @@ export interface DataFinding extends ChangeFinding {
 }
 
 /** `removed`: the data of the stack's removed services. */
-export function judgeLeftData(
+export function validateLeftData(
   change: DataChange,
   removed: readonly HeldData[],
   facts: DataFacts,
@@ -74,7 +74,7 @@ export function judgeLeftData(
   return [...held.filter((data) => !isStep(data)), ...removed].flatMap((data) => {
     const heirs = heirsOf(change, data);
     const mounts = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => id === data.id);
-    if (heirs.some(mounts)) return judgeTarget(data, heirs, facts) ?? [];
+    if (heirs.some(mounts)) return validateTarget(data, heirs, facts) ?? [];
     const had = [...held, ...removed].filter(({ service }) => service === data.service).map(({ id }) => id);
     const swaps = heirs.flatMap((heir) =>
       writtenDataOf(heir).flatMap((use) =>
@@ -90,12 +90,12 @@ export function judgeLeftData(
     if (swap === undefined && (isStillSeen || !data.writer)) return [];
     // Another service of the file goes on with the data, so the user has not lost sight of it.
     const isNamed = change.after.some((spec) => writtenDataOf(spec).some(({ id }) => id === data.id));
-    return judge(change, data, swap && isNamed ? { ...swap, kind: "other" } : swap, facts) ?? [];
+    return validate(change, data, swap && isNamed ? { ...swap, kind: "other" } : swap, facts) ?? [];
   });
 }
 
 /** A program that gets its files at another path may not find them. */
-function judgeTarget(
+function validateTarget(
   { id, target, service, writer }: HeldData,
   heirs: readonly ServiceSpec[],
   facts: DataFacts,
@@ -147,7 +147,7 @@ function swapOf(
   if (change.cause === "deploy" && data.writer && isSameService && isBindFolder(from) !== isBindFolder(to)) {
     if (isBindFolder(from) && use.place === "local" && !use.mount.volume?.driver?.options["device"])
       return swap("volume");
-    // The judge refuses the very folder that was converted in any case.
+    // The validator refuses the very folder that was converted in any case.
     if (isBindFolder(to) && (facts.formerFolderOf(from) ?? to) !== to) return swap("converted");
   }
   const isMoved = [from, to].every(isBindFolder) && lastNameOf(from) === lastNameOf(to) && !isWithin(to, from);
@@ -176,7 +176,12 @@ function pathRelation(ends: ReadonlyMap<string, string>, stack: string, from: st
   return isBelow || isWithin(to, from) ? "deeper" : undefined;
 }
 
-function judge(change: DataChange, data: HeldData, swap: Swap | undefined, facts: DataFacts): DataFinding | undefined {
+function validate(
+  change: DataChange,
+  data: HeldData,
+  swap: Swap | undefined,
+  facts: DataFacts,
+): DataFinding | undefined {
   const { id: from, writer } = data;
   const { heir: service = data.service, to, kind } = swap ?? {};
   // The nodes cannot be asked for each name that a template gives.

@@ -1,4 +1,4 @@
-// Reads a segment's bytes and judges its end: clean, half written, or damaged. A frame is written only when the one
+// Reads a segment's bytes and evaluates its end: clean, half written, or damaged. A frame is written only when the one
 // before it is on disk (S2). So a bad frame before a good one was on disk once, and this is damage. A bad frame with
 // nothing good after it may be a write that a crash cut off. It was never acknowledged, unless the disk lied about its
 // last frame, and no log can notice that.

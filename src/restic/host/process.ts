@@ -131,7 +131,7 @@ class Run {
     complaints.on("line", (line) => this.#complained(line, maySkipFiles));
     this.#complaintsRead = new Promise((resolve) => complaints.once("close", resolve));
     if (source) verdict.once("data", () => void this.#feed(source).catch((error: unknown) => this.#stop(error)));
-    const watch = async (): Promise<void> => this.#judge(this.#watchdog.tick(await workOf(child.pid)));
+    const watch = async (): Promise<void> => this.#abortFor(this.#watchdog.tick(await workOf(child.pid)));
     const timer = setInterval(() => void watch(), tickMs);
     this.#cleanups = [() => clearInterval(timer), onAbort(signal, (reason) => this.#stop(reason))];
   }
@@ -205,10 +205,10 @@ class Run {
     const complaint = parseComplaint(line);
     if (this.#lines.push(complaint.text.slice(0, lineLengthMax)) > linesKept) this.#lines.splice(linesKept / 2, 1);
     // Without this, restic would save a snapshot that lacks the file.
-    this.#judge(complaint.skipsFile && !maySkipFiles ? "failing" : this.#watchdog.complained(complaint));
+    this.#abortFor(complaint.skipsFile && !maySkipFiles ? "failing" : this.#watchdog.complained(complaint));
   }
 
-  #judge(verdict: Verdict | undefined): void {
+  #abortFor(verdict: Verdict | undefined): void {
     const repository = this.#repository;
     if (verdict === "failing") this.#stop(failureOf(repository, undefined, this.#lines));
     if (verdict === "silent") this.#stop(new ResticFailure("unreachable", repository, "it is not responding"));

@@ -1,4 +1,4 @@
-// Judges nodes by the affinity rules of one service. Pure: the census says where the tasks are.
+// Evaluates nodes by the affinity rules of one service. Pure: the census says where the tasks are.
 
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { type DeclaredRule, nodeTopology } from "../../model/index.js";

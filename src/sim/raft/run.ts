@@ -1,5 +1,5 @@
 // Runs one plan. In the safety phase anything may break, and the rules are checked after every step. Then everything is
-// repaired, and the cluster must work again within a bound. At the end the clients' answers are judged.
+// repaired, and the cluster must work again within a bound. At the end the clients' answers are evaluated.
 
 import { checkLinearizable } from "../linearizable.js";
 import { SeededRandom } from "../random.js";

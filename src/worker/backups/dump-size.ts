@@ -1,4 +1,4 @@
-// Judges a dump by its size before it becomes a snapshot.
+// Evaluates a dump by its size before it becomes a snapshot.
 
 import { SwarmError } from "../../base/index.js";
 import type { Bytes } from "../volumes/transfer/files.js";

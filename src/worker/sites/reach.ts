@@ -110,7 +110,7 @@ export class Reach {
     if (state.last === "empty") {
       // The new tasks get the whole time.
       state.failingSinceMs = undefined;
-      if (state.verdict === "unreachable") this.#judge(state, "unreached");
+      if (state.verdict === "unreachable") this.#setReachability(state, "unreached");
     }
     const length = state.failingSinceMs === undefined ? 1 : retryConnections;
     state.dueMs = Number.POSITIVE_INFINITY;
@@ -128,11 +128,11 @@ export class Reach {
     state.last = outcome;
     if (outcome === "empty" && Number.isFinite(state.dueMs)) state.dueMs = 0;
     state.failingSinceMs = outcome === "connected" ? undefined : (state.failingSinceMs ?? nowMs);
-    if (state.failingSinceMs === undefined) this.#judge(state, "reached");
-    else if (nowMs - state.failingSinceMs >= faultMs) this.#judge(state, "unreachable");
+    if (state.failingSinceMs === undefined) this.#setReachability(state, "reached");
+    else if (nowMs - state.failingSinceMs >= faultMs) this.#setReachability(state, "unreachable");
   }
 
-  #judge(state: PortState, verdict: PortState["verdict"]): void {
+  #setReachability(state: PortState, verdict: PortState["verdict"]): void {
     this.#isChanged ||= state.verdict !== verdict;
     state.verdict = verdict;
   }

@@ -35,7 +35,7 @@ class Probing implements TaskStep {
     this.#probe = probe;
     this.#task = task;
     this.#modules = modules;
-    task.container.judgeHealthBy((state) => this.#watchOf(state)?.state.health ?? "starting");
+    task.container.addHealthEvaluator((state) => this.#watchOf(state)?.state.health ?? "starting");
   }
 
   /** Turns the image's own healthcheck off. */

@@ -39,7 +39,7 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, readConnectio
     task.status.state === TaskState.RUNNING &&
     task.status.container?.pid === pid &&
     !Number.isFinite(task.sinceStartMs);
-  task.container.judgeHealthBy((state) =>
+  task.container.addHealthEvaluator((state) =>
     state.health === "unhealthy" || (watchOf(state)?.isListening ?? isProven(state)) ? state.health : "starting",
   );
 

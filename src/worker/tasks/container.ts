@@ -17,7 +17,7 @@ const runningWithoutDetails: Container["state"] = { kind: "running", pid: 0, sta
 export type ContainerIdentity = Pick<ContainerSummary, "id" | "name" | "labels">;
 
 export type RunningState = Extract<Container["state"], { readonly kind: "running" | "paused" }>;
-type JudgeHealth = (state: RunningState) => RunningState["health"];
+type HealthEvaluator = (state: RunningState) => RunningState["health"];
 
 export interface TaskContainerOptions {
   readonly taskId: string;
@@ -34,7 +34,7 @@ export class TaskContainer {
   #observed: ObservedContainer = unknown;
   /** Counts hints of changes: an answer that is older than the last hint is not used. */
   #generation = 0;
-  readonly #judges: JudgeHealth[] = [];
+  readonly #evaluators: HealthEvaluator[] = [];
 
   constructor(options: TaskContainerOptions, modules: TaskModules) {
     this.#options = options;
@@ -44,18 +44,21 @@ export class TaskContainer {
 
   get observed(): ObservedContainer {
     const observed = this.#observed;
-    if (this.#judges.length === 0 || "kind" in observed) return observed;
+    if (this.#evaluators.length === 0 || "kind" in observed) return observed;
     const { state } = observed;
     if (state.kind !== "running" && state.kind !== "paused") return observed;
     return {
       ...observed,
-      state: this.#judges.reduce((before, judge) => ({ ...before, health: judge(before) }), state),
+      state: this.#evaluators.reduce((before, evaluator) => ({ ...before, health: evaluator(before) }), state),
     };
   }
 
-  /** Lets a step replace the health of the running container. A later judge gets the verdict of the judge before it. */
-  judgeHealthBy(judge: JudgeHealth): void {
-    this.#judges.push(judge);
+  /**
+   * Lets a step replace the health of the running container. A later evaluator gets the verdict of the evaluator before
+   * it.
+   */
+  addHealthEvaluator(evaluator: HealthEvaluator): void {
+    this.#evaluators.push(evaluator);
   }
 
   /** Whether the container has never run, so that it holds no data. */

@@ -1,4 +1,4 @@
-// Sends the inputs of one seed to a new swarm, and judges each answer.
+// Sends the inputs of one seed to a new swarm, and evaluates each answer.
 
 import process from "node:process";
 import { messageOf } from "../../../src/base/index.js";

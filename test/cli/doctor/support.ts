@@ -1,6 +1,6 @@
 // Good hosts, which a test then spoils.
 import type { Context, Host, HostFacts, PortProbes, SkepFacts } from "../../../src/cli/doctor/facts.js";
-import { judge } from "../../../src/cli/doctor/rules/judge.js";
+import { runChecks } from "../../../src/cli/doctor/rules/run-checks.js";
 import type { Info, Node, SystemStatus } from "../../../src/docker/index.js";
 
 const gib = 1024 ** 3;
@@ -75,7 +75,7 @@ export function faultsOf(
 ): string[] {
   const probes = { paths, dials, skipped: skipped ?? new Map() };
   const context = { hosts, udpPort: 4789, pools: ["10.0.0.0/8"], overlays: [], besideDockerSwarm: false, probes };
-  return judge({ ...context, ...around })
+  return runChecks({ ...context, ...around })
     .filter(({ Severity }) => Severity !== "ok")
     .map(({ Host, Severity, Code, Message, Remedy }) => `${Host} ${Severity} ${Code}: ${Message} | ${Remedy}`);
 }

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { decodeService, parseJson, Reader, toJson } from "../../../src/docker/index.js";
-import { type DataFacts, findingText, folderKey, judgeLeftData } from "../../../src/model/index.js";
+import { type DataFacts, findingText, folderKey, validateLeftData } from "../../../src/model/index.js";
 import { load } from "../../compose/support.js";
 
 async function stackIn(user: string, mounts: string, key = "db") {
@@ -25,7 +25,7 @@ async function findingsOf(before: string, after: string, { key = "db", old = "fi
     hasHome: () => false,
     formerFolderOf: () => undefined,
   };
-  return judgeLeftData({ cause: "deploy", before: was, after: is, staying: [], ends: stacks[1].folders }, [], facts);
+  return validateLeftData({ cause: "deploy", before: was, after: is, staying: [], ends: stacks[1].folders }, [], facts);
 }
 
 async function verdictsOf(...args: Parameters<typeof findingsOf>) {

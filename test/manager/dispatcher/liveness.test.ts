@@ -17,11 +17,11 @@ function beatAll(liveness: Liveness, atMs: number, ...nodeIds: string[]): void {
   for (const nodeId of nodeIds) liveness.beat(nodeId, atMs, periodMs);
 }
 
-/** Judges at each of the times, as the loop would. Returns when each node was first found lost. */
+/** Evaluates at each of the times, as the loop would. Returns when each node was first found lost. */
 function lostAt(liveness: Liveness, timesMs: readonly number[]): Record<string, number> {
   const lost: Record<string, number> = {};
   for (const nowMs of timesMs) {
-    for (const nodeId of liveness.judge(nowMs).changed) if (liveness.isLost(nodeId)) lost[nodeId] ??= nowMs;
+    for (const nodeId of liveness.evaluate(nowMs).changed) if (liveness.isLost(nodeId)) lost[nodeId] ??= nowMs;
   }
   return lost;
 }
@@ -36,8 +36,8 @@ describe("a silent node", () => {
   test("is lost exactly three periods after its last heartbeat", () => {
     const liveness = liveNodes("a");
     beatAll(liveness, 700, "a");
-    expect(liveness.judge(3_699)).toEqual({ changed: [], nextMs: 3_700 });
-    expect(liveness.judge(3_700).changed).toEqual(["a"]);
+    expect(liveness.evaluate(3_699)).toEqual({ changed: [], nextMs: 3_700 });
+    expect(liveness.evaluate(3_700).changed).toEqual(["a"]);
     expect(liveness.verdict("a", 3_700)).toEqual({
       state: NodeState.DOWN,
       message: "heartbeat failure",
@@ -47,7 +47,7 @@ describe("a silent node", () => {
 
   test("that is lost needs a new session, because a late heartbeat does not revive it", () => {
     const liveness = liveNodes("a");
-    liveness.judge(3_000);
+    liveness.evaluate(3_000);
     expect(liveness.beat("a", 3_001, periodMs)).toBeUndefined();
     expect(liveness.isLost("a")).toBe(true);
     liveness.open("a", 3_002, periodMs, undefined);
@@ -56,7 +56,7 @@ describe("a silent node", () => {
 
   test("that comes back has 15 s for its first heartbeat, and three periods after it", () => {
     const liveness = liveNodes("slow", "dead");
-    liveness.judge(3_000);
+    liveness.evaluate(3_000);
     for (const nodeId of ["slow", "dead"]) liveness.open(nodeId, 4_000, periodMs, undefined);
     expect(lostAt(liveness, every(250, 4_000, 12_000))).toEqual({});
     beatAll(liveness, 12_000, "slow");
@@ -67,13 +67,13 @@ describe("a silent node", () => {
     const liveness = liveNodes("a");
     beatAll(liveness, 700, "a");
     liveness.recordActivity("a", 1_200);
-    expect(liveness.judge(4_199).changed).toEqual([]);
-    expect(liveness.judge(4_200).changed).toEqual(["a"]);
+    expect(liveness.evaluate(4_199).changed).toEqual([]);
+    expect(liveness.evaluate(4_200).changed).toEqual(["a"]);
     liveness.recordActivity("a", 4_300);
     expect(liveness.isLost("a")).toBe(true);
   });
 
-  test("is judged by its own heartbeat period", () => {
+  test("is evaluated by its own heartbeat period", () => {
     const liveness = new Liveness();
     liveness.open("a", 0, 5_000, undefined);
     expect(lostAt(liveness, every(250, 0, 20_000))).toEqual({ a: 15_000 });
@@ -85,8 +85,8 @@ describe("a stall of the leader", () => {
     const liveness = liveNodes("a");
     liveness.engine("a", 0, { silentFor: wallTime(0), error: "no answer" }, periodMs);
     liveness.shift(20_000);
-    expect(liveness.judge(22_999).changed).toEqual([]);
-    expect(liveness.judge(23_000).changed).toEqual(["a"]);
+    expect(liveness.evaluate(22_999).changed).toEqual([]);
+    expect(liveness.evaluate(23_000).changed).toEqual(["a"]);
   });
 
   test.each([
@@ -97,8 +97,8 @@ describe("a stall of the leader", () => {
     liveness.shift(stallMs);
     liveness.awaitReconnects(stallMs, stallMs, 1_000);
     liveness.beat("a", stallMs, 1_000);
-    expect(liveness.judge(stallMs + lostAfterMs - 1).changed).toEqual([]);
-    expect(liveness.judge(stallMs + lostAfterMs).changed).toEqual(["a"]);
+    expect(liveness.evaluate(stallMs + lostAfterMs - 1).changed).toEqual([]);
+    expect(liveness.evaluate(stallMs + lostAfterMs).changed).toEqual(["a"]);
   });
 });
 
@@ -148,7 +148,7 @@ describe("many nodes fail at once", () => {
     for (const at of every(1_000, 5_000, 20_000)) {
       beatAll(liveness, at, "b", "c", "d");
       if (at <= 8_000) beatAll(liveness, at, "a");
-      const { changed } = liveness.judge(at);
+      const { changed } = liveness.evaluate(at);
       expect([at, changed]).toEqual([at, at === 11_000 ? ["a"] : []]);
     }
   });
@@ -256,8 +256,8 @@ describe("an engine that does not answer", () => {
     beatAll(liveness, 11_999, "a");
     const message = "engine is not responding: connection refused";
     expect(liveness.verdict("a", 11_999)).toEqual({ state: NodeState.READY, message, suspended: true });
-    expect(liveness.judge(11_999)).toEqual({ changed: [], nextMs: 12_000 });
-    expect(liveness.judge(12_000).changed).toEqual(["a"]);
+    expect(liveness.evaluate(11_999)).toEqual({ changed: [], nextMs: 12_000 });
+    expect(liveness.evaluate(12_000).changed).toEqual(["a"]);
     expect(liveness.isLost("a")).toBe(false);
     expect(liveness.verdict("a", 12_000)).toEqual({ state: NodeState.DOWN, message, suspended: false });
   });
@@ -292,7 +292,7 @@ test.each([
     const next = new Liveness();
     next.expect({ ...aNode({ id: "a" }), status }, { ms: 0, wallMs: 0 }, ms);
     for (const leader of [liveness, next]) {
-      expect([restartMs - 1, restartMs].map((nowMs) => leader.judge(nowMs).changed)).toEqual([[], ["a"]]);
+      expect([restartMs - 1, restartMs].map((nowMs) => leader.evaluate(nowMs).changed)).toEqual([[], ["a"]]);
       expect(leader.verdict("a", restartMs)?.message).toContain(`within ${restartMs / 1000} s`);
     }
   },
@@ -331,7 +331,7 @@ test.each([
   for (let at = 0; at < count; at++) liveness.expect(aNode({ id: `n${at}` }), { ms: 0, wallMs: 0 }, periodMs);
   const lostMs = every(1_000, 1_000, 120_000).find((nowMs, at) => {
     liveness.open(`n${at}`, nowMs, 120_000, undefined);
-    liveness.judge(nowMs);
+    liveness.evaluate(nowMs);
     return liveness.isLost(`n${count - 1}`);
   });
   expect(lostMs).toBe(longestMs);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { judgeConvergence, type ServiceFacts, stallLimitMs, type TaskFacts } from "../../../src/docker/index.js";
+import { evaluateConvergence, type ServiceFacts, stallLimitMs, type TaskFacts } from "../../../src/docker/index.js";
 import { aService } from "../../cli/support/objects.js";
 
 const now = 10 * stallLimitMs;
@@ -11,13 +11,13 @@ function task(slot: number | string, state: TaskFacts["state"], more: Partial<Ta
   return { slot, node, state, desired: "running", createdAtMs: 0, sinceMs: 0, ...none, ...more };
 }
 
-function judge(tasks: readonly TaskFacts[], spec = {}, more: Partial<ServiceFacts> = {}) {
+function evaluate(tasks: readonly TaskFacts[], spec = {}, more: Partial<ServiceFacts> = {}) {
   const service = { id: "s", spec: { ...aService().Spec, ...spec }, update: undefined, changedAtMs: 0, nodeCount: 0 };
-  return judgeConvergence({ ...service, tasks, ...more }, now);
+  return evaluateConvergence({ ...service, tasks, ...more }, now);
 }
 
-const verdictOf = (...args: Parameters<typeof judge>) => {
-  const { State, Reason } = judge(...args);
+const verdictOf = (...args: Parameters<typeof evaluate>) => {
+  const { State, Reason } = evaluate(...args);
   return Reason ? `${State} ${Reason}` : State;
 };
 const two = [task(1, "running"), task(2, "running")];
@@ -68,8 +68,8 @@ describe("a replicated service", () => {
   });
 
   test("gives a slot beyond the count a free number, and only counts more than twenty", () => {
-    expect(judge([task(2, "running"), task(7, "running")]).Tasks.map(({ Label }) => Label)).toEqual(["1/3", "2/3"]);
-    expect(judge(two, { Mode: { Replicated: { Replicas: 21 } } })).toMatchObject({ Done: 2, Total: 21, Tasks: [] });
+    expect(evaluate([task(2, "running"), task(7, "running")]).Tasks.map(({ Label }) => Label)).toEqual(["1/3", "2/3"]);
+    expect(evaluate(two, { Mode: { Replicated: { Replicas: 21 } } })).toMatchObject({ Done: 2, Total: 21, Tasks: [] });
   });
 });
 
@@ -77,13 +77,13 @@ test("a global service needs a task on each node that it should run on", () => {
   const global = { Mode: { Global: {} } };
   expect(verdictOf([], global)).toBe("stalled tasks-missing");
   expect(verdictOf([task("h1", "running"), task("drained", "shutdown", ended)], global)).toBe("converged");
-  expect(judge([task("h1", "running")], global, { nodeCount: 2 })).toMatchObject({ Done: 1, Total: 2 });
+  expect(evaluate([task("h1", "running")], global, { nodeCount: 2 })).toMatchObject({ Done: 1, Total: 2 });
 });
 
 test("a job progresses while a task runs, and stays complete when a node goes down", () => {
   const job = { Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 2 } } };
   const first = task(0, "complete", { desired: "complete", isNodeDown: true });
-  const running = judge([first, task(1, "running", { desired: "complete" })], job);
+  const running = evaluate([first, task(1, "running", { desired: "complete" })], job);
   expect(running).toMatchObject({ State: "progressing", Done: 1, Running: 1, IdleMs: 0 });
   expect(running.Tasks.map(({ Label, State }) => `${Label} ${State}`)).toEqual(["1/2 complete", "2/2 running"]);
   expect(verdictOf([first, task(1, "complete", recent)], job)).toBe("converged");

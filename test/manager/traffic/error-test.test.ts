@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type AnswerVerdict, judgeAnswers } from "../../../src/manager/traffic/error-test.js";
+import { type AnswerVerdict, evaluateAnswers } from "../../../src/manager/traffic/error-test.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 
 interface Load {
@@ -21,7 +21,7 @@ function verdicts(seed: number, looks: number, { perLook, weight, errors }: Load
       side.requests += 1;
       side.errors += Number(random.chance(errors(isCanary, look)));
     }
-    all.push(judgeAnswers(counts));
+    all.push(evaluateAnswers(counts));
   }
   return all;
 }
@@ -56,5 +56,5 @@ test.each<[AnswerVerdict, number, number, number, number]>([
   ["sound", 1e7, 1.1e5, 1e8, 1e6],
   ["worse", 1e7, 2e5, 1e8, 1e6],
 ])("the verdict is %s for %i requests with %i errors, beside %i with %i", (verdict, requests, errors, ...old) => {
-  expect(judgeAnswers({ canary: { requests, errors }, stable: { requests: old[0], errors: old[1] } })).toBe(verdict);
+  expect(evaluateAnswers({ canary: { requests, errors }, stable: { requests: old[0], errors: old[1] } })).toBe(verdict);
 });

@@ -172,7 +172,7 @@ edges("no task starts on fewer writes than were confirmed", {
       return starts(bug ? "db3" : "db1", home);
     },
   ],
-  "a task that was deleted is not judged, but a task of a removed service is": [
+  "a task that was deleted is not checked, but a task of a removed service is": [
     fewer,
     async (w, bug) => {
       const { starts } = await database(w);

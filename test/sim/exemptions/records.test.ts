@@ -77,7 +77,7 @@ edges("every due run starts exactly once or is recorded as missed", {
     unrecorded,
     (w, bug) => handles(w, { isPaused: !bug }, { isPaused: true }),
   ],
-  "a pattern that the check cannot read is not judged, but another period is": [
+  "a pattern that the check cannot read is not checked, but another period is": [
     unrecorded,
     (w, bug) => handles(w, { pattern: bug ? "*/7 * * * * *" : "0 3 * * *" }, {}),
   ],

@@ -10,7 +10,7 @@ import {
   stackLabel,
 } from "../../../docker/index.js";
 import { type Mount, ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { judgeDataChange, type NodeFacts, planConversion, Stack, specOf } from "../../../manager/control/index.js";
+import { type NodeFacts, planConversion, Stack, specOf, validateDataChange } from "../../../manager/control/index.js";
 import {
   isBindFolder,
   isFolderPath,
@@ -27,8 +27,8 @@ import { type ApiResponse, jsonText } from "../../http.js";
 import { atLeader, type Route, streamAtLeader } from "../../route.js";
 import { invalid } from "../../texts.js";
 import { leaderPart } from "../../to-leader.js";
-import { withNodeFacts } from "../../volumes/judge.js";
 import { requireNodeVolumes } from "../../volumes/nodes.js";
+import { withNodeFacts } from "../../volumes/validation.js";
 
 /** @limit Volumes: directories that one deploy compares with their earlier paths */
 const namesMax = 1_000;
@@ -85,7 +85,7 @@ async function planData(call: LeaderCall): Promise<ApiResponse> {
   const orphans = before.filter((spec) => !after.some((each) => each.annotations?.name === spec.annotations?.name));
   const ends = new Map(Object.entries(body.textMap("Folders")));
   const change = { cause: "deploy", before, after, staying: body.flag("Prune") ? [] : orphans, ends } as const;
-  const findings = await withNodeFacts(call, (facts) => judgeDataChange(view, change, facts));
+  const findings = await withNodeFacts(call, (facts) => validateDataChange(view, change, facts));
   const answer: DataPlan = { Findings: findings.map(encodeFinding) };
   return jsonText(JSON.stringify(answer));
 }

@@ -87,10 +87,10 @@ async function prune(call: LeaderCall): Promise<ApiResponse> {
   const matching = new Set(keep(Volumes.filter(permits(call, requireOwnCopies))).flatMap(({ Copies }) => Copies));
   const isWanted = (copy: SwarmVolumeCopy): boolean =>
     matching.has(copy) && (!body.has("Copies") || confirmed.has(`${copy.Node.ID} ${copy.Name}`));
-  const judged = Volumes.filter(({ Copies }) => Copies.some(isWanted)).map((volume) => copiesToPrune(volume, all));
-  const copies = judged.flatMap(({ copies }) => copies).filter(isWanted);
+  const evaluated = Volumes.filter(({ Copies }) => Copies.some(isWanted)).map((volume) => copiesToPrune(volume, all));
+  const copies = evaluated.flatMap(({ copies }) => copies).filter(isWanted);
   const report = isDryRun ? { Removed: copies, Errors: [] } : await removeCopies(call, copies);
-  return removal({ ...report, Warnings: [...Warnings, ...judged.flatMap(({ kept }) => kept)] }, isDryRun);
+  return removal({ ...report, Warnings: [...Warnings, ...evaluated.flatMap(({ kept }) => kept)] }, isDryRun);
 }
 
 /** Refuses another stack's copies. A copy's label says which stack made it, also after that stack was removed. */

@@ -69,7 +69,7 @@ export class StackLock {
     return this.#lost.signal;
   }
 
-  /** Tells the leader what the deploy will send. So the leader can judge the release without this process. */
+  /** Tells the leader what the deploy will send. So the leader can evaluate the release without this process. */
   async announce({ services, orphans }: StackChanges, prunes: boolean): Promise<void> {
     const isUnchanged = services.every(({ action }) => action === "keep") && !(prunes && orphans.length > 0);
     if (isUnchanged && !this.answer.NeedsRelease) return;

@@ -11,7 +11,7 @@ import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { requireKnownLabels } from "../service/label-flags.js";
 import type { ReadStack } from "./files.js";
-import { judgeData } from "./folders.js";
+import { validateData } from "./folders.js";
 import { Images } from "./image-choice.js";
 import { byName, listStackObjects, objectName } from "./members.js";
 import type { PlannedMount } from "./mounts/describe.js";
@@ -111,9 +111,9 @@ export async function stackChanges(
     parts,
   );
   const withCopies = await files.withCopies(stack);
-  const { denial, ...judged } = await judgeData(withCopies, members, flags.prune === true, parts);
-  const kept = await files.withSyncedFiles(judged.stack);
-  const warnings = judged.warnings.filter((text) => !files.isSynced(judged.newFolders?.get(text)));
+  const { denial, ...validated } = await validateData(withCopies, members, flags.prune === true, parts);
+  const kept = await files.withSyncedFiles(validated.stack);
+  const warnings = validated.warnings.filter((text) => !files.isSynced(validated.newFolders?.get(text)));
   const candidates = await Promise.all(kept.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));

@@ -17,7 +17,7 @@ import {
   isFolderPath,
   isVolumeName,
   isWithin,
-  judgeLeftData,
+  validateLeftData,
   writtenDataOf,
 } from "../../../model/index.js";
 import type { Client } from "../../client.js";
@@ -30,7 +30,7 @@ import { withContainer } from "./specs.js";
 
 type Finding = DataPlan["Findings"][number];
 
-export interface JudgedStack<S> {
+export interface ValidatedStack<S> {
   /** Its services keep the folders that hold their data. */
   readonly stack: S;
   readonly warnings: readonly string[];
@@ -41,18 +41,18 @@ export interface JudgedStack<S> {
 }
 
 /** `members`: the stack's services in the swarm. @throws CliError with all refusals, after it has printed all warnings */
-export async function judgeData<S extends Stack>(
+export async function validateData<S extends Stack>(
   stack: S,
   members: readonly Service[],
   prunes: boolean,
   { client, world }: CommandContext,
-): Promise<JudgedStack<S>> {
+): Promise<ValidatedStack<S>> {
   const specs = [...members.map(({ Spec }) => Spec), ...stack.services.map(({ spec }) => spec)];
   // Only the leader knows the volumes of an image.
   const removes = prunes && members.some(({ Spec }) => !stack.services.some(({ name }) => name === Spec.Name));
   if (!removes && !specs.some(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts?.length))
     return { stack, warnings: [] };
-  const first = await askJudge(stack, members, prunes, client).catch((error: unknown) =>
+  const first = await requestValidation(stack, members, prunes, client).catch((error: unknown) =>
     error instanceof DaemonError && error.status === 403 ? error : Promise.reject(error),
   );
   if (first instanceof DaemonError) return { stack, warnings: [], denial: first };
@@ -61,7 +61,7 @@ export async function judgeData<S extends Stack>(
     ...new Map(first.flatMap((each) => (each.Keeps ? [[toJson(each.Keeps), each] as const] : []))).values(),
   ];
   const kept = keeping.flatMap(({ Keeps }) => Keeps ?? []);
-  const judged = {
+  const validated = {
     ...stack,
     services: stack.services.map((each) => ({ ...each, spec: withSources(each.spec, kept) })),
   };
@@ -74,7 +74,7 @@ export async function judgeData<S extends Stack>(
     torn.length > 0
       ? torn
       : kept.length > 0
-        ? [...keeping, ...(await askJudge(judged, members, prunes, client))]
+        ? [...keeping, ...(await requestValidation(validated, members, prunes, client))]
         : first;
   const warnings = [...new Set(findings.filter(({ Refuses }) => !Refuses).map(({ Message }) => Message))];
   const originOf = (name: string) => stack.services.find((each) => each.name === name)?.origin ?? name;
@@ -82,12 +82,12 @@ export async function judgeData<S extends Stack>(
     .filter(({ Refuses }) => Refuses)
     .map((each) => `${originOf(each.Service)}: ${each.Message}`);
   const newFolders = new Map(findings.map((each: Finding) => [each.Message, each.NewFolder]));
-  if (refusals.length === 0) return { stack: judged, warnings, newFolders };
+  if (refusals.length === 0) return { stack: validated, warnings, newFolders };
   warn(warnings, world);
   throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
 }
 
-async function askJudge(
+async function requestValidation(
   stack: Stack,
   members: readonly Service[],
   Prune: boolean,
@@ -98,12 +98,12 @@ async function askJudge(
     return (await client.post<DataPlan>(stackPath(stack.name, "data-plan"), { body })).Findings;
   } catch (error) {
     if (!hasCode(error, "unknown-route")) throw error;
-    return judgeForOlderLeader(stack, members, client);
+    return validateForOlderLeader(stack, members, client);
   }
 }
 
 /** An older leader cannot tell whether a task has written a folder, so each folder with files counts. @compat 0.5 */
-async function judgeForOlderLeader(
+async function validateForOlderLeader(
   stack: Stack,
   members: readonly Service[],
   client: Client,
@@ -123,7 +123,7 @@ async function judgeForOlderLeader(
     .post<readonly FolderContent[]>("/skep/v1/folders/inspect", { body: { Names } })
     .catch((error: unknown) => (hasCode(error, "unknown-route") ? [] : Promise.reject(error)));
   const answerOn = (id: string) => found.find(({ Name }) => Name === id);
-  const findings = judgeLeftData({ cause: "deploy", before, after, staying: before, ends: stack.folders }, removed, {
+  const findings = validateLeftData({ cause: "deploy", before, after, staying: before, ends: stack.folders }, removed, {
     contentOf: (id) => answerOn(id)?.Content ?? "unknown",
     realPathOf: (id) => answerOn(id)?.RealPath ?? id,
     isWritten: () => true,

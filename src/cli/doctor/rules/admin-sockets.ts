@@ -2,7 +2,7 @@
 import type { AdminSocket } from "../../../docker/index.js";
 import { ok, type Verdict, warning } from "../finding.js";
 
-/** Judges an admin socket. A socket that the label `skep.socket=admin` asks for is named, but is no fault. */
+/** Evaluates an admin socket. A socket that the label `skep.socket=admin` asks for is named, but is no fault. */
 export function adminSocketVerdict({ Tasks, TaskCount, Sources, IsIntended, Remedy }: AdminSocket): Verdict {
   const names = Tasks.join(", ") + (TaskCount > Tasks.length ? ` and ${TaskCount - Tasks.length} more` : "");
   const message =

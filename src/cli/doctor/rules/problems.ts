@@ -17,7 +17,7 @@ export function problemFindings({ Node, Problems = [], ProblemsLeftOut = 0 }: Sy
   ];
 }
 
-/** Converts a problem. A broken service or volume is only a warning, as the exit code judges the hosts. */
+/** Converts a problem. A broken service or volume is only a warning, as the exit code reflects the hosts. */
 function findingOf(problem: Problem, manager: string): Finding {
   const { Kind, Severity, Object: object, Message, Since } = problem;
   const isOfNode = object.Type === "node";

@@ -56,7 +56,7 @@ export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], 
   return { kind: "lost", older };
 }
 
-/** Judges a loss against a snapshot. */
+/** Evaluates a loss against a snapshot. */
 export function lossSince(loss: Loss, snapshotMs: number): Loss {
   // A stale copy that was written after the snapshot may be the data, for example after a move that the rows lack.
   const newer = loss.kind === "lost" ? loss.older.find(({ writtenMs }) => writtenMs > snapshotMs) : undefined;

@@ -41,11 +41,11 @@ export async function clearNode(
 
   const rest = await list();
   if (rest === undefined) return silent;
-  const [own, judge] = [rest.filter(isOwn), freeIn(store)];
-  const names = own.flatMap((copy) => (judge(copy) === true ? copy.name : []));
+  const [own, evaluate] = [rest.filter(isOwn), freeIn(store)];
+  const names = own.flatMap((copy) => (evaluate(copy) === true ? copy.name : []));
   const { errors } = names.length === 0 ? { errors: [] } : await volumes.remove(node.id, names);
   const [obstacle] = [
-    ...own.map(judge).filter((verdict) => verdict !== true),
+    ...own.map(evaluate).filter((verdict) => verdict !== true),
     ...errors.map((text) => `${nodeName(node)}: ${text}`),
   ];
   return obstacle ? { obstacle } : { staying: rest.flatMap((copy) => (own.includes(copy) ? [] : volumeOf(copy))) };

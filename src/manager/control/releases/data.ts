@@ -13,7 +13,7 @@ import {
   writtenDataOf,
 } from "../../../model/index.js";
 import { taskSpecOf } from "../../../store/index.js";
-import { singleWriterData } from "../volumes/judge.js";
+import { singleWriterData } from "../volumes/validation.js";
 import { isMinor, type Stack } from "./stack.js";
 
 /** @limit Stacks: time after which a new database task is assumed to have written data */

@@ -17,7 +17,7 @@ import {
   type View,
 } from "../../../store/index.js";
 import { guardedFor } from "../access/confinement/guard.js";
-import { conclusionOf, type JudgeService, nextOfRollback } from "./progress.js";
+import { conclusionOf, nextOfRollback, type ServiceEvaluator } from "./progress.js";
 import { concludeRelease, endLock, recordWrite } from "./record.js";
 import { Stack } from "./stack.js";
 import { applyStep, refusalText } from "./steps.js";
@@ -32,8 +32,8 @@ const overdue = { result: "failed", error: "the services did not converge within
 
 interface ReleaseLoopModules extends LoopModules {
   readonly random: Random;
-  /** Makes a judge for the present state. */
-  readonly judge: () => JudgeService;
+  /** Makes an evaluator for the present state. */
+  readonly evaluate: () => ServiceEvaluator;
 }
 
 export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
@@ -77,7 +77,7 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
     for (const name of [...this.#open]) {
       const lock = store.table("stackLock").get(name);
       if (lock) await (lock.rollback ? this.#rollBack(lock) : this.#expire(lock));
-      await this.#judge(name);
+      await this.#evaluate(name);
     }
     return this.#open.size > 0 ? checkEveryMs : undefined;
   }
@@ -111,12 +111,12 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
   }
 
   /** Stores the result of a release that no longer has its lock. */
-  async #judge(name: string): Promise<void> {
-    const { store, writer, judge } = this.modules;
+  async #evaluate(name: string): Promise<void> {
+    const { store, writer, evaluate } = this.modules;
     const [lock, [release]] = [store.table("stackLock").get(name), releasesOf(store, name)];
     if (lock === undefined && release?.result !== "deploying") this.#open.delete(name);
     if (lock?.release || release?.result !== "deploying") return;
-    const conclusion = conclusionOf(new Stack(store, name), release, judge());
+    const conclusion = conclusionOf(new Stack(store, name), release, evaluate());
     if (conclusion === undefined) return;
     await writer.update((tx) => {
       if (tx.table("release").get(release.id) === release)
@@ -125,11 +125,11 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
   }
 
   async #rollBack(lock: StackLock): Promise<void> {
-    const { store, judge } = this.modules;
+    const { store, evaluate } = this.modules;
     const stack = new Stack(store, lock.id);
     const [release, steps = []] = [stack.release(lock.release), lock.rollback?.steps];
     invariant(release !== undefined, "a rollback has its release", { stack: lock.id });
-    const next = this.#unchangedMs(lock) >= stepWaitMaxMs ? overdue : nextOfRollback(stack, release, steps, judge());
+    const next = this.#unchangedMs(lock) >= stepWaitMaxMs ? overdue : nextOfRollback(stack, release, steps, evaluate());
     if ("result" in next) return this.#whileHeld(lock, (tx, held) => endLock(tx, held, next.result, next.error));
     for (const step of next) {
       const refusal = await this.#apply(lock, step);

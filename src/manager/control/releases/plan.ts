@@ -21,7 +21,7 @@ import { servicesUsing } from "../payloads/users.js";
 import { versionsOf } from "../payloads/versions.js";
 import { isTaskRunning } from "../status.js";
 import type { NodeFacts } from "../volumes/facts.js";
-import { judgeDataChange } from "../volumes/judge.js";
+import { validateDataChange } from "../volumes/validation.js";
 import { databaseOf, mayHaveWritten } from "./data.js";
 import { restoredSpec } from "./specs.js";
 import { memberOf, releaseChanges, type Stack } from "./stack.js";
@@ -72,7 +72,7 @@ export function planRollback(stack: Stack, options: RollbackOptions, facts: Node
     ...migrationWarnings(inputs),
     ...new Set(parts.flatMap(({ warnings = [] }) => warnings)),
   ];
-  const findings = judgeSteps(inputs, [...steps.values()]);
+  const findings = validateSteps(inputs, [...steps.values()]);
   return { target, warnings, findings, steps: [...steps.values()].sort((a, b) => Number(a.isLast) - Number(b.isLast)) };
 }
 
@@ -219,7 +219,7 @@ function dataAtRisk(inputs: Inputs, service: Service, spec: ServiceSpec): string
   const { stack, facts, nowMs } = inputs;
   const present = stack.specOf(service);
   if (!replacesAllTasks(present, spec) || !mayHaveWritten(stack, service, nowMs)) return undefined;
-  const found = judgeDataChange(
+  const found = validateDataChange(
     stack.view,
     { cause: "rollback", before: [present], after: [spec], staying: [] },
     facts,
@@ -227,8 +227,8 @@ function dataAtRisk(inputs: Inputs, service: Service, spec: ServiceSpec): string
   return found.find(({ risk }) => risk)?.data ?? databaseOf(stack, present, facts);
 }
 
-/** Asks the judge about the stack before and after all steps. */
-function judgeSteps(
+/** Asks the validator about the stack before and after all steps. */
+function validateSteps(
   { stack, target, facts, isAutomatic, nowMs }: Inputs,
   steps: readonly PlannedStep[],
 ): readonly ChangeFinding[] {
@@ -246,7 +246,7 @@ function judgeSteps(
     after,
     staying: specsOf(false),
   } as const;
-  return judgeDataChange(stack.view, change, facts).flatMap((finding): ChangeFinding | readonly [] => {
+  return validateDataChange(stack.view, change, facts).flatMap((finding): ChangeFinding | readonly [] => {
     const { service: name, data } = finding;
     const writer = stack.services.get(finding.formerService ?? "");
     if (writer === undefined) return finding;

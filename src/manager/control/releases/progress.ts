@@ -8,7 +8,7 @@ import { isMinor, type Stack } from "./stack.js";
 
 /** `running`: all tasks run, but not for long yet, or a site is not ready yet. */
 export type ServiceProgress = "converged" | "running" | "progressing" | "failed";
-export type JudgeService = (service: Service) => ServiceProgress;
+export type ServiceEvaluator = (service: Service) => ServiceProgress;
 
 export interface Conclusion {
   readonly result: ReleaseResult;
@@ -18,17 +18,17 @@ export interface Conclusion {
 const namedMax = 5;
 
 /** The result of a release that has nothing more to send. Undefined: a service is still on its way. */
-export function conclusionOf(stack: Stack, release: Release, judge: JudgeService): Conclusion | undefined {
+export function conclusionOf(stack: Stack, release: Release, evaluate: ServiceEvaluator): Conclusion | undefined {
   const left = release.changed.filter((name) => !isMinor(stack.changesSince(release, name)));
   const other = left.find((name) => !stack.services.get(name)?.rolledBack?.isAutomatic);
   if (other !== undefined) return { result: "superseded", error: `${other} was changed in the meantime` };
-  const judged = release.services
+  const evaluated = release.services
     .filter(({ name, isOrphan }) => !isOrphan || release.changed.includes(name))
     .flatMap(({ name }) => stack.services.get(name) ?? [])
-    .map((service) => ({ name: service.name, progress: judge(service) }));
+    .map((service) => ({ name: service.name, progress: evaluate(service) }));
   // A program may crash until its database is ready, so a failure counts only when the others have settled.
-  if (judged.some(({ progress }) => progress === "running" || progress === "progressing")) return undefined;
-  const failed = judged.flatMap(({ name, progress }) => (progress === "failed" || left.includes(name) ? name : []));
+  if (evaluated.some(({ progress }) => progress === "running" || progress === "progressing")) return undefined;
+  const failed = evaluated.flatMap(({ name, progress }) => (progress === "failed" || left.includes(name) ? name : []));
   return failed.length === 0 ? { result: "converged" } : failure(failed);
 }
 
@@ -37,18 +37,18 @@ export function nextOfRollback(
   stack: Stack,
   release: Release,
   steps: readonly RollbackStep[],
-  judge: JudgeService,
+  evaluate: ServiceEvaluator,
 ): readonly RollbackStep[] | Conclusion {
   const early = steps.filter(({ isLast }) => !isLast);
   if (early.length === 0) {
-    const conclusion = conclusionOf(stack, release, judge);
+    const conclusion = conclusionOf(stack, release, evaluate);
     return conclusion?.result === "converged" && steps.length > 0 ? steps : (conclusion ?? []);
   }
   // Only the services that the rollback changes hold others back.
   const progressOf = (name: string): ServiceProgress | "pending" => {
     if (early.some((step) => step.kind === "service" && step.name === name)) return "pending";
     const service = release.changed.includes(name) ? stack.services.get(name) : undefined;
-    return service ? judge(service) : "converged";
+    return service ? evaluate(service) : "converged";
   };
   const awaited = new Map([...new Set(early.flatMap(({ after }) => after))].map((name) => [name, progressOf(name)]));
   const runs = (name: string): boolean => awaited.get(name) === "converged" || awaited.get(name) === "running";

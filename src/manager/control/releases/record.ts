@@ -70,7 +70,9 @@ export function concludeRelease(tx: Transaction, release: Release, result: Relea
   if (undone?.result === "failed") tx.put("release", { ...undone, result: "rolled back" });
 }
 
-/** Frees the stack. Without a result, a release whose services were all sent stays open, and the leader judges it. */
+/**
+ * Frees the stack. Without a result, a release whose services were all sent stays open, and the leader evaluates it.
+ */
 export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult, error = ""): void {
   tx.delete("stackLock", lock.id);
   const release = tx.table("release").get(releaseId(lock.id, lock.release));

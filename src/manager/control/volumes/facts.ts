@@ -1,5 +1,5 @@
-// Gives the judge what the nodes say about volumes and folders. The judge is pure, so it runs again until it has asked
-// nothing new. Until then, each answer is the one that protects data.
+// Gives the validator what the nodes say about volumes and folders. The validator is pure, so it runs again until it
+// has asked nothing new. Until then, each answer is the one that protects data.
 
 import { type Clock, millis } from "../../../base/index.js";
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
@@ -36,10 +36,10 @@ export class NodeFacts implements DataFacts {
     this.#view = view;
   }
 
-  /** Resolves with the result of `judge`, once the nodes have answered all that it asks. */
-  async settle<T>(volumes: Pick<NodeVolumes, "list">, clock: Clock, judge: () => T): Promise<T> {
+  /** Resolves with the result of `validate`, once the nodes have answered all that it asks. */
+  async settle<T>(volumes: Pick<NodeVolumes, "list">, clock: Clock, validate: () => T): Promise<T> {
     for (;;) {
-      const result = judge();
+      const result = validate();
       const [names, searched] = [[...this.#open.looks], [...this.#open.searches]];
       if (names.length + searched.length === 0) return result;
       for (const open of Object.values(this.#open)) open.clear();

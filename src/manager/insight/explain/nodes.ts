@@ -70,7 +70,9 @@ function evaluateNode(request: PlacementRequest, info: NodeInfo): EvaluatedNode 
   return { info, checks, refused: checks.filter(({ failure }) => failure !== undefined).length };
 }
 
-/** How far the node is from taking the task, judged from its row alone. So the tasks of most nodes need not be read. */
+/**
+ * How far the node is from taking the task, estimated from its row alone. So the tasks of most nodes need not be read.
+ */
 function distance(node: Node, { needs }: PlacementRequest): number {
   const isActive = (node.spec?.availability ?? NodeAvailability.ACTIVE) === NodeAvailability.ACTIVE;
   const isReady = node.status?.state === NodeState.READY;

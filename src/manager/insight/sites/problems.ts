@@ -8,7 +8,7 @@ import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
 import { dataStartOf } from "../slow-starts.js";
 import { closedRouteOf } from "./notes.js";
-import { proxyOffRemedy, SiteJudge } from "./sites.js";
+import { proxyOffRemedy, SiteEvaluator } from "./sites.js";
 
 export const siteKinds = {
   "site-not-served": {
@@ -32,7 +32,7 @@ export const siteKinds = {
   "site-route-closed": {
     about:
       "A protected path returns 404, because its password or allowlist no longer exists, or a published port that would bypass the access rule is blocked.",
-    find: ({ service }, swarm) => judgeOf(swarm).protection.findingsOf(service),
+    find: ({ service }, swarm) => evaluatorOf(swarm).protection.findingsOf(service),
   },
   "site-port-closed": {
     about: "A new task does not listen on the port of its route, so it gets no requests.",
@@ -67,11 +67,11 @@ export const proxyKinds = {
   },
 } satisfies ProblemKinds<Node>;
 
-/** The services of one scan share a judge, because it reads all sites. */
-const judges = new WeakMap<SwarmFacts, SiteJudge>();
+/** The services of one scan share an evaluator, because it reads all sites. */
+const evaluators = new WeakMap<SwarmFacts, SiteEvaluator>();
 
-function judgeOf(swarm: SwarmFacts): SiteJudge {
-  return getOrInsert(judges, swarm, () => new SiteJudge(swarm.view, swarm.proxies, swarm.nowMs));
+function evaluatorOf(swarm: SwarmFacts): SiteEvaluator {
+  return getOrInsert(evaluators, swarm, () => new SiteEvaluator(swarm.view, swarm.proxies, swarm.nowMs));
 }
 
 function siteFindings(
@@ -79,7 +79,7 @@ function siteFindings(
   swarm: SwarmFacts,
   kinds: readonly SiteFault["Kind"][],
 ): readonly Finding[] {
-  return judgeOf(swarm)
+  return evaluatorOf(swarm)
     .routesOf(service)
     .flatMap(({ URL, State, Fault }): Finding | [] => {
       if (Fault === undefined || !kinds.includes(Fault.Kind)) return [];

@@ -26,7 +26,7 @@ import type { Finding } from "../problems/kind.js";
 type Part = SitePart<ServiceClaim & { readonly serviceId: string }>;
 
 /** The protection of one state of the swarm. */
-export class ProtectionJudge {
+export class ProtectionEvaluator {
   readonly #view: View;
   readonly #rows: Protections;
   readonly #parts: ReadonlyMap<string, readonly Part[]>;

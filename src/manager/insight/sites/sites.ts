@@ -1,4 +1,4 @@
-// Judges each route from its tasks, its certificate, the nodes' proxies and the answers that they counted.
+// Evaluates each route from its tasks, its certificate, the nodes' proxies and the answers that they counted.
 
 import { listSome, plural } from "../../../base/index.js";
 import { type SiteFault, type SiteRoute, stallLimitMs } from "../../../docker/index.js";
@@ -34,7 +34,7 @@ import {
 import { isTaskRunning } from "../../control/index.js";
 import { timeText } from "../names.js";
 import { closedRouteOf } from "./notes.js";
-import { ProtectionJudge } from "./protection.js";
+import { ProtectionEvaluator } from "./protection.js";
 
 /** @limit Sites: consecutive failed requests before a site is marked as failed */
 const failedInARowMax = 3;
@@ -46,18 +46,18 @@ const handOverMs = 4_000;
 /** For this long after the start of a service's first task, a node may not know the task yet. */
 const spreadMs = 10_000;
 
-interface Judgement {
+interface Assessment {
   readonly State: SiteRoute["State"];
   readonly Fault?: SiteFault;
 }
 
-/** The sites of one state of the swarm. Make a new judge for each state. */
-export class SiteJudge {
+/** The sites of one state of the swarm. Make a new evaluator for each state. */
+export class SiteEvaluator {
   readonly #view: View;
   readonly #proxies: ProxyFacts | undefined;
   readonly #nowMs: number;
   #sites: ReadonlyMap<string, Site> | undefined;
-  #protection: ProtectionJudge | undefined;
+  #protection: ProtectionEvaluator | undefined;
   #nodes: readonly Node[] | undefined;
   #absent: readonly AbsentProxy[] | undefined;
 
@@ -80,8 +80,8 @@ export class SiteJudge {
     return routes;
   }
 
-  get protection(): ProtectionJudge {
-    return (this.#protection ??= new ProtectionJudge(this.#view, this.#allSites.values()));
+  get protection(): ProtectionEvaluator {
+    return (this.#protection ??= new ProtectionEvaluator(this.#view, this.#allSites.values()));
   }
 
   get #allSites(): ReadonlyMap<string, Site> {
@@ -96,15 +96,15 @@ export class SiteJudge {
     const certificate = isPlain ? undefined : certificateStateOf(this.#view, site, this.#nowMs);
     const guards = redirectTo === undefined ? this.protection.guardsOf(service, claim) : {};
     const closure = this.protection.closureOf(service, claim);
-    const judgements = [
+    const assessments = [
       conflictOf(site, claim),
       closure && fault("failed", "closed", closure.reason, closure.remedy),
-      certificate && certificateJudgement(certificate),
-      proxyJudgement(states),
-      ...(redirectTo === undefined ? this.#serviceJudgements(service, states ?? []) : [targetJudgement(first)]),
-      absenceJudgement(this.#absent, Object.keys(guards).length > 0),
+      certificate && certificateAssessment(certificate),
+      proxyAssessment(states),
+      ...(redirectTo === undefined ? this.#serviceAssessments(service, states ?? []) : [targetAssessment(first)]),
+      absenceAssessment(this.#absent, Object.keys(guards).length > 0),
     ].filter((each) => each !== undefined);
-    const worst = byUrgency.flatMap((state) => judgements.filter(({ State }) => State === state))[0];
+    const worst = byUrgency.flatMap((state) => assessments.filter(({ State }) => State === state))[0];
     // Without tasks, no node can connect.
     const isServing = ({ state, reach }: ProxyState): boolean =>
       state === "serving" && (reach === undefined || worst?.Fault?.Kind === "tasks");
@@ -117,7 +117,7 @@ export class SiteJudge {
       ServiceName: service.name,
       Port: port,
       ...(redirectTo !== undefined && { RedirectTo: redirectTo }),
-      ...(worst ?? (guards.Guards?.includes("maintenance") ? maintenanceJudgement(name) : { State: "ready" })),
+      ...(worst ?? (guards.Guards?.includes("maintenance") ? maintenanceAssessment(name) : { State: "ready" })),
       ...guards,
       ...(certificate && {
         Certificate: {
@@ -133,7 +133,7 @@ export class SiteJudge {
     };
   }
 
-  #serviceJudgements(service: Service, states: readonly ProxyState[]): readonly (Judgement | undefined)[] {
+  #serviceAssessments(service: Service, states: readonly ProxyState[]): readonly (Assessment | undefined)[] {
     const view = this.#view;
     const { id, name } = service;
     if (isStopped(service))
@@ -149,7 +149,7 @@ export class SiteJudge {
       return [fault("failed", "tasks", `no task of ${name} serves it`, `'skep service explain ${name}'`)];
     const isNew = serving.every((task) => this.#nowMs - statusAtMs(task) < spreadMs);
     const homes = [...new Set(serving.map(({ nodeId }) => nodeId))].flatMap((id) => view.table("node").get(id) ?? []);
-    return [reachJudgement(name, states, homes, isNew), this.#answerJudgement(service, serving)];
+    return [reachAssessment(name, states, homes, isNew), this.#answerAssessment(service, serving)];
   }
 
   /** Whether a task is on its first try, and nothing holds it up. */
@@ -166,7 +166,7 @@ export class SiteJudge {
     return [...this.#view.table("task").by("service", service.id)].some(isOnItsWay);
   }
 
-  #answerJudgement({ id, name }: Service, serving: readonly Task[]): Judgement | undefined {
+  #answerAssessment({ id, name }: Service, serving: readonly Task[]): Assessment | undefined {
     const requests = this.#proxies?.requests;
     // Errors from before the newest task say nothing about the tasks that run now.
     const newestMs = serving.reduce((most, task) => Math.max(most, statusAtMs(task)), 0);
@@ -184,23 +184,23 @@ export class SiteJudge {
 /** A wait comes before a degraded state, so that a deploy does not end before it. */
 const byUrgency: readonly SiteRoute["State"][] = ["stopped", "failed", "pending", "degraded"];
 
-function fault(State: SiteRoute["State"], Kind: SiteFault["Kind"], Reason: string, Remedy?: string): Judgement {
+function fault(State: SiteRoute["State"], Kind: SiteFault["Kind"], Reason: string, Remedy?: string): Assessment {
   return { State, Fault: { Kind, Reason, ...(Remedy !== undefined && { Remedy }) } };
 }
 
-/** It counts only for a route without a fault, so a deploy behind the page is still judged. */
-function maintenanceJudgement(name: string): Judgement {
+/** It counts only for a route without a fault, so a deploy behind the page is still evaluated. */
+function maintenanceAssessment(name: string): Assessment {
   return fault("stopped", "maintenance", "it shows the maintenance page", `'skep site maintenance off ${name}'`);
 }
 
-function conflictOf({ claims }: Site, claim: ServiceClaim): Judgement | undefined {
+function conflictOf({ claims }: Site, claim: ServiceClaim): Assessment | undefined {
   if (claims.includes(claim)) return undefined;
   const rival = (claims.find(({ path }) => path === claim.path) ?? claims[0])?.service.name;
   const remedy = `remove ${routeKey(claim)} from the labels of ${rival} or of ${claim.service.name}`;
   return fault("failed", "conflict", `the service ${rival} has the same route, and gets its requests`, remedy);
 }
 
-function certificateJudgement({ status, failure, isRetried }: CertificateState): Judgement | undefined {
+function certificateAssessment({ status, failure, isRetried }: CertificateState): Assessment | undefined {
   if (status === "pending" || (status === "expired" && isRetried))
     return fault("pending", "wait", "waiting for its certificate");
   if (status !== "failed" && status !== "expired") return undefined;
@@ -209,7 +209,7 @@ function certificateJudgement({ status, failure, isRetried }: CertificateState):
   return fault("failed", "certificate", failure ? `${state}: ${failure.reason}` : state, remedy);
 }
 
-function proxyJudgement(states: readonly ProxyState[] | undefined): Judgement | undefined {
+function proxyAssessment(states: readonly ProxyState[] | undefined): Assessment | undefined {
   if (states === undefined) return fault("pending", "wait", "only the leader knows the status of the proxies");
   if (states.length === 0) {
     const remedy =
@@ -226,12 +226,12 @@ function proxyJudgement(states: readonly ProxyState[] | undefined): Judgement | 
 }
 
 /** `homes`: the nodes of the present tasks. A proxy's own verdict may still be about earlier tasks. */
-function reachJudgement(
+function reachAssessment(
   service: string,
   states: readonly ProxyState[],
   homes: readonly Node[],
   isNew: boolean,
-): Judgement | undefined {
+): Assessment | undefined {
   const cut = states.filter(
     ({ node, reach }) => (reach === "unreachable" && !isNew) || homes.every((home) => hasLostPath(node, home)),
   );
@@ -245,7 +245,7 @@ function reachJudgement(
   return fault("pending", "wait", `waiting for the proxy on ${namesOf(waiting)} to reach ${service}`);
 }
 
-function absenceJudgement(absent: readonly AbsentProxy[], isGuarded: boolean): Judgement | undefined {
+function absenceAssessment(absent: readonly AbsentProxy[], isGuarded: boolean): Assessment | undefined {
   const [silent, unable] = [
     absent.filter(({ cause }) => cause === "silent"),
     absent.filter(({ cause }) => cause === "unable"),
@@ -269,7 +269,7 @@ export function proxyOffRemedy(node: Node): string {
   return `if no site's domain name resolves to ${nodeName(node)}: 'skep node update --label-add skep.http=off ${nodeName(node)}'`;
 }
 
-function targetJudgement(target: SiteRoute | undefined): Judgement | undefined {
+function targetAssessment(target: SiteRoute | undefined): Assessment | undefined {
   if (target === undefined || target.State === "ready" || target.Fault?.Kind === "unconfirmed") return undefined;
   return fault(target.State, "target", `it redirects to ${target.URL}, which is not ready`, target.Fault?.Remedy);
 }

@@ -49,7 +49,7 @@ export function decideCanaries(context: ServiceContext, status: UpdateStatus, sl
   ];
   const total = slots.filter(({ replica }) => replica.every((task) => isTaskDirty(context, task))).length;
   const running = current.slice(0, wanted).filter(isRunning);
-  const { step, requeueAfterMs } = judge(context, { ...status, total }, wanted, running);
+  const { step, requeueAfterMs } = evaluate(context, { ...status, total }, wanted, running);
   return { steps: step.length > 0 ? [...taskSteps, step] : taskSteps, requeueAfterMs };
 }
 
@@ -62,7 +62,7 @@ function slotsWithRoom(context: ServiceContext, free: readonly Slot[]): readonly
   return [...single.filter(isDue), ...single.filter((slot) => !isDue(slot))];
 }
 
-interface Judgement {
+interface Assessment {
   readonly step: Step;
   readonly requeueAfterMs: number | undefined;
 }
@@ -71,10 +71,10 @@ interface Judgement {
  * The update pauses only after the canaries have run for `monitor`. A client that waits for it thus sees an early
  * failure. The times count from the youngest canary, so a replacement begins the wait again.
  */
-function judge(context: ServiceContext, status: UpdateStatus, wanted: number, running: readonly Task[]): Judgement {
+function evaluate(context: ServiceContext, status: UpdateStatus, wanted: number, running: readonly Task[]): Assessment {
   const { id: serviceId, name } = context.service;
   const canary = { wanted, running: running.length, promoteAt: undefined };
-  const write = (fields: Partial<UpdateStatus>, waiting?: Note, requeueAfterMs?: number): Judgement => ({
+  const write = (fields: Partial<UpdateStatus>, waiting?: Note, requeueAfterMs?: number): Assessment => ({
     step: statusStep(context, { ...status, canary, ...fields }, waiting),
     requeueAfterMs,
   });

@@ -20,7 +20,7 @@ import { mayOverlap } from "./order.js";
 import { stop, type Verdict, wait } from "./verdict.js";
 
 /** For a wanted canary, which may have ended. `slot`: all tasks of its slot. */
-export function judgeCanary(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+export function decideCanary(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
   const next = context.canary ?? context;
   if (isTaskDirty(next, task) || wasRolledBack(context) || !activityOf(context.service).startsTasks) return stop(task);
   if (!mayOverlap(next, slot)) return stop(task);

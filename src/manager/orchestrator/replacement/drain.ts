@@ -17,7 +17,7 @@ import type { Verdict } from "./verdict.js";
 const drainTimeoutDefaultMs = 10 * 60_000;
 
 /** `slot`: all tasks of the task's slot. The task's node is being drained. */
-export function judgeDrain(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+export function decideDrain(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
   if (needsFolder(context, task)) {
     const isPrepared = slot.some((other) => other.id !== task.id && isLive(other) && stateOf(other) >= TaskState.READY);
     return isPrepared ? { kind: "replace" } : { kind: "begin", candidate: { desiredState: TaskState.READY } };

@@ -55,7 +55,7 @@ export function isGivenUp(context: ServiceContext, task: Task, slot: readonly Ta
 }
 
 /** Stops the task. A task of the last good revision follows, unless the slot still has an old task. */
-export function judgeFallback(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+export function decideFallback(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
   const old = readSlot(slot).replicas.filter(
     (other) =>
       isLive(other) && isTaskDirty(context, other) && !isUnreachable(context, other) && mayStay(context, other),

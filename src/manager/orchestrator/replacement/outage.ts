@@ -31,7 +31,7 @@ import { isSlotStartFirst } from "./order.js";
 import { stop, type Verdict, wait } from "./verdict.js";
 
 /** For a wanted task that is cut off and has not ended. `slot`: all tasks of its slot. */
-export function judgeOutage(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+export function decideOutage(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
   const others = otherWanted(context, task, slot);
   const isStranded = roleOf(task) === "stranded";
   const replace = { kind: "replace" } as const;

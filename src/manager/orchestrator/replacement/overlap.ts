@@ -37,7 +37,7 @@ export function hasRival(context: ServiceContext, task: Task, slot: readonly Tas
   );
 }
 
-export function judgeOverlap(context: ServiceContext, _task: Task, slot: readonly Task[]): Verdict {
+export function decideOverlap(context: ServiceContext, _task: Task, slot: readonly Task[]): Verdict {
   const rivals = rivalsIn(context, slot);
   const live = rivals.filter(isLive);
   const keep = (kept: Task): Verdict => stop(...rivals.filter((task) => task !== kept));

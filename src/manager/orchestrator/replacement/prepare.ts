@@ -43,7 +43,7 @@ export function handoverIn(context: ServiceContext, slot: readonly Task[]): Hand
   return old && candidate && { old, candidate };
 }
 
-export function judgeHandover(context: ServiceContext, _task: Task, slot: readonly Task[]): Verdict {
+export function decideHandover(context: ServiceContext, _task: Task, slot: readonly Task[]): Verdict {
   const handover = handoverIn(context, slot);
   if (handover === undefined) return wait;
   const waiting = awaitCandidate(context, handover);

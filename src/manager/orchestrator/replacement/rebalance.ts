@@ -20,7 +20,7 @@ export function isRebalanced(context: ServiceContext, task: Task, slot: readonly
   return isAsked && readSlot(slot).replicas.length === 1;
 }
 
-export function judgeRebalance(context: ServiceContext, old: Task, slot: readonly Task[]): Verdict {
+export function decideRebalance(context: ServiceContext, old: Task, slot: readonly Task[]): Verdict {
   const [request, candidate] = [requestOf(context), candidateFor(old, slot)];
   if (candidate === undefined) return request ? begin(context, request, slot) : wait;
   if (request?.taskId !== candidate.id) return { kind: "wait", step: removeStep(candidate) };

@@ -3,7 +3,7 @@
 // 1. A cause arises. The updater picks a slot (`beginUpdate`, `beginCanary`), pace.ts picks one (`beginDeferred`), or
 //    a rule claims a task and says "begin".
 // 2. The orchestrator makes the new task, the candidate, and stores on it which task it replaces and why.
-// 3. At each change in the slot, the first rule that claims a task judges it. So a cause can take over from a cause
+// 3. At each change in the slot, the first rule that claims a task evaluates it. So a cause can take over from a cause
 //    further down: if the old task of an update loses its node, the outage decides from then on.
 // 4. The verdict ends the replacement. Either the old task stops, or the candidate goes and the old task stays.
 //
@@ -35,14 +35,14 @@ import {
   youngestFirst,
 } from "../service-context.js";
 import { slotOf } from "../slot-ref.js";
-import { judgeCanary } from "./canary.js";
-import { judgeDrain } from "./drain.js";
-import { isGivenUp, judgeFallback, revisionFor } from "./fallback.js";
+import { decideCanary } from "./canary.js";
+import { decideDrain } from "./drain.js";
+import { decideFallback, isGivenUp, revisionFor } from "./fallback.js";
 import { startsFirst } from "./order.js";
-import { judgeOutage } from "./outage.js";
-import { hasRival, judgeOverlap } from "./overlap.js";
-import { handoverIn, judgeHandover, outgoingIn } from "./prepare.js";
-import { isRebalanced, judgeRebalance } from "./rebalance.js";
+import { decideOutage } from "./outage.js";
+import { decideOverlap, hasRival } from "./overlap.js";
+import { decideHandover, handoverIn, outgoingIn } from "./prepare.js";
+import { decideRebalance, isRebalanced } from "./rebalance.js";
 import type { Verdict } from "./verdict.js";
 
 interface Rule {
@@ -50,7 +50,7 @@ interface Rule {
   /** Whether the cause concerns this wanted task. */
   readonly claims: (context: ServiceContext, task: Task, slot: readonly Task[]) => boolean;
   /** Decides when the old task stops. */
-  readonly judge: (context: ServiceContext, task: Task, slot: readonly Task[]) => Verdict;
+  readonly decide: (context: ServiceContext, task: Task, slot: readonly Task[]) => Verdict;
   /**
    * What follows if the candidate fails. `restart`: the restart policy applies, and an update counts the failure.
    * `rollBack`: the update is rolled back. `giveUp`: the candidate is removed, and the old task stays.
@@ -61,33 +61,33 @@ interface Rule {
 /** The first rule that claims a task wins. */
 const rules: readonly Rule[] = [
   // The old task stops when the canary is promoted.
-  { cause: "canary", claims: (_, task) => roleOf(task) === "canary", judge: judgeCanary, onFailure: "rollBack" },
+  { cause: "canary", claims: (_, task) => roleOf(task) === "canary", decide: decideCanary, onFailure: "rollBack" },
   // The old task stops when the candidate runs. If its node returns first, the candidate goes.
-  { cause: "outage", claims: isUnreachable, judge: judgeOutage, onFailure: "restart" },
+  { cause: "outage", claims: isUnreachable, decide: decideOutage, onFailure: "restart" },
   // The task of a failed update stops at once, and the slot keeps or gets a task of the last good revision.
-  { cause: "fallback", claims: isGivenUp, judge: judgeFallback, onFailure: "restart" },
+  { cause: "fallback", claims: isGivenUp, decide: decideFallback, onFailure: "restart" },
   // The old task stops at once, for the last pass of its volume's copy.
-  { cause: "move", claims: isSwitching, judge: () => ({ kind: "replace" }), onFailure: "restart" },
+  { cause: "move", claims: isSwitching, decide: () => ({ kind: "replace" }), onFailure: "restart" },
   // The old task gets a candidate, and stops as in an update. The drain's timeout ends that wait.
-  { cause: "drain", claims: (context, task) => !mayStay(context, task), judge: judgeDrain, onFailure: "restart" },
+  { cause: "drain", claims: (context, task) => !mayStay(context, task), decide: decideDrain, onFailure: "restart" },
   // The old task stops when the candidate's container is created. Under start-first, when it has run for `monitor`.
-  { cause: "rebalance", claims: isRebalanced, judge: judgeRebalance, onFailure: "giveUp" },
+  { cause: "rebalance", claims: isRebalanced, decide: decideRebalance, onFailure: "giveUp" },
   // Stop-first: the old task stops when the candidate's node has the image.
   {
     cause: "update",
     claims: (context, _, slot) => !!handoverIn(context, slot),
-    judge: judgeHandover,
+    decide: decideHandover,
     onFailure: "restart",
   },
   // Start-first: the old task stops when the candidate runs.
-  { cause: "update", claims: hasRival, judge: judgeOverlap, onFailure: "restart" },
+  { cause: "update", claims: hasRival, decide: decideOverlap, onFailure: "restart" },
 ];
 
 /** What the rules decide about a wanted task. `slot`: all tasks of its slot, with canaries only if it is a canary. */
 export function decideReplacement(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
   const rule = ruleFor(context, task, slot);
   if (rule === undefined) return { step: [] };
-  const verdict = rule.judge(context, task, slot);
+  const verdict = rule.decide(context, task, slot);
   const { step = [], requeueAfterMs } = verdict;
   return { step: [...step, ...carryOut(context, verdict, rule.cause, task, slot)], requeueAfterMs };
 }
@@ -143,7 +143,7 @@ export function replaceAtOnce(
 
 /** Applies the rule `fallback` to a task that has ended. Its restart policy does not count. */
 export function fallBack(context: ServiceContext, task: Task, slot: readonly Task[]): Step {
-  return carryOut(context, judgeFallback(context, task, slot), "fallback", task, slot);
+  return carryOut(context, decideFallback(context, task, slot), "fallback", task, slot);
 }
 
 function ruleFor(context: ServiceContext, task: Task, slot: readonly Task[]): Rule | undefined {

@@ -29,7 +29,9 @@ export function diskWaits(view: View, { id }: Service, spec: ServiceSpec): (task
   };
 }
 
-/** Judges by the nodes' states, the constraints, the replicas for each node and host ports. Reservations do not count. */
+/**
+ * Decides by the nodes' states, the constraints, the replicas for each node and host ports. Reservations do not count.
+ */
 function hasRoomForTask(view: View, serviceId: string, spec: ServiceSpec): boolean {
   const wanted = [...view.table("task").by("service", serviceId)].filter(isWanted);
   const byNode = groupBy(wanted, ({ nodeId }) => nodeId);

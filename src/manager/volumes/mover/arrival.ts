@@ -27,17 +27,19 @@ export function runningSlots({ users, home }: Group): readonly MovedSlot[] {
     .map(({ service, slot }) => ({ serviceId: service.id, slot, revision: service.revision }));
 }
 
-export function judgeArrival(view: View, volume: Volume, arrival: VolumeArrival, nowMs: number): ArrivalVerdict {
+export function evaluateArrival(view: View, volume: Volume, arrival: VolumeArrival, nowMs: number): ArrivalVerdict {
   const isUp = (id: string): boolean =>
     (view.table("node").get(id)?.status?.state ?? NodeState.DOWN) !== NodeState.DOWN;
   if (arrival.move?.to !== volume.home || !isUp(volume.home) || !isUp(arrival.from)) return { kind: "over" };
-  const verdicts = arrival.move.running.map((slot) => judgeSlot(view, slot, { ...arrival, home: volume.home, nowMs }));
+  const verdicts = arrival.move.running.map((slot) =>
+    evaluateSlot(view, slot, { ...arrival, home: volume.home, nowMs }),
+  );
   return (
     verdicts.find(({ kind }) => kind === "return") ?? verdicts.find(({ kind }) => kind === "wait") ?? { kind: "over" }
   );
 }
 
-function judgeSlot(
+function evaluateSlot(
   view: View,
   slot: MovedSlot,
   { home, at, nowMs }: VolumeArrival & { home: string; nowMs: number },

@@ -6,7 +6,7 @@ import { MovePhase, type Volume, type VolumeMove } from "../../../gen/skep/v1/vo
 import { type CopyProgress, hasLocalMounts, isJob, type VolumeMoves } from "../../../model/index.js";
 import { LeaderLoop, type RowChange, specOf, type Transaction, type View } from "../../../store/index.js";
 import { type RequestHooks, Writes } from "../../control/index.js";
-import { judgeArrival } from "./arrival.js";
+import { evaluateArrival } from "./arrival.js";
 import { dueMoves, isBeforeUpdate } from "./due.js";
 import { askForMoves, type MoveFacts } from "./facts.js";
 import { moveGroupOf, mustLeave } from "./group.js";
@@ -213,12 +213,12 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
 
   async #followArrival(volume: Volume): Promise<void> {
     const { store, writer, clock, random, log } = this.modules;
-    const judge = (view: View, row: Volume | undefined) =>
-      row?.arrival && judgeArrival(view, row, row.arrival, clock.now());
-    if (judge(store, volume)?.kind === "wait") return;
+    const evaluate = (view: View, row: Volume | undefined) =>
+      row?.arrival && evaluateArrival(view, row, row.arrival, clock.now());
+    if (evaluate(store, volume)?.kind === "wait") return;
     const reason = await writer.update((tx) => {
       const row = tx.table("volume").get(volume.id);
-      const verdict = judge(tx, row);
+      const verdict = evaluate(tx, row);
       if (row === undefined || verdict === undefined || verdict.kind === "wait") return undefined;
       if (verdict.kind !== "return") return endArrival(tx, row);
       beginReturn(tx, row, { id: newId(random), message: verdict.reason, at: wallTime(clock.now()) });

@@ -80,7 +80,7 @@ function scaleViolation(
   if (mode?.$case !== "replicated" || !stops.some(isScaledAway)) return undefined;
   const tasks = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && !task.isCanary);
   const kept = isAutoscaled ? tasks.filter(isHealthy) : tasks;
-  // An update in the same write may stop a task that the scale-down kept. The update's rules judge that.
+  // An update in the same write may stop a task that the scale-down kept. The update's rules evaluate that.
   const replaced = stops.filter((task) => !isScaledAway(task));
   const slots = new Set([...kept, ...replaced].map(({ slot }) => slot)).size;
   return slots < mode.value.replicas ? `was scaled down to ${slots} of ${mode.value.replicas} tasks` : undefined;

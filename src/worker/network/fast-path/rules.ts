@@ -65,7 +65,7 @@ const overlayChains = {
 
 /**
  * The chains of the fast path. These rules take only packets that the bridge's isolation would pass unchanged
- * (`isolationChains`). So the bridge still judges each packet between two tasks, and leads the packets of real clients
+ * (`isolationChains`). So the bridge still filters each packet between two tasks, and leads the packets of real clients
  * through the balancer.
  */
 function ingressChains(subnet: string): Readonly<Record<string, readonly string[]>> {

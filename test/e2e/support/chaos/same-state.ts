@@ -51,7 +51,7 @@ interface Row {
 }
 
 /** The row without the fields that are computed while it is read: who is reachable and who leads. */
-function stored({ ManagerStatus: _judged, ...row }: Row): string {
+function stored({ ManagerStatus: _derived, ...row }: Row): string {
   return JSON.stringify(row);
 }
 

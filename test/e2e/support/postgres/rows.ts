@@ -1,4 +1,4 @@
-// Judges the rows that the writers have logged as confirmed. Pure.
+// Evaluates the rows that the writers have logged as confirmed. Pure.
 
 export interface Row {
   readonly writer: string;

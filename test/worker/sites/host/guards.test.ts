@@ -161,7 +161,7 @@ describe(...needs(["haproxy"], "a password"), () => {
 describe(...needs(["haproxy"], "an address list"), () => {
   const rules = [rulesOf("web", { allowed: ["192.0.2.0/24", "2001:db8::/32", "127.0.0.3", "127.0.0.9"] })];
 
-  test("judges the client behind trusted proxies, and believes no one else", async () => {
+  test("evaluates the client behind trusted proxies, and believes no one else", async () => {
     const { serve, sites, status } = await start();
     await serve(sites, { rules, settings });
     const rows: readonly [from: number, forwarded: string | string[], status: number][] = [

@@ -1,4 +1,4 @@
-// Completes the spec that a deployer asks for, so that the rules can judge it before its validation.
+// Completes the spec that a deployer asks for, so that the rules can authorize it before its validation.
 
 import { isKind } from "../../../../base/index.js";
 import type { ServiceSpec } from "../../../../gen/skep/v1/specs.js";

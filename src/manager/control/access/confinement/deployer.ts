@@ -1,4 +1,4 @@
-// Judges the requests of one deployer against one state of the swarm. Make a new judge for each state.
+// Validates the requests of one deployer against one state of the swarm. Make a new validator for each state.
 
 import type { Network, Payload, Service } from "../../../../gen/skep/v1/objects.js";
 import { NetworkSpec, type ServiceSpec } from "../../../../gen/skep/v1/specs.js";

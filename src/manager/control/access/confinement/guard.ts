@@ -47,7 +47,7 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
 };
 
 interface Guarded extends Transaction {
-  readonly judge: () => Deployer;
+  readonly currentDeployer: () => Deployer;
 }
 
 /**
@@ -55,7 +55,7 @@ interface Guarded extends Transaction {
  * because the validation's error may tell about them.
  */
 export function deployerOf(tx: Transaction | Guarded): Deployer | undefined {
-  return "judge" in tx ? tx.judge() : undefined;
+  return "currentDeployer" in tx ? tx.currentDeployer() : undefined;
 }
 
 /** A transaction whose writes throw PermissionDenied unless the deployer may make them. */
@@ -68,7 +68,7 @@ export function guardedFor(asked: Rights, credentialId: string, tx: Transaction)
     rule(new Deployer(tx, rights), tx.table(table).get(id), after);
   }
   return {
-    judge: () => new Deployer(tx, rights),
+    currentDeployer: () => new Deployer(tx, rights),
     author: tx.author,
     get version() {
       return tx.version;

@@ -1,5 +1,5 @@
 // Keeps a deployer of some stacks from taking the names of others: as an object's name, in DNS, and in placement rules.
-// Only new names are judged, so that a later stack cannot lock a deployer out of its own services.
+// Only new names are validated, so that a later stack cannot lock a deployer out of its own services.
 
 import type { ServiceSpec } from "../../../../gen/skep/v1/specs.js";
 import {

@@ -1,5 +1,5 @@
-// Keeps a deployer from taking a part of another stack's site. Only new routes are judged, so a route that an admin gave
-// stays.
+// Keeps a deployer from taking a part of another stack's site. Only new routes are validated, so a route that an admin
+// gave stays.
 
 import type { ServiceSpec } from "../../../../gen/skep/v1/specs.js";
 import { type Need, namesOverlap, needIf, routeKey, siteClaimsOf, stackOf } from "../../../../model/index.js";

@@ -1,4 +1,4 @@
-// Judges the present run of a scheduled job by its tasks.
+// Evaluates the present run of a scheduled job by its tasks.
 
 import { listSome, millis } from "../../../../base/index.js";
 import { type Task, TaskState } from "../../../../gen/skep/v1/objects.js";

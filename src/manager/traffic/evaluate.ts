@@ -38,7 +38,7 @@ export interface Evidence {
 }
 
 /** Whether the canaries got traffic. All canaries have the same spec, so the traffic of one tries it. */
-export function judgeTraffic({ running, endedRequests, wasStarved }: Evidence): Verdict {
+export function evaluateTraffic({ running, endedRequests, wasStarved }: Evidence): Verdict {
   const canaries = running.filter(({ isCanary }) => isCanary);
   const old = running.filter(({ isCanary }) => !isCanary);
   const got = highest(canaries, ({ requests }) => requests);
@@ -53,7 +53,7 @@ export function judgeTraffic({ running, endedRequests, wasStarved }: Evidence): 
   const isStarved = busiest - got > missedMax || (wasStarved && got === 0);
   if (isStarved && canaries.every(isCounted)) return { kind: "starved" };
   const why = running.find((each) => !isCounted(each))?.failure;
-  if (why !== undefined) return judgeBytes(canaries, old, wasStarved || busiest > got) ?? { kind: "unknown", why };
+  if (why !== undefined) return evaluateBytes(canaries, old, wasStarved || busiest > got) ?? { kind: "unknown", why };
   // An old task that keeps restarting must not hold the verdict up.
   const isMeasured = ({ rates, isCanary, isFromStart }: Tally) => rates !== undefined || !(isCanary || isFromStart);
   return { kind: running.every(isMeasured) ? "even" : "counting" };
@@ -68,8 +68,8 @@ function exceedsPolls(got: number, peak: number, old: readonly Tally[]): boolean
   return got >= 2 * polls + leadMin || peak > 2 * pollRate + pollRateMax || peak >= servingRate;
 }
 
-/** Judges by bytes. They include a database's answers, so they only tell whether a canary is as busy as old tasks. */
-function judgeBytes(canaries: readonly Tally[], old: readonly Tally[], hadTraffic: boolean): Verdict | undefined {
+/** Decides by bytes. They include a database's answers, so they only tell whether a canary is as busy as old tasks. */
+function evaluateBytes(canaries: readonly Tally[], old: readonly Tally[], hadTraffic: boolean): Verdict | undefined {
   if ([...canaries, ...old].some(({ bytes }) => bytes.samples < byteSamplesMin)) return undefined;
   const mean = ({ bytes }: Tally): number => bytes.sum / bytes.samples;
   const isIdle = (tally: Tally): boolean => mean(tally) < idleBytesPerSecond && tally.bytes.peak < noiseBytesPerSecond;

@@ -25,7 +25,7 @@ const rules = {
   swarm: (host, context) => daemon(host, daemonsOf(context)),
 } satisfies Record<Finding["Check"], Rule>;
 
-export function judge(context: Context): readonly Finding[] {
+export function runChecks(context: Context): readonly Finding[] {
   const ofHosts = context.hosts.flatMap((host) =>
     (Object.entries(host.system === "Linux" ? rules : { kernel: notLinux }) as [Finding["Check"], Rule][]).flatMap(
       ([Check, rule]) => rule(host, context).map((verdict) => ({ Host: host.name, Check, ...verdict })),

@@ -57,16 +57,19 @@ describe("files of the project without :ro", () => {
     expect(await deploy("/2", [service("site", "a", "./html:/www")])).toMatchObject(refusal);
   });
 
-  test.each([-3_600_000, 3_600_000])("are judged right on a node whose clock is off by %i ms", async (offsetMs) => {
-    const { cluster, host, write, deploy, taskWrites } = await startServer();
-    host.clock.now = () => cluster.clock.now() + offsetMs;
-    const web = [service("web", "a", "./html:/www")];
-    await write("/1/html/index", "/2/html/index");
-    await deploy("/1", web);
-    expect((await deploy("/2", web)).exit).toBe(0);
-    await taskWrites("shop_web", "/www");
-    expect((await deploy("/1", web)).exit).toBe(1);
-  });
+  test.each([-3_600_000, 3_600_000])(
+    "are validated correctly on a node whose clock is off by %i ms",
+    async (offsetMs) => {
+      const { cluster, host, write, deploy, taskWrites } = await startServer();
+      host.clock.now = () => cluster.clock.now() + offsetMs;
+      const web = [service("web", "a", "./html:/www")];
+      await write("/1/html/index", "/2/html/index");
+      await deploy("/1", web);
+      expect((await deploy("/2", web)).exit).toBe(0);
+      await taskWrites("shop_web", "/www");
+      expect((await deploy("/1", web)).exit).toBe(1);
+    },
+  );
 });
 
 describe("during an upgrade", () => {
@@ -86,7 +89,7 @@ describe("during an upgrade", () => {
     expect(Math.abs(withoutRowMs - storedMs)).toBeLessThan(500);
   });
 
-  test("the CLI keeps the folder of another checkout if the leader has no judge", async () => {
+  test("the CLI keeps the folder of another checkout if the leader has no validator", async () => {
     const { cluster, deploy, taskWrites, mountsOf } = await startServer();
     await deploy("/1", web);
     await taskWrites("shop_web", "/www");

@@ -1,7 +1,7 @@
 // The verdict beside nodes that give no counts, such as those of an older release.
 
 import { expect, test } from "vitest";
-import { judgeTraffic } from "../../../src/manager/traffic/judge.js";
+import { evaluateTraffic } from "../../../src/manager/traffic/evaluate.js";
 import { type Tally, tallied } from "../../../src/manager/traffic/tally.js";
 
 /** What a task's node tells each second: requests, or only received bytes. */
@@ -40,5 +40,5 @@ test.each<[string, Flow, Flow, string]>([
   ["the canary has no samples", { requests: 9, ...bytes(900) }, {}, "unknown"],
 ])("%s", (_, old, canary, kind) => {
   const running = [tallyOf(false, old), tallyOf(true, canary)];
-  expect(judgeTraffic({ running, endedRequests: 0, wasStarved: false }).kind).toBe(kind);
+  expect(evaluateTraffic({ running, endedRequests: 0, wasStarved: false }).kind).toBe(kind);
 });

@@ -1,4 +1,4 @@
-// The one judge of what a change does to data. Deploys, updates, rollbacks, runs, removals and plans ask it. Pure.
+// The one validator of what a change does to data. Deploys, updates, rollbacks, runs, removals and plans ask it. Pure.
 
 import { shellQuote } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -14,12 +14,12 @@ import {
   deepEqual,
   isBindFolder,
   isJob,
-  judgeLeftData,
   localDataOf,
   type OneOffCommand,
   replacesAllTasks,
   singleWriterUsesOf,
   stackOf,
+  validateLeftData,
   withKeptMounts,
   withReplicas,
   writtenDataOf,
@@ -39,14 +39,14 @@ import { composeLinesFor } from "./mounts.js";
 import { unnamedLosses } from "./unnamed.js";
 import { volumeUsers } from "./users.js";
 
-/** What the judge has found before the write of one service. */
+/** What the validator has found before the write of one service. */
 export interface DataVerdict {
   readonly findings: readonly ChangeFinding[];
   readonly mayOverlap: boolean;
   readonly searched: ReadonlyMap<string, boolean>;
 }
 
-export function judgeDataChange(view: View, change: DataChange, facts: NodeFacts): readonly DataFinding[] {
+export function validateDataChange(view: View, change: DataChange, facts: NodeFacts): readonly DataFinding[] {
   const { cause, before, after } = change;
   const earlierOf = (spec: ServiceSpec) => before.find((old) => nameOf(old) === nameOf(spec));
   const added = after.filter((spec) => !earlierOf(spec) && writtenDataOf(spec).length > 0);
@@ -55,11 +55,11 @@ export function judgeDataChange(view: View, change: DataChange, facts: NodeFacts
   const withKept = (spec: ServiceSpec) => withKeptVolumes(view, spec);
   const kept = { ...change, before: before.map(withKept), after: after.map(withKept) };
   // The volumes without a name have findings of their own.
-  const left = judgeLeftData({ ...kept, before: before.map((spec) => withKeptMounts(spec, [])) }, removed, facts);
+  const left = validateLeftData({ ...kept, before: before.map((spec) => withKeptMounts(spec, [])) }, removed, facts);
   return [
     ...left,
     ...readOnlyLeft(view, change, facts),
-    ...after.flatMap((spec) => judgeMounts(view, spec, earlierOf(spec), facts)),
+    ...after.flatMap((spec) => validateMountedData(view, spec, earlierOf(spec), facts)),
     ...after.flatMap((spec) => firstUses(view, spec, earlierOf(spec), facts)),
     ...unnamedLeft(view, kept),
     ...kept.after.flatMap((spec) =>
@@ -89,8 +89,8 @@ export function changeOfService(
   return { cause: isRollback ? "return" : "update", before: before ? [before] : [], after: [spec], staying };
 }
 
-/** Judges the data that a spec gets. Without `facts` only the rows count, so that the write itself can ask again. */
-export function judgeMounts(
+/** Validates the data that a spec gets. Without `facts` only the rows count, so that the write itself can ask again. */
+export function validateMountedData(
   view: View,
   spec: ServiceSpec,
   before?: ServiceSpec,
@@ -129,7 +129,7 @@ export function judgeMounts(
 }
 
 /** Refuses the service's own program on its data. A service without a task may get one at any time. */
-export function judgeRun(
+export function validateRunData(
   spec: ServiceSpec,
   { argv, entrypoint }: OneOffCommand,
   facts: NodeFacts,
@@ -144,7 +144,7 @@ export function judgeRun(
 }
 
 /** Refuses to remove the volumes of a stack while a service or a move needs one. */
-export function judgeRemoval(view: View, stack: string, volumes: readonly string[]): readonly ChangeFinding[] {
+export function validateDataRemoval(view: View, stack: string, volumes: readonly string[]): readonly ChangeFinding[] {
   const users = volumeUsers(view);
   return volumes.flatMap((id) => {
     const service = users.get(id)?.[0]?.service.name ?? "";
