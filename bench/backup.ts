@@ -96,13 +96,13 @@ async function compareWhole(target: Target): Promise<string[][]> {
     ...costRows(all, ratiosMax.whole),
     ...["manager", "worker"].map((name, at) => {
       const growthMib = (largeMib[at] ?? 0) - (smallMib[at] ?? 0);
-      const bar = `<= ${growthMibMax}: ${verdict(growthMib <= growthMibMax)}`;
+      const bar = `<= ${growthMibMax}: ${outcome(growthMib <= growthMibMax)}`;
       return [`${name}: more MiB than with a tenth`, growthMib.toFixed(0), "", bar];
     }),
   ];
 }
 
-function verdict(isMet: boolean): string {
+function outcome(isMet: boolean): string {
   return isMet ? "met" : "MISSED";
 }
 
@@ -110,7 +110,7 @@ function costRows(all: readonly Round[], ratioMax: number): string[][] {
   const row = (work: string, unit: keyof Cost): string[] => {
     const [own = 0, peer = 0] = [0, 1].map((side) => median(all.map((round) => round[work]?.[side]?.[unit] ?? 0)));
     const figures = [own, peer].map((figure) => figure.toFixed(unit === "seconds" ? 1 : 0));
-    const bar = `${(own / peer).toFixed(2)} <= ${ratioMax}: ${verdict(own <= ratioMax * peer)}`;
+    const bar = `${(own / peer).toFixed(2)} <= ${ratioMax}: ${outcome(own <= ratioMax * peer)}`;
     return [`${work}: ${unit}`, ...figures, bar];
   };
   return Object.keys(all[0] ?? {}).flatMap((work) => [row(work, "seconds"), row(work, "requests")]);

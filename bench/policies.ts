@@ -63,9 +63,9 @@ else {
     });
     const added = (await restPercent(leader)) - without;
     const subjects = Object.keys(kinds).map((kind) => `${count} ${kind}`);
-    const verdict = `below ${addedPercentMax} % ${added < addedPercentMax ? "met" : "MISSED"}`;
+    const outcome = `below ${addedPercentMax} % ${added < addedPercentMax ? "met" : "MISSED"}`;
     console.log(`the leader at rest without the labels: ${without.toFixed(2)} % of a core`);
-    console.log(`${subjects.join(" and ")} services add ${added.toFixed(2)} %: ${verdict}`);
+    console.log(`${subjects.join(" and ")} services add ${added.toFixed(2)} %: ${outcome}`);
     if (added >= addedPercentMax) process.exitCode = 1;
   });
 }

@@ -51,7 +51,7 @@ try {
   const [manager, worker] = [await start("m1"), await start("w1")];
   await form(manager.daemon, worker.daemon);
   await run(manager.daemon, worker.daemon);
-  process.exitCode = nodes.map(verdict).every(Boolean) ? 0 : 1;
+  process.exitCode = nodes.map(outcome).every(Boolean) ? 0 : 1;
 } catch (error) {
   for (const { daemon } of nodes) for (const line of daemon.complaints.slice(-10)) console.log(daemon.name, line);
   console.error(error);
@@ -121,7 +121,7 @@ async function look(done: number, beganMs: number): Promise<void> {
 }
 
 /** Compares the highest values of both halves. For the log, it compares how many lines were added. */
-function verdict({ daemon, looks }: Node): boolean {
+function outcome({ daemon, looks }: Node): boolean {
   const half = Math.floor(looks.length / 2);
   const [before, after] = [looks.slice(0, half), looks.slice(half)];
   let isFlat = half > 0;

@@ -27,7 +27,7 @@ export function table(
     return [
       measure,
       ...medians.map((value) => show(measure, value)),
-      ...(sides.length < 2 ? [] : verdict(bars[measure], ours / theirs)),
+      ...(sides.length < 2 ? [] : outcome(bars[measure], ours / theirs)),
     ];
   });
   const head = ["median of rounds", ...sides, ...others, ...(sides.length < 2 ? [] : ["ratio", "bar"])];
@@ -42,7 +42,7 @@ export function missed(measured: Measured, [theirs = "", ours = ""]: readonly st
   });
 }
 
-function verdict(bar: Bars[string] | undefined, ratio: number): string[] {
+function outcome(bar: Bars[string] | undefined, ratio: number): string[] {
   const wanted = bar === undefined ? "" : bar.atMost === undefined ? `≥ ${bar.atLeast}` : `≤ ${bar.atMost}`;
   const isGood = isMet(bar, ratio);
   return [`${ratio.toFixed(2)}×`, isGood === undefined ? wanted : `${wanted} ${isGood ? "met" : "MISSED"}`];

@@ -193,7 +193,7 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
   const progressAtMs = Math.max(latest(advanced), service.handoverAtMs ?? 0);
   const idleMs = slots.some((task) => !task.isRetry && !task.isUnhealthy && isActive(task)) ? 0 : age(progressAtMs);
 
-  const verdict = (): Verdict => {
+  const status = (): Verdict => {
     const needsTasks = total > 0 && !(isJob && isComplete) && outcome !== "completed";
     if (service.isStaged && needsTasks) return { State: "failed", Reason: "held" };
     if (update?.Canary && isComplete && !update.PausedByUser) {
@@ -213,7 +213,7 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
     const isStalled = !(isJob && running > 0) && idleMs >= stallLimitMs + configuredDelaysMs(spec);
     return { State: isStalled ? "stalled" : "progressing", Reason: convergenceReason(slots, isUpdating) };
   };
-  const evaluated = verdict();
+  const evaluated = status();
   const isOpen = (evaluated.State === "progressing" || evaluated.State === "stalled") && !update?.Canary && idleMs > 0;
   const patienceMs = crashLoopMs + (isUpdating ? configuredDelaysMs(spec) : 0);
   const loop = { changedAtMs, nowMs, deadlineMs: nowMs - idleMs + patienceMs };

@@ -1,5 +1,5 @@
-// Offers the task counts, the update state, the verdict and the notes of each service to Prometheus, and the network
-// warnings of each node. Only the leader offers them, so that a sum over all managers counts each once.
+// Offers the task counts, the update state, the convergence status and the notes of each service to Prometheus, and the
+// network warnings of each node. Only the leader offers them, so that a sum over all managers counts each once.
 
 import type { Clock, Collect, Log, Metrics } from "../base/index.js";
 import { type Service, UpdateState } from "../gen/skep/v1/objects.js";

@@ -40,7 +40,7 @@ export interface Work {
 }
 
 /** `failing`: the complaints tell why. `peer`: the other end of a stream does nothing. */
-export type Verdict = "failing" | "silent" | "peer" | "long";
+export type AbortReason = "failing" | "silent" | "peer" | "long";
 
 export class Watchdog {
   readonly #patience: Patience;
@@ -56,7 +56,7 @@ export class Watchdog {
     this.#patience = patience;
   }
 
-  complained(complaint: Complaint): Verdict | undefined {
+  complained(complaint: Complaint): AbortReason | undefined {
     const { text, retried } = complaint;
     if (retried === undefined) {
       if (this.#failingSinceMs.delete(text.replace(/ operation successful after.*/s, "")))
@@ -77,7 +77,7 @@ export class Watchdog {
   }
 
   /** `work` is undefined if the host does not tell. */
-  tick(work: Work | undefined): Verdict | undefined {
+  tick(work: Work | undefined): AbortReason | undefined {
     this.#nowMs += tickMs;
     if (this.#nowMs >= callMsMax) return "long";
     if (this.#peerSinceMs !== undefined) return this.#nowMs - this.#peerSinceMs >= peerMsMax ? "peer" : undefined;

@@ -13,10 +13,10 @@ const canaries = (State: string, Running: number, Message: string) => ({
 });
 const completed = { State: "converged", Update: { State: "completed" } };
 
-/** Each poll gets the next verdict. */
-async function run(command: string, verdicts: readonly object[] = []) {
+/** Each poll gets the next convergence status. */
+async function run(command: string, convergences: readonly object[] = []) {
   const posts: string[] = [];
-  const left = [...verdicts];
+  const left = [...convergences];
   const service = aService();
   const transport = daemon(({ method }, path) => {
     if (method === "POST") posts.push(path.replace(service.ID, "ID"));
@@ -34,8 +34,11 @@ it.each(["pause", "promote -d", "resume -d"])("service %s sends one request, and
 });
 
 it("an update succeeds when its canaries wait for a user", async () => {
-  const verdicts = [canaries("updating", 0, "canaries are starting"), canaries("paused", 1, "1 canary runs: promote")];
-  const { exit, out } = await run("service update --force web", verdicts);
+  const convergences = [
+    canaries("updating", 0, "canaries are starting"),
+    canaries("paused", 1, "1 canary runs: promote"),
+  ];
+  const { exit, out } = await run("service update --force web", convergences);
   expect(out).toContain("canaries: 1 out of 1 running\n1 canary runs: promote\n");
   expect(out).not.toContain("converged");
   expect(exit).toBe(0);

@@ -1,4 +1,4 @@
-// The plan of a stack as a whole. Each case compares the plan's verdict with what the deploy then does.
+// The plan of a stack as a whole. Each case compares the plan's result with what the deploy then does.
 import { describe, expect, test } from "vitest";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { commandLineOf } from "./support/cluster.js";

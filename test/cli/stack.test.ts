@@ -89,14 +89,14 @@ test.each([1, 5])("with a history limit of %i, only a lasting crash loop stalls 
   expect(states).toContain("stalled");
 });
 
-test("explain shows the verdict that ends a wait", async () => {
+test("explain shows the result that ends a wait", async () => {
   const { cluster, skep } = await start();
   await skep("service create -d --no-resolve-image --name web --constraint node.labels.disk==ssd a");
   await cluster.advance(1000);
-  const verdict = "service explain --format {{.Verdict.State}},{{.Verdict.Reason}} web";
-  expect((await skep(verdict)).out).toBe("progressing,unschedulable\n");
+  const result = "service explain --format {{.Verdict.State}},{{.Verdict.Reason}} web";
+  expect((await skep(result)).out).toBe("progressing,unschedulable\n");
   await cluster.advance(6 * 60_000);
-  expect((await skep(verdict)).out).toBe("stalled,unschedulable\n");
+  expect((await skep(result)).out).toBe("stalled,unschedulable\n");
   expect((await skep("service explain web")).out).toContain("1 waiting. It is stalled.");
 });
 

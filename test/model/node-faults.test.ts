@@ -35,10 +35,10 @@ test.each([
   { message: "", suspended: false, shown: "/data is full" },
   { message: "restarting", suspended: true, shown: undefined },
 ])("a disk fault beside $message is read from its field, or from the message in format 6", ({ shown, ...before }) => {
-  const verdict = withDiskFault({ state: NodeState.READY, ...before }, "/data is full");
+  const result = withDiskFault({ state: NodeState.READY, ...before }, "/data is full");
   for (const status of [
-    { ...verdict, message: "reworded" },
-    { ...verdict, diskFault: undefined },
+    { ...result, message: "reworded" },
+    { ...result, diskFault: undefined },
   ]) {
     const node = Node.fromPartial({ status });
     expect([hasDiskFault(node), diskFaultOf(node)]).toEqual([true, shown]);

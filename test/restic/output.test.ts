@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { managerRepository } from "../../src/model/index.js";
 import { failureOf, parseComplaint } from "../../src/restic/failures.js";
 import { parseSnapshots } from "../../src/restic/tags.js";
-import { usualPatience, type Verdict, Watchdog } from "../../src/restic/watchdog.js";
+import { type AbortReason, usualPatience, Watchdog } from "../../src/restic/watchdog.js";
 import { SeededRandom } from "../../src/sim/index.js";
 
 const repository = managerRepository({ url: "s3:s/b", env: { AWS_ACCESS_KEY_ID: "KEYID" } }, "state", "password");
@@ -48,11 +48,11 @@ test("the list of snapshots leaves out foreign and malformed entries", () => {
   }
 });
 
-/** The first verdict within these seconds. */
-function watch(watchdog: Watchdog, seconds: number, bytesPerSecond: number): Verdict | undefined {
+/** The first outcome within these seconds. */
+function watch(watchdog: Watchdog, seconds: number, bytesPerSecond: number): AbortReason | undefined {
   for (let second = 1; second <= seconds; second++) {
-    const verdict = watchdog.tick({ bytes: second * bytesPerSecond, processorMs: second });
-    if (verdict) return verdict;
+    const outcome = watchdog.tick({ bytes: second * bytesPerSecond, processorMs: second });
+    if (outcome) return outcome;
   }
   return undefined;
 }

@@ -58,7 +58,7 @@ async function running(options: Partial<SimServiceOptions> = {}) {
     canaries: (): readonly Task[] => cluster.tasks("web").filter((task) => task.isCanary && isWanted(task)),
     deploy: (image: string, sim?: string) => change((spec) => withImage(spec, image, sim)),
     steer: (action: "promote" | "pause" | "resume") => cluster.do(user.steer(action, "web")),
-    verdict: () => convergenceOf(cluster.store, service(), cluster.clock.now()),
+    convergence: () => convergenceOf(cluster.store, service(), cluster.clock.now()),
     stays: (expected: string) => cluster.throughout(expected, () => images() === expected, 10_000),
   };
 }
@@ -89,7 +89,11 @@ describe("R-420 an update starts its canaries beside the old tasks and waits", (
     expect(web.status()?.message).toBe(
       "1 canary runs: 'skep service promote web' continues the update, 'skep service rollback web' cancels it",
     );
-    expect(web.verdict()).toMatchObject({ State: "waiting", Reason: "canaries", Update: { Canary: { Running: 1 } } });
+    expect(web.convergence()).toMatchObject({
+      State: "waiting",
+      Reason: "canaries",
+      Update: { Canary: { Running: 1 } },
+    });
     const [canary] = web.containers("app:2");
     await web.steer("promote");
     await web.until("COMPLETED", "2 2 2");
@@ -158,7 +162,7 @@ describe("R-420 an update starts its canaries beside the old tasks and waits", (
     const web = await running();
     await web.deploy("app:2", "start=20s");
     await web.cluster.advance(1_000);
-    expect(web.verdict()).toMatchObject({ State: "progressing" });
+    expect(web.convergence()).toMatchObject({ State: "progressing" });
     await expect(web.steer("promote")).rejects.toThrow("only 0 of 1 canaries of service web are running");
   });
 
@@ -195,7 +199,7 @@ describe("R-421 old tasks keep the old spec while canaries wait", () => {
     for (const { host, containerId, image } of web.cluster.running("web"))
       if (image === "app:1") web.cluster.host(host).engine.killProcess(containerId);
     await web.cluster.advance(50);
-    expect(web.verdict().State).toBe("progressing");
+    expect(web.convergence().State).toBe("progressing");
     await web.until("PAUSED", "1 1 1 2");
     expect(web.containers("app:2")).toEqual(canary);
   });
@@ -290,8 +294,8 @@ describe("R-423 promote-after", () => {
     await web.deploy("app:2");
     await web.until("UPDATING", "1 1 1 2");
     await web.stays("1 1 1 2");
-    expect(web.verdict()).toMatchObject({ State: "progressing", Reason: "canaries" });
-    expect(web.verdict().MonitorLeftMs).toBeUndefined();
+    expect(web.convergence()).toMatchObject({ State: "progressing", Reason: "canaries" });
+    expect(web.convergence().MonitorLeftMs).toBeUndefined();
     await web.cluster.restartManager();
     await web.deploy("app:2");
     const tookMs = await web.cluster.eventually("they are promoted", () => web.status()?.canary === undefined);
@@ -398,7 +402,7 @@ describe("R-425 pause and resume", () => {
     await web.cluster.do(web.cluster.user.scale("web", 4));
     await web.until("PAUSED", "1 1 2 2");
     await web.stays("1 1 2 2");
-    expect(web.verdict()).toMatchObject({ State: "waiting", Reason: "update-paused" });
+    expect(web.convergence()).toMatchObject({ State: "waiting", Reason: "update-paused" });
     await web.steer("resume");
     await web.steer("resume");
     await web.until("COMPLETED", "2 2 2 2");

@@ -103,9 +103,9 @@ test.each([1, 3, 20])("a proxy with %d requests a second for each task may find 
 test("the status and explain say why the canary waits, the wait stalls, and a user may promote", async () => {
   const web = await withCanary({ ...automatic, "traefik.swarm.lbswarm": "true" });
   const { cluster, service } = web;
-  const verdict = () => convergenceOf(cluster.store, service(), cluster.clock.now());
+  const convergence = () => convergenceOf(cluster.store, service(), cluster.clock.now());
   await web.serve(35, [10, 0, 0, 0]);
-  expect(verdict()).toMatchObject({ State: "progressing", Reason: "canaries" });
+  expect(convergence()).toMatchObject({ State: "progressing", Reason: "canaries" });
   expect(explain(cluster.store, service().id, cluster.clock.now()).Update).toMatchObject({
     Message: expect.stringMatching(
       /^1 canary runs\. The canaries are waiting for traffic.*maxIdleConnsPerHost=-1.*promote web/,
@@ -115,7 +115,7 @@ test("the status and explain say why the canary waits, the wait stalls, and a us
   await cluster.advance(60_000);
   const { version } = cluster.store;
   await cluster.advance(240_000);
-  expect([verdict().State, cluster.store.version]).toEqual(["stalled", version]);
+  expect([convergence().State, cluster.store.version]).toEqual(["stalled", version]);
   await cluster.do(cluster.user.steer("promote", "web"));
   await cluster.eventually("it ends", () => service().updateStatus?.state === UpdateState.COMPLETED);
   expect(service().notes.map(({ reason }) => reason)).toEqual(["promoted"]);

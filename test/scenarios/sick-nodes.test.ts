@@ -117,9 +117,9 @@ describe("an update beside a sick node", () => {
     await cluster.restartManager();
     await cluster.throughout("the task stays under a new leader", isKept, 30_000);
     expect(old().map(({ nodeId }) => nodeId)).toEqual([cluster.node(host.name).id]);
-    const verdict = convergenceWithWarnings(cluster.store, row(), cluster.clock.now());
-    expect(verdict).toMatchObject({ Done: count - 1, Total: count, Warnings });
-    expect(verdict.State).not.toBe("converged");
+    const convergence = convergenceWithWarnings(cluster.store, row(), cluster.clock.now());
+    expect(convergence).toMatchObject({ Done: count - 1, Total: count, Warnings });
+    expect(convergence.State).not.toBe("converged");
     host.diskFault = undefined;
     await cluster.eventually("all are new", () => old().length === 0 && cluster.running("web").length === count);
     await cluster.eventually("the update ends", () => row().updateStatus?.state === UpdateState.COMPLETED);

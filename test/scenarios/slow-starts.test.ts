@@ -42,7 +42,7 @@ function watching(cluster: SimCluster) {
   return {
     cluster,
     message: () => service().updateStatus?.message,
-    verdict: () => convergenceWithWarnings(cluster.store, service(), cluster.clock.now()),
+    convergence: () => convergenceWithWarnings(cluster.store, service(), cluster.clock.now()),
     reaches: (state: keyof typeof UpdateState, withinMs?: number) =>
       cluster.eventually(state, () => service().updateStatus?.state === UpdateState[state], withinMs),
     async goesOn(forMs: number) {
@@ -55,10 +55,10 @@ function watching(cluster: SimCluster) {
 test("an upgrade of data that works for 6 minutes behind an open side port finishes", async () => {
   const git = await upgrading(withData, works);
   await git.goesOn(4 * minute);
-  expect(git.verdict()).toMatchObject({ State: "progressing", StartsWithData: true });
-  expect(git.verdict().Warnings).toBeUndefined();
+  expect(git.convergence()).toMatchObject({ State: "progressing", StartsWithData: true });
+  expect(git.convergence().Warnings).toBeUndefined();
   await git.goesOn(2 * minute);
-  expect(git.verdict()).toMatchObject({
+  expect(git.convergence()).toMatchObject({
     State: "failed",
     Error:
       "git.1 has been starting for over 5 minutes, and is not listening on 3000/tcp yet, only on 22/tcp. It may be migrating its data, so Skep does not interrupt it.",
@@ -71,7 +71,7 @@ test("an upgrade of data that works for 6 minutes behind an open side port finis
       .map(({ revision }) => revision)
       .sort((a, b) => a - b),
   ).toEqual([1, 3]);
-  expect(git.verdict().State).toBe("converged");
+  expect(git.convergence().State).toBe("converged");
 });
 
 test("a task without data that still works after 5 minutes fails", async () => {
@@ -144,5 +144,5 @@ test.each([
   await cluster.do(cluster.user.update("git", () => ({ ...spec, task, update })));
   await cluster.advance(10 * minute + 30_000);
   expect(findService(cluster.store, "git").updateStatus?.state).toBe(state);
-  expect(watching(cluster).verdict().Reason === "slow-start").toBe(state === UpdateState.UPDATING);
+  expect(watching(cluster).convergence().Reason === "slow-start").toBe(state === UpdateState.UPDATING);
 });

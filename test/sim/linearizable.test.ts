@@ -76,7 +76,7 @@ test("a failure reports how far the check got, and which operation did not fit",
   });
 });
 
-test("the checker gives no verdict beyond its limit", () => {
+test("the checker gives no result beyond its limit", () => {
   const many = Array.from({ length: 12 }, (_, at) => `c${at} 1..9 w v${at}`);
   const calls = history(...many, "z 10..11 r none-of-them");
   expect(checkLinearizable(calls, registers, { configurationsMax: 50 })).toMatchObject({ ok: undefined });

@@ -17,8 +17,8 @@ export function isMissed({ value, atLeast = 0, atMost = Number.POSITIVE_INFINITY
 export function figureRow(figure: Figure): readonly string[] {
   const { what, value, unit, rounds, atLeast, atMost } = figure;
   const target = (atLeast && `≥ ${atLeast}`) ?? (atMost !== undefined && `≤ ${atMost}`);
-  const verdict = target ? `${target} ${isMissed(figure) ? "MISSED" : "met"}` : "";
+  const outcome = target ? `${target} ${isMissed(figure) ? "MISSED" : "met"}` : "";
   const show = (each: number): string => each.toFixed(value < 20 ? 2 : 0);
   const range = rounds ? `${show(Math.min(...rounds))} to ${show(Math.max(...rounds))}` : "";
-  return [what, `${show(value)} ${unit}`, range, verdict];
+  return [what, `${show(value)} ${unit}`, range, outcome];
 }

@@ -18,7 +18,7 @@ export function seesLabelled(rights: Rights, labels: Readonly<Record<string, str
 }
 
 /** Lists ask for each row. Neither a service's row nor a credential's rights ever change. */
-const verdicts = new WeakMap<Rights, WeakMap<Service, boolean>>();
+const results = new WeakMap<Rights, WeakMap<Service, boolean>>();
 
 /**
  * Whether the caller sees the service's values. The service's current stack also decides on its earlier specs and its
@@ -26,11 +26,11 @@ const verdicts = new WeakMap<Rights, WeakMap<Service, boolean>>();
  */
 export function seesService(rights: Rights, view: View, service: Service | undefined): boolean {
   if (rights.stacks.length === 0 || service === undefined) return managesStack(rights, undefined);
-  const known = verdicts.get(rights)?.get(service);
+  const known = results.get(rights)?.get(service);
   if (known !== undefined) return known;
   const spec = view.table("revision").get(revisionId(service.id, service.revision))?.spec;
   const sees = seesLabelled(rights, spec?.annotations?.labels);
-  getOrInsert(verdicts, rights, () => new WeakMap()).set(service, sees);
+  getOrInsert(results, rights, () => new WeakMap()).set(service, sees);
   return sees;
 }
 

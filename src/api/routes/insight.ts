@@ -48,7 +48,7 @@ export const insightRoutes: readonly Route[] = [
   ),
 ];
 
-/** The verdicts on `?service=`, on the services of `?stack=`, or on all services. */
+/** The convergence statuses for `?service=`, the services of `?stack=`, or all services. */
 async function convergence(call: LeaderCall): Promise<ApiResponse> {
   const { query, shared } = call;
   const view = viewWithPublicErrors(call);
@@ -59,11 +59,11 @@ async function convergence(call: LeaderCall): Promise<ApiResponse> {
   );
   const nowMs = shared.modules.clock.now();
   const sites = insight.sites(call.control, nowMs);
-  const verdictOf = (service: Service) => ({
+  const convergenceOf = (service: Service) => ({
     ...insight.convergence(view, service, nowMs),
     ...unlessEmpty(sites.routesOf(service)),
   });
-  return jsonText(toJson(services.map(verdictOf)));
+  return jsonText(toJson(services.map(convergenceOf)));
 }
 
 const unlessEmpty = (Sites: readonly SiteRoute[]) => Sites.length > 0 && { Sites };

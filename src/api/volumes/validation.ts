@@ -3,7 +3,7 @@
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import {
   changeOfService,
-  type DataVerdict,
+  type DataValidation,
   NodeFacts,
   onlyReads,
   validateDataChange,
@@ -25,7 +25,7 @@ export function validateServiceData(
   spec: ServiceSpec,
   before?: ServiceSpec,
   isRollback = false,
-): Promise<DataVerdict> {
+): Promise<DataValidation> {
   const { view } = call.control;
   const change = changeOfService(view, spec, before, isRollback);
   const wouldStartFirst =

@@ -42,12 +42,12 @@ export async function checkHosts(
       throw new CliError(`${target.machine.name} connects to a different node (${found})`);
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
-      const verdict = failure(
+      const result = failure(
         "no-shell",
         error.message,
         "Check that you can log in to the host with ssh. With --all, use --ssh NODE=URL to set a node's SSH address",
       );
-      unreachable.push({ Host: target.name ?? target.machine.name, Check: "access", ...verdict });
+      unreachable.push({ Host: target.name ?? target.machine.name, Check: "access", ...result });
       return [];
     }
   });
@@ -74,10 +74,10 @@ export async function checkThroughApi(client: Client): Promise<readonly Finding[
   const message = "Host checks were skipped: over TCP, only the status that the daemon reports is available";
   return [
     { Host, Check: "access", ...warning("no-shell", message, "Use -H ssh://USER@HOST, or add --all") },
-    ...daemon({ skep, hasCertificates: true }, [skep]).map((verdict) => ({
+    ...daemon({ skep, hasCertificates: true }, [skep]).map((result) => ({
       Host,
       Check: "swarm" as const,
-      ...verdict,
+      ...result,
     })),
     ...swarmFindings([skep]),
   ];

@@ -31,21 +31,21 @@ export interface Finding {
 }
 
 /** What a rule says. Its caller knows the host and the check. */
-export type Verdict = Omit<Finding, "Host" | "Check">;
+export type CheckResult = Omit<Finding, "Host" | "Check">;
 
-export function ok(Message: string): Verdict {
+export function ok(Message: string): CheckResult {
   return { Code: "ok", Severity: "ok", Message };
 }
 
-export function warning(Code: string, Message: string, Remedy: string): Verdict {
+export function warning(Code: string, Message: string, Remedy: string): CheckResult {
   return { Code, Severity: "warning", Message, Remedy };
 }
 
-export function failure(Code: string, Message: string, Remedy: string): Verdict {
+export function failure(Code: string, Message: string, Remedy: string): CheckResult {
   return { Code, Severity: "failure", Message, Remedy };
 }
 
-export function orOk(problems: readonly Verdict[], message: string): readonly Verdict[] {
+export function orOk(problems: readonly CheckResult[], message: string): readonly CheckResult[] {
   return problems.length > 0 ? problems : [ok(message)];
 }
 

@@ -1,4 +1,4 @@
-// Asks the leader for its verdict on services, again and again, and keeps the time of their last progress.
+// Asks the leader for the convergence status of services, again and again, and keeps the time of their last progress.
 import { getOrInsert } from "../../base/index.js";
 import {
   type Convergence,
@@ -34,9 +34,12 @@ export class ConvergencePoller {
     this.#world = world;
   }
 
-  /** The verdicts by service id. `IdleMs` counts at most from the first poll, so each command gets the whole limit. */
+  /**
+   * The convergence statuses by service id. `IdleMs` counts at most from the first poll, so each command gets the whole
+   * limit.
+   */
   async poll(signal = new AbortController().signal): Promise<ReadonlyMap<string, Convergence>> {
-    const verdicts = await this.#client
+    const convergences = await this.#client
       .get<readonly Convergence[]>("/skep/v1/convergence", { query: this.#selection, signal })
       .catch((error: unknown) => {
         if (!isNotFound(error)) throw error;
@@ -44,10 +47,10 @@ export class ConvergencePoller {
       });
     const nowMs = this.#world.monotonic();
     return new Map(
-      verdicts.map((verdict) => {
-        const atMs = Math.max(this.#progressAtMs.get(verdict.ID) ?? nowMs, nowMs - verdict.IdleMs);
-        this.#progressAtMs.set(verdict.ID, atMs);
-        return [verdict.ID, { ...this.#repeatedFailure(verdict, nowMs), ...verdict, IdleMs: nowMs - atMs }];
+      convergences.map((convergence) => {
+        const atMs = Math.max(this.#progressAtMs.get(convergence.ID) ?? nowMs, nowMs - convergence.IdleMs);
+        this.#progressAtMs.set(convergence.ID, atMs);
+        return [convergence.ID, { ...this.#repeatedFailure(convergence, nowMs), ...convergence, IdleMs: nowMs - atMs }];
       }),
     );
   }
@@ -66,8 +69,9 @@ export class ConvergencePoller {
   }
 
   /**
-   * Evaluates the services from Docker's lists, because Docker's own swarm (SKEP_ALLOW_ENGINE) gives no verdict. The
-   * tasks are read first: after a rollback the old tasks are up to date, and the service must show that rollback.
+   * Evaluates the services from Docker's lists, because Docker's own swarm (SKEP_ALLOW_ENGINE) gives no convergence
+   * status. The tasks are read first: after a rollback the old tasks are up to date, and the service must show that
+   * rollback.
    */
   async #evaluateLocally(signal: AbortSignal): Promise<readonly Convergence[]> {
     const [client, selection] = [this.#client, this.#selection];

@@ -32,8 +32,8 @@ export class EarlyHints {
     return this.#told.has(fix);
   }
 
-  async consider(name: string, verdict: Convergence, signal: AbortSignal): Promise<void> {
-    const { ID, Reason, Started, IdleMs, Activity } = verdict;
+  async consider(name: string, convergence: Convergence, signal: AbortSignal): Promise<void> {
+    const { ID, Reason, Started, IdleMs, Activity } = convergence;
     const isBlocked = Reason === "unschedulable" || Reason === "data-unavailable" || Reason === "tasks-missing";
     if (isBlocked && IdleMs >= blockedAfterMs && !this.#blocked.has(ID)) {
       this.#blocked.add(ID);

@@ -16,7 +16,7 @@ export interface Unfinished {
   readonly name: string;
   readonly status: string;
   /** Absent: the deploy has not sent the service. */
-  readonly verdict: Convergence | undefined;
+  readonly convergence: Convergence | undefined;
 }
 
 export interface NextSteps {
@@ -63,34 +63,38 @@ export async function describeUnfinished(
   const [causes, outputs, fixes]: [string[], string[], string[]] = [[], [], []];
   let leftOut = services.length;
   for (const group of groups) {
-    const [{ name, status, verdict }] = group as [Unfinished];
+    const [{ name, status, convergence }] = group as [Unfinished];
     const room = causeLinesMax - causes.length - Number(leftOut > group.length);
     if (room < 1) break;
-    const explanation = verdict && (await explain(verdict.ID));
+    const explanation = convergence && (await explain(convergence.ID));
     const brief = explanation && briefOf(explanation);
     const names = group.map((each) => each.name);
-    const cause = brief?.cause && !namesCause(status, brief.cause.reason, verdict) ? [`  ${brief.cause.line}`] : [];
+    const cause = brief?.cause && !namesCause(status, brief.cause.reason, convergence) ? [`  ${brief.cause.line}`] : [];
     if (room < 1 + cause.length) break;
     causes.push(`  ${listSome(names, namesMax)}: ${status}`, ...cause);
     outputs.push(...(brief?.outputs ?? []));
     // A rollback could start the old release on data that is half upgraded.
-    if (verdict?.StartsWithData)
+    if (convergence?.StartsWithData)
       fixes.unshift(`The service is still starting. Follow it with 'skep service logs -f ${name}'.`);
     else if (brief?.fix) fixes.push(brief.fix);
     leftOut -= group.length;
   }
   const more = leftOut > 0 ? [`  … and ${plural(leftOut, "more service")}`] : [];
-  return { lines: [...causes, ...more, ...outputs], fix: fixes[0], first: ranked.find(({ verdict }) => verdict)?.name };
+  return {
+    lines: [...causes, ...more, ...outputs],
+    fix: fixes[0],
+    first: ranked.find(({ convergence }) => convergence)?.name,
+  };
 }
 
 /** Failed services come first, and those that only wait for others last. */
-function rankOf({ verdict }: Unfinished): number {
-  if (verdict === undefined) return 3;
-  if (verdict.State === "failed" || verdict.Reason === "restarting") return 0;
-  return verdict.Activity?.Step === "waiting" || verdict.State === "stalled" ? 1 : 2;
+function rankOf({ convergence }: Unfinished): number {
+  if (convergence === undefined) return 3;
+  if (convergence.State === "failed" || convergence.Reason === "restarting") return 0;
+  return convergence.Activity?.Step === "waiting" || convergence.State === "stalled" ? 1 : 2;
 }
 
-function namesCause(status: string, reason: string, verdict: Convergence | undefined): boolean {
+function namesCause(status: string, reason: string, convergence: Convergence | undefined): boolean {
   // After such a colon comes the cause for which the leader has stopped the task.
-  return status.includes(reason) || /^the update [^:]*: /.test(status) || verdict?.Activity?.Step === "waiting";
+  return status.includes(reason) || /^the update [^:]*: /.test(status) || convergence?.Activity?.Step === "waiting";
 }

@@ -20,9 +20,9 @@ const tellAfterMs = 2_000;
 const proxyFaultWaitMs = 30_000;
 
 export interface SiteWait {
-  /** The last verdicts on the services. */
-  readonly verdicts: readonly Convergence[];
-  /** Asks for the verdicts on the same services again. */
+  /** The last convergence statuses for the services. */
+  readonly convergences: readonly Convergence[];
+  /** Asks for the convergence statuses for the same services again. */
   readonly poll: () => Promise<readonly Convergence[]>;
   /** Absent: the limit of a stalled service. */
   readonly withinMs?: number | undefined;
@@ -36,9 +36,9 @@ export interface SiteWait {
 /** @throws CliError that names the routes that do not work, with their remedies */
 export async function waitForSites(wait: SiteWait): Promise<void> {
   const { poll, view, world, signal, withinMs = stallLimitMs } = wait;
-  const routesIn = (verdicts: readonly Convergence[]) => verdicts.flatMap(({ Sites = [] }) => Sites);
+  const routesIn = (convergences: readonly Convergence[]) => convergences.flatMap(({ Sites = [] }) => Sites);
   const [startMs, told] = [world.monotonic(), new Set<string>()];
-  let routes = routesIn(wait.verdicts);
+  let routes = routesIn(wait.convergences);
   const isOpen = ({ State, Fault }: SiteRoute): boolean =>
     State === "pending" ||
     ((Fault?.Kind === "proxy" || Fault?.Kind === "unreachable") && world.monotonic() - startMs < proxyFaultWaitMs);

@@ -1,4 +1,4 @@
-// Puts the leader's verdict on a service of a stack into words.
+// Puts the leader's convergence status for a service of a stack into words.
 
 import { escapeControls } from "../../base/index.js";
 import type { Activity, Convergence } from "../../docker/index.js";
@@ -8,15 +8,15 @@ import type { ServiceLine } from "./service-lines.js";
 const loggedStepsMax = 10;
 
 /** Whether a service has reached its goal. Canaries that wait are the goal of their deploy. */
-export function isDeployed(verdict: Convergence | undefined): boolean {
-  return verdict?.State === "converged" || (verdict?.State === "waiting" && verdict.Reason === "canaries");
+export function isDeployed(convergence: Convergence | undefined): boolean {
+  return convergence?.State === "converged" || (convergence?.State === "waiting" && convergence.Reason === "canaries");
 }
 
 /** What the service does now. A log gets no error here, because the deploy's last lines have it. */
-export function progressLine(name: string, verdict: Convergence): ServiceLine {
-  const { State, Reason, Update, Done, Total, Error, Activity } = verdict;
-  const isDone = isDeployed(verdict);
-  if (State === "failed") return { name, live: statusText(verdict), logged: "failed", states: ["failed"], isDone };
+export function progressLine(name: string, convergence: Convergence): ServiceLine {
+  const { State, Reason, Update, Done, Total, Error, Activity } = convergence;
+  const isDone = isDeployed(convergence);
+  if (State === "failed") return { name, live: statusText(convergence), logged: "failed", states: ["failed"], isDone };
   const isFailing = Reason === "restarting" && State !== "verifying";
   const doing = Activity ? `, ${escapeControls(Activity.Text)}` : "";
   const detail = Activity?.Detail ? `: ${escapeControls(Activity.Detail)}` : "";
@@ -24,9 +24,9 @@ export function progressLine(name: string, verdict: Convergence): ServiceLine {
     const text = "the update failed, and is being rolled back";
     return { name, live: `${text}${doing}`, logged: text, states: [text], isDone };
   }
-  const fixed = fixedText(verdict);
+  const fixed = fixedText(convergence);
   if (fixed !== undefined) return { name, live: `${fixed}${doing}${detail}`, logged: fixed, states: [fixed], isDone };
-  const counts = countText(verdict);
+  const counts = countText(convergence);
   const isWaiting = Activity?.Step === "waiting";
   const step = `${Math.floor((loggedStepsMax * Done) / Math.max(1, Total))} ${State === "verifying" ? State : isDone}`;
   // Each try of a failing task goes through the same steps.
@@ -45,11 +45,11 @@ function stateOf({ Step, Text, Detail }: Activity): string {
 }
 
 /** `2/3 running`, with the reason why the other tasks do not run. */
-export function statusText(verdict: Convergence): string {
-  const { Error, Activity } = verdict;
+export function statusText(convergence: Convergence): string {
+  const { Error, Activity } = convergence;
   const doing = Activity && [Activity.Text, Activity.Detail ?? []].flat().join(": ");
   const why = `${doing ? `, ${doing}` : ""}${Error && !doing?.includes(Error) ? ` (${Error})` : ""}`;
-  return fixedText(verdict) ?? `${countText(verdict)}${escapeControls(why)}`;
+  return fixedText(convergence) ?? `${countText(convergence)}${escapeControls(why)}`;
 }
 
 /** The text of a state in which the number of tasks says nothing. */

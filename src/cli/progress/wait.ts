@@ -1,5 +1,5 @@
-// Waits after a change of a service, and prints the leader's verdicts in Docker's words until the service has converged
-// or failed. After Ctrl-C the change continues by itself.
+// Waits after a change of a service, and prints the leader's convergence statuses in Docker's words until the service
+// has converged or failed. After Ctrl-C the change continues by itself.
 
 import { escapeControls } from "../../base/index.js";
 import { type Convergence, stallLimitMs } from "../../docker/index.js";
@@ -41,7 +41,7 @@ export async function waitOnService(
   const poller = new ConvergencePoller({ service: id }, { client, world });
   const warn = warningPrinter(view, world);
   const onOutage = (error: Error): void => view.note(`waiting: ${error.message}`);
-  const lastVerdict = async (signal: AbortSignal): Promise<Convergence> => {
+  const lastConvergence = async (signal: AbortSignal): Promise<Convergence> => {
     for (let before: Convergence | undefined; ; await world.sleep(pollMs, signal)) {
       const [now] = (await retryDuringOutage(() => poller.poll(signal), world, signal, onOutage)).values();
       if (now === undefined) throw new CliError(`no such service: ${name}`);
@@ -60,11 +60,11 @@ export async function waitOnService(
     }
   };
   const isOver = await untilInterrupted(world, async (signal) => {
-    const verdict = await lastVerdict(signal);
-    printHints(verdict, view, world);
-    if (onRollback === undefined || !verdict.Update?.State?.startsWith("rollback")) {
+    const convergence = await lastConvergence(signal);
+    printHints(convergence, view, world);
+    if (onRollback === undefined || !convergence.Update?.State?.startsWith("rollback")) {
       const poll = async () => [...(await retryDuringOutage(() => poller.poll(signal), world, signal)).values()];
-      await waitForSites({ verdicts: [verdict], poll, view, world, signal });
+      await waitForSites({ convergences: [convergence], poll, view, world, signal });
       return true;
     }
     await explainer.explainFailure(signal);
@@ -75,7 +75,10 @@ export async function waitOnService(
   return 0;
 }
 
-/** Prints a verdict, and returns whether the wait is over. As in Docker, the end of an update ends the wait, too. */
+/**
+ * Prints a convergence status, and returns whether the wait is over. As in Docker, the end of an update ends the wait,
+ * too.
+ */
 function report(view: ProgressView, name: string, now: Convergence, before: Convergence | undefined): boolean {
   const { State: update = "", Message = "" } = now.Update ?? {};
   const isRollback = update.startsWith("rollback");

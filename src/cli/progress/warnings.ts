@@ -1,10 +1,10 @@
-// Prints the warnings that come with the leader's verdicts.
+// Prints the warnings that come with the leader's convergence statuses.
 import { escapeControls } from "../../base/index.js";
 import type { Convergence } from "../../docker/index.js";
 import type { World } from "../world.js";
 import type { ProgressView } from "./render.js";
 
-/** For the last verdict of a wait, because an earlier hint may be about a task that was still starting. */
+/** For the last convergence status of a wait, because an earlier hint may be about a task that was still starting. */
 export function printHints(
   { Hints = [], FinalWarnings = [] }: Convergence,
   view: ProgressView,
@@ -16,7 +16,7 @@ export function printHints(
 }
 
 /** The function that it returns prints each warning once, on stderr. */
-export function warningPrinter(view: ProgressView, { stderr }: World): (verdict: Convergence) => void {
+export function warningPrinter(view: ProgressView, { stderr }: World): (convergence: Convergence) => void {
   const printed = new Set<string>();
   return ({ Warnings = [] }) => {
     for (const warning of Warnings.filter((each) => !printed.has(each))) {

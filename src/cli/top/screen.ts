@@ -66,10 +66,10 @@ function summaryLine({ nodes, services, stale }: Board, problems: readonly Probl
     plural(services.size, "service"),
     `${running}/${wanted} tasks running`,
   ];
-  return [verdictSpan(problems), span(` · ${counts.join(" · ")}`)];
+  return [headlineSpan(problems), span(` · ${counts.join(" · ")}`)];
 }
 
-function verdictSpan(problems: readonly Problem[]): Span {
+function headlineSpan(problems: readonly Problem[]): Span {
   const [worst] = problems;
   if (worst === undefined) return mark("ok", " All is well");
   if (worst.health === "busy") return mark("busy", ` ${changingText(problems)} changing`);

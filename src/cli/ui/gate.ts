@@ -6,7 +6,7 @@
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 
-export type Verdict =
+export type GateDecision =
   | { readonly kind: "refused"; readonly reason: string }
   /** The token was right, and is now used. The headers redirect to the board. */
   | { readonly kind: "login"; readonly headers: { readonly Location: string; readonly "Set-Cookie": string } }
@@ -30,7 +30,7 @@ export class AccessGuard {
     return `http://127.0.0.1:${this.#port}/?token=${this.#token}`;
   }
 
-  check(request: Request): Verdict {
+  check(request: Request): GateDecision {
     const { method, url = "", headers } = request;
     const reason = this.#crossOriginReason(request);
     if (reason !== undefined) return { kind: "refused", reason };

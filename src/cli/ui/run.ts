@@ -34,11 +34,11 @@ export async function runUi(
     const gate = new AccessGuard(await listen(server, port));
     server.on("request", (request, response) => {
       setSecurityHeaders(response);
-      const verdict = gate.check(request);
-      if (verdict.kind === "refused") sendText(response, 403, verdict.reason);
-      else if (verdict.kind === "allowed") void routes.answer(verdict.path, request, response);
+      const decision = gate.check(request);
+      if (decision.kind === "refused") sendText(response, 403, decision.reason);
+      else if (decision.kind === "allowed") void routes.answer(decision.path, request, response);
       else {
-        response.writeHead(303, verdict.headers).end();
+        response.writeHead(303, decision.headers).end();
         world.stdout.write(`The dashboard was opened in a browser. For another browser use ${gate.address}\n`);
       }
     });

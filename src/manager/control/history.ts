@@ -7,7 +7,7 @@ import { findService } from "./find.js";
 import { specChanges } from "./spec-changes.js";
 import { returnToRevision, withOverlap } from "./update.js";
 import { checkVersion } from "./version.js";
-import type { DataVerdict } from "./volumes/validation.js";
+import type { DataValidation } from "./volumes/validation.js";
 import type { PartModules } from "./write.js";
 
 export interface HistoryEntry {
@@ -50,7 +50,7 @@ export class History {
     input: string,
     to: number,
     version: number | undefined,
-    data?: DataVerdict,
+    data?: DataValidation,
   ): Promise<void> {
     const { id } = findService(this.#modules.store, input);
     await this.#modules.writes.once(requestId, (tx) => {

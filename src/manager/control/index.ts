@@ -84,7 +84,7 @@ export { unnamedLosses } from "./volumes/unnamed.js";
 export { nodesWriting, type VolumeUser, volumeUsers } from "./volumes/users.js";
 export {
   changeOfService,
-  type DataVerdict,
+  type DataValidation,
   onlyReads,
   validateDataChange,
   validateDataRemoval,

@@ -32,7 +32,7 @@ import { withCheckedEndpoint } from "./sites/sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
 import { keepUnnamedVolumes } from "./volumes/unnamed.js";
-import { type DataVerdict, validateMountedData } from "./volumes/validation.js";
+import { type DataValidation, validateMountedData } from "./volumes/validation.js";
 import type { PartModules } from "./write.js";
 
 /** How often a free name is looked for; after that the name gets a number. */
@@ -180,7 +180,7 @@ export class Services {
 interface CreateOptions {
   /** The spec with which the service already runs in Docker's swarm. */
   readonly running?: ServiceSpec;
-  readonly data?: DataVerdict | undefined;
+  readonly data?: DataValidation | undefined;
   /** The spec is that of an earlier release, so its labels are no user's request. */
   readonly isRollback?: boolean;
   /** As for an update. */

@@ -42,7 +42,7 @@ import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
 import { checkVersion } from "./version.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
 import { keepUnnamedVolumes } from "./volumes/unnamed.js";
-import { type DataVerdict, validateMountedData } from "./volumes/validation.js";
+import { type DataValidation, validateMountedData } from "./volumes/validation.js";
 
 export interface UpdateOptions {
   /** Whether to go back to the spec before this one. Then the spec in the request does not count. */
@@ -55,7 +55,7 @@ export interface UpdateOptions {
   readonly deploySince?: number | undefined;
   /** The time of the request. */
   readonly nowMs: number;
-  readonly data?: DataVerdict | undefined;
+  readonly data?: DataValidation | undefined;
 }
 
 export function updateService(
@@ -100,7 +100,7 @@ export function updateService(
 }
 
 /** Lets the update of this transaction start first, if the validator allows it. */
-export function withOverlap(tx: Transaction, service: Service, data: DataVerdict | undefined): Service {
+export function withOverlap(tx: Transaction, service: Service, data: DataValidation | undefined): Service {
   return { ...service, onlyReadVersion: data?.mayOverlap ? tx.version + 1 : undefined };
 }
 

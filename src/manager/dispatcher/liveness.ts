@@ -4,18 +4,18 @@ import type { DiskSpace, EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { ClockOffsets } from "./clock-offsets.js";
 import {
+  conditionOf,
   engineOutage,
   expected,
   isRestarting,
   left,
   lost,
-  type NodeVerdict,
+  type NodeCondition,
   type Presence,
   present,
   refused,
   restartAnnounced,
   restartingFromStatus,
-  verdictOf,
   withDiskFault,
 } from "./presence.js";
 
@@ -127,10 +127,10 @@ export class Liveness {
   }
 
   /** What the node's status should say; undefined: nothing new is known. */
-  verdict(nodeId: string, nowMs: number): NodeVerdict | undefined {
+  condition(nodeId: string, nowMs: number): NodeCondition | undefined {
     const presence = this.#nodes.get(nodeId);
-    const verdict = presence && verdictOf(presence, nowMs);
-    return verdict && withDiskFault(verdict, this.#diskFaults.get(nodeId));
+    const condition = presence && conditionOf(presence, nowMs);
+    return condition && withDiskFault(condition, this.#diskFaults.get(nodeId));
   }
 
   /** Delays deadlines. This leader was stalled for `stallMs`, so the nodes' messages of that time are still unread. */

@@ -8,7 +8,7 @@ import { withClockOffset } from "./clock-offsets.js";
 import { withDiskPressure } from "./disk-pressure.js";
 import type { Liveness } from "./liveness.js";
 import { addressingOf } from "./networks/addressing.js";
-import { type NodeVerdict, withVerdict } from "./presence.js";
+import { type NodeCondition, withCondition } from "./presence.js";
 
 /** An agent's report about its node; absent: none. */
 export interface NodeReport {
@@ -41,8 +41,8 @@ export class NodeRows {
   isStale(view: View, nodeId: string): boolean {
     const node = view.table("node").get(nodeId);
     if (this.#deferred.has(nodeId)) return true;
-    const verdict = this.#verdict(nodeId);
-    return node !== undefined && verdict !== undefined && this.#status(view, node, verdict, {}) !== node.status;
+    const condition = this.#condition(nodeId);
+    return node !== undefined && condition !== undefined && this.#status(view, node, condition, {}) !== node.status;
   }
 
   /** Resolves once the row is up to date; it writes only if needed. True if the row exists. */
@@ -53,7 +53,7 @@ export class NodeRows {
       const [reported, seenAddr] = [report.description ?? deferred?.description, report.seenAddr ?? deferred?.seenAddr];
       this.#deferred.delete(nodeId);
       if (node === undefined) return { found: false };
-      const status = this.#status(tx, node, this.#verdict(nodeId), report);
+      const status = this.#status(tx, node, this.#condition(nodeId), report);
       const { description: readable } = asStored(tx, "node", { ...node, description: reported });
       if (reported && readable !== reported) this.#deferred.set(nodeId, { description: reported, seenAddr });
       const description = merged(node.description, readable);
@@ -68,16 +68,18 @@ export class NodeRows {
     return found;
   }
 
-  #verdict(nodeId: string): NodeVerdict | undefined {
-    return this.#modules.liveness.verdict(nodeId, this.#modules.clock.monotonic());
+  #condition(nodeId: string): NodeCondition | undefined {
+    return this.#modules.liveness.condition(nodeId, this.#modules.clock.monotonic());
   }
 
-  #status(view: View, node: Node, verdict: NodeVerdict | undefined, { addr }: NodeReport): NodeStatus | undefined {
+  #status(view: View, node: Node, condition: NodeCondition | undefined, { addr }: NodeReport): NodeStatus | undefined {
     const now = wallTime(this.#modules.clock.now());
     // @compat 0.6
     const storable =
-      verdict?.diskFault && !mayWrite(view, "node.status.diskFault") ? { ...verdict, diskFault: undefined } : verdict;
-    const evaluated = storable ? withVerdict(node.status, storable, now) : node.status;
+      condition?.diskFault && !mayWrite(view, "node.status.diskFault")
+        ? { ...condition, diskFault: undefined }
+        : condition;
+    const evaluated = storable ? withCondition(node.status, storable, now) : node.status;
     const offsetMs = this.#modules.liveness.clocks.of(node.id);
     const timed = evaluated && offsetMs !== undefined ? withClockOffset(evaluated, offsetMs, now) : evaluated;
     const bounds = diskBounds(view.cluster?.spec?.diskLimit);

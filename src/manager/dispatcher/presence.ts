@@ -66,7 +66,7 @@ export interface EngineOutage {
 }
 
 /** The status that a node should have. */
-export interface NodeVerdict {
+export interface NodeCondition {
   readonly state: NodeState;
   readonly message: string;
   readonly suspended: boolean;
@@ -163,10 +163,10 @@ export function isRestarting(status: NodeStatus): boolean {
 }
 
 /** The status that the node should have now; undefined if nothing new is known. */
-export function verdictOf(presence: Presence, nowMs: number): NodeVerdict | undefined {
+export function conditionOf(presence: Presence, nowMs: number): NodeCondition | undefined {
   switch (presence.kind) {
     case "present":
-      return presence.engine ? engineVerdict(presence.engine, nowMs) : ready("");
+      return presence.engine ? engineCondition(presence.engine, nowMs) : ready("");
     case "expected":
       return undefined;
     case "restarting":
@@ -190,34 +190,35 @@ export function verdictOf(presence: Presence, nowMs: number): NodeVerdict | unde
   }
 }
 
-function engineVerdict({ downAtMs, error }: EngineOutage, nowMs: number): NodeVerdict {
+function engineCondition({ downAtMs, error }: EngineOutage, nowMs: number): NodeCondition {
   const message = `engine is not responding: ${error}`;
   if (nowMs >= downAtMs) return { state: NodeState.DOWN, message, suspended: false };
   return { ...ready(message), suspended: true };
 }
 
-/** Adds a disk's fault to a verdict. A node that cannot use a disk keeps its tasks, and gets no new tasks. */
-export function withDiskFault(verdict: NodeVerdict, fault: string | undefined): NodeVerdict {
+/** Adds a disk's fault to a condition. A node that cannot use a disk keeps its tasks, and gets no new tasks. */
+export function withDiskFault(condition: NodeCondition, fault: string | undefined): NodeCondition {
   // The message that an earlier leader stored for a restart may already name the fault.
-  if (!fault || verdict.state !== NodeState.READY || verdict.diskFault) return verdict;
-  const diskFault = { message: truncate(fault, faultLengthMax), isOnlyReason: !verdict.suspended };
+  if (!fault || condition.state !== NodeState.READY || condition.diskFault) return condition;
+  const diskFault = { message: truncate(fault, faultLengthMax), isOnlyReason: !condition.suspended };
   const text = diskFaultPrefix + diskFault.message;
-  return { ...ready(verdict.suspended ? `${verdict.message}; ${text}` : text), suspended: true, diskFault };
+  return { ...ready(condition.suspended ? `${condition.message}; ${text}` : text), suspended: true, diskFault };
 }
 
-function ready(message: string): NodeVerdict {
+function ready(message: string): NodeCondition {
   return { state: NodeState.READY, message, suspended: false };
 }
 
 /**
- * The status with the verdict applied; the same object if nothing changed. `since`: when state or message changed last.
+ * The status with the condition applied; the same object if nothing changed. `since`: when state or message changed
+ * last.
  */
-export function withVerdict(status: NodeStatus | undefined, verdict: NodeVerdict, now: WallTime): NodeStatus {
-  const { state, message, suspended, diskFault } = verdict;
+export function withCondition(status: NodeStatus | undefined, condition: NodeCondition, now: WallTime): NodeStatus {
+  const { state, message, suspended, diskFault } = condition;
   if (status?.state === state && status.message === message && status.suspended === suspended)
     return deepEqual(status.diskFault, diskFault) ? status : { ...status, diskFault };
   return {
-    ...verdict,
+    ...condition,
     addr: status?.addr ?? "",
     since: now,
     ...(status?.clockSkew && { clockSkew: status.clockSkew }),

@@ -11,7 +11,7 @@ import type { Finding, SwarmFacts } from "./problems/kind.js";
 import type { ServiceFacts } from "./problems/service-facts.js";
 
 /** Reading the trail is slow, and a revision keeps its author. */
-const verdicts = new WeakMap<Revision, boolean>();
+const convergences = new WeakMap<Revision, boolean>();
 const creationsByScan = new WeakMap<SwarmFacts, readonly AuditRecord[]>();
 
 export function uncheckedMountFindings({ service, spec }: ServiceFacts, swarm: SwarmFacts): readonly Finding[] {
@@ -35,7 +35,7 @@ function isByDeployer(revision: Revision, swarm: SwarmFacts): boolean {
   if (!author || author === "local") return false;
   const isCreation = ({ action, object, result }: AuditRecord): boolean =>
     action === "create" && object === "credential" && result === "ok";
-  return getOrInsert(verdicts, revision, () => {
+  return getOrInsert(convergences, revision, () => {
     const newestFirst = getOrInsert(creationsByScan, swarm, () => [...recordsAfter(swarm.view, 0)].filter(isCreation));
     const created = newestFirst.find(({ name, timeMs }) => name === author && timeMs <= millis(meta?.createdAt));
     return created?.changes.includes("role deployer") ?? false;

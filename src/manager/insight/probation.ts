@@ -25,21 +25,21 @@ const probationMaxMs = 5 * 60_000;
 const lifetimeFactor = 1.5;
 const reportMs = 2000;
 
-/** Keeps the verdict at `verifying` while such a task is too young, and says how long it must run. */
-export function withProbation(view: View, service: Service, verdict: Convergence, nowMs: number): Convergence {
-  const { State, MonitorLeftMs, Warnings = [] } = verdict;
-  if (MonitorLeftMs === undefined || (State !== "converged" && State !== "verifying")) return verdict;
+/** Keeps the convergence status at `verifying` while such a task is too young, and says how long it must run. */
+export function withProbation(view: View, service: Service, convergence: Convergence, nowMs: number): Convergence {
+  const { State, MonitorLeftMs, Warnings = [] } = convergence;
+  if (MonitorLeftMs === undefined || (State !== "converged" && State !== "verifying")) return convergence;
   const tasks = [...view.table("task").by("service", service.id)];
-  if (!tasks.some(hasFailed)) return verdict;
+  if (!tasks.some(hasFailed)) return convergence;
   const current = tasks.filter((task) => isUpToDate(view, task));
   const [last] = [...groupBy(current, slotKeyOf).values()]
     .flatMap((slot) => probationOf(slot, nowMs) ?? [])
     .sort((a, b) => b.leftMs - a.leftMs);
-  if (last === undefined) return verdict;
+  if (last === undefined) return convergence;
   const name = slotName(view, service.name, last.task);
   const warning = `${name} has failed repeatedly, so it must run for ${last.seconds} seconds to count as stable.`;
   return {
-    ...verdict,
+    ...convergence,
     State: "verifying",
     Reason: "restarting",
     MonitorLeftMs: Math.max(MonitorLeftMs, last.leftMs),

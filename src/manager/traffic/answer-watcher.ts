@@ -13,8 +13,8 @@ import {
 } from "../../model/index.js";
 import { LeaderLoop, type RowChange, specOf, type View, type WriterModules } from "../../store/index.js";
 import { blocksPromotion, type Finding } from "./decide.js";
-import { type AnswerVerdict, canaryRequestsMin, evaluateAnswers, shareOf } from "./error-test.js";
-import type { Verdict } from "./evaluate.js";
+import { canaryRequestsMin, type ErrorRateAssessment, evaluateAnswers, shareOf } from "./error-test.js";
+import type { TrafficAssessment } from "./evaluate.js";
 import { changed, servingTasks, youngestCanary } from "./rows.js";
 
 /** The nodes report as often. */
@@ -86,11 +86,11 @@ export class AnswerWatcher extends LeaderLoop<AnswerWatcherModules> {
     const spec = specOf(store, service);
     // A user who promotes needs no count, and the orchestrator promotes canaries whose traffic is optional.
     if (canaryPromoteAfter.of(spec) === undefined || canaryTraffic.of(spec) === "optional") return;
-    const verdict = verdictOf(evaluateAnswers(all));
-    if (watch.blocked?.is !== blocksPromotion(verdict))
-      watch.blocked = { is: blocksPromotion(verdict), sinceMs: nowMs };
+    const assessment = assessmentOf(evaluateAnswers(all));
+    if (watch.blocked?.is !== blocksPromotion(assessment))
+      watch.blocked = { is: blocksPromotion(assessment), sinceMs: nowMs };
     const ageMs = this.#ages.of(id, statusAtMs(youngest));
-    const finding: Finding = { verdict, ageMs, forMs: nowMs - watch.blocked.sinceMs, wasBlocked: false };
+    const finding: Finding = { assessment, ageMs, forMs: nowMs - watch.blocked.sinceMs, wasBlocked: false };
     await this.#write((view) => changed(view, youngest, finding, clock.now()));
   }
 
@@ -118,11 +118,11 @@ function condemned(view: View, id: string, revision: number, { canary, stable }:
   return { ...service, updateStatus: { ...service.updateStatus, cause } };
 }
 
-/** Puts a verdict into words. The texts have no figure that changes, because each new text is a write. */
-function verdictOf(verdict: AnswerVerdict): Verdict {
-  if (verdict === "sound") return { kind: "served" };
+/** Puts an assessment into words. The texts have no figure that changes, because each new text is a write. */
+function assessmentOf(assessment: ErrorRateAssessment): TrafficAssessment {
+  if (assessment === "sound") return { kind: "served" };
   const why =
-    verdict === "few"
+    assessment === "few"
       ? `they must serve ${canaryRequestsMin} requests, unless ${canaryTraffic.name} is optional`
       : "their 5xx rate looks higher than that of the old tasks, but more requests are needed to be sure";
   return { kind: "unproven", why };

@@ -1,4 +1,4 @@
-// Decides what follows from the verdict on the canaries' traffic: a promotion, a note, or nothing. Pure.
+// Decides what follows from the assessment of the canaries' traffic: a promotion, a note, or nothing. Pure.
 
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
@@ -14,7 +14,7 @@ import {
   withNote,
   withoutNote,
 } from "../../model/index.js";
-import type { Verdict } from "./evaluate.js";
+import type { TrafficAssessment } from "./evaluate.js";
 
 /** A proxy needs a while to find a new task. So canaries that are not due get their note only after this time. */
 const noteAfterMs = 20_000;
@@ -22,7 +22,7 @@ const noteAfterMs = 20_000;
 const warnAfterMs = 60_000;
 
 export interface Finding {
-  readonly verdict: Verdict;
+  readonly assessment: TrafficAssessment;
   /** For how long the youngest canary has run. */
   readonly ageMs: number;
   /** For how long the canaries have been blocked, or have not been. */
@@ -31,43 +31,43 @@ export interface Finding {
   readonly wasBlocked: boolean;
 }
 
-export function blocksPromotion({ kind }: Verdict): boolean {
+export function blocksPromotion({ kind }: TrafficAssessment): boolean {
   return kind === "starved" || kind === "unknown" || kind === "unproven";
 }
 
 /** The same object if the row needs no change. */
 export function decided(service: Service, spec: ServiceSpec, finding: Finding, nowMs: number): Service {
-  const { verdict, ageMs, forMs, wasBlocked } = finding;
-  if (verdict.kind === "counting") return service;
+  const { assessment, ageMs, forMs, wasBlocked } = finding;
+  if (assessment.kind === "counting") return service;
   const [afterMs, promoteAt] = [canaryPromoteAfter.of(spec), service.updateStatus?.canary?.promoteAt];
   const isDue =
     afterMs === undefined
       ? service.updateStatus?.state === UpdateState.PAUSED
       : promoteAt !== undefined && ageMs >= afterMs;
   const stored = trafficNoteOf(service);
-  if (!blocksPromotion(verdict)) {
+  if (!blocksPromotion(assessment)) {
     // Traffic that has only just begun gets the time to make a canary fail.
     const isTried = !wasBlocked || forMs >= Math.min(afterMs ?? 0, effectiveUpdateConfig(spec, false).monitorMs);
     if (isDue && isTried && afterMs !== undefined) return withCanariesPromoted(service, healthyText(spec), nowMs);
     return stored ? withoutNote(service, "canary") : service;
   }
   // The stored note may be all that is left of the missed traffic. A user who promotes needs no count.
-  if (verdict.kind === "unknown" && (stored?.reason === "no-traffic" || afterMs === undefined)) return service;
+  if (assessment.kind === "unknown" && (stored?.reason === "no-traffic" || afterMs === undefined)) return service;
   if (stored === undefined && forMs < noteAfterMs && !(isDue && afterMs !== undefined)) return service;
   const kind = stored?.kind === "warning" || (isDue && forMs >= warnAfterMs) ? "warning" : "waiting";
-  return withNote(service, noteOf(kind, verdict, service, spec), nowMs);
+  return withNote(service, noteOf(kind, assessment, service, spec), nowMs);
 }
 
-function noteOf(kind: Note["kind"], verdict: Verdict, { name }: Service, spec: ServiceSpec): Note {
+function noteOf(kind: Note["kind"], assessment: TrafficAssessment, { name }: Service, spec: ServiceSpec): Note {
   const promote = `'skep service promote ${name}' continues the update anyway.`;
-  if (verdict.kind === "unknown")
+  if (assessment.kind === "unknown")
     return canaryNote(
       kind,
       "traffic-unknown",
-      `Skep cannot tell whether the canaries receive traffic: ${verdict.why}. ${promote}`,
+      `Skep cannot tell whether the canaries receive traffic: ${assessment.why}. ${promote}`,
     );
-  if (verdict.kind === "unproven")
-    return canaryNote(kind, "no-traffic", `The canaries are waiting for traffic: ${verdict.why}. ${promote}`);
+  if (assessment.kind === "unproven")
+    return canaryNote(kind, "no-traffic", `The canaries are waiting for traffic: ${assessment.why}. ${promote}`);
   const hint = pinnedConnectionsHint(spec);
   return canaryNote(
     kind,

@@ -21,9 +21,9 @@ export const canaryRequestsMin = 100;
 const doubtDeviations = 2;
 
 /** `few`: too few requests. `doubtful`: the canaries look worse, and more requests will tell. */
-export type AnswerVerdict = "worse" | "few" | "doubtful" | "sound";
+export type ErrorRateAssessment = "worse" | "few" | "doubtful" | "sound";
 
-export function evaluateAnswers({ stable, canary }: SideCounts): AnswerVerdict {
+export function evaluateAnswers({ stable, canary }: SideCounts): ErrorRateAssessment {
   const isAbove = (share: number, old: number): boolean => share > margin.factor * old + margin.share;
   if (canary.errors >= errorsMin && isAbove(bound(canary, 0), bound(stable, 1))) return "worse";
   if (canary.requests < canaryRequestsMin) return "few";

@@ -21,7 +21,7 @@ const idleBytesPerSecond = 30;
 const noiseBytesPerSecond = 200;
 const byteSamplesMin = 5;
 
-export type Verdict =
+export type TrafficAssessment =
   /** `served`: a canary got more than polls. `even`: so far it got about as much as the old tasks, which may be nothing. */
   | { readonly kind: "served" | "even" | "starved" }
   /** The next readings will tell. */
@@ -38,7 +38,7 @@ export interface Evidence {
 }
 
 /** Whether the canaries got traffic. All canaries have the same spec, so the traffic of one tries it. */
-export function evaluateTraffic({ running, endedRequests, wasStarved }: Evidence): Verdict {
+export function evaluateTraffic({ running, endedRequests, wasStarved }: Evidence): TrafficAssessment {
   const canaries = running.filter(({ isCanary }) => isCanary);
   const old = running.filter(({ isCanary }) => !isCanary);
   const got = highest(canaries, ({ requests }) => requests);
@@ -54,7 +54,7 @@ export function evaluateTraffic({ running, endedRequests, wasStarved }: Evidence
   if (isStarved && canaries.every(isCounted)) return { kind: "starved" };
   const why = running.find((each) => !isCounted(each))?.failure;
   if (why !== undefined) return evaluateBytes(canaries, old, wasStarved || busiest > got) ?? { kind: "unknown", why };
-  // An old task that keeps restarting must not hold the verdict up.
+  // An old task that keeps restarting must not hold the assessment up.
   const isMeasured = ({ rates, isCanary, isFromStart }: Tally) => rates !== undefined || !(isCanary || isFromStart);
   return { kind: running.every(isMeasured) ? "even" : "counting" };
 }
@@ -69,7 +69,11 @@ function exceedsPolls(got: number, peak: number, old: readonly Tally[]): boolean
 }
 
 /** Decides by bytes. They include a database's answers, so they only tell whether a canary is as busy as old tasks. */
-function evaluateBytes(canaries: readonly Tally[], old: readonly Tally[], hadTraffic: boolean): Verdict | undefined {
+function evaluateBytes(
+  canaries: readonly Tally[],
+  old: readonly Tally[],
+  hadTraffic: boolean,
+): TrafficAssessment | undefined {
   if ([...canaries, ...old].some(({ bytes }) => bytes.samples < byteSamplesMin)) return undefined;
   const mean = ({ bytes }: Tally): number => bytes.sum / bytes.samples;
   const isIdle = (tally: Tally): boolean => mean(tally) < idleBytesPerSecond && tally.bytes.peak < noiseBytesPerSecond;

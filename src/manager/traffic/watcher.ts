@@ -7,7 +7,7 @@ import type { Task } from "../../gen/skep/v1/objects.js";
 import { canaryPromoteAfter, type NodeCaller, roleOf, statusAtMs, trafficNoteOf } from "../../model/index.js";
 import { LeaderLoop, type RowChange, specOf, type View, type WriterModules } from "../../store/index.js";
 import { blocksPromotion } from "./decide.js";
-import { evaluateTraffic, type Verdict } from "./evaluate.js";
+import { evaluateTraffic, type TrafficAssessment } from "./evaluate.js";
 import { changed, isWatched, servingTasks, youngestCanary } from "./rows.js";
 import { type Tally, tallied } from "./tally.js";
 
@@ -31,7 +31,7 @@ interface Count {
   readonly beganMs: number;
   readonly tallies: ReadonlyMap<string, Tally>;
   readonly endedRequests: number;
-  readonly verdict: Verdict;
+  readonly assessment: TrafficAssessment;
   /** Since when the canaries have been blocked, or have not been. */
   readonly sinceMs: number;
   readonly wasBlocked: boolean;
@@ -96,7 +96,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
     const before = watch.count?.epoch === youngest.id ? watch.count : undefined;
     // Traffic that a canary has got stays true, so the nodes are not asked again.
     const count =
-      before?.verdict.kind === "served"
+      before?.assessment.kind === "served"
         ? before
         : this.#counted(before, youngest, tasks, await this.#ask(byNode, youngest.id, periodMs, signal));
     watch.count = count;
@@ -161,15 +161,15 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
       if (!isCanary && !tallies.has(id)) endedRequests = Math.max(endedRequests, requests);
     const service = store.table("service").get(youngest.serviceId);
     const wasStarved = service !== undefined && trafficNoteOf(service)?.reason === "no-traffic";
-    const verdict = evaluateTraffic({ running: [...tallies.values()], endedRequests, wasStarved });
-    const isSame = before !== undefined && blocksPromotion(before.verdict) === blocksPromotion(verdict);
-    const wasBlocked = wasStarved || before?.wasBlocked === true || verdict.kind === "starved";
+    const assessment = evaluateTraffic({ running: [...tallies.values()], endedRequests, wasStarved });
+    const isSame = before !== undefined && blocksPromotion(before.assessment) === blocksPromotion(assessment);
+    const wasBlocked = wasStarved || before?.wasBlocked === true || assessment.kind === "starved";
     return {
       epoch: youngest.id,
       beganMs,
       tallies,
       endedRequests,
-      verdict,
+      assessment,
       sinceMs: isSame ? before.sinceMs : nowMs,
       wasBlocked,
     };

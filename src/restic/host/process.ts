@@ -11,7 +11,7 @@ import { atMost, drained, onAbort, SwarmError } from "../../base/index.js";
 import type { Repository } from "../../gen/skep/v1/transfer.js";
 import { accessOf, sshLogName } from "../access.js";
 import { failureOf, parseComplaint, ResticFailure } from "../failures.js";
-import { type Patience, tickMs, type Verdict, Watchdog, type Work } from "../watchdog.js";
+import { type AbortReason, type Patience, tickMs, Watchdog, type Work } from "../watchdog.js";
 
 export interface Invocation {
   readonly repository: Repository;
@@ -94,7 +94,7 @@ async function start(program: string, invocation: Invocation, folder: string): P
 
 class Run {
   readonly #child: ChildProcess;
-  readonly #streams: Readonly<Record<"stdin" | "stdout" | "stderr" | "source" | "life" | "verdict", Duplex>>;
+  readonly #streams: Readonly<Record<"stdin" | "stdout" | "stderr" | "source" | "life" | "outcome", Duplex>>;
   readonly #repository: Repository;
   readonly #watchdog: Watchdog;
   readonly #lines: string[] = [];
@@ -121,8 +121,8 @@ class Run {
     });
     type Six = [Duplex, Duplex, Duplex, Duplex, Duplex, Duplex];
     const all = child.stdio as unknown as Six;
-    const [stdin, stdout, stderr, toCommand, life, verdict] = all;
-    this.#streams = { stdin, stdout, stderr, source: toCommand, life, verdict };
+    const [stdin, stdout, stderr, toCommand, life, outcome] = all;
+    this.#streams = { stdin, stdout, stderr, source: toCommand, life, outcome };
     for (const stream of all) stream.on("error", () => undefined);
     // Node drops the output of an ended program unless somebody listens.
     stdout.on("readable", () => undefined);
@@ -130,7 +130,7 @@ class Run {
     const complaints = createInterface({ input: stderr }).on("error", () => undefined);
     complaints.on("line", (line) => this.#complained(line, maySkipFiles));
     this.#complaintsRead = new Promise((resolve) => complaints.once("close", resolve));
-    if (source) verdict.once("data", () => void this.#feed(source).catch((error: unknown) => this.#stop(error)));
+    if (source) outcome.once("data", () => void this.#feed(source).catch((error: unknown) => this.#stop(error)));
     const watch = async (): Promise<void> => this.#abortFor(this.#watchdog.tick(await workOf(child.pid)));
     const timer = setInterval(() => void watch(), tickMs);
     this.#cleanups = [() => clearInterval(timer), onAbort(signal, (reason) => this.#stop(reason))];
@@ -184,7 +184,7 @@ class Run {
   }
 
   async #feed(bytes: AsyncIterable<Uint8Array>): Promise<void> {
-    const { source, verdict } = this.#streams;
+    const { source, outcome } = this.#streams;
     let length = 0;
     this.#watchdog.waitsForPeer(true);
     for await (const chunk of bytes) {
@@ -197,7 +197,7 @@ class Run {
     this.#watchdog.waitsForPeer(false);
     if (length === 0) throw new SwarmError("FailedPrecondition", "the dump is empty: its command must print the data");
     source.end();
-    verdict.end("complete\n");
+    outcome.end("complete\n");
   }
 
   #complained(line: string, maySkipFiles: boolean): void {
@@ -208,19 +208,19 @@ class Run {
     this.#abortFor(complaint.skipsFile && !maySkipFiles ? "failing" : this.#watchdog.complained(complaint));
   }
 
-  #abortFor(verdict: Verdict | undefined): void {
+  #abortFor(outcome: AbortReason | undefined): void {
     const repository = this.#repository;
-    if (verdict === "failing") this.#stop(failureOf(repository, undefined, this.#lines));
-    if (verdict === "silent") this.#stop(new ResticFailure("unreachable", repository, "it is not responding"));
-    if (verdict === "peer")
+    if (outcome === "failing") this.#stop(failureOf(repository, undefined, this.#lines));
+    if (outcome === "silent") this.#stop(new ResticFailure("unreachable", repository, "it is not responding"));
+    if (outcome === "peer")
       this.#stop(new SwarmError("DeadlineExceeded", "the dump timed out: no data was transferred for 30 minutes"));
-    if (verdict === "long") this.#stop(new SwarmError("DeadlineExceeded", "restic timed out after 24 hours"));
+    if (outcome === "long") this.#stop(new SwarmError("DeadlineExceeded", "restic timed out after 24 hours"));
   }
 
   #stop(error: unknown): void {
     this.#stopped ??= { error };
-    const { life, source, verdict, stdout } = this.#streams;
-    for (const stream of [life, source, verdict, stdout]) stream.destroy();
+    const { life, source, outcome, stdout } = this.#streams;
+    for (const stream of [life, source, outcome, stdout]) stream.destroy();
   }
 }
 

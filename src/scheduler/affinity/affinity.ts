@@ -22,7 +22,7 @@ export interface Rules {
 
 export class Affinity {
   readonly rules: Rules;
-  /** Whether a placed task changes the verdict on other nodes than its own. */
+  /** Whether a placed task changes the result for other nodes than its own. */
   readonly dependsOnOwnTasks: boolean;
   readonly #census: Census;
   readonly #replaced: readonly Node[];

@@ -34,7 +34,7 @@ export interface ReachModules {
 interface PortState {
   /** Of the first site with this port. */
   name: string;
-  verdict: "unreached" | "reached" | "unreachable";
+  reachability: "unreached" | "reached" | "unreachable";
   /** `empty`: the balancer has no task. */
   last: ConnectOutcome | "empty" | undefined;
   failingSinceMs: number | undefined;
@@ -55,15 +55,17 @@ export class Reach {
   }
 
   get report(): Pick<SiteReport, "unreachedPorts" | "unreachablePorts"> {
-    const portsThatAre = (wanted: PortState["verdict"]): number[] =>
-      [...this.#ports].flatMap(([port, { verdict }]) => (verdict === wanted ? port : []));
+    const portsThatAre = (wanted: PortState["reachability"]): number[] =>
+      [...this.#ports].flatMap(([port, { reachability }]) => (reachability === wanted ? port : []));
     return { unreachedPorts: portsThatAre("unreached"), unreachablePorts: portsThatAre("unreachable") };
   }
 
   /** Whether the connections to all routes that have tasks get no answer. */
   get isCutOff(): boolean {
     const tried = [...this.#ports.values()].filter(({ last }) => last !== "empty");
-    return tried.length > 0 && tried.every(({ verdict, last }) => verdict === "unreachable" && last === "lost");
+    return (
+      tried.length > 0 && tried.every(({ reachability, last }) => reachability === "unreachable" && last === "lost")
+    );
   }
 
   follow(set: SiteSet): void {
@@ -72,7 +74,7 @@ export class Reach {
     [this.#set, this.#ports] = [set, new Map()];
     for (const { name, routes } of set.sites) {
       for (const { port } of routes.filter((each) => !this.#ports.has(each.port))) {
-        const fresh = { verdict: "unreached", last: undefined, failingSinceMs: undefined, dueMs: 0 } as const;
+        const fresh = { reachability: "unreached", last: undefined, failingSinceMs: undefined, dueMs: 0 } as const;
         this.#ports.set(port, Object.assign(before.get(port) ?? { ...fresh }, { name }));
       }
     }
@@ -110,7 +112,7 @@ export class Reach {
     if (state.last === "empty") {
       // The new tasks get the whole time.
       state.failingSinceMs = undefined;
-      if (state.verdict === "unreachable") this.#setReachability(state, "unreached");
+      if (state.reachability === "unreachable") this.#setReachability(state, "unreached");
     }
     const length = state.failingSinceMs === undefined ? 1 : retryConnections;
     state.dueMs = Number.POSITIVE_INFINITY;
@@ -124,7 +126,7 @@ export class Reach {
 
   #note(state: PortState, outcome: ConnectOutcome | "empty"): void {
     const nowMs = this.#modules.clock.monotonic();
-    this.#isChanged ||= state.verdict === "unreachable" && state.last !== outcome;
+    this.#isChanged ||= state.reachability === "unreachable" && state.last !== outcome;
     state.last = outcome;
     if (outcome === "empty" && Number.isFinite(state.dueMs)) state.dueMs = 0;
     state.failingSinceMs = outcome === "connected" ? undefined : (state.failingSinceMs ?? nowMs);
@@ -132,14 +134,16 @@ export class Reach {
     else if (nowMs - state.failingSinceMs >= faultMs) this.#setReachability(state, "unreachable");
   }
 
-  #setReachability(state: PortState, verdict: PortState["verdict"]): void {
-    this.#isChanged ||= state.verdict !== verdict;
-    state.verdict = verdict;
+  #setReachability(state: PortState, reachability: PortState["reachability"]): void {
+    this.#isChanged ||= state.reachability !== reachability;
+    state.reachability = reachability;
   }
 
   /** Warns of unreachable ports. A refusal comes from a task, so it is no fault of this node. */
   #warn(): void {
-    const lost = [...this.#ports.values()].filter(({ verdict, last }) => verdict === "unreachable" && last === "lost");
+    const lost = [...this.#ports.values()].filter(
+      ({ reachability, last }) => reachability === "unreachable" && last === "lost",
+    );
     const names = listSome([...new Set(lost.map(({ name }) => name))], 3);
     const text = `${lostSitesText}${names} get no response: check that the host's firewall lets packets out through ${uplinkName}, and from skn* to skn*`;
     this.#modules.warnings.set("proxy", lost.length > 0 ? [text] : [], new Map([[text, { isProxyBlocked: true }]]));

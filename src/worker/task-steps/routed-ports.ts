@@ -63,8 +63,8 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, readConnectio
     if (!runProbe) return undefined;
     const addresses = [...endpoints.map(({ ip }) => ip), "127.0.0.1"];
     const target = { containerId, pid, addresses, host: task.assignment.routed?.siteName?.replace("*", "www") };
-    const verdicts = await Promise.all(ports.map((port) => speaksOnlyTls({ ...target, port }, runProbe)));
-    const found = ports.flatMap((port, at) => (verdicts[at] ? `${port}/tcp` : []));
+    const results = await Promise.all(ports.map((port) => speaksOnlyTls({ ...target, port }, runProbe)));
+    const found = ports.flatMap((port, at) => (results[at] ? `${port}/tcp` : []));
     return found.length > 0 ? { ports: found, listening: found, isTlsOnly: true } : undefined;
   };
 

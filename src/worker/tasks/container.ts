@@ -54,7 +54,7 @@ export class TaskContainer {
   }
 
   /**
-   * Lets a step replace the health of the running container. A later evaluator gets the verdict of the evaluator before
+   * Lets a step replace the health of the running container. A later evaluator gets the result of the evaluator before
    * it.
    */
   addHealthEvaluator(evaluator: HealthEvaluator): void {

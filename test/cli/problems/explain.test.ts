@@ -16,10 +16,10 @@ test.each([
   const { change, client, clock } = await healthySwarm();
   await change(rows[kind].cause);
   await clock.advance(6000);
-  const [verdict] = await client.get<Convergence[]>("/skep/v1/convergence");
-  expect(verdict).toMatchObject({ State: "converged" });
+  const [result] = await client.get<Convergence[]>("/skep/v1/convergence");
+  expect(result).toMatchObject({ State: "converged" });
   const world = fakeWorld({ transport: () => Promise.reject(new Error("no request is expected")) });
-  printHints(verdict as Convergence, new ProgressView(world.stdout), world);
+  printHints(result as Convergence, new ProgressView(world.stdout), world);
   expect(world.err()).toBe(`WARNING: ${warning}\n`);
 });
 

@@ -1,4 +1,4 @@
-// If a service cannot converge, the waiting command says why, and ends. The leader gives no verdict.
+// If a service cannot converge, the waiting command says why, and ends. The leader gives no convergence status.
 
 import { describe, expect, it } from "vitest";
 import { runCli } from "../../../src/cli/index.js";

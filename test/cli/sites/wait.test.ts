@@ -19,7 +19,7 @@ async function waited(...states: SiteRoute[]): Promise<{ out: string; error: str
   const world = { ...fake, monotonic: () => nowMs, sleep: async (ms: number) => void (nowMs += ms) };
   const poll = async () => [{ Sites: states.length > 1 ? states.splice(0, 1) : states } as unknown as Convergence];
   const wait = { poll, view: new ProgressView(world.stdout), world, signal: new AbortController().signal };
-  const error = await waitForSites({ ...wait, verdicts: await poll() }).catch((failure: Error) => failure.message);
+  const error = await waitForSites({ ...wait, convergences: await poll() }).catch((failure: Error) => failure.message);
   return { out: fake.out(), error: error ?? undefined };
 }
 

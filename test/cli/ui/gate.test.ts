@@ -10,10 +10,10 @@ function ask(gate: AccessGuard, url: string, headers: object = {}, method = "GET
 }
 
 function logIn(gate: AccessGuard) {
-  const verdict = ask(gate, gate.address);
-  assert(verdict.kind === "login");
-  const [cookie, ...attributes] = verdict.headers["Set-Cookie"].split("; ");
-  return { base: verdict.headers.Location, cookie, attributes };
+  const decision = ask(gate, gate.address);
+  assert(decision.kind === "login");
+  const [cookie, ...attributes] = decision.headers["Set-Cookie"].split("; ");
+  return { base: decision.headers.Location, cookie, attributes };
 }
 
 test("a token works once, and gives a cookie for the board's path", () => {

@@ -28,7 +28,7 @@ async function findingsOf(before: string, after: string, { key = "db", old = "fi
   return validateLeftData({ cause: "deploy", before: was, after: is, staying: [], ends: stacks[1].folders }, [], facts);
 }
 
-async function verdictsOf(...args: Parameters<typeof findingsOf>) {
+async function resultsOf(...args: Parameters<typeof findingsOf>) {
   return (await findingsOf(...args)).map(({ keeps, remedies }) => keeps?.from ?? (remedies ? "refuse" : "warn"));
 }
 
@@ -49,11 +49,11 @@ test.each([
   ["'./html:/d:ro'", "'./html:/d:ro'", []],
   ["./a.conf:/etc/a.conf", "./a.conf:/etc/a.conf", ["/alice/app/a.conf"]],
 ])("%s with written files, and then %s from another checkout", async (before, after, expected) => {
-  expect(await verdictsOf(before, after)).toEqual(expected);
+  expect(await resultsOf(before, after)).toEqual(expected);
 });
 
 test("a service with a new key finds the folder of the old key", async () => {
-  expect(await verdictsOf("./data:/d", "./data:/d", { key: "postgres" })).toEqual(["/alice/app/data"]);
+  expect(await resultsOf("./data:/d", "./data:/d", { key: "postgres" })).toEqual(["/alice/app/data"]);
 });
 
 test.each([
@@ -68,11 +68,11 @@ test.each([
   ["files /a", "files /b", ["refuse"]],
   ["unknown", "files /b", ["refuse"]],
 ])("an old folder with '%s' and a new folder with '%s': %s", async (old, next, expected) => {
-  expect(await verdictsOf("./data:/d", "./data:/d", { old, next })).toEqual(expected);
+  expect(await resultsOf("./data:/d", "./data:/d", { old, next })).toEqual(expected);
 });
 
 test("a settings file that has changed follows the checkout with a warning, because a user may have edited it", async () => {
-  expect(await verdictsOf("./a.conf:/a.conf", "./a.conf:/a.conf", { next: "files" })).toEqual(["warn"]);
+  expect(await resultsOf("./a.conf:/a.conf", "./a.conf:/a.conf", { next: "files" })).toEqual(["warn"]);
 });
 
 test.each([

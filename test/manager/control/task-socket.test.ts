@@ -1,7 +1,7 @@
 // The label `skep.socket`: what control stores, which rights a task has, and what is said about admin sockets.
 import { beforeEach, expect, test } from "vitest";
 import { rightsOf } from "../../../src/api/access/authorize.js";
-import { adminSocketVerdict } from "../../../src/cli/doctor/rules/admin-sockets.js";
+import { checkAdminSocket } from "../../../src/cli/doctor/rules/admin-sockets.js";
 import { AccessRole } from "../../../src/gen/skep/v1/access.js";
 import { Task, TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { type Mount, MountType, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
@@ -171,7 +171,7 @@ test.each([
 test("doctor names the first tasks and the remedy, and accepts a socket that the label asks for", async () => {
   await create(specWith(undefined));
   for (let slot = 1; slot <= 12; slot++) await startTask(slot);
-  expect(adminSockets(c.store).map(adminSocketVerdict)).toMatchObject([
+  expect(adminSockets(c.store).map(checkAdminSocket)).toMatchObject([
     {
       Severity: "warning",
       Message: expect.stringMatching(
@@ -181,5 +181,5 @@ test("doctor names the first tasks and the remedy, and accepts a socket that the
     },
   ]);
   await update(specWith("admin"));
-  expect(adminSockets(c.store).map(adminSocketVerdict)).toMatchObject([{ Severity: "ok" }]);
+  expect(adminSockets(c.store).map(checkAdminSocket)).toMatchObject([{ Severity: "ok" }]);
 });

@@ -38,7 +38,7 @@ describe("a silent node", () => {
     beatAll(liveness, 700, "a");
     expect(liveness.evaluate(3_699)).toEqual({ changed: [], nextMs: 3_700 });
     expect(liveness.evaluate(3_700).changed).toEqual(["a"]);
-    expect(liveness.verdict("a", 3_700)).toEqual({
+    expect(liveness.condition("a", 3_700)).toEqual({
       state: NodeState.DOWN,
       message: "heartbeat failure",
       suspended: false,
@@ -51,7 +51,7 @@ describe("a silent node", () => {
     expect(liveness.beat("a", 3_001, periodMs)).toBeUndefined();
     expect(liveness.isLost("a")).toBe(true);
     liveness.open("a", 3_002, periodMs, undefined);
-    expect(liveness.verdict("a", 3_002)).toEqual({ state: NodeState.READY, message: "", suspended: false });
+    expect(liveness.condition("a", 3_002)).toEqual({ state: NodeState.READY, message: "", suspended: false });
   });
 
   test("that comes back has 15 s for its first heartbeat, and three periods after it", () => {
@@ -168,7 +168,7 @@ describe("a new leader", () => {
   test("gives READY nodes the grace period plus two seconds, and changes nothing before", () => {
     const liveness = new Liveness();
     liveness.expect(aNode({ id: "a" }), now, periodMs);
-    expect(liveness.verdict("a", 1_000)).toBeUndefined();
+    expect(liveness.condition("a", 1_000)).toBeUndefined();
     expect(lostAt(liveness, every(250, 1_000, 10_000))).toEqual({ a: 6_000 });
   });
 
@@ -214,14 +214,14 @@ describe("a new leader", () => {
     const message = "daemon restarting since 1970-01-01T00:01:30.000Z";
     const status = { state: NodeState.READY, suspended: true, message, since: wallTime(sinceMs) };
     liveness.expect(aNode({ id: "a", node: { status } }), now, periodMs);
-    expect(liveness.verdict("a", 1_000)?.message).toBe(message);
+    expect(liveness.condition("a", 1_000)?.message).toBe(message);
     expect(lostAt(liveness, every(250, 1_000, 60_000))).toEqual({ a: lostMs });
   });
 
   test("leaves nodes alone that have already connected", () => {
     const liveness = liveNodes("a");
     liveness.expect(aNode({ id: "a", state: "READY" }), now, periodMs);
-    expect(liveness.verdict("a", 1_000)?.state).toBe(NodeState.READY);
+    expect(liveness.condition("a", 1_000)?.state).toBe(NodeState.READY);
   });
 });
 
@@ -255,18 +255,18 @@ describe("an engine that does not answer", () => {
     liveness.engine("a", 1_000, { silentFor: wallTime(4_000), error: "connection refused" }, periodMs);
     beatAll(liveness, 11_999, "a");
     const message = "engine is not responding: connection refused";
-    expect(liveness.verdict("a", 11_999)).toEqual({ state: NodeState.READY, message, suspended: true });
+    expect(liveness.condition("a", 11_999)).toEqual({ state: NodeState.READY, message, suspended: true });
     expect(liveness.evaluate(11_999)).toEqual({ changed: [], nextMs: 12_000 });
     expect(liveness.evaluate(12_000).changed).toEqual(["a"]);
     expect(liveness.isLost("a")).toBe(false);
-    expect(liveness.verdict("a", 12_000)).toEqual({ state: NodeState.DOWN, message, suspended: false });
+    expect(liveness.condition("a", 12_000)).toEqual({ state: NodeState.DOWN, message, suspended: false });
   });
 
   test("makes its node READY when it is back", () => {
     const liveness = liveNodes("a");
     liveness.engine("a", 0, { silentFor: wallTime(60_000), error: "gone" }, periodMs);
     liveness.engine("a", 1, { silentFor: undefined, error: "" }, periodMs);
-    expect(liveness.verdict("a", 1)).toEqual({ state: NodeState.READY, message: "", suspended: false });
+    expect(liveness.condition("a", 1)).toEqual({ state: NodeState.READY, message: "", suspended: false });
   });
 });
 
@@ -283,17 +283,17 @@ test.each([
     liveness.open("reported", 0, ms, undefined);
     liveness.engine("reported", 0, silent, ms);
     for (const id of ["opened", "reported"]) {
-      const states = [engineMs - 1, engineMs].map((nowMs) => liveness.verdict(id, nowMs)?.state);
+      const states = [engineMs - 1, engineMs].map((nowMs) => liveness.condition(id, nowMs)?.state);
       expect(states).toEqual([NodeState.READY, NodeState.DOWN]);
       liveness.forget(id);
     }
     liveness.restart("a", 0, 0, ms);
-    const status = { ...liveness.verdict("a", 0), addr: "", since: wallTime(0) } as NodeStatus;
+    const status = { ...liveness.condition("a", 0), addr: "", since: wallTime(0) } as NodeStatus;
     const next = new Liveness();
     next.expect({ ...aNode({ id: "a" }), status }, { ms: 0, wallMs: 0 }, ms);
     for (const leader of [liveness, next]) {
       expect([restartMs - 1, restartMs].map((nowMs) => leader.evaluate(nowMs).changed)).toEqual([[], ["a"]]);
-      expect(leader.verdict("a", restartMs)?.message).toContain(`within ${restartMs / 1000} s`);
+      expect(leader.condition("a", restartMs)?.message).toContain(`within ${restartMs / 1000} s`);
     }
   },
 );
@@ -302,19 +302,19 @@ describe("a goodbye", () => {
   test("of a daemon that restarts keeps the node for 30 s", () => {
     const liveness = liveNodes("a");
     liveness.restart("a", 1_000, Date.UTC(2026, 0, 1), periodMs);
-    expect(liveness.verdict("a", 1_000)).toEqual({
+    expect(liveness.condition("a", 1_000)).toEqual({
       state: NodeState.READY,
       message: "daemon restarting since 2026-01-01T00:00:00.000Z",
       suspended: true,
     });
     expect(lostAt(liveness, every(250, 0, 60_000))).toEqual({ a: 31_000 });
-    expect(liveness.verdict("a", 31_000)?.message).toBe("daemon did not come back within 30 s of its restart");
+    expect(liveness.condition("a", 31_000)?.message).toBe("daemon did not come back within 30 s of its restart");
   });
 
   test("of a node that leaves marks it as lost at once", () => {
     const liveness = liveNodes("a");
     liveness.leave("a", 1_000);
-    expect(liveness.verdict("a", 1_000)).toEqual({
+    expect(liveness.condition("a", 1_000)).toEqual({
       state: NodeState.DOWN,
       message: "node is shutting down or leaving the swarm",
       hasLeft: true,

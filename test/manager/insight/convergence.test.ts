@@ -16,7 +16,7 @@ function evaluate(tasks: readonly TaskFacts[], spec = {}, more: Partial<ServiceF
   return evaluateConvergence({ ...service, tasks, ...more }, now);
 }
 
-const verdictOf = (...args: Parameters<typeof evaluate>) => {
+const statusOf = (...args: Parameters<typeof evaluate>) => {
   const { State, Reason } = evaluate(...args);
   return Reason ? `${State} ${Reason}` : State;
 };
@@ -40,21 +40,21 @@ describe("a replicated service", () => {
     ["is orphaned", [task(3, "orphaned")], "stalled tasks-missing"],
     ["is being stopped", [task(3, "running", { ...ended, ...recent })], "progressing tasks-missing"],
     ["is being replaced", [task(3, "preparing"), task(3, "running", { ...ended, ...recent })], "progressing starting"],
-  ])("whose third task %s", (_, third, verdict) => {
-    expect(verdictOf([...two, ...third])).toBe(verdict);
+  ])("whose third task %s", (_, third, status) => {
+    expect(statusOf([...two, ...third])).toBe(status);
   });
 
   test.each([
     [1000, "stalled restarting"],
     [6000, "progressing restarting"],
-  ])("whose second task came back %i ms ago is %s", (ms, verdict) => {
-    expect(verdictOf([task(2, "running", { isRetry: true, sinceMs: now - ms }), retry])).toBe(verdict);
+  ])("whose second task came back %i ms ago is %s", (ms, status) => {
+    expect(statusOf([task(2, "running", { isRetry: true, sinceMs: now - ms }), retry])).toBe(status);
   });
 
   test("is not stalled while its update rests", () => {
     const update = { update: { State: "updating" } } as const;
-    expect(verdictOf(two, {}, update)).toBe("stalled updating");
-    expect(verdictOf(two, { UpdateConfig: { Delay: now * 1e6 } }, update)).toBe("progressing updating");
+    expect(statusOf(two, {}, update)).toBe("stalled updating");
+    expect(statusOf(two, { UpdateConfig: { Delay: now * 1e6 } }, update)).toBe("progressing updating");
   });
 
   test.each([
@@ -62,9 +62,9 @@ describe("a replicated service", () => {
     ["complete", "paused", "converged tasks-ended"],
     ["failed", undefined, "failed tasks-ended"],
     ["failed", "paused", "failed update-paused"],
-  ] as const)("that runs once and is %s, with the update %s", (state, State, verdict) => {
+  ] as const)("that runs once and is %s, with the update %s", (state, State, status) => {
     const once = { TaskTemplate: { RestartPolicy: { Condition: "none" } }, Mode: { Replicated: { Replicas: 1 } } };
-    expect(verdictOf([task(1, state, ended)], once, { update: State && { State } })).toBe(verdict);
+    expect(statusOf([task(1, state, ended)], once, { update: State && { State } })).toBe(status);
   });
 
   test("gives a slot beyond the count a free number, and only counts more than twenty", () => {
@@ -75,8 +75,8 @@ describe("a replicated service", () => {
 
 test("a global service needs a task on each node that it should run on", () => {
   const global = { Mode: { Global: {} } };
-  expect(verdictOf([], global)).toBe("stalled tasks-missing");
-  expect(verdictOf([task("h1", "running"), task("drained", "shutdown", ended)], global)).toBe("converged");
+  expect(statusOf([], global)).toBe("stalled tasks-missing");
+  expect(statusOf([task("h1", "running"), task("drained", "shutdown", ended)], global)).toBe("converged");
   expect(evaluate([task("h1", "running")], global, { nodeCount: 2 })).toMatchObject({ Done: 1, Total: 2 });
 });
 
@@ -86,5 +86,5 @@ test("a job progresses while a task runs, and stays complete when a node goes do
   const running = evaluate([first, task(1, "running", { desired: "complete" })], job);
   expect(running).toMatchObject({ State: "progressing", Done: 1, Running: 1, IdleMs: 0 });
   expect(running.Tasks.map(({ Label, State }) => `${Label} ${State}`)).toEqual(["1/2 complete", "2/2 running"]);
-  expect(verdictOf([first, task(1, "complete", recent)], job)).toBe("converged");
+  expect(statusOf([first, task(1, "complete", recent)], job)).toBe("converged");
 });

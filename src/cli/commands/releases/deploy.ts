@@ -111,8 +111,8 @@ async function rollBack(
   const { Releases, Services } = await readStackHistory(stack, context.client);
   const [newest, good] = [Releases[0], Releases.find(({ Result }) => Result === "converged")];
   if (good === undefined || good === newest) return [];
-  const verdicts = await new ConvergencePoller({ stack }, context).poll();
-  const starting = Services.find(({ ID }) => verdicts.get(ID)?.StartsWithData);
+  const convergences = await new ConvergencePoller({ stack }, context).poll();
+  const starting = Services.find(({ ID }) => convergences.get(ID)?.StartsWithData);
   if (starting)
     throw new CliError(
       `nothing was rolled back, because ${starting.Name} is still starting and may be migrating its data`,

@@ -59,16 +59,16 @@ async function lastState(
   const poller = new ConvergencePoller({ stack }, context);
   const poll = async () => [await readStackHistory(stack, client), await poller.poll(signal)] as const;
   for (const endMs = world.monotonic() + timeoutMs; ; await world.sleep(pollMs, signal)) {
-    const [{ Releases, Services }, verdicts] = await retryDuringOutage(poll, world, signal);
+    const [{ Releases, Services }, convergences] = await retryDuringOutage(poll, world, signal);
     const release = Releases.find((each) => each.Number === Release);
     if (release === undefined) throw new CliError(`stack ${stack} was removed during the rollback`);
     const lines = Services.filter(({ Name }) => release.Changed.includes(Name)).map((service) => {
-      const verdict = verdicts.get(service.ID);
-      return `${service.Name}: ${serviceText(service, verdict, "waiting for a task")}${verdict?.Error ? ` (${escapeControls(verdict.Error)})` : ""}`;
+      const convergence = convergences.get(service.ID);
+      return `${service.Name}: ${serviceText(service, convergence, "waiting for a task")}${convergence?.Error ? ` (${escapeControls(convergence.Error)})` : ""}`;
     });
     if (release.Result === "converged") {
-      for (const line of siteLines(verdicts)) view.note(line);
-      const isStopped = [...verdicts.values()].some(({ Reason }) => Reason === "stopped");
+      for (const line of siteLines(convergences)) view.note(line);
+      const isStopped = [...convergences.values()].some(({ Reason }) => Reason === "stopped");
       view.note(
         `Stack ${stack} ${isStopped ? "stays stopped" : "converged"}: release ${Release} is the rollback to ${To}`,
       );

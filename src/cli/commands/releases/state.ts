@@ -8,7 +8,7 @@ import { ConvergencePoller } from "../../progress/convergence.js";
 import { isDeployed } from "../../progress/status.js";
 import { readStackHistory } from "./path.js";
 
-type Verdicts = ReadonlyMap<string, Convergence>;
+type Convergences = ReadonlyMap<string, Convergence>;
 
 /** @limit Stacks: service status lines printed after a failed deploy */
 const serviceLinesMax = 3;
@@ -33,20 +33,20 @@ export async function stateLines(stack: string, context: CommandContext): Promis
 /** `said`: the error, whose causes are not repeated. No lines if the managers do not answer, so that the error is not lost. */
 export async function readState(stack: string, said: string, context: CommandContext): Promise<StackState> {
   const history = await readStackHistory(stack, context.client).catch(ignoreCliError);
-  const verdicts = history && (await new ConvergencePoller({ stack }, context).poll().catch(ignoreCliError));
-  if (!history?.Releases.length || verdicts === undefined) return { lines: [] };
-  const lines = [...serviceLines(history.Services, verdicts), ...fewSiteLines(verdicts, said)];
+  const convergences = history && (await new ConvergencePoller({ stack }, context).poll().catch(ignoreCliError));
+  if (!history?.Releases.length || convergences === undefined) return { lines: [] };
+  const lines = [...serviceLines(history.Services, convergences), ...fewSiteLines(convergences, said)];
   return {
     lines: [`Current state of ${stack}:`, ...lines.map((line) => `  ${line}`)],
-    ...wayBack(stack, history, verdicts),
+    ...wayBack(stack, history, convergences),
   };
 }
 
 /** In a large stack, the services that lack their tasks get the lines. */
-function serviceLines(services: readonly ServiceRelease[], verdicts: Verdicts): readonly string[] {
-  const lineOf = (service: ServiceRelease) => `${service.Name}: ${serviceText(service, verdicts.get(service.ID))}`;
+function serviceLines(services: readonly ServiceRelease[], convergences: Convergences): readonly string[] {
+  const lineOf = (service: ServiceRelease) => `${service.Name}: ${serviceText(service, convergences.get(service.ID))}`;
   if (services.length <= serviceLinesMax) return services.map(lineOf);
-  const isWell = ({ ID }: ServiceRelease): boolean => isDeployed(verdicts.get(ID));
+  const isWell = ({ ID }: ServiceRelease): boolean => isDeployed(convergences.get(ID));
   const shown = services.filter((each) => !isWell(each)).slice(0, serviceLinesMax - 1);
   const others = services.filter((each) => !shown.includes(each));
   const counts = [...groupBy(others, ({ Release }) => Release)]
@@ -55,8 +55,8 @@ function serviceLines(services: readonly ServiceRelease[], verdicts: Verdicts): 
   return [...shown.map(lineOf), `${others.length} ${shown.length > 0 ? "more " : ""}services: ${counts.join(", ")}`];
 }
 
-function fewSiteLines(verdicts: Verdicts, said: string): readonly string[] {
-  const routes = routesOf(verdicts).toSorted((a, b) => Number(a.State === "ready") - Number(b.State === "ready"));
+function fewSiteLines(convergences: Convergences, said: string): readonly string[] {
+  const routes = routesOf(convergences).toSorted((a, b) => Number(a.State === "ready") - Number(b.State === "ready"));
   const lines = routes.map((route) => siteLine(route, said));
   if (lines.length <= siteLinesMax) return lines;
   const others = routes.slice(siteLinesMax - 1);
@@ -71,26 +71,26 @@ function releaseText(number: number): string {
 /** `2 tasks of release 11, no task of release 12` */
 export function serviceText(
   { Release, Running, RunsOnce }: ServiceRelease,
-  verdict: Convergence | undefined,
+  convergence: Convergence | undefined,
   lack = "no task",
 ): string {
-  if (verdict?.Reason === "stopped") return `stopped with ${releaseText(Release)}`;
-  if (verdict?.Reason === "scheduled") return `scheduled with ${releaseText(Release)}`;
+  if (convergence?.Reason === "stopped") return `stopped with ${releaseText(Release)}`;
+  if (convergence?.Reason === "scheduled") return `scheduled with ${releaseText(Release)}`;
   if (RunsOnce && Running.length === 0)
-    return `${verdict?.State === "converged" ? "completed" : "not completed"} in ${releaseText(Release)}`;
+    return `${convergence?.State === "converged" ? "completed" : "not completed"} in ${releaseText(Release)}`;
   const missing = Running.some((each) => each.Release === Release) ? [] : [`${lack} of ${releaseText(Release)}`];
   return [...Running.map((each) => `${plural(each.Tasks, "task")} of ${releaseText(each.Release)}`), ...missing].join(
     ", ",
   );
 }
 
-export function siteLines(verdicts: Verdicts): readonly string[] {
-  return routesOf(verdicts).map((route) => siteLine(route));
+export function siteLines(convergences: Convergences): readonly string[] {
+  return routesOf(convergences).map((route) => siteLine(route));
 }
 
 /** A route that two services have counts for the service that serves it. */
-function routesOf(verdicts: Verdicts): readonly SiteRoute[] {
-  const routes = [...verdicts.values()].flatMap(({ Sites = [] }) => Sites);
+function routesOf(convergences: Convergences): readonly SiteRoute[] {
+  const routes = [...convergences.values()].flatMap(({ Sites = [] }) => Sites);
   const served = new Set(routes.flatMap(({ URL, Fault }) => (Fault?.Kind === "conflict" ? [] : URL)));
   return routes.filter(({ URL, Fault }) => Fault?.Kind !== "conflict" || !served.has(URL));
 }
@@ -107,7 +107,11 @@ function siteLine({ URL, State, Fault }: SiteRoute, said = ""): string {
   return `${URL} ${words[State]}${said.includes(reason) ? "" : `: ${reason}`}`;
 }
 
-function wayBack(stack: string, { Releases, Services }: StackHistory, verdicts: Verdicts): Omit<StackState, "lines"> {
+function wayBack(
+  stack: string,
+  { Releases, Services }: StackHistory,
+  convergences: Convergences,
+): Omit<StackState, "lines"> {
   const good = Releases.find(({ Result }) => Result === "converged");
   if (good === undefined) return { standing: "No release has converged yet." };
   if (good === Releases[0]) return {};
@@ -124,7 +128,9 @@ function wayBack(stack: string, { Releases, Services }: StackHistory, verdicts: 
   if (!good.Current || !Services.every(isBack))
     return { wayBack: `To roll back to release ${good.Number}, run: skep stack rollback ${stack}` };
   const standing = `The stack is on release ${good.Number}, the last that converged.`;
-  const works = [...verdicts.values()].every((verdict) => isDeployed(verdict) || verdict.State === "verifying");
+  const works = [...convergences.values()].every(
+    (convergence) => isDeployed(convergence) || convergence.State === "verifying",
+  );
   if (earlier === undefined) return { standing };
   const further = `To preview a rollback to an earlier release, run: skep stack rollback --plan --to ${earlier.Number} ${stack}`;
   return works ? { standing, further } : { wayBack: `${standing} ${further}` };

@@ -77,7 +77,7 @@ interface StackFacts {
   readonly resources: ResourceChanges;
   /** The ports that this deploy frees, each with the name of its service. */
   readonly freed: ReadonlyMap<string, string>;
-  readonly verdicts: ReadonlyMap<string, Convergence>;
+  readonly convergences: ReadonlyMap<string, Convergence>;
   readonly earlier: Map<string, ServiceChange>;
   /** By the name of a service: the paths whose new content a plan has not sent. */
   readonly unsentFiles: ReadonlyMap<string, readonly string[]>;
@@ -117,11 +117,11 @@ export async function stackChanges(
   const candidates = await Promise.all(kept.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));
-  const verdicts = await new ConvergencePoller({ stack: stack.name }, parts).poll();
+  const convergences = await new ConvergencePoller({ stack: stack.name }, parts).poll();
   const facts: StackFacts = {
     client,
     resources,
-    verdicts,
+    convergences,
     freed: freedPorts(changing, wanted),
     earlier: new Map(),
     unsentFiles: files.unsent,
@@ -245,7 +245,7 @@ function restartCauses({ present, dependencies }: Candidate, facts: StackFacts):
   const causes = dependencies
     .filter(({ service, restarts }) => restarts && facts.earlier.get(service)?.plan.Rollout)
     .map(({ service }) => `${service} gets new tasks`);
-  const hasGivenUp = present && !isJob(present.Spec) && facts.verdicts.get(present.ID)?.Outcome === "failed";
+  const hasGivenUp = present && !isJob(present.Spec) && facts.convergences.get(present.ID)?.Outcome === "failed";
   return hasGivenUp ? [...causes, "its tasks have failed, and its restart policy starts no more"] : causes;
 }
 
@@ -287,17 +287,17 @@ function stateCauses(service: Service, { auth }: Candidate, facts: StackFacts): 
   const { Spec, ServiceStatus, UpdateStatus } = service;
   if (
     isJob(Spec) &&
-    facts.verdicts.get(service.ID)?.Reason !== "scheduled" &&
+    facts.convergences.get(service.ID)?.Reason !== "scheduled" &&
     !(service.Stopped && Spec.Labels?.["skep.cron"])
   ) {
     const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
     const total = Spec.Mode.ReplicatedJob?.TotalCompletions ?? Math.max(1, DesiredTasks + CompletedTasks);
     return RunningTasks === 0 && CompletedTasks < total ? ["the job has not completed"] : [];
   }
-  if (facts.verdicts.get(service.ID)?.Outcome === "completed") return [];
+  if (facts.convergences.get(service.ID)?.Outcome === "completed") return [];
   const isDeliberate = UpdateStatus?.Canary !== undefined || UpdateStatus?.PausedByUser;
   if (UpdateStatus?.State?.endsWith("paused") && !isDeliberate) return ["the last update is paused"];
-  const isRestarting = !isDeliberate && !isJob(Spec) && facts.verdicts.get(service.ID)?.Reason === "restarting";
+  const isRestarting = !isDeliberate && !isJob(Spec) && facts.convergences.get(service.ID)?.Reason === "restarting";
   if (isRestarting) return ["a task waits for its restart, and the deploy ends its backoff"];
   return auth === undefined ? [] : ["the registry login is sent again"];
 }

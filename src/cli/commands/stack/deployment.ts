@@ -33,7 +33,7 @@ interface Member<Change = DeployedChange> {
   readonly change: Change;
   /** Absent: the service is not sent yet. */
   sent?: { readonly id: string };
-  verdict?: Convergence;
+  convergence?: Convergence;
   /** Whether a line has shown the service short of its goal. */
   wasOpen?: boolean;
 }
@@ -75,7 +75,7 @@ export class Deployment<Change extends DeployedChange> {
     const forget = this.#context.world.onInterrupt(() => this.#stop.abort());
     try {
       await this.#converge();
-      return this.#allMembers.every(({ verdict }) => verdict?.State === "converged");
+      return this.#allMembers.every(({ convergence }) => convergence?.State === "converged");
     } catch (error) {
       cancelled?.throwIfAborted();
       throw this.#stop.signal.aborted ? await this.#failure("was interrupted", interruptedCode) : error;
@@ -93,9 +93,9 @@ export class Deployment<Change extends DeployedChange> {
     await this.#sendReady();
     while (!(this.#options.detaches && this.#allMembers.every(({ sent }) => sent))) {
       this.#record(await retryDuringOutage(() => poller.poll(signal), world, signal));
-      for (const { verdict } of this.#allMembers) if (verdict) warn(verdict);
+      for (const { convergence } of this.#allMembers) if (convergence) warn(convergence);
       await this.#sendReady();
-      if (this.#allMembers.every(({ verdict }) => isDeployed(verdict))) {
+      if (this.#allMembers.every(({ convergence }) => isDeployed(convergence))) {
         this.#show(true);
         this.#printHints();
         await this.#awaitSites(poller, startMs);
@@ -108,8 +108,8 @@ export class Deployment<Change extends DeployedChange> {
         throw await this.#failure(reason);
       }
       this.#show();
-      for (const { change, verdict } of this.#allMembers)
-        if (verdict) await this.#hints.consider(change.name, verdict, signal);
+      for (const { change, convergence } of this.#allMembers)
+        if (convergence) await this.#hints.consider(change.name, convergence, signal);
       await world.sleep(pollMs, signal);
     }
   }
@@ -117,21 +117,24 @@ export class Deployment<Change extends DeployedChange> {
   async #awaitSites(poller: ConvergencePoller, startMs: number): Promise<void> {
     const [{ world }, { signal }, { timeoutMs }] = [this.#context, this.#stop, this.#options];
     const poll = async (): Promise<readonly Convergence[]> => {
-      const verdicts = await retryDuringOutage(() => poller.poll(signal), world, signal);
-      return this.#allMembers.flatMap(({ sent }) => verdicts.get(sent?.id ?? "") ?? []);
+      const convergences = await retryDuringOutage(() => poller.poll(signal), world, signal);
+      return this.#allMembers.flatMap(({ sent }) => convergences.get(sent?.id ?? "") ?? []);
     };
-    const verdicts = this.#allMembers.flatMap(({ verdict }) => verdict ?? []);
+    const convergences = this.#allMembers.flatMap(({ convergence }) => convergence ?? []);
     const withinMs = timeoutMs && startMs + timeoutMs - world.monotonic();
-    await waitForSites({ verdicts, poll, withinMs, printed: this.#printedUrls, view: this.#view, world, signal });
+    await waitForSites({ convergences, poll, withinMs, printed: this.#printedUrls, view: this.#view, world, signal });
   }
 
   #printHints(): void {
-    for (const { verdict } of this.#allMembers) if (verdict) printHints(verdict, this.#view, this.#context.world);
+    for (const { convergence } of this.#allMembers)
+      if (convergence) printHints(convergence, this.#view, this.#context.world);
   }
 
   #successText(): string {
     const { stack } = this.#options;
-    const names = this.#allMembers.flatMap(({ change, verdict }) => (verdict?.State === "waiting" ? change.name : []));
+    const names = this.#allMembers.flatMap(({ change, convergence }) =>
+      convergence?.State === "waiting" ? change.name : [],
+    );
     if (names.length === 0) return `Stack ${stack} converged`;
     return `Stack ${stack} waits for 'skep service promote': ${names.join(", ")}`;
   }
@@ -157,12 +160,15 @@ export class Deployment<Change extends DeployedChange> {
   #awaitedBy(change: DeployedChange): readonly string[] {
     // Sites need their ports for good, and the update that frees them may still roll back.
     const hasSites = change.spec.Labels?.[httpRoutes.name] !== undefined;
-    const hasFreed = ({ sent, verdict }: Member): boolean => (hasSites ? isDeployed(verdict) : sent !== undefined);
+    const hasFreed = ({ sent, convergence }: Member): boolean =>
+      hasSites ? isDeployed(convergence) : sent !== undefined;
     const blockers = change.after.filter((name) => {
       const other = this.#members.get(name);
       return other !== undefined && other.change !== change && !hasFreed(other);
     });
-    const takers = this.#successors.get(change.name)?.filter((name) => !isDeployed(this.#members.get(name)?.verdict));
+    const takers = this.#successors
+      .get(change.name)
+      ?.filter((name) => !isDeployed(this.#members.get(name)?.convergence));
     return [
       ...this.#dependenciesAt(change, "closed"),
       ...(takers ?? []),
@@ -175,31 +181,33 @@ export class Deployment<Change extends DeployedChange> {
     if (action === "keep" && !present?.Stopped) return [];
     return dependencies.flatMap((dependency) => {
       const other = this.#members.get(dependency.service);
-      return other && dependencyGate(dependency, other.verdict) === gate ? [dependency.service] : [];
+      return other && dependencyGate(dependency, other.convergence) === gate ? [dependency.service] : [];
     });
   }
 
   /** A rollback that this deploy caused is a failure of the deploy, although the service converges. */
-  #record(verdicts: ReadonlyMap<string, Convergence>): void {
+  #record(convergences: ReadonlyMap<string, Convergence>): void {
     for (const member of this.#allMembers) {
       const { sent, change } = member;
       if (sent === undefined) continue;
-      const verdict = verdicts.get(sent.id);
-      if (verdict === undefined) throw new CliError(`service ${change.name} was removed during the deploy`);
-      if (verdict.Reason === "stopped")
+      const convergence = convergences.get(sent.id);
+      if (convergence === undefined) throw new CliError(`service ${change.name} was removed during the deploy`);
+      if (convergence.Reason === "stopped")
         throw new StoppedMeanwhile(`service ${change.name} was stopped by another command`);
-      const update = verdict.Update?.State;
-      if (update === "rollback_completed" && change.action !== "keep") member.verdict = { ...verdict, State: "failed" };
-      else if (update === "rollback_started" && verdict.State === "verifying")
-        member.verdict = { ...verdict, State: "progressing" };
-      else if (update === "paused" && verdict.Update?.Canary && !verdict.Update.PausedByUser)
-        member.verdict = { ...verdict, State: "waiting", Reason: "canaries" };
-      else member.verdict = verdict;
+      const update = convergence.Update?.State;
+      if (update === "rollback_completed" && change.action !== "keep")
+        member.convergence = { ...convergence, State: "failed" };
+      else if (update === "rollback_started" && convergence.State === "verifying")
+        member.convergence = { ...convergence, State: "progressing" };
+      else if (update === "paused" && convergence.Update?.Canary && !convergence.Update.PausedByUser)
+        member.convergence = { ...convergence, State: "waiting", Reason: "canaries" };
+      else member.convergence = convergence;
     }
   }
 
   #show(isLast = false): void {
-    for (const { verdict } of this.#allMembers) if (verdict) printEarlyUrls(verdict, this.#view, this.#printedUrls);
+    for (const { convergence } of this.#allMembers)
+      if (convergence) printEarlyUrls(convergence, this.#view, this.#printedUrls);
     this.#lines.show(
       this.#allMembers.map((member) => this.#lineOf(member)),
       isLast,
@@ -207,20 +215,20 @@ export class Deployment<Change extends DeployedChange> {
   }
 
   #lineOf(member: Member): ServiceLine {
-    const { change, sent, verdict } = member;
-    if (verdict === undefined) {
+    const { change, sent, convergence } = member;
+    if (convergence === undefined) {
       const text = this.#statusText(member);
       return { name: change.name, live: text, logged: text, states: sent ? [] : ["unsent"], isDone: false };
     }
-    const line = progressLine(change.name, verdict);
+    const line = progressLine(change.name, convergence);
     // A log has just said that the service is up to date.
     const isKnown = change.action === "keep" && !change.present?.Stopped && line.isDone && !member.wasOpen;
     member.wasOpen ||= !line.isDone;
     return isKnown ? { ...line, states: [] } : line;
   }
 
-  #statusText({ change, sent, verdict }: Member): string {
-    if (sent) return verdict ? statusText(verdict) : "starting";
+  #statusText({ change, sent, convergence }: Member): string {
+    if (sent) return convergence ? statusText(convergence) : "starting";
     const { verb } = this.#options;
     const done = verb !== "deploy" ? `${verb}ed` : change.present ? "updated" : "created";
     return `not ${done} yet, waiting for ${this.#awaitedBy(change).join(", ")}`;
@@ -228,15 +236,17 @@ export class Deployment<Change extends DeployedChange> {
 
   #abortReason(startMs: number, nowMs: number): string | undefined {
     const { timeoutMs } = this.#options;
-    const verdicts = this.#allMembers.filter(({ sent }) => sent).map(({ verdict }) => verdict);
-    const open = verdicts.filter((verdict) => !["converged", "failed", "waiting"].includes(verdict?.State ?? ""));
+    const convergences = this.#allMembers.filter(({ sent }) => sent).map(({ convergence }) => convergence);
+    const open = convergences.filter(
+      (convergence) => !["converged", "failed", "waiting"].includes(convergence?.State ?? ""),
+    );
     if (open.length === 0) return "failed";
     if (timeoutMs !== undefined)
       return nowMs - startMs < timeoutMs ? undefined : `timed out after ${humanDuration(timeoutMs).toLowerCase()}`;
-    if (onlyCrashLoopsRemain(verdicts, open)) return "failed, because tasks keep failing";
+    if (onlyCrashLoopsRemain(convergences, open)) return "failed, because tasks keep failing";
     // The progress of any service may still help the stalled ones.
-    const idleMs = Math.min(...verdicts.map((verdict) => verdict?.IdleMs ?? 0));
-    const isStalled = idleMs >= stallLimitMs && open.every((verdict) => verdict?.State === "stalled");
+    const idleMs = Math.min(...convergences.map((convergence) => convergence?.IdleMs ?? 0));
+    const isStalled = idleMs >= stallLimitMs && open.every((convergence) => convergence?.State === "stalled");
     return isStalled ? `made no progress for ${humanDuration(idleMs)}` : undefined;
   }
 
@@ -244,8 +254,12 @@ export class Deployment<Change extends DeployedChange> {
     const { stack, verb } = this.#options;
     this.#view.erase();
     const unfinished = this.#allMembers
-      .filter(({ verdict }) => !isDeployed(verdict))
-      .map((member) => ({ name: member.change.name, status: this.#statusText(member), verdict: member.verdict }));
+      .filter(({ convergence }) => !isDeployed(convergence))
+      .map((member) => ({
+        name: member.change.name,
+        status: this.#statusText(member),
+        convergence: member.convergence,
+      }));
     // A user who has pressed Ctrl-C wants the prompt back, and a node may be slow to send its log.
     const explain = async (id: string) =>
       exitCode === 1 ? readExplanation(id, true, this.#context, this.#stop.signal) : undefined;
@@ -261,24 +275,26 @@ export class Deployment<Change extends DeployedChange> {
  * must have failed a while after the last progress of all other services.
  */
 function onlyCrashLoopsRemain(all: readonly (Convergence | undefined)[], open: typeof all): boolean {
-  const idleMs = Math.min(...all.filter((verdict) => !verdict?.CrashLoop).map((verdict) => verdict?.IdleMs ?? 0));
-  const loops = open.flatMap((verdict) => verdict?.CrashLoop ?? []);
+  const idleMs = Math.min(
+    ...all.filter((convergence) => !convergence?.CrashLoop).map((convergence) => convergence?.IdleMs ?? 0),
+  );
+  const loops = open.flatMap((convergence) => convergence?.CrashLoop ?? []);
   // Nobody but a user ends the wait of a task that fits no node.
-  const isStuck = (verdict: Convergence | undefined): boolean =>
-    verdict?.CrashLoop !== undefined || verdict?.Reason === "unschedulable";
+  const isStuck = (convergence: Convergence | undefined): boolean =>
+    convergence?.CrashLoop !== undefined || convergence?.Reason === "unschedulable";
   return loops.length > 0 && open.every(isStuck) && loops.every(({ FailedAgoMs }) => FailedAgoMs + stableMs <= idleMs);
 }
 
 /** `waived`: the condition does not hold, but the dependent service starts. A task runs only once it is healthy. */
 function dependencyGate(
   { condition, isRequired }: Dependency,
-  verdict: Convergence | undefined,
+  convergence: Convergence | undefined,
 ): "open" | "waived" | "closed" {
-  if (verdict === undefined) return "closed";
-  const { State, Started, IdleMs, Activity } = verdict;
+  if (convergence === undefined) return "closed";
+  const { State, Started, IdleMs, Activity } = convergence;
   const isOrderOnly = condition === "service_started";
   if (State === "converged" || State === "verifying" || (isOrderOnly && Started)) return "open";
-  if (isDeployed(verdict)) return "open";
+  if (isDeployed(convergence)) return "open";
   // The old task's grace period bounds the wait for its end.
   const isStuck = IdleMs >= startWaitMaxMs && Activity?.Step !== "stopping";
   return (State === "failed" || State === "waiting" || isStuck) && (isOrderOnly || !isRequired) ? "waived" : "closed";

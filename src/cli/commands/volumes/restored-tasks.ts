@@ -21,9 +21,9 @@ export async function waitForRestoredTasks(volumes: readonly string[], context: 
   await untilInterrupted(world, async (signal) => {
     const records = (await fetchVolumeRecords(client)).filter(({ Name }) => volumes.includes(Name));
     for (const name of new Set(records.flatMap(({ Services }) => Services))) {
-      const verdict = await waitForService(name, context, signal);
-      if (verdict === undefined) continue;
-      const cause = verdict.Error ? `: ${escapeControls(verdict.Error)}` : "";
+      const convergence = await waitForService(name, context, signal);
+      if (convergence === undefined) continue;
+      const cause = convergence.Error ? `: ${escapeControls(convergence.Error)}` : "";
       warn(
         [`the data is restored, but ${name} is not running yet${cause}. See 'skep service explain ${name}'.`],
         world,
@@ -35,7 +35,7 @@ export async function waitForRestoredTasks(volumes: readonly string[], context: 
   });
 }
 
-/** Returns the last verdict if the service still lacks a task. */
+/** Returns the last convergence status if the service still lacks a task. */
 async function waitForService(
   service: string,
   context: CommandContext,
@@ -44,9 +44,9 @@ async function waitForService(
   const { world } = context;
   const poller = new ConvergencePoller({ service }, context);
   for (const endMs = world.monotonic() + startMaxMs; ; await world.sleep(pollMs, signal)) {
-    const [verdict] = (await retryDuringOutage(() => poller.poll(signal), world, signal)).values();
-    if (verdict === undefined || !lacksTask(verdict)) return undefined;
-    if (verdict.IdleMs >= idleMaxMs || world.monotonic() >= endMs) return verdict;
+    const [convergence] = (await retryDuringOutage(() => poller.poll(signal), world, signal)).values();
+    if (convergence === undefined || !lacksTask(convergence)) return undefined;
+    if (convergence.IdleMs >= idleMaxMs || world.monotonic() >= endMs) return convergence;
   }
 }
 

@@ -1,13 +1,13 @@
 // The rules for a host's firewall. The probes show whether it lets the ports in.
 import { closedNftChains, plural } from "../../../base/index.js";
 import type { Context, Host } from "../facts.js";
-import { failure, orOk, type Verdict, warning } from "../finding.js";
+import { type CheckResult, failure, orOk, warning } from "../finding.js";
 import { iptablesRules, isUsersTable, nftRules } from "./firewall-listings.js";
 import { overlayRules } from "./overlay-rules.js";
 
-export function firewall(host: Host, context: Context): readonly Verdict[] {
+export function firewall(host: Host, context: Context): readonly CheckResult[] {
   if (!host.isRoot) return [];
-  const problems: Verdict[] = [];
+  const problems: CheckResult[] = [];
   const rules = [...iptablesRules(host.iptables ?? "")];
   if (host.iptables === undefined) problems.push(unread("iptables -S"));
   try {
@@ -30,7 +30,7 @@ export function firewall(host: Host, context: Context): readonly Verdict[] {
 }
 
 /** The finding for a saved ruleset with Skep's tables. */
-function savedFastPath(file: string): Verdict {
+function savedFastPath(file: string): CheckResult {
   // These tables name devices that are gone after a boot. Only nftables.service with Skep's drop-in can load them.
   const message =
     `${file} contains a saved copy of Skep's runtime nftables tables, ` +
@@ -42,7 +42,7 @@ function savedFastPath(file: string): Verdict {
   );
 }
 
-function unread(command: string): Verdict {
+function unread(command: string): CheckResult {
   return warning(
     "not-checked",
     `The ${command.split(" ")[0]} rules could not be read`,
@@ -53,7 +53,7 @@ function unread(command: string): Verdict {
 const nftAccepts = 'iifname "skep0" accept; oifname "skep0" accept; iifname "skn*" oifname "skn*" accept';
 
 /** The user's chains that block Skep. Skep itself opens the chains of iptables and firewalld. */
-function closedChains(listing: string): readonly Verdict[] {
+function closedChains(listing: string): readonly CheckResult[] {
   return closedNftChains(listing, "skep0")
     .filter((chain) => isUsersTable(chain.slice(0, chain.lastIndexOf(" "))) && chain !== "ip filter FORWARD")
     .map((chain) => {

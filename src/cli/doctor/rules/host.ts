@@ -4,11 +4,11 @@ import { compareVersions, formatBytes, humanDuration } from "../../../base/index
 import { resticVersionMin } from "../../../model/index.js";
 import { isPublic } from "../addresses.js";
 import { type Context, type Host, hasFailed, skepOf } from "../facts.js";
-import { failure, ok, orOk, type Verdict, warning } from "../finding.js";
+import { type CheckResult, failure, ok, orOk, warning } from "../finding.js";
 
 const engineVersionMin = "20.10";
 
-export function engine(host: Host, { besideDockerSwarm, hosts }: Context): readonly Verdict[] {
+export function engine(host: Host, { besideDockerSwarm, hosts }: Context): readonly CheckResult[] {
   if (hasFailed(host.engine)) {
     const remedy = "Install Docker Engine and start it with: systemctl enable --now docker";
     const { error, isAbsent } = host.engine;
@@ -17,7 +17,7 @@ export function engine(host: Host, { besideDockerSwarm, hosts }: Context): reado
     return [failure("engine-silent", `Docker Engine is not responding: ${error}`, look)];
   }
   const { ServerVersion: version = "", Swarm, SecurityOptions: security } = host.engine;
-  const problems: Verdict[] = [];
+  const problems: CheckResult[] = [];
   // Other engines have their own version numbers, which are below Docker's 17.
   const release = /^(1[7-9]|[2-9]\d)\.\d+/.exec(version)?.[0];
   if (release !== undefined && compareVersions(release, engineVersionMin) < 0) {
@@ -52,7 +52,7 @@ export function engine(host: Host, { besideDockerSwarm, hosts }: Context): reado
 }
 
 /** With its nftables backend, the engine turns on no forwarding, and refuses a network with IPv6 without it. */
-function ipv6Forwarding({ nft = "", isIpv6ForwardingOff }: Host, hosts: readonly Host[]): readonly Verdict[] {
+function ipv6Forwarding({ nft = "", isIpv6ForwardingOff }: Host, hosts: readonly Host[]): readonly CheckResult[] {
   const networks = hosts.flatMap((host) => skepOf(host)?.networks ?? []);
   const network = networks.find(({ Driver, EnableIPv6 }) => Driver === "overlay" && EnableIPv6);
   if (network === undefined || !isIpv6ForwardingOff || !/"name": ?"docker-bridges"/.test(nft)) return [];
@@ -86,7 +86,7 @@ export const needed: readonly {
   { names: ["find"], apt: "findutils", without: "volumes cannot be moved or backed up" },
 ];
 
-export function programs(host: Host): readonly Verdict[] {
+export function programs(host: Host): readonly CheckResult[] {
   const problems = needed.flatMap(({ names, without }) => {
     const missing = names.find((name) => !host.programs.has(name));
     if (missing === undefined) return [];
@@ -108,7 +108,7 @@ export function programs(host: Host): readonly Verdict[] {
   return orOk(problems, [...needed.map(({ names }) => names[0]), ...(hasRestic ? ["restic"] : [])].join(", "));
 }
 
-function resticProblem({ resticVersions: [version] }: Host): Verdict {
+function resticProblem({ resticVersions: [version] }: Host): CheckResult {
   const remedy = `Install a Skep package that includes restic, or put restic ${resticVersionMin} or newer into /usr/local/bin`;
   const effect = "so 'skep backup' does not work on this node";
   return version === undefined
@@ -131,8 +131,8 @@ export function installText({ programs: found }: Host, apt: string, dnf = apt): 
 const modules: Readonly<Record<string, string>> = { nftables: "nf_tables nft_nat nft_fib_ipv4 nft_numgen" };
 const conntrackFullShare = 0.9;
 
-export function kernel({ kernel: version, trials, conntrack, isRoot }: Host): readonly Verdict[] {
-  const problems: Verdict[] = [];
+export function kernel({ kernel: version, trials, conntrack, isRoot }: Host): readonly CheckResult[] {
+  const problems: CheckResult[] = [];
   const noNamespaces = trials.get("namespaces");
   if (noNamespaces) {
     const remedy = "Use a physical or virtual machine, or, if this host is a container, run it in privileged mode";
@@ -157,7 +157,7 @@ export function kernel({ kernel: version, trials, conntrack, isRoot }: Host): re
 /** Beyond `failureMs` a node rejects new certificates. */
 const skew = { warningMs: 5_000, failureMs: 3_600_000 };
 
-export function clock(host: Host, { hosts }: Context): readonly Verdict[] {
+export function clock(host: Host, { hosts }: Context): readonly CheckResult[] {
   const remedy = "Turn on time synchronization: timedatectl set-ntp true";
   // The caller's own clock also has a vote, so that two hosts have a majority.
   const own = { name: "this computer", clockAheadMs: [0, 0] as const };
@@ -190,7 +190,7 @@ export function clock(host: Host, { hosts }: Context): readonly Verdict[] {
 const mib = 1024 * 1024;
 const free = { failureBytes: 256 * mib, warningBytes: 2048 * mib, inodes: 1_000 };
 
-export function disk({ disks }: Host): readonly Verdict[] {
+export function disk({ disks }: Host): readonly CheckResult[] {
   if (disks.length === 0) return [warning("not-checked", "df did not report the free space", "Run 'df' on the host")];
   const distinct = disks.filter(({ mount }, at) => disks.findIndex((each) => each.mount === mount) === at);
   const room = ({ path, freeBytes }: Host["disks"][number]): string =>

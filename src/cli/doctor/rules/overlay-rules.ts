@@ -2,7 +2,7 @@
 // matches no task. See "Bridges of earlier releases" in CHANGELOG.md.
 import { contains, isSkepDevice, overlaps, prefixOf } from "../addresses.js";
 import type { Context, Host } from "../facts.js";
-import { failure, type Verdict, warning } from "../finding.js";
+import { type CheckResult, failure, warning } from "../finding.js";
 import type { FirewallRule } from "./firewall-listings.js";
 
 export const uplinkSubnet = "169.254.202.0/30";
@@ -17,16 +17,16 @@ const sides = [
 
 const rulesShownMax = 20;
 
-export function overlayRules(rules: readonly FirewallRule[], host: Host, context: Context): readonly Verdict[] {
-  const verdicts = sides.flatMap((side) => {
+export function overlayRules(rules: readonly FirewallRule[], host: Host, context: Context): readonly CheckResult[] {
+  const results = sides.flatMap((side) => {
     const successors = rules.filter((rule) => seesTasks(rule, side));
     return rules.flatMap((rule) =>
       successors.some((successor) => replaces(successor, rule, side)) ? [] : staleRule(rule, side, host, context),
     );
   });
-  const more = verdicts.length - rulesShownMax;
-  if (more <= 0) return verdicts;
-  const worstFirst = verdicts.toSorted((a, b) => a.Severity.localeCompare(b.Severity));
+  const more = results.length - rulesShownMax;
+  if (more <= 0) return results;
+  const worstFirst = results.toSorted((a, b) => a.Severity.localeCompare(b.Severity));
   const rest = warning(
     "rule-names-overlay",
     `${more} more rules refer to overlay addresses`,
@@ -51,7 +51,12 @@ function replaces(successor: FirewallRule, rule: FirewallRule, { side, other }: 
   return isAsWide && hasSamePeers && hasSameEffect && [...rule.hooks].every((hook) => successor.hooks.has(hook));
 }
 
-function staleRule(rule: FirewallRule, { side, device, seen, flag }: Side, host: Host, context: Context): Verdict[] {
+function staleRule(
+  rule: FirewallRule,
+  { side, device, seen, flag }: Side,
+  host: Host,
+  context: Context,
+): CheckResult[] {
   // A rule for another device never concerned tasks.
   if (rule[device].length > 0 && !rule[device].some(isSkepDevice)) return [];
   const isForward = rule.hooks.has("forward");

@@ -3,11 +3,11 @@ import { plural } from "../../../base/index.js";
 import { isPrivateAddress } from "../../../model/index.js";
 import { isPublic, mtuOf } from "../addresses.js";
 import { type Context, type Host, isMember, noIpv4Text, type Path } from "../facts.js";
-import { failure, ok, orOk, someOf, type Verdict, warning } from "../finding.js";
+import { type CheckResult, failure, ok, orOk, someOf, warning } from "../finding.js";
 import { openPortText } from "./firewall.js";
 import { installText } from "./host.js";
 
-export function ports(host: Host, context: Context): readonly Verdict[] {
+export function ports(host: Host, context: Context): readonly CheckResult[] {
   const { udpPort, probes } = context;
   const inbound = probes.paths.filter(({ to }) => to === host);
   const dials = probes.dials.filter(({ from }) => from === host);
@@ -53,7 +53,7 @@ export function ports(host: Host, context: Context): readonly Verdict[] {
 }
 
 /** The tunnel needs only one open direction. A pair whose plain frames arrive works without it, unencrypted. */
-function tunnelBlocked(host: Host, { probes, udpPort }: Context): readonly Verdict[] {
+function tunnelBlocked(host: Host, { probes, udpPort }: Context): readonly CheckResult[] {
   const back = ({ from }: Path): Path | undefined =>
     probes.paths.find((path) => path.from === host && path.to === from);
   const closed = probes.paths.filter(
@@ -79,14 +79,19 @@ function sharesRange(...hosts: readonly Host[]): boolean {
   return hosts.every(({ dataPathAddress }) => isPrivateAddress(dataPathAddress));
 }
 
-function taken(port: string): Verdict {
+function taken(port: string): CheckResult {
   const [number, protocol] = port.split("/");
   const [option, flag] = protocol === "tcp" ? ["-ltnp", "--listen-addr"] : ["-lunp", "--data-path-port"];
   const remedy = `Stop the program that 'ss ${option} sport = ${number}' shows, or choose another port with swarm init ${flag}`;
   return failure("port-taken", `Another process is using port ${port}`, remedy);
 }
 
-function blocked(protocol: "tcp" | "udp", address: string, host: Host, inbound: readonly Path[]): readonly Verdict[] {
+function blocked(
+  protocol: "tcp" | "udp",
+  address: string,
+  host: Host,
+  inbound: readonly Path[],
+): readonly CheckResult[] {
   const port = `${address.slice(address.lastIndexOf(":") + 1)}/${protocol}`;
   return (["filtered", "lost"] as const).flatMap((result) => {
     const senders = inbound.filter((path) => path[protocol] === result).map(({ from }) => from.name);
@@ -102,10 +107,10 @@ function blocked(protocol: "tcp" | "udp", address: string, host: Host, inbound: 
   });
 }
 
-export function mtu(host: Host, { hosts, probes }: Context): readonly Verdict[] {
+export function mtu(host: Host, { hosts, probes }: Context): readonly CheckResult[] {
   const own = mtuOf(host);
   if (own === 0) return [];
-  const problems: Verdict[] = [];
+  const problems: CheckResult[] = [];
   // New networks get the smallest MTU of all nodes.
   const wanted = Math.min(...hosts.map(mtuOf).filter(Boolean));
   const open = probes.paths.filter(({ to, udp }) => to === host && udp === "open");

@@ -21,11 +21,11 @@ export function problemFindings({ Node, Problems = [], ProblemsLeftOut = 0 }: Sy
 function findingOf(problem: Problem, manager: string): Finding {
   const { Kind, Severity, Object: object, Message, Since } = problem;
   const isOfNode = object.Type === "node";
-  const verdict = isOfNode && Severity === "failure" ? failure : warning;
+  const result = isOfNode && Severity === "failure" ? failure : warning;
   return {
     Host: isOfNode ? object.Name : manager,
     Check: "swarm",
-    ...verdict(Kind, Message, remedyText(problem)),
+    ...result(Kind, Message, remedyText(problem)),
     Since,
   };
 }

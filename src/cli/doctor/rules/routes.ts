@@ -1,17 +1,17 @@
 // The rules for routes of a host that clash with the swarm's addresses.
 import { contains, isEngineBridge, isSkepDevice, overlaps, prefixOf, routeTo } from "../addresses.js";
 import { type Context, type Host, skepOf } from "../facts.js";
-import { failure, orOk, someOf, type Verdict, warning } from "../finding.js";
+import { type CheckResult, failure, orOk, someOf, warning } from "../finding.js";
 import { hostPortSubnet, uplinkSubnet } from "./overlay-rules.js";
 
 /** Many hosts have a route to all link-local addresses, and VPNs often cover the internet with a few wide routes. */
 const prefixMin = { linkLocal: 17, real: 8 };
 
-export function routes(host: Host, { hosts, overlays, pools }: Context): readonly Verdict[] {
+export function routes(host: Host, { hosts, overlays, pools }: Context): readonly CheckResult[] {
   if (host.routes === undefined)
     return [warning("not-checked", "The routes could not be listed with 'ip route'", "Install iproute2")];
   const own = host.routes.filter(({ to, device }) => !isSkepDevice(device) && prefixOf(to) >= prefixMin.real);
-  const problems: Verdict[] = [];
+  const problems: CheckResult[] = [];
 
   const managers = (skepOf(host)?.info.Swarm.RemoteManagers ?? []).map(({ Addr }) => Addr.replace(/:\d+$/, ""));
   const peers = [...hosts.flatMap((peer) => (peer === host ? [] : [peer.address, peer.dataPathAddress])), ...managers];
@@ -46,8 +46,8 @@ export function routes(host: Host, { hosts, overlays, pools }: Context): readonl
     const reserved = [uplinkSubnet, hostPortSubnet].find((subnet) => overlaps(subnet, to));
     if (reserved !== undefined && prefixOf(to) >= prefixMin.linkLocal) {
       const message = `${route} overlaps ${reserved}, which Skep uses on each host`;
-      const verdict = reserved === uplinkSubnet ? failure : warning;
-      problems.push(verdict("route-overlaps-reserved", message, "Assign a different address range to that interface"));
+      const result = reserved === uplinkSubnet ? failure : warning;
+      problems.push(result("route-overlaps-reserved", message, "Assign a different address range to that interface"));
     }
   }
   return orOk(problems, "No route conflicts with the swarm's addresses");

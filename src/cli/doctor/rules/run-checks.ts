@@ -1,6 +1,6 @@
 // Applies all rules to all hosts. Pure, as is everything in this folder.
 import { type Context, type Host, type SkepFacts, skepOf } from "../facts.js";
-import { type Finding, failure, type Verdict, warning } from "../finding.js";
+import { type CheckResult, type Finding, failure, warning } from "../finding.js";
 import { firewall } from "./firewall.js";
 import { clock, disk, engine, kernel, programs } from "./host.js";
 import { mtu, ports } from "./ports.js";
@@ -8,7 +8,7 @@ import { routes } from "./routes.js";
 import { sites } from "./sites.js";
 import { daemon, swarmFindings } from "./swarm.js";
 
-type Rule = (host: Host, context: Context) => readonly Verdict[];
+type Rule = (host: Host, context: Context) => readonly CheckResult[];
 
 const rules = {
   access,
@@ -28,7 +28,7 @@ const rules = {
 export function runChecks(context: Context): readonly Finding[] {
   const ofHosts = context.hosts.flatMap((host) =>
     (Object.entries(host.system === "Linux" ? rules : { kernel: notLinux }) as [Finding["Check"], Rule][]).flatMap(
-      ([Check, rule]) => rule(host, context).map((verdict) => ({ Host: host.name, Check, ...verdict })),
+      ([Check, rule]) => rule(host, context).map((result) => ({ Host: host.name, Check, ...result })),
     ),
   );
   return [...ofHosts, ...swarmFindings(daemonsOf(context))];
@@ -38,12 +38,12 @@ function daemonsOf({ hosts }: Context): readonly SkepFacts[] {
   return hosts.flatMap((host) => skepOf(host) ?? []);
 }
 
-function access({ isRoot }: Host): readonly Verdict[] {
+function access({ isRoot }: Host): readonly CheckResult[] {
   const message = "Only root can check the kernel, the firewall and connectivity to other hosts";
   return isRoot ? [] : [warning("no-root", message, "Run the check as root, or allow sudo without a password")];
 }
 
-function notLinux({ system }: Host): readonly Verdict[] {
+function notLinux({ system }: Host): readonly CheckResult[] {
   return [
     failure(
       "not-linux",

@@ -1,7 +1,7 @@
 // The rules for what sites need from a host. Without sites, a gap is only named, because the swarm may never get one.
 import { proxyPorts } from "../../../model/index.js";
 import type { Context, Host } from "../facts.js";
-import { failure, ok, orOk, type Verdict, warning } from "../finding.js";
+import { type CheckResult, failure, ok, orOk, warning } from "../finding.js";
 import { openPortText } from "./firewall.js";
 import { installAllText } from "./host.js";
 import { chainsThatDrop } from "./inbound.js";
@@ -9,7 +9,7 @@ import { chainsThatDrop } from "./inbound.js";
 /** The daemon counts the clients that a firewall drops, so it warns of what this rule cannot read. */
 const openText = "no firewall rule blocks 80/tcp or 443/tcp. Not checked: IPv6 and named sets";
 
-export function sites(host: Host, { joinsSites }: Context): readonly Verdict[] {
+export function sites(host: Host, { joinsSites }: Context): readonly CheckResult[] {
   if (!host.isRoot) return [];
   // The daemon keeps this table while the node has sites, also when its proxy cannot start.
   const hasSites = /"name": ?"skep_sites"/.test(host.nft ?? "");
@@ -24,7 +24,7 @@ export function sites(host: Host, { joinsSites }: Context): readonly Verdict[] {
   return [ok(`No site is served here. ${state}`)];
 }
 
-function program(host: Host): readonly Verdict[] {
+function program(host: Host): readonly CheckResult[] {
   if (host.programs.has("haproxy")) return [];
   return [
     failure(
@@ -35,7 +35,7 @@ function program(host: Host): readonly Verdict[] {
   ];
 }
 
-function taken({ boundPorts, hasProxy }: Host, port: number): readonly Verdict[] {
+function taken({ boundPorts, hasProxy }: Host, port: number): readonly CheckResult[] {
   if (hasProxy || !boundPorts.has(`${port}/tcp`)) return [];
   const remedy =
     `Stop the program that 'ss -ltnp sport = ${port}' shows, ` +
@@ -43,7 +43,7 @@ function taken({ boundPorts, hasProxy }: Host, port: number): readonly Verdict[]
   return [failure("port-taken", `The reverse proxy needs port ${port}/tcp, which another process is using`, remedy)];
 }
 
-function closed(host: Host, port: number): readonly Verdict[] {
+function closed(host: Host, port: number): readonly CheckResult[] {
   const { iptables = "", nft = "", routes, links, address } = host;
   const device =
     routes?.find(({ to }) => to === "0.0.0.0/0")?.device ??

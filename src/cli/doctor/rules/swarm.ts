@@ -3,8 +3,8 @@ import { plural } from "../../../base/index.js";
 import { managerErrorOf, type Node, type Problem, type SystemStatus } from "../../../docker/index.js";
 import { repeatsProblem } from "../../problems.js";
 import { type Host, hasFailed, type SkepFacts } from "../facts.js";
-import { type Finding, failure, ok, orOk, type Verdict, warning } from "../finding.js";
-import { adminSocketVerdict } from "./admin-sockets.js";
+import { type CheckResult, type Finding, failure, ok, orOk, warning } from "../finding.js";
+import { checkAdminSocket } from "./admin-sockets.js";
 import { problemFindings } from "./problems.js";
 
 const readLog = "Read the daemon's log on that host: journalctl -u skep";
@@ -13,8 +13,8 @@ const readyText = "The node is Ready, and reports no errors";
 export function daemon(
   { skep, hasCertificates }: Pick<Host, "skep" | "hasCertificates">,
   daemons: readonly SkepFacts[],
-): readonly Verdict[] {
-  if (!hasFailed(skep)) return memberVerdicts(skep, listAmong(daemons, skep)?.Problems);
+): readonly CheckResult[] {
+  if (!hasFailed(skep)) return memberResults(skep, listAmong(daemons, skep)?.Problems);
   if (skep.isAbsent && hasCertificates) {
     const message = "The host is a swarm node, but its Skep daemon is not running";
     return [failure("daemon-down", message, `Run: systemctl start skep.socket skep. ${readLog}`)];
@@ -30,9 +30,9 @@ function listAmong(daemons: readonly SkepFacts[], own?: SkepFacts): SystemStatus
 }
 
 /** What the daemon knows, except for what `listed` has. */
-function memberVerdicts({ status, info, nodes }: SkepFacts, listed?: readonly Problem[]): readonly Verdict[] {
+function memberResults({ status, info, nodes }: SkepFacts, listed?: readonly Problem[]): readonly CheckResult[] {
   const { Node: node, Swarm, Member } = status;
-  const problems: Verdict[] = [];
+  const problems: CheckResult[] = [];
   if (node.State === "locked") problems.push(failure("locked", "The node is locked", "Run: skep swarm unlock"));
   if (node.State === "error" || node.State === "pending") {
     const message = `The node is not active in its swarm: ${info.Swarm.Error || node.State}`;
@@ -78,7 +78,7 @@ function warningsOf(node: Node | undefined): readonly string[] {
   return (node?.Status.State !== "down" && node?.Description.Overlay?.Warnings) || [];
 }
 
-function networkFault(text: string): Verdict {
+function networkFault(text: string): CheckResult {
   return failure(
     "network-warning",
     text,
@@ -95,7 +95,7 @@ export function swarmFindings(daemons: readonly SkepFacts[]): readonly Finding[]
     ...daemons.map((each) => each.status.Node.NodeID),
   ]);
   const nodes = status.ProblemsLeftOut ? [] : (daemons.find((each) => each.status === status)?.nodes ?? []);
-  const on = (Host: string, verdict: Verdict): Finding => ({ Host, Check: "swarm", ...verdict });
+  const on = (Host: string, result: CheckResult): Finding => ({ Host, Check: "swarm", ...result });
   return [
     ...nodes
       .filter(({ ID, Status }) => !named.has(ID) && Status.State === "ready")
@@ -103,7 +103,7 @@ export function swarmFindings(daemons: readonly SkepFacts[]): readonly Finding[]
     ...problemFindings(status),
     ...(status.AdminSockets ?? [])
       .filter(({ IsIntended }) => IsIntended)
-      .map((each) => on(status.Node.Hostname, adminSocketVerdict(each))),
+      .map((each) => on(status.Node.Hostname, checkAdminSocket(each))),
   ];
 }
 
@@ -113,21 +113,21 @@ function nodeFindings(daemons: readonly SkepFacts[]): readonly Finding[] {
   const nodes = daemons.find((each) => each.nodes.length > 0)?.nodes ?? [];
   const ofNodes = nodes.flatMap((node) => {
     const own = asked.get(node.ID);
-    const reported = own === undefined ? [] : memberVerdicts(own).map(({ Message }) => Message);
+    const reported = own === undefined ? [] : memberResults(own).map(({ Message }) => Message);
     const Host = node.Description.Hostname || node.ID;
-    const verdicts = nodeVerdicts(node, Host).filter(({ Message }) => !reported.includes(Message));
-    const all = own === undefined ? orOk(verdicts, readyText) : verdicts;
-    return all.map((verdict) => ({ Host, Check: "swarm" as const, ...verdict }));
+    const results = nodeResults(node, Host).filter(({ Message }) => !reported.includes(Message));
+    const all = own === undefined ? orOk(results, readyText) : results;
+    return all.map((result) => ({ Host, Check: "swarm" as const, ...result }));
   });
   const status = daemons.find((each) => each.status.AdminSockets)?.status;
-  const ofSockets = (status?.AdminSockets ?? []).map(adminSocketVerdict);
+  const ofSockets = (status?.AdminSockets ?? []).map(checkAdminSocket);
   return [
     ...ofNodes,
-    ...ofSockets.map((verdict) => ({ Host: status?.Node.Hostname ?? "", Check: "swarm" as const, ...verdict })),
+    ...ofSockets.map((result) => ({ Host: status?.Node.Hostname ?? "", Check: "swarm" as const, ...result })),
   ];
 }
 
-function nodeVerdicts(node: Node, name: string): readonly Verdict[] {
+function nodeResults(node: Node, name: string): readonly CheckResult[] {
   const { Status, ManagerStatus, Description } = node;
   if (Status.State !== "ready") {
     const message = `The node is ${Status.State}${Status.Message ? `: ${Status.Message}` : ""}`;

@@ -45,7 +45,7 @@ export async function clearNode(
   const names = own.flatMap((copy) => (evaluate(copy) === true ? copy.name : []));
   const { errors } = names.length === 0 ? { errors: [] } : await volumes.remove(node.id, names);
   const [obstacle] = [
-    ...own.map(evaluate).filter((verdict) => verdict !== true),
+    ...own.map(evaluate).filter((result) => result !== true),
     ...errors.map((text) => `${nodeName(node)}: ${text}`),
   ];
   return obstacle ? { obstacle } : { staying: rest.flatMap((copy) => (own.includes(copy) ? [] : volumeOf(copy))) };

@@ -40,7 +40,7 @@ import { unnamedLosses } from "./unnamed.js";
 import { volumeUsers } from "./users.js";
 
 /** What the validator has found before the write of one service. */
-export interface DataVerdict {
+export interface DataValidation {
   readonly findings: readonly ChangeFinding[];
   readonly mayOverlap: boolean;
   readonly searched: ReadonlyMap<string, boolean>;

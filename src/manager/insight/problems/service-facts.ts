@@ -21,7 +21,7 @@ export class ServiceFacts {
   readonly waiting: readonly Task[];
   readonly running: number;
   readonly #swarm: SwarmFacts;
-  #verdict: Convergence | undefined;
+  #convergence: Convergence | undefined;
   #failures: Failures | undefined;
   #warnings: readonly ExplainedNote[] | undefined;
 
@@ -37,8 +37,8 @@ export class ServiceFacts {
     this.running = this.tasks.filter((task) => isWanted(task) && isTaskRunning(view, task)).length;
   }
 
-  get verdict(): Convergence {
-    return (this.#verdict ??= convergenceOf(this.#swarm.view, this.service, this.#swarm.nowMs));
+  get convergence(): Convergence {
+    return (this.#convergence ??= convergenceOf(this.#swarm.view, this.service, this.#swarm.nowMs));
   }
 
   get failures(): readonly ExplainedFailure[] {

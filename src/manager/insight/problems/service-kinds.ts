@@ -147,18 +147,18 @@ export const serviceKinds = {
       }
       const late = waitFinding(facts, swarm, (task) => isLate(task, swarm) && blockOf(task, swarm) === undefined);
       // A slow start may still succeed.
-      if (late) return facts.verdict.State === "stalled" ? late : { ...late, severity: "warning" };
-      if (facts.verdict.Reason === "unhealthy") return undefined;
+      if (late) return facts.convergence.State === "stalled" ? late : { ...late, severity: "warning" };
+      if (facts.convergence.Reason === "unhealthy") return undefined;
       if (isJob(spec) || waiting.some((task) => blockOf(task, swarm))) return undefined;
       const hasEnded = facts.tasks.some((task) => stateOf(task) === TaskState.COMPLETE);
       const isFull = isGlobal(spec) ? running > 0 && !hasEnded : running >= (replicasOf(spec) ?? 0);
       if (isFull && waiting.length === 0 && !hasEnded) return undefined;
-      const { State, Reason, Error } = facts.verdict;
+      const { State, Reason, Error } = facts.convergence;
       const isShort = Reason === "tasks-missing" || (State === "failed" && Reason === "tasks-ended");
       const sinceMs = changedAtMs(facts, swarm);
       const isWaiting = State === "stalled" || facts.tasks.some(isDeferred);
       if ((!isShort && !isWaiting) || Math.abs(swarm.nowMs - sinceMs) < refillMs) return undefined;
-      const isUnplaced = isGlobal(spec) && facts.verdict.Total === 0;
+      const isUnplaced = isGlobal(spec) && facts.convergence.Total === 0;
       return {
         severity: isUnplaced ? "warning" : severityOf(facts),
         message: isUnplaced
@@ -321,7 +321,7 @@ function isPausedByFailure(facts: ServiceFacts): boolean {
   const update = facts.service.updateStatus;
   const isPaused = update?.state === UpdateState.PAUSED || update?.state === UpdateState.ROLLBACK_PAUSED;
   // An update counts a task that exits with 0 as a failure, even if the service is meant to run once.
-  return isPaused && !update.isPausedByUser && !update.canary && facts.verdict.Outcome !== "completed";
+  return isPaused && !update.isPausedByUser && !update.canary && facts.convergence.Outcome !== "completed";
 }
 
 /** A task of an older spec fails for a cause of its own. */
@@ -366,7 +366,7 @@ function countText(facts: ServiceFacts): string {
   });
   const tasks = isJob(spec)
     ? plural(running, "task")
-    : `${running} of ${plural(replicasOf(spec) ?? facts.verdict.Total, "task")}`;
+    : `${running} of ${plural(replicasOf(spec) ?? facts.convergence.Total, "task")}`;
   return `${service.name}: ${tasks} running${others.map(([word, count]) => (count === 0 ? "" : `, ${count} ${word}`)).join("")}.`;
 }
 

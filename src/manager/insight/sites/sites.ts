@@ -225,7 +225,7 @@ function proxyAssessment(states: readonly ProxyState[] | undefined): Assessment 
   return fault(state, "proxy", reason, proxyOffRemedy(failed[0].node));
 }
 
-/** `homes`: the nodes of the present tasks. A proxy's own verdict may still be about earlier tasks. */
+/** `homes`: the nodes of the present tasks. A proxy's own status may still be about earlier tasks. */
 function reachAssessment(
   service: string,
   states: readonly ProxyState[],

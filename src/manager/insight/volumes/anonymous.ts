@@ -16,7 +16,7 @@ import { dataStartOf } from "../slow-starts.js";
 import { unconfirmedWarnings } from "../unconfirmed.js";
 
 export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
-  const verdict = convergenceOf(view, service, nowMs);
+  const convergence = convergenceOf(view, service, nowMs);
   const closed = closedRouteOf(view, service, nowMs);
   const Warnings = [...anonymousVolumesOf(view, service).nested.map(nestedWarning), ...diskWaitWarnings(view, service)];
   const FinalWarnings = [
@@ -35,12 +35,13 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
     ...(FinalWarnings.length > 0 && { FinalWarnings }),
     ...(Hints.length > 0 && { Hints }),
   };
-  if (closed?.isOverdue) return { ...verdict, ...texts, State: "failed", Reason: "port-closed", Error: closed.text };
+  if (closed?.isOverdue)
+    return { ...convergence, ...texts, State: "failed", Reason: "port-closed", Error: closed.text };
   if (start?.isOverdue) {
     const Reason = start.isClosed ? "port-closed" : "slow-start";
-    return { ...verdict, ...texts, State: "failed", Reason, Error: start.text };
+    return { ...convergence, ...texts, State: "failed", Reason, Error: start.text };
   }
-  return withProbation(view, service, { ...verdict, ...texts }, nowMs);
+  return withProbation(view, service, { ...convergence, ...texts }, nowMs);
 }
 
 /** `before`: the view without the change, whose tasks know the image's volumes. */

@@ -17,10 +17,10 @@ import {
 import { isDraining, isLost, isTaskDirty, type ServiceContext } from "../service-context.js";
 import { deadlineLeftMs, overdueText, slotName } from "../update/deadline.js";
 import { mayOverlap } from "./order.js";
-import { stop, type Verdict, wait } from "./verdict.js";
+import { type RuleDecision, stop, wait } from "./rule-decision.js";
 
 /** For a wanted canary, which may have ended. `slot`: all tasks of its slot. */
-export function decideCanary(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+export function decideCanary(context: ServiceContext, task: Task, slot: readonly Task[]): RuleDecision {
   const next = context.canary ?? context;
   if (isTaskDirty(next, task) || wasRolledBack(context) || !activityOf(context.service).startsTasks) return stop(task);
   if (!mayOverlap(next, slot)) return stop(task);
@@ -50,14 +50,14 @@ function wasRolledBack({ service }: ServiceContext): boolean {
 }
 
 /** Makes the canary the replacement of its slot's old task. A canary that runs takes over at once. */
-function promote(task: Task, slot: readonly Task[]): Verdict {
+function promote(task: Task, slot: readonly Task[]): RuleDecision {
   const { replicas, stranded } = readSlot(slot);
   const of = (replicas.at(-1) ?? stranded.at(-1))?.id ?? replacedIdOf(task);
   const tasks = stateOf(task) === TaskState.RUNNING ? replicas : [];
   return { kind: "stop", tasks, step: [{ kind: "promoteTask", taskId: task.id, of }] };
 }
 
-function fail(task: Task, cause: string): Verdict {
+function fail(task: Task, cause: string): RuleDecision {
   return { ...stop(task), step: [{ kind: "countFailure", serviceId: task.serviceId, cause }] };
 }
 

@@ -8,7 +8,7 @@ import { createdAtMs, hasFailed, isLive, isWanted, replicasOf, stateOf } from ".
 import { isLost, isYounger, needsFolder, remainingMs, type ServiceContext } from "../service-context.js";
 import { isGivenUp } from "./fallback.js";
 import { startsFirst } from "./order.js";
-import type { Verdict } from "./verdict.js";
+import type { RuleDecision } from "./rule-decision.js";
 
 /**
  * How long a drain waits for replacements to run, if the node sets no other time.
@@ -17,7 +17,7 @@ import type { Verdict } from "./verdict.js";
 const drainTimeoutDefaultMs = 10 * 60_000;
 
 /** `slot`: all tasks of the task's slot. The task's node is being drained. */
-export function decideDrain(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+export function decideDrain(context: ServiceContext, task: Task, slot: readonly Task[]): RuleDecision {
   if (needsFolder(context, task)) {
     const isPrepared = slot.some((other) => other.id !== task.id && isLive(other) && stateOf(other) >= TaskState.READY);
     return isPrepared ? { kind: "replace" } : { kind: "begin", candidate: { desiredState: TaskState.READY } };

@@ -36,7 +36,7 @@ import {
   youngestFirst,
 } from "../service-context.js";
 import { startsFirst } from "./order.js";
-import { stop, type Verdict } from "./verdict.js";
+import { type RuleDecision, stop } from "./rule-decision.js";
 
 /** The revision of the next task of a slot with these tasks. */
 export function revisionFor(context: ServiceContext, slot: readonly Task[]): number {
@@ -55,7 +55,7 @@ export function isGivenUp(context: ServiceContext, task: Task, slot: readonly Ta
 }
 
 /** Stops the task. A task of the last good revision follows, unless the slot still has an old task. */
-export function decideFallback(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+export function decideFallback(context: ServiceContext, task: Task, slot: readonly Task[]): RuleDecision {
   const old = readSlot(slot).replicas.filter(
     (other) =>
       isLive(other) && isTaskDirty(context, other) && !isUnreachable(context, other) && mayStay(context, other),

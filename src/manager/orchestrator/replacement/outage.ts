@@ -28,10 +28,10 @@ import {
   type ServiceContext,
 } from "../service-context.js";
 import { isSlotStartFirst } from "./order.js";
-import { stop, type Verdict, wait } from "./verdict.js";
+import { type RuleDecision, stop, wait } from "./rule-decision.js";
 
 /** For a wanted task that is cut off and has not ended. `slot`: all tasks of its slot. */
-export function decideOutage(context: ServiceContext, task: Task, slot: readonly Task[]): Verdict {
+export function decideOutage(context: ServiceContext, task: Task, slot: readonly Task[]): RuleDecision {
   const others = otherWanted(context, task, slot);
   const isStranded = roleOf(task) === "stranded";
   const replace = { kind: "replace" } as const;

@@ -25,7 +25,7 @@ import {
 import { isGivenUp, isHalted } from "./fallback.js";
 import { isSlotStartFirst } from "./order.js";
 import { awaitPull } from "./prepare.js";
-import { stop, type Verdict, wait } from "./verdict.js";
+import { type RuleDecision, stop, wait } from "./rule-decision.js";
 
 /** Room that another slot frees sends this slot no event, so a candidate without a node looks again after this time. */
 const roomRecheckMs = 1_000;
@@ -37,10 +37,10 @@ export function hasRival(context: ServiceContext, task: Task, slot: readonly Tas
   );
 }
 
-export function decideOverlap(context: ServiceContext, _task: Task, slot: readonly Task[]): Verdict {
+export function decideOverlap(context: ServiceContext, _task: Task, slot: readonly Task[]): RuleDecision {
   const rivals = rivalsIn(context, slot);
   const live = rivals.filter(isLive);
-  const keep = (kept: Task): Verdict => stop(...rivals.filter((task) => task !== kept));
+  const keep = (kept: Task): RuleDecision => stop(...rivals.filter((task) => task !== kept));
   // A paused update makes old tasks too, such as the candidate of a drain that has ended.
   const areAllOld = isHalted(context) && live.every((task) => isTaskDirty(context, task) && mayStay(context, task));
   if (live.length > 1 && (areAllOld || !isSlotStartFirst(context, slot)))
@@ -61,7 +61,7 @@ function probationLeftMs(context: ServiceContext, candidate: Task, live: readonl
 }
 
 /** Stops the old task if its candidate needs its room, unless the user asked for start-first. */
-function makeRoom(context: ServiceContext, live: readonly Task[]): Verdict {
+function makeRoom(context: ServiceContext, live: readonly Task[]): RuleDecision {
   const { service, spec } = context;
   if (!isUpdating(service) || isHalted(context) || !effectiveUpdateConfig(spec, isRollingBack(service)).isDefaultOrder)
     return wait;

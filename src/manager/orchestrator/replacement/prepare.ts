@@ -16,7 +16,7 @@ import {
   type ServiceContext,
 } from "../service-context.js";
 import { isSlotStartFirst } from "./order.js";
-import { stop, type Verdict, wait } from "./verdict.js";
+import { type RuleDecision, stop, wait } from "./rule-decision.js";
 
 export interface Handover {
   readonly old: Task;
@@ -43,7 +43,7 @@ export function handoverIn(context: ServiceContext, slot: readonly Task[]): Hand
   return old && candidate && { old, candidate };
 }
 
-export function decideHandover(context: ServiceContext, _task: Task, slot: readonly Task[]): Verdict {
+export function decideHandover(context: ServiceContext, _task: Task, slot: readonly Task[]): RuleDecision {
   const handover = handoverIn(context, slot);
   if (handover === undefined) return wait;
   const waiting = awaitCandidate(context, handover);
@@ -67,7 +67,7 @@ function waitsForUpdater(context: ServiceContext, handover: Handover): boolean {
 }
 
 /** Undefined: the candidate is as far as it can get while the old task runs. */
-function awaitCandidate(context: ServiceContext, handover: Handover): Verdict | undefined {
+function awaitCandidate(context: ServiceContext, handover: Handover): RuleDecision | undefined {
   const { old, candidate } = handover;
   if (isUnreachable(context, candidate)) return wait;
   // No update goes on without addresses. A drain does, and frees an address.
@@ -77,7 +77,7 @@ function awaitCandidate(context: ServiceContext, handover: Handover): Verdict | 
 }
 
 /** For a candidate that needs the room of the old task. Undefined: the old task may stop. */
-export function awaitPull(context: ServiceContext, { old, candidate }: Handover): Verdict | undefined {
+export function awaitPull(context: ServiceContext, { old, candidate }: Handover): RuleDecision | undefined {
   const pull = context.pullState(old, candidate);
   if (pull.kind === "failed")
     return { kind: "wait", step: [{ kind: "reject", taskId: candidate.id, err: pull.error, now: context.now }] };

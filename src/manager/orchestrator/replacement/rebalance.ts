@@ -6,7 +6,7 @@ import { effectiveUpdateConfig, hasStaging, readSlot, replacementOf, stateOf } f
 import { removeStep } from "../action.js";
 import { hasUpdate, isUnreachable, type ServiceContext } from "../service-context.js";
 import { startsFirst } from "./order.js";
-import { stop, type Verdict, wait } from "./verdict.js";
+import { type RuleDecision, stop, wait } from "./rule-decision.js";
 
 /** A change in another slot does not concern this slot, so a wait for the other replicas looks again after this time. */
 const recheckMs = 1_000;
@@ -20,7 +20,7 @@ export function isRebalanced(context: ServiceContext, task: Task, slot: readonly
   return isAsked && readSlot(slot).replicas.length === 1;
 }
 
-export function decideRebalance(context: ServiceContext, old: Task, slot: readonly Task[]): Verdict {
+export function decideRebalance(context: ServiceContext, old: Task, slot: readonly Task[]): RuleDecision {
   const [request, candidate] = [requestOf(context), candidateFor(old, slot)];
   if (candidate === undefined) return request ? begin(context, request, slot) : wait;
   if (request?.taskId !== candidate.id) return { kind: "wait", step: removeStep(candidate) };
@@ -34,7 +34,7 @@ export function decideRebalance(context: ServiceContext, old: Task, slot: readon
   return requeueAfterMs > 0 ? { kind: "wait", requeueAfterMs } : stop(old);
 }
 
-function begin(context: ServiceContext, { toNodeId }: RequestedStep, slot: readonly Task[]): Verdict {
+function begin(context: ServiceContext, { toNodeId }: RequestedStep, slot: readonly Task[]): RuleDecision {
   const id = context.newId();
   const desiredState = startsFirst(context, slot) ? TaskState.RUNNING : TaskState.READY;
   return {

@@ -5,7 +5,7 @@
 // 2. The orchestrator makes the new task, the candidate, and stores on it which task it replaces and why.
 // 3. At each change in the slot, the first rule that claims a task evaluates it. So a cause can take over from a cause
 //    further down: if the old task of an update loses its node, the outage decides from then on.
-// 4. The verdict ends the replacement. Either the old task stops, or the candidate goes and the old task stays.
+// 4. The decision ends the replacement. Either the old task stops, or the candidate goes and the old task stays.
 //
 // order.ts says whether the two tasks may run at once: never if both would write to an only copy. A candidate that must
 // not run yet is delayed, and restart/supervise.ts starts it once the old task has stopped.
@@ -43,14 +43,14 @@ import { decideOutage } from "./outage.js";
 import { decideOverlap, hasRival } from "./overlap.js";
 import { decideHandover, handoverIn, outgoingIn } from "./prepare.js";
 import { decideRebalance, isRebalanced } from "./rebalance.js";
-import type { Verdict } from "./verdict.js";
+import type { RuleDecision } from "./rule-decision.js";
 
 interface Rule {
   readonly cause: ReplacementCause;
   /** Whether the cause concerns this wanted task. */
   readonly claims: (context: ServiceContext, task: Task, slot: readonly Task[]) => boolean;
   /** Decides when the old task stops. */
-  readonly decide: (context: ServiceContext, task: Task, slot: readonly Task[]) => Verdict;
+  readonly decide: (context: ServiceContext, task: Task, slot: readonly Task[]) => RuleDecision;
   /**
    * What follows if the candidate fails. `restart`: the restart policy applies, and an update counts the failure.
    * `rollBack`: the update is rolled back. `giveUp`: the candidate is removed, and the old task stays.
@@ -87,9 +87,9 @@ const rules: readonly Rule[] = [
 export function decideReplacement(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
   const rule = ruleFor(context, task, slot);
   if (rule === undefined) return { step: [] };
-  const verdict = rule.decide(context, task, slot);
-  const { step = [], requeueAfterMs } = verdict;
-  return { step: [...step, ...carryOut(context, verdict, rule.cause, task, slot)], requeueAfterMs };
+  const decision = rule.decide(context, task, slot);
+  const { step = [], requeueAfterMs } = decision;
+  return { step: [...step, ...carryOut(context, decision, rule.cause, task, slot)], requeueAfterMs };
 }
 
 /** Whether the task is a candidate that is never restarted. Only the rule of its old task decides about it. */
@@ -152,28 +152,28 @@ function ruleFor(context: ServiceContext, task: Task, slot: readonly Task[]): Ru
 
 function carryOut(
   context: ServiceContext,
-  verdict: Verdict,
+  decision: RuleDecision,
   cause: ReplacementCause,
   task: Task,
   slot: readonly Task[],
 ): Step {
-  switch (verdict.kind) {
+  switch (decision.kind) {
     case "wait":
       return [];
     case "begin":
-      return begin(context, cause, task, slot, verdict.candidate);
+      return begin(context, cause, task, slot, decision.candidate);
     case "replace":
       return replaceAtOnce(
         context,
         cause,
         task,
         slot,
-        stopStepWithReason(verdict.reason ?? endReason(context, cause, task), task),
+        stopStepWithReason(decision.reason ?? endReason(context, cause, task), task),
       );
     case "stop":
-      return verdict.tasks.flatMap(stopStep);
+      return decision.tasks.flatMap(stopStep);
     default:
-      return verdict satisfies never;
+      return decision satisfies never;
   }
 }
 

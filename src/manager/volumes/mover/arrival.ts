@@ -18,7 +18,7 @@ import type { Group } from "./group.js";
 /** @limit Volumes: timeout for a task to start on its new home, before the data is moved back */
 const startMaxMs = 10 * 60_000;
 
-export type ArrivalVerdict = { readonly kind: "wait" | "over" } | { readonly kind: "return"; readonly reason: string };
+export type ArrivalDecision = { readonly kind: "wait" | "over" } | { readonly kind: "return"; readonly reason: string };
 
 /** The slots that must run again. A task that failed at home proves nothing about another node. */
 export function runningSlots({ users, home }: Group): readonly MovedSlot[] {
@@ -27,15 +27,15 @@ export function runningSlots({ users, home }: Group): readonly MovedSlot[] {
     .map(({ service, slot }) => ({ serviceId: service.id, slot, revision: service.revision }));
 }
 
-export function evaluateArrival(view: View, volume: Volume, arrival: VolumeArrival, nowMs: number): ArrivalVerdict {
+export function evaluateArrival(view: View, volume: Volume, arrival: VolumeArrival, nowMs: number): ArrivalDecision {
   const isUp = (id: string): boolean =>
     (view.table("node").get(id)?.status?.state ?? NodeState.DOWN) !== NodeState.DOWN;
   if (arrival.move?.to !== volume.home || !isUp(volume.home) || !isUp(arrival.from)) return { kind: "over" };
-  const verdicts = arrival.move.running.map((slot) =>
+  const decisions = arrival.move.running.map((slot) =>
     evaluateSlot(view, slot, { ...arrival, home: volume.home, nowMs }),
   );
   return (
-    verdicts.find(({ kind }) => kind === "return") ?? verdicts.find(({ kind }) => kind === "wait") ?? { kind: "over" }
+    decisions.find(({ kind }) => kind === "return") ?? decisions.find(({ kind }) => kind === "wait") ?? { kind: "over" }
   );
 }
 
@@ -43,7 +43,7 @@ function evaluateSlot(
   view: View,
   slot: MovedSlot,
   { home, at, nowMs }: VolumeArrival & { home: string; nowMs: number },
-): ArrivalVerdict {
+): ArrivalDecision {
   const service = view.table("service").get(slot.serviceId);
   if (service === undefined) return { kind: "over" };
   const tasks = tasksOf(view, slot);

@@ -218,11 +218,11 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     if (evaluate(store, volume)?.kind === "wait") return;
     const reason = await writer.update((tx) => {
       const row = tx.table("volume").get(volume.id);
-      const verdict = evaluate(tx, row);
-      if (row === undefined || verdict === undefined || verdict.kind === "wait") return undefined;
-      if (verdict.kind !== "return") return endArrival(tx, row);
-      beginReturn(tx, row, { id: newId(random), message: verdict.reason, at: wallTime(clock.now()) });
-      return verdict.reason;
+      const decision = evaluate(tx, row);
+      if (row === undefined || decision === undefined || decision.kind === "wait") return undefined;
+      if (decision.kind !== "return") return endArrival(tx, row);
+      beginReturn(tx, row, { id: newId(random), message: decision.reason, at: wallTime(clock.now()) });
+      return decision.reason;
     });
     // @log A task could not start on its new home. `reason` says why. It runs on its former home again.
     if (reason) log.warn("volume returns to its former home", { volume: volume.id, reason });

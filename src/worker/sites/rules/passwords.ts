@@ -1,6 +1,6 @@
 // Asks for a password. A bcrypt hash blocks its thread for up to a quarter of a second. So a request with an unknown
 // login enters the frontend again through the socket `checker`, whose thread serves nothing else. Tables then remember
-// the verdict until the next reload.
+// the result until the next reload.
 
 import { groupBy } from "../../../base/index.js";
 import type { ProxySite } from "../../../gen/skep/v1/sites.js";

@@ -33,7 +33,7 @@ describe(...needs(["haproxy"], "a password"), () => {
     const rules = [...withPassword.rules, rulesOf("other", { passwords: users.bob })];
     expect(await serve(sites, { rules, settings })).toEqual({});
     expect((await get("a.test")).headers["www-authenticate"]).toMatch(/^Basic realm=/);
-    // The second round gets the remembered verdicts.
+    // The second round gets the remembered results.
     for (let round = 0; round < 2; round++) {
       const { body, headers } = await get("a.test", "/", { headers: ann });
       expect([body, headers["seen"]]).toEqual(["web", expect.not.stringMatching(/authorization|skep-hop/)]);

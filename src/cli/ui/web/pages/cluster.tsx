@@ -26,7 +26,7 @@ export function ClusterPage({ board }: { board: Board }) {
   const serious = problems.filter(({ health }) => health !== "busy").length;
   return (
     <>
-      <PageHead title={board.stale ? "Last known state" : verdict(serious, problems)} />
+      <PageHead title={board.stale ? "Last known state" : headline(serious, problems)} />
       {shown.length > 0 && (
         <section aria-label="Problems">
           <div class="problems">
@@ -62,7 +62,7 @@ export function ClusterPage({ board }: { board: Board }) {
   );
 }
 
-function verdict(serious: number, all: readonly Problem[]): string {
+function headline(serious: number, all: readonly Problem[]): string {
   if (serious > 0) return `${plural(serious, "problem")} ${serious === 1 ? "needs" : "need"} attention`;
   return all.length > 0 ? `${changingText(all)} ${all.length === 1 ? "is" : "are"} changing` : "Everything is running";
 }

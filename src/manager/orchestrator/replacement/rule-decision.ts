@@ -4,7 +4,7 @@ import type { Task } from "../../../gen/skep/v1/objects.js";
 import type { Decision } from "../action.js";
 
 /** `step`: what the cause writes besides, in the same step. */
-export type Verdict = Partial<Decision> &
+export type RuleDecision = Partial<Decision> &
   (
     | { readonly kind: "wait" }
     /** The task stays, and a candidate with these fields is made if there is none yet. */
@@ -15,8 +15,8 @@ export type Verdict = Partial<Decision> &
     | { readonly kind: "stop"; readonly tasks: readonly Task[] }
   );
 
-export const wait: Verdict = { kind: "wait" };
+export const wait: RuleDecision = { kind: "wait" };
 
-export function stop(...tasks: readonly Task[]): Verdict {
+export function stop(...tasks: readonly Task[]): RuleDecision {
   return { kind: "stop", tasks };
 }
