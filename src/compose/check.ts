@@ -62,8 +62,9 @@ export function checkRoutes(services: Stack["services"]): void {
     withOrigin(origin, () => {
       const claims = siteClaimsOf({ ...toModelSpec(withNamesAsIds(spec)), sites: { certificate: "" } });
       for (const claim of claims) {
-        const rival = claimed.find((other) => claimsCollide(claim, other));
-        if (rival) throw new SwarmError("InvalidArgument", `${routeKey(claim)} is already routed to ${rival.service}`);
+        const conflict = claimed.find((other) => claimsCollide(claim, other));
+        if (conflict)
+          throw new SwarmError("InvalidArgument", `${routeKey(claim)} is already routed to ${conflict.service}`);
       }
       claimed.push(...claims.map((claim) => ({ ...claim, service: name })));
     });

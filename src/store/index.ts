@@ -108,5 +108,5 @@ export {
 export { recordUnnamedVolumes, rowsForChange, startedTasksOf, unnamedVolumesOf } from "./volumes/keeping.js";
 export { type KeptVolume, keptVolumesOf, withKeptVolumes } from "./volumes/kept.js";
 export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./volumes/moves.js";
-export * from "./volumes/rivals.js";
+export * from "./volumes/write-conflicts.js";
 export type { Batch, Reader, RowChange } from "./watch.js";

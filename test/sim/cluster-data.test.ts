@@ -166,7 +166,7 @@ describe("no task starts on fewer writes than were confirmed", () => {
 
 describe("no task that stopped for a copy stays down", () => {
   /** `meanwhile` happens while the task is down. */
-  async function restoreBesideRival(meanwhile?: (world: World) => Promise<void>): Promise<void> {
+  async function restoreBesideCompetitor(meanwhile?: (world: World) => Promise<void>): Promise<void> {
     const world = await start();
     const { cluster, user, home } = world;
     const archive = await archiveOf(world);
@@ -176,7 +176,7 @@ describe("no task that stopped for a copy stays down", () => {
     await checkReturn(cluster);
   }
 
-  test("a rival does not get its room", () => restoreBesideRival());
+  test("a competitor does not get its room", () => restoreBesideCompetitor());
 
   test("a task starts on a target that was drained during the last pass, if no other node is left", async () => {
     const { cluster, user, home, other } = await start({ sim: "health=good@2s" });
@@ -194,7 +194,9 @@ describe("no task that stopped for a copy stays down", () => {
 
   test("a scheduler that reserves no room is found", async () => {
     vi.spyOn(Reservations.prototype, "sync").mockReturnValue();
-    await expect(restoreBesideRival()).rejects.toThrow(/no task that stopped for a copy stays down: .*insufficient/);
+    await expect(restoreBesideCompetitor()).rejects.toThrow(
+      /no task that stopped for a copy stays down: .*insufficient/,
+    );
   });
 
   test.each<[string, (world: World) => Promise<void>]>([
@@ -213,7 +215,7 @@ describe("no task that stopped for a copy stays down", () => {
     ],
   ])("%s does not excuse a task that stays down", async (_, meanwhile) => {
     vi.spyOn(Reservations.prototype, "sync").mockReturnValue();
-    await expect(restoreBesideRival(meanwhile)).rejects.toThrow(/no task that stopped for a copy stays down/);
+    await expect(restoreBesideCompetitor(meanwhile)).rejects.toThrow(/no task that stopped for a copy stays down/);
   });
 });
 

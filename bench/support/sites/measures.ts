@@ -50,17 +50,17 @@ export async function compare(setting: Setting, { rounds, seconds }: Sizes): Pro
   const rates = figures("64 clients", "requests/s", (side) => side.rates);
   const p50s = figures(`median ${load}`, "ms", ({ delays }) => delays.map(({ p50Ms }) => p50Ms));
   const p99s = figures(`99th percentile ${load}`, "ms", ({ delays }) => delays.map(({ p99Ms }) => p99Ms));
-  const rivals = (all: readonly Figure[], kind = "") =>
+  const competitors = (all: readonly Figure[], kind = "") =>
     all
       .filter(({ what }) => new RegExp(`^(Traefik|Caddy)${kind}:`).test(what))
       .map(({ value }) => Number(value.toFixed(2)));
   return [
     ...rates.map((each) => {
       const kind = /^Skep(.*):/.exec(each.what)?.[1];
-      return kind === undefined ? each : { ...each, atLeast: Math.max(...rivals(rates, kind)) };
+      return kind === undefined ? each : { ...each, atLeast: Math.max(...competitors(rates, kind)) };
     }),
     ...p50s,
-    ...p99s.map((each, at) => (at === 0 ? { ...each, atMost: Math.min(...rivals(p99s)) } : each)),
+    ...p99s.map((each, at) => (at === 0 ? { ...each, atMost: Math.min(...competitors(p99s)) } : each)),
   ];
 }
 

@@ -18,9 +18,9 @@ import {
 } from "../../model/index.js";
 import {
   boundVolumesOf,
+  conflictingFoldersOf,
   isSingleWriterSlot,
   keptVolumesOf,
-  rivalFoldersOf,
   specOf,
   taskSpecOf,
   type View,
@@ -34,7 +34,7 @@ export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | 
     startsFirst: startsFirst(view, task),
     onlyCopies,
     ...(spec.task?.isOneOff && dataWriters.of(spec) !== "many" && { writesAlone: true }),
-    rivalFolders: rivalFoldersOf(view, spec),
+    rivalFolders: conflictingFoldersOf(view, spec),
     takeovers: Object.fromEntries(
       keptVolumesOf(view, spec).flatMap(({ id, keptAt }) => (keptAt.from.length > 0 ? [[id, keptAt]] : [])),
     ),

@@ -207,7 +207,7 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   const state = stateOf(row);
   const before = previous === undefined ? undefined : stateOf(previous);
   if (isTerminal(state)) return before === undefined || !isTerminal(before) || isWanted(row);
-  if (changesRivalry(view, row, previous)) return true;
+  if (affectsConflicts(view, row, previous)) return true;
   if (!isWanted(row)) return false;
   if (previous !== undefined && (isUnhealthy(row) !== isUnhealthy(previous) || hasPullEnded(row, previous)))
     return true;
@@ -245,7 +245,7 @@ function hasPullEnded(row: Task, previous: Task): boolean {
 }
 
 /** Whether a task has stopped, lost its node or got it back, while its slot has another wanted task. */
-function changesRivalry(view: View, row: Task, previous: Task | undefined): boolean {
+function affectsConflicts(view: View, row: Task, previous: Task | undefined): boolean {
   return previous !== undefined && roleOf(row) !== roleOf(previous) && hasOtherWantedTask(view, row);
 }
 

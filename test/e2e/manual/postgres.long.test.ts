@@ -11,7 +11,7 @@ import { type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Database, type Members, until } from "../support/postgres/database.js";
 import { boot, type Fault, faults, thaw, thawBesideFreeLock } from "../support/postgres/faults.js";
-import { longestPauseMs, rivalRows } from "../support/postgres/rows.js";
+import { longestPauseMs, splitBrainRows } from "../support/postgres/rows.js";
 import { problemsOn, quietDeploy } from "../support/quiet-deploy.js";
 import { join } from "../support/swarm.js";
 
@@ -39,12 +39,12 @@ onRealHosts(
       const { leader } = await database.settled();
       await database.untilWriting(database.nodes);
       const rows = counted();
-      return { rows, lost: await database.missingOn(leader, rows), rivals: rivalRows(rows) };
+      return { rows, lost: await database.missingOn(leader, rows), competitors: splitBrainRows(rows) };
     }
 
     async function expectAllRows(): Promise<void> {
-      const { lost, rivals } = await count();
-      expect({ lost, rivals }).toEqual({ lost: [], rivals: [] });
+      const { lost, competitors } = await count();
+      expect({ lost, competitors }).toEqual({ lost: [], competitors: [] });
     }
 
     async function suffer(fault: Fault, role: keyof Members) {
@@ -58,19 +58,19 @@ onRealHosts(
       } finally {
         await fault.end?.(host, database);
       }
-      const { rows, lost, rivals } = await count();
+      const { rows, lost, competitors } = await count();
       const toMs = Date.now();
       const rowsOf = (name: string) => rows.filter(({ writer, server }) => writer === name && server === "postgres_db");
       const pauseMs = Math.max(...others.map(({ name }) => longestPauseMs(rowsOf(name), fromMs, toMs)));
       const title = expect.getState().currentTestName?.split(" > ").at(-1);
-      const figures = `${rows.length} rows, ${lost.length} lost, ${rivals.length} of a rival, pause ${pauseMs} ms`;
+      const figures = `${rows.length} rows, ${lost.length} lost, ${competitors.length} of a rival, pause ${pauseMs} ms`;
       process.stdout.write(`${new Date(fromMs).toISOString()} ${title} (${host.name}): ${figures}\n`);
-      return { lost, rivals, pauseMs };
+      return { lost, competitors, pauseMs };
     }
 
     async function survive(fault: Fault, role: keyof Members): Promise<void> {
       const { pauseMs, ...wrong } = await suffer(fault, role);
-      expect(wrong).toEqual({ lost: [], rivals: [] });
+      expect(wrong).toEqual({ lost: [], competitors: [] });
       expect(pauseMs).toBeLessThan(pauseMaxMs);
     }
 
@@ -253,10 +253,10 @@ onRealHosts(
       };
       await commit("off");
       const { lost } = await suffer(faults.cut, "leader");
-      const { rivals } = await suffer(faults.freeze, "leader");
+      const { competitors } = await suffer(faults.freeze, "leader");
       await commit("on");
       expect(lost).not.toEqual([]);
-      expect(rivals).not.toEqual([]);
+      expect(competitors).not.toEqual([]);
     });
 
     test("a primary that has just woken lacks the newest rows, which are not lost", async () => {

@@ -100,7 +100,7 @@ describe("the way back of a move", () => {
     const nanoCpus = cluster.node(home).description?.resources?.nanoCpus ?? 0;
     const resources = { reservations: { nanoCpus, memoryBytes: 0, generic: [] }, limits: undefined };
     const greedy = (spec: ServiceSpec) => ({ ...spec, task: spec.task && { ...spec.task, resources } }) as ServiceSpec;
-    const rivalOn = async (host: string) => {
+    const competitorOn = async (host: string) => {
       await cluster.do(cluster.user.create({ name: `rival-${host}`, replicas: 0 }));
       await cluster.do(
         cluster.user.update(`rival-${host}`, (spec) => greedy(constrained(`node.hostname==${host}`)(spec))),
@@ -108,8 +108,8 @@ describe("the way back of a move", () => {
     };
     await cluster.do(cluster.user.update("db", greedy));
     await cluster.advance(15_000);
-    await rivalOn(home);
-    await rivalOn(other);
+    await competitorOn(home);
+    await competitorOn(other);
     await cluster.do(cluster.user.scale(`rival-${home}`, 1));
     cluster.killContainer("db");
     await cluster.throughout("the rival waits", () => hostsOf(`rival-${home}`).length === 0, 20_000);

@@ -211,10 +211,10 @@ function checkProxyPortsFree(view: View, serviceId: string): void {
 /** Refuses another stack's route. Two services of one stack may have the same route, so that a deploy can move it. */
 function checkRoutesFree(view: View, serviceId: string, spec: ServiceSpec): void {
   const stack = stackOf(spec);
-  const rivals = otherClaims(view, serviceId).filter((other) => stack === undefined || other.stack !== stack);
+  const conflicts = otherClaims(view, serviceId).filter((other) => stack === undefined || other.stack !== stack);
   for (const claim of siteClaimsOf(spec)) {
-    const rival = rivals.find((other) => claimsCollide(claim, other));
-    if (rival === undefined) continue;
+    const conflict = conflicts.find((other) => claimsCollide(claim, other));
+    if (conflict === undefined) continue;
     const served = sitesOf(view).find(({ name }) => name === claim.name)?.claims ?? [];
     const isOwn = (each: ServiceClaim): boolean =>
       each.service.id === serviceId &&
@@ -222,10 +222,10 @@ function checkRoutesFree(view: View, serviceId: string, spec: ServiceSpec): void
       each.path === claim.path &&
       each.redirectTo === claim.redirectTo;
     if (served.some(isOwn)) continue;
-    const until = served.some(({ service }) => service === rival.service) ? "" : " until its update has finished";
+    const until = served.some(({ service }) => service === conflict.service) ? "" : " until its update has finished";
     throw rpcError(
       "AlreadyExists",
-      `the site ${routeKey(claim)} belongs to service '${rival.service.name}'${until}: remove it there first, or use another name`,
+      `the site ${routeKey(claim)} belongs to service '${conflict.service.name}'${until}: remove it there first, or use another name`,
     );
   }
 }

@@ -25,9 +25,9 @@ import {
   writtenDataOf,
 } from "../../../model/index.js";
 import {
+  conflictRemedies,
   foldersToResolve,
-  newRivalsOf,
-  rivalRemedies,
+  newWriteConflictsOf,
   specOf,
   type View,
   withKeptVolumes,
@@ -98,11 +98,11 @@ export function validateMountedData(
 ): readonly ChangeFinding[] {
   const service = nameOf(spec);
   const links = facts?.linksOn(foldersToResolve(view, spec, before)) ?? [];
-  const rivals = [undefined, ...links].flatMap((realPathOf) => newRivalsOf(view, spec, before, realPathOf));
-  const shared = rivals.flatMap((rival): ChangeFinding | readonly [] => {
-    const { service: other, id, ids, target, hasHome, isSameService } = rival;
+  const conflicts = [undefined, ...links].flatMap((realPathOf) => newWriteConflictsOf(view, spec, before, realPathOf));
+  const shared = conflicts.flatMap((conflict): ChangeFinding | readonly [] => {
+    const { service: other, id, ids, target, hasHome, isSameService } = conflict;
     if (!hasHome && (facts?.isOnlyRead(ids[1]) ?? true)) return [];
-    const [writes, remedies] = [`${other} already writes the ${dataName(id)}`, rivalRemedies(rival)];
+    const [writes, remedies] = [`${other} already writes the ${dataName(id)}`, conflictRemedies(conflict)];
     // Facts decide that there is a finding. Two guesses spare a refusal: different programs may share files on purpose,
     // and a user's own edit of settings looks like a task's write.
     if (isSameService && !bringsSettings(target))

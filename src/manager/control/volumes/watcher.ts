@@ -9,7 +9,7 @@ import {
   type NodeVolumes,
   writtenDataOf,
 } from "../../../model/index.js";
-import { LeaderLoop, type LoopModules, mayWrite, rivalsOf, specOf } from "../../../store/index.js";
+import { LeaderLoop, type LoopModules, mayWrite, specOf, writeConflictsOf } from "../../../store/index.js";
 import { NodeFacts } from "./facts.js";
 import { recordFolders, recordLastChange } from "./mounted-folders.js";
 
@@ -28,7 +28,7 @@ export class SharedFolderWatcher extends LeaderLoop<LoopModules & { readonly vol
     const { store, writer, volumes, clock } = this.modules;
     if (this.isTimerSet) return;
     const shared = [...store.table("service").all()]
-      .flatMap((service) => rivalsOf(store, specOf(store, service)))
+      .flatMap((service) => writeConflictsOf(store, specOf(store, service)))
       .flatMap(({ ids, hasHome, isSameService }) => (isSameService && !hasHome ? ids : []));
     const rows = store.table("mountedFolder");
     const isOpen = (row?: MountedFolder) => row && !this.#written.has(row) && !store.table("volume").get(row.id)?.home;

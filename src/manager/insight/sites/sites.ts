@@ -195,9 +195,9 @@ function maintenanceAssessment(name: string): Assessment {
 
 function conflictOf({ claims }: Site, claim: ServiceClaim): Assessment | undefined {
   if (claims.includes(claim)) return undefined;
-  const rival = (claims.find(({ path }) => path === claim.path) ?? claims[0])?.service.name;
-  const remedy = `remove ${routeKey(claim)} from the labels of ${rival} or of ${claim.service.name}`;
-  return fault("failed", "conflict", `the service ${rival} has the same route, and gets its requests`, remedy);
+  const conflict = (claims.find(({ path }) => path === claim.path) ?? claims[0])?.service.name;
+  const remedy = `remove ${routeKey(claim)} from the labels of ${conflict} or of ${claim.service.name}`;
+  return fault("failed", "conflict", `the service ${conflict} has the same route, and gets its requests`, remedy);
 }
 
 function certificateAssessment({ status, failure, isRetried }: CertificateState): Assessment | undefined {

@@ -19,13 +19,13 @@ import {
   statusAtMs,
 } from "../../../model/index.js";
 import {
+  conflictRemedies,
   isContested,
   nameKey,
   nodeNameById,
-  rivalRemedies,
-  rivalsOf,
   specOf,
   type View,
+  writeConflictsOf,
 } from "../../../store/index.js";
 import { nodesWriting } from "../../control/index.js";
 import { areBackupsOn } from "../backups/backups.js";
@@ -59,11 +59,15 @@ export const serviceDataKinds = {
   "data-shared": {
     about: "Services of two stacks write to the same directory or volume.",
     find({ service, spec }: Subject, { view }: Rows) {
-      const rivals = rivalsOf(view, spec).filter((each) => isContested(view, each));
-      const rival = rivals.find(({ isSameService }) => isSameService) ?? rivals[0];
-      if (rival === undefined) return undefined;
-      const message = `${service.name} and ${rival.service} both write the ${dataName(rival.id)}. This can corrupt a database.`;
-      return { severity: rival.isSameService ? "failure" : "warning", message, remedies: rivalRemedies(rival) };
+      const conflicts = writeConflictsOf(view, spec).filter((each) => isContested(view, each));
+      const conflict = conflicts.find(({ isSameService }) => isSameService) ?? conflicts[0];
+      if (conflict === undefined) return undefined;
+      const message = `${service.name} and ${conflict.service} both write the ${dataName(conflict.id)}. This can corrupt a database.`;
+      return {
+        severity: conflict.isSameService ? "failure" : "warning",
+        message,
+        remedies: conflictRemedies(conflict),
+      };
     },
   },
   "data-unsaved": {

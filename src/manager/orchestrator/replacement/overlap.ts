@@ -31,16 +31,17 @@ import { type RuleDecision, stop, wait } from "./rule-decision.js";
 const roomRecheckMs = 1_000;
 
 /** Whether another task claims the slot. One that waits to leave a drained node with its folder does not. */
-export function hasRival(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
+export function hasCompetitor(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
   return (
-    slot.length > 1 && rivalsIn(context, slot).some((other) => other.id !== task.id && !needsFolder(context, other))
+    slot.length > 1 &&
+    competitorsIn(context, slot).some((other) => other.id !== task.id && !needsFolder(context, other))
   );
 }
 
 export function decideOverlap(context: ServiceContext, _task: Task, slot: readonly Task[]): RuleDecision {
-  const rivals = rivalsIn(context, slot);
-  const live = rivals.filter(isLive);
-  const keep = (kept: Task): RuleDecision => stop(...rivals.filter((task) => task !== kept));
+  const competitors = competitorsIn(context, slot);
+  const live = competitors.filter(isLive);
+  const keep = (kept: Task): RuleDecision => stop(...competitors.filter((task) => task !== kept));
   // A paused update makes old tasks too, such as the candidate of a drain that has ended.
   const areAllOld = isHalted(context) && live.every((task) => isTaskDirty(context, task) && mayStay(context, task));
   if (live.length > 1 && (areAllOld || !isSlotStartFirst(context, slot)))
@@ -73,7 +74,7 @@ function makeRoom(context: ServiceContext, live: readonly Task[]): RuleDecision 
 }
 
 /** The replicas that compete for the slot. The rule for outages decides about a task that has lost its node. */
-function rivalsIn(context: ServiceContext, slot: readonly Task[]): readonly Task[] {
+function competitorsIn(context: ServiceContext, slot: readonly Task[]): readonly Task[] {
   return isJob(context.spec) ? [] : readSlot(slot).replicas.filter((task) => !isUnreachable(context, task));
 }
 

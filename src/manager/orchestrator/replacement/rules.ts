@@ -40,7 +40,7 @@ import { decideDrain } from "./drain.js";
 import { decideFallback, isGivenUp, revisionFor } from "./fallback.js";
 import { startsFirst } from "./order.js";
 import { decideOutage } from "./outage.js";
-import { decideOverlap, hasRival } from "./overlap.js";
+import { decideOverlap, hasCompetitor } from "./overlap.js";
 import { decideHandover, handoverIn, outgoingIn } from "./prepare.js";
 import { decideRebalance, isRebalanced } from "./rebalance.js";
 import type { RuleDecision } from "./rule-decision.js";
@@ -80,7 +80,7 @@ const rules: readonly Rule[] = [
     onFailure: "restart",
   },
   // Start-first: the old task stops when the candidate runs.
-  { cause: "update", claims: hasRival, decide: decideOverlap, onFailure: "restart" },
+  { cause: "update", claims: hasCompetitor, decide: decideOverlap, onFailure: "restart" },
 ];
 
 /** What the rules decide about a wanted task. `slot`: all tasks of its slot, with canaries only if it is a canary. */

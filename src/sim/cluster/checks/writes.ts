@@ -87,14 +87,14 @@ export class WritesCheck {
       if (isWriter && isAtHome && isSameContent(folder.content, this.#confirmed)) this.#current = folder;
       return undefined;
     }
-    const rival = others.find(
+    const competitor = others.find(
       (each) => this.#owners.has(each.taskId) && each.folder === this.#current && each.folder !== folder,
     );
-    const isRight = !this.#hasServed || (isSameContent(folder.content, this.#confirmed) && !rival);
+    const isRight = !this.#hasServed || (isSameContent(folder.content, this.#confirmed) && !competitor);
     const isWarned = view.table("volume").get(container.volume)?.warning !== undefined;
     this.#hasFailedOver = isWarned && (this.#hasFailedOver || hasChosenPrefer(task, container.volume, view));
     if (!isRight && !consent && !this.#hasFailedOver) {
-      const truth = rival ? `${rival.host} still writes` : `${this.#confirmed.count} were confirmed`;
+      const truth = competitor ? `${competitor.host} still writes` : `${this.#confirmed.count} were confirmed`;
       return `task ${taskId} starts on ${host} with ${folder.content.count} writes, and ${truth}`;
     }
     if (!isWriter) return undefined;

@@ -1,5 +1,5 @@
-// The user of a plan with data: one database, a scheduled job that reads its volume, rivals for its room, and every
-// command that copies or removes the volume.
+// The user of a plan with data: one database, a scheduled job that reads its volume, competitors for its room, and
+// every command that copies or removes the volume.
 
 import { isKind, sleep } from "../../../base/index.js";
 import { ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -33,7 +33,7 @@ export const dataWorkload: Workload = {
   "update database": [4, onDatabase(update)],
   "constrain database": [1, onDatabase(constrain)],
   "create reader": [2, createReader],
-  "create rival": [3, createRival],
+  "create rival": [3, createCompetitor],
   drain: [4, (cluster, model, random) => setAvailability(cluster, model, likelyHome(cluster, random), "DRAIN")],
   "undo drain": [3, undoDrain],
   "move data": [5, move],
@@ -89,8 +89,8 @@ function createReader(cluster: SimCluster, model: Model, random: SeededRandom): 
   });
 }
 
-/** Creates a rival for the home's room. It wants more than a node's room, so one of its tasks always waits. */
-function createRival(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
+/** Creates a competitor for the home's room. It wants more than a node's room, so one of its tasks always waits. */
+function createCompetitor(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
   const { name } = likelyHome(cluster, random) ?? {};
   const constraints = [`node.hostname==${name}`];
   const options = { name: `rival-${name}`, image: "app:1", replicas: dataCpus, nanoCpus: 1e9, stopGraceMs: 500 };

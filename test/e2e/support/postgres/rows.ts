@@ -25,7 +25,7 @@ export function parseRows(log: string): Row[] {
 }
 
 /** Returns the rows that a primary confirmed, although its successor had confirmed a row before they were sent. */
-export function rivalRows(rows: readonly Row[]): readonly Row[] {
+export function splitBrainRows(rows: readonly Row[]): readonly Row[] {
   const firstMs = new Map<number, number>();
   for (const { timeline, confirmedMs } of rows)
     firstMs.set(timeline, Math.min(confirmedMs, firstMs.get(timeline) ?? confirmedMs));

@@ -37,8 +37,8 @@ export function requireOwnName(reach: Reach, kind: string, name: string, stack: 
       "outside-stacks",
     );
   }
-  const rival = rivalFor(reach, exactly(name));
-  if (rival !== undefined) reach.requireStack(`the name ${name}`, rival);
+  const conflict = conflictingStackFor(reach, exactly(name));
+  if (conflict !== undefined) reach.requireStack(`the name ${name}`, conflict);
 }
 
 /** The longest of the deployer's stacks with which each such name starts. */
@@ -47,7 +47,7 @@ export function ownStackOf({ rights }: Reach, { head }: NamePattern): string | u
 }
 
 /** Another stack that has the better claim to the name. `shop_x_db` belongs to `shop_x`, if that stack exists. */
-export function rivalFor(reach: Reach, name: NamePattern): string | undefined {
+export function conflictingStackFor(reach: Reach, name: NamePattern): string | undefined {
   const ownLength = ownStackOf(reach, name)?.length ?? 0;
   return reach.otherStacks.find((stack) => stack.length >= ownLength && claims(stack, name));
 }
@@ -91,8 +91,8 @@ function dnsConflict(reach: Reach, spec: ServiceSpec, networkId: string, name: N
     return `which refers to the service ${service} outside your stacks`;
   // The rest of a pattern is the name of a node, an id or a number. So only its head can name a stack.
   const isOwn = ownStackOf(reach, name) !== undefined;
-  const rival = rivalFor(reach, exactly(isOwn ? name.head : head));
-  if (rival !== undefined) return `which belongs to the stack ${rival}`;
+  const conflict = conflictingStackFor(reach, exactly(isOwn ? name.head : head));
+  if (conflict !== undefined) return `which belongs to the stack ${conflict}`;
   if (!isShared || isOwn) return undefined;
   if (patternText(name).includes(".")) return `which could shadow a domain in the shared network ${network.name}`;
   if (isShortName) return undefined;
@@ -112,7 +112,7 @@ function namesIn({ task }: ServiceSpec, networkId: string): readonly string[] {
 function isOwnService(reach: Reach, name: string): boolean {
   const spec = specNamed(reach, name);
   if (spec !== undefined) return managesStack(reach.rights, stackOf(spec));
-  return ownStackOf(reach, exactly(name)) !== undefined && rivalFor(reach, exactly(name)) === undefined;
+  return ownStackOf(reach, exactly(name)) !== undefined && conflictingStackFor(reach, exactly(name)) === undefined;
 }
 
 function specNamed({ view }: Reach, name: string): ServiceSpec | undefined {

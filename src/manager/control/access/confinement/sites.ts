@@ -17,8 +17,8 @@ export function sharedSiteNeeds(view: View, spec: ServiceSpec): readonly Need[] 
   return asked.flatMap((claim) => {
     if (own.some((each) => routeKey(each) === routeKey(claim))) return [];
     const hasName = own.some(({ name }) => name === claim.name);
-    const rival = others.find(({ name }) => (hasName ? name === claim.name : namesOverlap(name, claim.name)));
-    const what = `the route ${routeKey(claim)}, which overlaps the site ${rival?.name} ${ownerText(rival?.stack)},`;
-    return needIf(rival !== undefined, what, undefined);
+    const conflict = others.find(({ name }) => (hasName ? name === claim.name : namesOverlap(name, claim.name)));
+    const what = `the route ${routeKey(claim)}, which overlaps the site ${conflict?.name} ${ownerText(conflict?.stack)},`;
+    return needIf(conflict !== undefined, what, undefined);
   });
 }

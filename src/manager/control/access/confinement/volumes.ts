@@ -18,7 +18,7 @@ import {
   stackIn,
   stackOf,
 } from "../../../../model/index.js";
-import { ownStackOf, rivalFor } from "./names.js";
+import { conflictingStackFor, ownStackOf } from "./names.js";
 import { ownerText, type Reach } from "./reach.js";
 
 /** An anonymous volume has a name of 64 such digits. A template may supply some of them. */
@@ -61,13 +61,14 @@ export function otherOwner(reach: Reach, given: NamePattern): string | undefined
   const surelyUses = (spec: ServiceSpec): boolean => volumesOf(spec).some((each) => deepEqual(each.name, name));
   const stronger = reach.strongerOwner(uses, surelyUses);
   if (!reach.isLimited) return anonymousName.test(name.fixed) ? "of another container" : stronger;
-  if (ownStackOf(reach, name) === undefined) return ownerText(rivalFor(reach, exactly(name.head)));
+  if (ownStackOf(reach, name) === undefined) return ownerText(conflictingStackFor(reach, exactly(name.head)));
   // Two stacks may claim the name. Then the stack that uses the volume keeps it.
   if (reach.usersOf(surelyUses).some((spec) => managesStack(reach.rights, stackOf(spec)))) return stronger;
   const stacks = reach.usersOf(uses).flatMap((spec) => stackOf(spec) ?? []);
-  const rival =
-    stacks.find((stack) => !managesStack(reach.rights, stack) && claims(stack, name)) ?? rivalFor(reach, name);
-  return rival === undefined ? stronger : ownerText(rival);
+  const conflict =
+    stacks.find((stack) => !managesStack(reach.rights, stack) && claims(stack, name)) ??
+    conflictingStackFor(reach, name);
+  return conflict === undefined ? stronger : ownerText(conflict);
 }
 
 /** Finds volume options that others set. An engine keeps the options of the first mount that names a volume. */

@@ -25,9 +25,9 @@ import { specOf } from "../joins.js";
 import type { View } from "../view.js";
 
 /** @limit Volumes: directories of other stacks that a node compares with those of a task */
-const rivalFoldersMax = 200;
+const conflictingFoldersMax = 200;
 
-export interface Rival {
+export interface WriteConflict {
   /** The name of the other service. */
   readonly service: string;
   /** The folder or the volume that both write. Of two nested folders, the outer one. */
@@ -44,26 +44,26 @@ export interface Rival {
 /** Gives the path of a folder without links, as one node sees it. */
 export type RealPathOf = (id: string) => string;
 
-/** `before`: the spec that this spec replaces, whose rivals are only a problem. */
-export function newRivalsOf(
+/** `before`: the spec that this spec replaces, whose conflicting writers are only a problem. */
+export function newWriteConflictsOf(
   view: View,
   spec: ServiceSpec,
   before?: ServiceSpec,
   realPathOf?: RealPathOf,
-): readonly Rival[] {
-  const known = before ? rivalsOf(view, before, realPathOf) : [];
-  return rivalsOf(view, spec, realPathOf).filter(
+): readonly WriteConflict[] {
+  const known = before ? writeConflictsOf(view, before, realPathOf) : [];
+  return writeConflictsOf(view, spec, realPathOf).filter(
     ({ service, id }) => !known.some((each) => each.service === service && each.id === id),
   );
 }
 
-/** Whether the rivalry is a lasting problem: the data has a home, or the same service seems to write it twice. */
-export function isContested(view: View, { ids, target, hasHome, isSameService }: Rival): boolean {
+/** Whether the conflict is a lasting problem: the data has a home, or the same service seems to write it twice. */
+export function isContested(view: View, { ids, target, hasHome, isSameService }: WriteConflict): boolean {
   const isOnlyRead = ids.some((id) => view.table("mountedFolder").get(id)?.isOnlyRead);
   return hasHome || (isSameService && !bringsSettings(target) && !isOnlyRead);
 }
 
-export function rivalRemedies({ id }: Rival): readonly [string, ...string[]] {
+export function conflictRemedies({ id }: WriteConflict): readonly [string, ...string[]] {
   const share = `to share the files, mount them read-only, or set the label ${dataWriters.name}=many`;
   if (!isBindFolder(id)) return [`remove the volume's "name" or "external", so that each stack gets its own`, share];
   const folder = `./${lastNameOf(id)}`;
@@ -74,7 +74,10 @@ export function rivalRemedies({ id }: Rival): readonly [string, ...string[]] {
   ];
 }
 
-/** The folders that links could make the same: those of a spec with a new folder, and those of its possible rivals. */
+/**
+ * The folders that links could make the same: those of a spec with a new folder, and those of its possible conflicting
+ * writers.
+ */
 export function foldersToResolve(view: View, spec: ServiceSpec, before?: ServiceSpec): readonly string[] {
   const foldersOf = (each: ServiceSpec) => [...writtenBy(each).keys()].filter(isBindFolder);
   const own = foldersOf(spec);
@@ -86,26 +89,30 @@ export function foldersToResolve(view: View, spec: ServiceSpec, before?: Service
   return others.length === 0 ? [] : [...own, ...others];
 }
 
-/** Pairs the separate folders that would give the spec a rival if a link made them the same. */
-export function rivalFoldersOf(view: View, spec: ServiceSpec): readonly RivalFolder[] {
+/** Pairs the separate folders that would give the spec a conflicting writer if a link made them the same. */
+export function conflictingFoldersOf(view: View, spec: ServiceSpec): readonly RivalFolder[] {
   if (![...writtenBy(spec).keys()].some(isBindFolder)) return [];
-  return rivalsOf(view, spec, (id) => (isBindFolder(id) ? "/same" : id))
-    .filter((rival) => rival.isSameService && !bringsSettings(rival.target) && isContested(view, rival))
+  return writeConflictsOf(view, spec, (id) => (isBindFolder(id) ? "/same" : id))
+    .filter((conflict) => conflict.isSameService && !bringsSettings(conflict.target) && isContested(view, conflict))
     .flatMap(({ service, ids: [own, other] }) =>
       isWithin(own, other) || isWithin(other, own) ? [] : { own, other, service },
     )
-    .slice(0, rivalFoldersMax);
+    .slice(0, conflictingFoldersMax);
 }
 
 /** Lists each service that writes the same data, or into data with a home, and the same service on nested folders. */
-export function rivalsOf(view: View, spec: ServiceSpec, realPathOf: RealPathOf = (id) => id): readonly Rival[] {
+export function writeConflictsOf(
+  view: View,
+  spec: ServiceSpec,
+  realPathOf: RealPathOf = (id) => id,
+): readonly WriteConflict[] {
   const own = [...writtenBy(spec)];
   const isHomed = (id: string): boolean => Boolean(view.table("volume").get(id)?.home);
   return (own.length === 0 ? [] : [...view.table("service").all()]).flatMap((service) => {
     const other = specOf(view, service);
     if (stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) return [];
     return [...writtenBy(other)].flatMap(([theirs, theirTarget]) =>
-      own.flatMap(([mine, target]): Rival | readonly [] => {
+      own.flatMap(([mine, target]): WriteConflict | readonly [] => {
         const ids = [mine, theirs] as const;
         const outer = ids.filter((id) => ids.every((each) => isWithin(realPathOf(each), realPathOf(id))));
         const id = outer.at(-1);
