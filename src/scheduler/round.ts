@@ -130,8 +130,8 @@ export class Round {
       if (placed >= turnMax) break;
       const own = this.#groupOfTask(group, taskId);
       const oldNode = isCut ? nodes.get(this.#visitedTask(taskId, replacedId)?.nodeId ?? "") : undefined;
-      const heirs = oldNode?.isReady ? nodes.lostPaths.heirsOf(oldNode) : undefined;
-      const [placement] = own === group && !heirs ? [] : this.#place(own, [taskId], nowMs, heirs);
+      const successors = oldNode?.isReady ? nodes.lostPaths.successorsOf(oldNode) : undefined;
+      const [placement] = own === group && !successors ? [] : this.#place(own, [taskId], nowMs, successors);
       if (placement === undefined) continue;
       this.#assign(placement, group);
       placed += 1;

@@ -73,7 +73,7 @@ test.each(Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 4) }, (_, at) 
 );
 
 test("a scheduler that only ranks by lost paths chooses a node that cannot take over", async () => {
-  vi.spyOn(LostPaths.prototype, "heirsOf").mockReturnValue(new Set());
+  vi.spyOn(LostPaths.prototype, "successorsOf").mockReturnValue(new Set());
   const run = async () => {
     for (let seed = 1; seed <= 20; seed++) expect(await lostVisitor(seed)).toBeUndefined();
   };

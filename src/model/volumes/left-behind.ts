@@ -72,21 +72,21 @@ export function validateLeftData(
   const isStep = ({ id, writer }: HeldData) =>
     writer && isJob(writer.spec) && held.some((each) => each.id === id && each.writer && !isJob(each.writer.spec));
   return [...held.filter((data) => !isStep(data)), ...removed].flatMap((data) => {
-    const heirs = heirsOf(change, data);
+    const successors = successorsOf(change, data);
     const mounts = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => id === data.id);
-    if (heirs.some(mounts)) return validateTarget(data, heirs, facts) ?? [];
+    if (successors.some(mounts)) return validateTarget(data, successors, facts) ?? [];
     const had = [...held, ...removed].filter(({ service }) => service === data.service).map(({ id }) => id);
-    const swaps = heirs.flatMap((heir) =>
-      writtenDataOf(heir).flatMap((use) =>
-        had.includes(use.id) ? [] : (swapOf(change, data, heir, use, facts) ?? []),
+    const swaps = successors.flatMap((successor) =>
+      writtenDataOf(successor).flatMap((use) =>
+        had.includes(use.id) ? [] : (swapOf(change, data, successor, use, facts) ?? []),
       ),
     );
     const swap = swaps.findLast(({ kind }) => kind === "checkout") ?? swaps.at(-1);
     const covers = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => isWithin(data.id, id));
-    const isHeir = heirs.some((heir) => nameOf(heir) === data.service);
-    const isStillSeen = (change.cause === "rollback" && isHeir ? heirs : [...change.after, ...change.staying]).some(
-      covers,
-    );
+    const isSuccessor = successors.some((successor) => nameOf(successor) === data.service);
+    const isStillSeen = (
+      change.cause === "rollback" && isSuccessor ? successors : [...change.after, ...change.staying]
+    ).some(covers);
     if (swap === undefined && (isStillSeen || !data.writer)) return [];
     // Another service of the file goes on with the data, so the user has not lost sight of it.
     const isNamed = change.after.some((spec) => writtenDataOf(spec).some(({ id }) => id === data.id));
@@ -97,10 +97,12 @@ export function validateLeftData(
 /** A program that gets its files at another path may not find them. */
 function validateTarget(
   { id, target, service, writer }: HeldData,
-  heirs: readonly ServiceSpec[],
+  successors: readonly ServiceSpec[],
   facts: DataFacts,
 ): DataFinding | undefined {
-  const uses = heirs.filter((heir) => nameOf(heir) === service).flatMap((heir) => dataUsesOf(heir));
+  const uses = successors
+    .filter((successor) => nameOf(successor) === service)
+    .flatMap((successor) => dataUsesOf(successor));
   const targets = uses.filter((use) => use.id === id).map(({ mount }) => withPlainSlashes(mount.target));
   if (!writer || targets.length === 0 || targets.includes(withPlainSlashes(target)) || !facts.isWritten(id))
     return undefined;
@@ -109,7 +111,7 @@ function validateTarget(
 }
 
 /** The service of the same name, or else the new services. */
-function heirsOf({ before, after }: DataChange, { service, writer }: HeldData): readonly ServiceSpec[] {
+function successorsOf({ before, after }: DataChange, { service, writer }: HeldData): readonly ServiceSpec[] {
   const added = after.filter((spec) => !before.some((old) => nameOf(old) === nameOf(spec)));
   const same = after.find((spec) => nameOf(spec) === service);
   return same === undefined ? added : writer || added.includes(same) ? [same] : [];
@@ -122,11 +124,11 @@ interface Swap {
    * takes a folder's place. `converted`: a folder takes the place of the volume that was made from a folder.
    */
   readonly kind: "checkout" | "moved" | "deeper" | "volume" | "converted" | "other";
-  readonly heir: string;
+  readonly successor: string;
   readonly to: string;
 }
 
-/** Undefined: the heir's data does not take the place of the held data. */
+/** Undefined: the successor's data does not take the place of the held data. */
 function swapOf(
   change: DataChange,
   data: HeldData,
@@ -134,12 +136,12 @@ function swapOf(
   use: DataUse,
   facts: DataFacts,
 ): Swap | undefined {
-  const [from, to, heir] = [data.id, use.id, nameOf(spec)];
-  const swap = (kind: Swap["kind"]): Swap => ({ kind, heir, to });
+  const [from, to, successor] = [data.id, use.id, nameOf(spec)];
+  const swap = (kind: Swap["kind"]): Swap => ({ kind, successor, to });
   const relation = change.ends && pathRelation(change.ends, stackOf(spec) ?? "", from, to);
   const isSameTarget = data.target === use.mount.target;
   if (relation === "checkout" || (relation && (isSameTarget || !data.target))) return swap(relation);
-  const isSameService = heir === data.service;
+  const isSameService = successor === data.service;
   if (!data.writer && !isSameService) return undefined;
   // A major release of a database may keep its files one folder higher.
   const isNear = data.writer && (isWithin(data.target, use.mount.target) || isWithin(use.mount.target, data.target));
@@ -183,7 +185,7 @@ function validate(
   facts: DataFacts,
 ): DataFinding | undefined {
   const { id: from, writer } = data;
-  const { heir: service = data.service, to, kind } = swap ?? {};
+  const { successor: service = data.service, to, kind } = swap ?? {};
   // The nodes cannot be asked for each name that a template gives.
   const isTemplate = writer?.use.mount.source.includes("{{") ?? false;
   const [old, next] = [
@@ -233,21 +235,21 @@ function validate(
 /** The swaps that nobody means. `isKnown`: the old data exists for certain. */
 function refusalOf(
   { id: from, writer }: HeldData,
-  { kind, heir, to }: Swap,
+  { kind, successor, to }: Swap,
   next: ReturnType<DataFacts["contentOf"]>,
   isKnown: boolean,
 ) {
   const refuse = (text: string, ...remedies: readonly string[]) => ({ text, remedies });
-  const startsEmpty = `${heir} would start empty, because its data is in ${from} and not in ${to}`;
+  const startsEmpty = `${successor} would start empty, because its data is in ${from} and not in ${to}`;
   const stay = `to keep the data, deploy from its checkout, or specify ${from} in the Compose file`;
   const convert = writer ? [`keep the data in a named volume: ${convertCommand(from)}`] : [];
   const isNew = next === "missing" || next === "unknown";
-  const remove = `run 'skep service rm ${heir}' first`;
+  const remove = `run 'skep service rm ${successor}' first`;
   if (kind === "checkout")
     return refuse(
-      `${heir} has its data in ${from}, but ${to} also contains files`,
+      `${successor} has its data in ${from}, but ${to} also contains files`,
       stay,
-      `to switch to the other files, stop ${heir}, and rename ${from}`,
+      `to switch to the other files, stop ${successor}, and rename ${from}`,
       "if the files come with the project, mount them read-only",
     );
   if (kind === "moved" && next !== "files" && isKnown)
@@ -255,7 +257,7 @@ function refusalOf(
   if (kind === "deeper" && isNew)
     return refuse(
       startsEmpty,
-      `stop ${heir}, and move its files into ${to}`,
+      `stop ${successor}, and move its files into ${to}`,
       ...convert,
       `to start empty, create the directory ${to} on its node`,
     );
@@ -263,7 +265,7 @@ function refusalOf(
     return refuse(startsEmpty, `keep the data: ${convertCommand(from, to)}`, `to start empty, ${remove}`);
   if (kind !== "converted") return undefined;
   return refuse(
-    `the data of ${heir} is now in the volume ${from}, and not in ${to}`,
+    `the data of ${successor} is now in the volume ${from}, and not in ${to}`,
     "mount that volume in the Compose file",
     `to abandon the data, ${remove}`,
   );

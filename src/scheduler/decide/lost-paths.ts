@@ -32,7 +32,7 @@ export class LostPaths {
   }
 
   /** The nodes that can take a task from `old` without losing a visitor. Each node that reaches `old` reaches them too. */
-  heirsOf(old: NodeInfo): ReadonlySet<NodeInfo> {
+  successorsOf(old: NodeInfo): ReadonlySet<NodeInfo> {
     const wasLost = (peer: NodeInfo): boolean => this.#peers.get(old)?.has(peer) ?? false;
     return new Set(this.#ready.filter((info) => [...(this.#peers.get(info) ?? [])].every(wasLost)));
   }

@@ -159,10 +159,11 @@ export class PreviewRemoval {
 /** A row that also protects the route of another service passes to that service, because no removal opens a route. */
 function forgetProtection(tx: Transaction, stack: string): void {
   for (const row of [...tx.table("protection").all()].filter((each) => each.stack === stack)) {
-    const heir = [...tx.table("service").all()].find((service) =>
+    const successor = [...tx.table("service").all()].find((service) =>
       routesOf(specOf(tx, service)).some((route) => reaches(routeOfKey(row.id), route)),
     );
-    if (heir) tx.put("protection", { ...row, stack: stackOf(specOf(tx, heir)) ?? "", service: heir.name });
+    if (successor)
+      tx.put("protection", { ...row, stack: stackOf(specOf(tx, successor)) ?? "", service: successor.name });
     else tx.delete("protection", row.id);
   }
 }
