@@ -22,7 +22,7 @@ import { NodeInfo } from "./decide/node-info.js";
 import type { NodeSet } from "./decide/node-set.js";
 import { type Group, place, reserveOnNode } from "./decide/place.js";
 import { decideDataPlacement, nothingFound } from "./homes/placement.js";
-import type { DataWait, Obstacle } from "./homes/waits.js";
+import type { Blocker, DataWait } from "./homes/waits.js";
 import { needsWithNetworks } from "./networks.js";
 
 /** The needs of a spec's tasks, whether the service exists yet or not. `census`: where affinity finds other tasks. */
@@ -122,7 +122,7 @@ export type PlannedPlacement =
       readonly taskId: string;
       readonly nodeId: string;
       /** Present: the task starts without its data under `prefer`, for this reason. */
-      readonly leaves?: Obstacle;
+      readonly leaves?: Blocker;
     }
   | {
       readonly taskId: string;
@@ -181,7 +181,7 @@ function placeRun(view: View, run: readonly PlannedTask[], nodes: NodeSet, nowMs
       decision.kind === "node"
         ? [{ taskId, nodeId: reserveOnNode(nodes, group, taskId, decision.info).info.id }]
         : placeIgnoringData([task], group, nodes, nowMs);
-    const leaves = decision.inputs.obstacle;
+    const leaves = decision.inputs.blocker;
     return placed.map((each) => (each.nodeId !== undefined && leaves ? { ...each, leaves } : each));
   });
 }

@@ -71,7 +71,7 @@ describe("the work that starts", () => {
       pattern: daily,
       keepMs: dayMs,
       dump: undefined,
-      obstacle: undefined,
+      blocker: undefined,
     };
   }
   const started = (plans: readonly BackupPlan[], stateWaitedMs = 0): readonly string[] =>

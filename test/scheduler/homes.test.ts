@@ -50,7 +50,7 @@ describe("R-519 the first home", () => {
   });
 });
 
-const obstacles = [
+const blockers = [
   ["down", down, {}, "which is down"],
   ["drained", drained, {}, "which is drained"],
   ["paused", paused, {}, "which is paused"],
@@ -64,7 +64,7 @@ const obstacles = [
 ] as const;
 
 describe.each(["follow", "pin"])("under %s a task", (policy) => {
-  test.each(obstacles)("waits for a home that is %s, and goes there afterwards", async (cause, node, more, text) => {
+  test.each(blockers)("waits for a home that is %s, and goes there afterwards", async (cause, node, more, text) => {
     const w = await started({ policy, ...more });
     await w.home("n3");
     await w.node("n3", node);
@@ -99,7 +99,7 @@ describe.each(["follow", "pin"])("under %s a task", (policy) => {
 });
 
 describe("under prefer a task", () => {
-  test.each(obstacles)("leaves a home that is %s with a warning", async (_cause, node, more, text) => {
+  test.each(blockers)("leaves a home that is %s with a warning", async (_cause, node, more, text) => {
     const w = await started({ policy: "prefer", ...more });
     await w.home("n3");
     await w.node("n3", node);

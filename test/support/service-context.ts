@@ -37,7 +37,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     nowMs: atMs,
     isLastGood: (task) => task.revision === service.lastGoodRevision,
     canRun: () => true,
-    rollbackObstacle: () => undefined,
+    rollbackBlocker: () => undefined,
     isDown: () => false,
     losesVisitor: () => false,
     needsRoomOf: () => false,

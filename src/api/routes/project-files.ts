@@ -46,7 +46,7 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
   const answers = names.length === 0 ? [] : await requireNodeVolumes(call).list(query);
   const found = questions.map((question): PathPresence => {
     const known = names.includes(question.path) ? answers : undefined;
-    const { having, lacking, unknown, isSynced, isWritten, entries, stacks, obstacle } = countPath(
+    const { having, lacking, unknown, isSynced, isWritten, entries, stacks, blocker } = countPath(
       call.control.view,
       question,
       known,
@@ -60,7 +60,7 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
       Stacks: stacks,
       ...(isWritten && { Written: true }),
       ...(question.lists && { Entries: entries }),
-      ...(obstacle && { Obstacle: obstacle }),
+      ...(blocker && { Obstacle: blocker }),
     };
   });
   return jsonText(JSON.stringify(found));

@@ -40,7 +40,7 @@ function previewSpec(spec: ServiceSpec): ServiceSpec {
   };
 }
 
-/** The leader does the work, and bounds the wait: it names an obstacle that lasts. */
+/** The leader does the work, and bounds the wait: it names a blocker that lasts. */
 export async function removePreview(
   stack: string,
   lock: StackLock,
@@ -57,10 +57,10 @@ export async function removePreview(
       if (!Preview?.Removing || Preview.Obstacle) return Preview?.Obstacle;
     }
   };
-  const obstacle = detaches ? undefined : await withSlowNotice(`the removal of ${stack}`, follow(), world);
-  if (obstacle)
+  const blocker = detaches ? undefined : await withSlowNotice(`the removal of ${stack}`, follow(), world);
+  if (blocker)
     world.stderr.write(
       "WARNING: " +
-        `the removal of ${stack} is incomplete and will continue in the background: ${escapeControls(obstacle)}\n`,
+        `the removal of ${stack} is incomplete and will continue in the background: ${escapeControls(blocker)}\n`,
     );
 }

@@ -32,7 +32,7 @@ export async function probePorts(machines: ReadonlyMap<Host, Machine>, udpPort: 
 
   const others = (host: Host): readonly string[] => otherManagers(host, all);
   for (const host of all.filter((each) => all.length > 1 || others(each).length > 0)) {
-    const reason = obstacle(host, all.length > 1);
+    const reason = blocker(host, all.length > 1);
     if (reason !== undefined) skipped.set(host, reason);
   }
   const able = (): readonly Host[] => all.filter((host) => !skipped.has(host));
@@ -77,7 +77,7 @@ export async function probePorts(machines: ReadonlyMap<Host, Machine>, udpPort: 
   return { paths, skipped, dials };
 }
 
-function obstacle({ programs, isRoot, address, dataPathAddress }: Host, mustListen: boolean): string | undefined {
+function blocker({ programs, isRoot, address, dataPathAddress }: Host, mustListen: boolean): string | undefined {
   if (!programs.has("perl")) return "perl is not installed";
   if (mustListen && !isRoot) return "the probes need root";
   if ([address, dataPathAddress].some((each) => parseIpv4(each) === undefined)) return noIpv4Text;

@@ -64,12 +64,12 @@ export async function startDaemon(machine: Machine, plan: DaemonPlan, world: Wor
   // systemd refuses the socket while the service runs, and release 0.1 has none.
   const start = "systemctl --quiet enable --now skep.socket 2>/dev/null; systemctl --quiet enable --now skep.service";
   await machine.run(["sh", "-c", start], { asRoot: true, name: "starting skep.service" });
-  const obstacle = await waitUntilClear(world, startMs, async (signal) => {
+  const blocker = await waitUntilClear(world, startMs, async (signal) => {
     await machine.skep().until(signal).negotiate();
     return undefined;
   });
-  if (obstacle !== undefined)
-    throw new CliError(`The daemon on ${machine.name} did not start: ${obstacle}\nRun 'journalctl -u skep' there.`);
+  if (blocker !== undefined)
+    throw new CliError(`The daemon on ${machine.name} did not start: ${blocker}\nRun 'journalctl -u skep' there.`);
 }
 
 async function answers(machine: Machine): Promise<boolean> {

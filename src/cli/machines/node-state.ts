@@ -3,7 +3,7 @@ import { escapeControls } from "../../base/index.js";
 import { managerErrorOf, type Node, type SystemStatus } from "../../docker/index.js";
 
 /** Undefined for a node that is Ready, and Reachable if it is a manager. */
-export function nodeObstacle(node: Node): string | undefined {
+export function nodeBlocker(node: Node): string | undefined {
   const { Status, Spec, ManagerStatus } = node;
   if (Status.State !== "ready") return `it is ${Status.State}${Status.Message ? ` (${Status.Message})` : ""}`;
   if (Spec.Role !== "manager" && ManagerStatus === undefined) return undefined;

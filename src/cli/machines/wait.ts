@@ -6,19 +6,19 @@ import type { World } from "../world.js";
 const pollMs = 250;
 
 /**
- * `obstacle` returns the reason to wait on, and a failed call is such a reason too. Resolves with undefined on success,
+ * `blocker` returns the reason to wait on, and a failed call is such a reason too. Resolves with undefined on success,
  * or with the last reason after `timeoutMs`. The signal ends calls that hang.
  */
 export async function waitUntilClear(
   world: World,
   timeoutMs: number,
-  obstacle: (signal: AbortSignal) => Promise<string | undefined>,
+  blocker: (signal: AbortSignal) => Promise<string | undefined>,
 ): Promise<string | undefined> {
   const deadline = world.monotonic() + timeoutMs;
   const signal = timeoutSignal(Math.ceil(Math.min(timeoutMs, 2 ** 31 - 1)));
   let last = "it is not responding";
   for (;;) {
-    const reason = await obstacle(signal).catch((error: unknown) => {
+    const reason = await blocker(signal).catch((error: unknown) => {
       if (signal.aborted) return last;
       if (error instanceof CliError) return error.message;
       throw error;

@@ -42,7 +42,7 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
   const busy = new Set(running.flatMap((work) => work.plans.map(({ id }) => id)));
   const dueMs = new Map(plans.map(({ id, record, pattern }) => [id, nextRunMs(record, pattern, nowMs) ?? Infinity]));
   const dueOf = ({ id }: BackupPlan): number => dueMs.get(id) ?? Infinity;
-  const isBlocked = ({ obstacle }: BackupPlan): boolean => obstacle !== undefined && obstacle.kind !== "brief";
+  const isBlocked = ({ blocker }: BackupPlan): boolean => blocker !== undefined && blocker.kind !== "brief";
   const allDue = plans.filter((plan) => dueOf(plan) <= nowMs && !busy.has(plan.id));
   const due = allDue.filter((plan) => plan.id !== stateId && !isBlocked(plan)).sort((a, b) => dueOf(a) - dueOf(b));
   const dueIds = new Set(due.map(({ id }) => id));
@@ -59,7 +59,7 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
     const isFull =
       others.length >= runsMax ||
       others.filter((work) => work.plans[0]?.row?.home === group[0]?.row?.home).length >= runsPerNodeMax;
-    if (isFull || group.some(({ id, obstacle }) => obstacle || busy.has(id) || mustWait(id))) continue;
+    if (isFull || group.some(({ id, blocker }) => blocker || busy.has(id) || mustWait(id))) continue;
     starts.push({ kind: "volumes", plans: group, due: dueIds });
   }
 

@@ -155,8 +155,8 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
   }
 
   #refuse(tx: Transaction, plans: readonly BackupPlan[]): void {
-    for (const { record, obstacle } of plans.filter((plan) => hasOpenRequest(plan.record)))
-      recordFailure(tx, record, `it cannot be backed up, because ${obstacle?.text}`, this.modules.clock.now());
+    for (const { record, blocker } of plans.filter((plan) => hasOpenRequest(plan.record)))
+      recordFailure(tx, record, `it cannot be backed up, because ${blocker?.text}`, this.modules.clock.now());
   }
 
   async #run(job: Job, signal: AbortSignal, leadership: AbortSignal): Promise<void> {

@@ -91,8 +91,8 @@ export function requestedPlans(view: View, volumes: readonly string[]): BackupPl
   if (volumes.length === 0) return plans.filter(({ pattern }) => pattern !== undefined);
   return [...new Set(volumes)].map((name) => {
     const plan = plans.find(({ id }) => id === name);
-    if (plan && plan.obstacle?.kind !== "nothing") return plan;
-    const text = `volume ${truncate(name, 200)} cannot be backed up, because ${plan?.obstacle?.text ?? "it has no home node"}`;
+    if (plan && plan.blocker?.kind !== "nothing") return plan;
+    const text = `volume ${truncate(name, 200)} cannot be backed up, because ${plan?.blocker?.text ?? "it has no home node"}`;
     throw new SwarmError(plan ? "FailedPrecondition" : "NotFound", `${text}: 'skep backup ls' lists the volumes`);
   });
 }

@@ -39,8 +39,8 @@ export async function testRestore(
 
 async function restoreFiles(id: string, snapshot: BackupSnapshot, context: RunContext): Promise<void> {
   const { store, jobs, random, target, signal, progress } = context;
-  const { row, record, obstacle } = backupPlansOf(store).find((plan) => plan.id === id) ?? {};
-  if (row === undefined || obstacle) throw new SwarmError("Unavailable", obstacle?.text ?? "it has no home node");
+  const { row, record, blocker } = backupPlansOf(store).find((plan) => plan.id === id) ?? {};
+  if (row === undefined || blocker) throw new SwarmError("Unavailable", blocker?.text ?? "it has no home node");
   const order: Order = {
     step: TransferStep.TEST_RESTORE,
     volume: id,

@@ -92,8 +92,8 @@ export async function setUp(
 
 /** Resets the records. Everything is saved at once, which also proves that each node reaches the target. */
 function restartRecords(tx: Transaction, { isOwn, hasBackups }: Record<string, boolean>, nowMs: number): void {
-  for (const { id, pattern, obstacle } of backupPlansOf(tx)) {
-    const isWanted = pattern !== undefined && obstacle?.kind !== "fault";
+  for (const { id, pattern, blocker } of backupPlansOf(tx)) {
+    const isWanted = pattern !== undefined && blocker?.kind !== "fault";
     change(tx, id, ({ requested }) => ({
       requested: requested + Number(isWanted),
       ...(!isOwn && { isPrepared: false, nodeKeyId: "", failure: undefined, handledUntil: pattern && wallTime(nowMs) }),

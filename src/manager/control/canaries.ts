@@ -21,7 +21,7 @@ import {
   withKeptMounts,
   withoutNote,
 } from "../../model/index.js";
-import { revisionId, revisionOf, rollbackObstacle, specOf, type Transaction, type View } from "../../store/index.js";
+import { revisionId, revisionOf, rollbackBlocker, specOf, type Transaction, type View } from "../../store/index.js";
 
 /** `after`: the row as an update without canaries and without a pause would write it. Its revision is stored. */
 export function withRollout(tx: Transaction, before: Service, after: Service): Service {
@@ -35,11 +35,11 @@ export function withRollout(tx: Transaction, before: Service, after: Service): S
   requireSameTraffic(tx, revisionOf(tx, before.id, stable).spec, specOf(tx, after));
   const kept = withStableRevision(tx, after, stable);
   // A failed canary is always rolled back. @compat 0.5
-  const obstacle = rollbackObstacle(tx, kept);
-  if (obstacle)
+  const blocker = rollbackBlocker(tx, kept);
+  if (blocker)
     throw rpcError(
       "InvalidArgument",
-      `canaries cannot test this update, because ${obstacle}: make this change in an update without the label ${canaryCount.name}`,
+      `canaries cannot test this update, because ${blocker}: make this change in an update without the label ${canaryCount.name}`,
     );
   if (status?.canary === undefined || changesTasks(tx, before, after))
     return withoutNote({ ...kept, updateStatus: canariesStarting }, "canary");

@@ -48,7 +48,7 @@ export interface PathCounts {
   readonly isWritten: boolean;
   readonly entries: readonly string[];
   readonly stacks: readonly string[];
-  readonly obstacle: string | undefined;
+  readonly blocker: string | undefined;
 }
 
 /** `answers`: undefined if the caller may not learn what the nodes have. Pure. */
@@ -80,7 +80,7 @@ export function countPath(
     entries: [...new Set(eligible.flatMap((node) => copiesOn(node)?.[0]?.listing?.names ?? []))],
     isSynced: eligible.some((node) => copiesOn(node)?.[0]?.laid),
     stacks: answers ? stacksMounting(view, path, true) : [],
-    obstacle: obstacleOf(view, active),
+    blocker: blockerOf(view, active),
   };
 }
 
@@ -108,7 +108,7 @@ function isWritten(view: View, path: string): boolean {
 }
 
 /** @compat 0.5 */
-function obstacleOf(view: View, nodes: readonly Node[]): string | undefined {
+function blockerOf(view: View, nodes: readonly Node[]): string | undefined {
   try {
     requireFilesLevel(view);
   } catch (error) {

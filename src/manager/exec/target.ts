@@ -29,8 +29,8 @@ export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecR
   }
   const { task, node } = best;
   const [name, nodeName] = [taskName(service, task), node.description?.hostname || node.id];
-  const obstacle = unusableReason(node);
-  if (obstacle) throw new SwarmError("FailedPrecondition", `task ${name} is on node ${nodeName}, ${obstacle}`);
+  const blocker = unusableReason(node);
+  if (blocker) throw new SwarmError("FailedPrecondition", `task ${name} is on node ${nodeName}, ${blocker}`);
   return {
     taskId: task.id,
     taskName: name,

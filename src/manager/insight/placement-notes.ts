@@ -15,7 +15,7 @@ import {
 } from "../../model/index.js";
 import { placementRequest, replacingOn, ruleName } from "../../scheduler/index.js";
 import { nameKey, slotKeyOf, specOf, type View } from "../../store/index.js";
-import { obstacleOf, steadyMsOf } from "../rebalancer/index.js";
+import { blockerOf, steadyMsOf } from "../rebalancer/index.js";
 import { slotName } from "./names.js";
 
 /** A rule counts when a task is placed. A changed label, or a move of the other service, can break it later. */
@@ -38,18 +38,18 @@ export function affinityNote(view: View, service: Service): Note | undefined {
 }
 
 /** Why a service with the label does not rebalance now. The swarm's default would put such a note on most services. */
-export function rebalanceObstacleNote(view: View, service: Service): Note | undefined {
+export function rebalanceBlockerNote(view: View, service: Service): Note | undefined {
   if (rebalanceMode.of(specOf(view, service)) !== "auto" || service.rebalance?.move) return undefined;
-  const obstacle = obstacleOf(view, service);
-  return obstacle && waiting(obstacle.reason, `Tasks are not rebalanced, because ${obstacle.text}.`);
+  const blocker = blockerOf(view, service);
+  return blocker && waiting(blocker.reason, `Tasks are not rebalanced, because ${blocker.text}.`);
 }
 
 export function rebalanceForecast(view: View, service: Service): Note | undefined {
   const spec = specOf(view, service);
   if (replicasOf(spec) === undefined || !isRebalancedAutomatically(spec, view.cluster)) return undefined;
-  const obstacle = obstacleOf(view, service);
-  if (obstacle && !obstacle.isTransient)
-    return waiting(obstacle.reason, `Tasks will not be rebalanced, because ${obstacle.text}.`);
+  const blocker = blockerOf(view, service);
+  if (blocker && !blocker.isTransient)
+    return waiting(blocker.reason, `Tasks will not be rebalanced, because ${blocker.text}.`);
   const time = humanDuration(steadyMsOf(spec)).toLowerCase();
   return waiting("auto", `Tasks will move to a better node once that node has been stable for ${time}.`);
 }

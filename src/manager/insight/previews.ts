@@ -13,10 +13,10 @@ export const previewKinds = {
     find(_, { view }) {
       const stuck = previewsIn(view).flatMap(([name, { removal }]) => (removal?.obstacle ? { name, ...removal } : []));
       if (stuck.length === 0) return undefined;
-      const [names, obstacles] = [stuck.map(({ name }) => name), new Set(stuck.map(({ obstacle }) => obstacle))];
+      const [names, blockers] = [stuck.map(({ name }) => name), new Set(stuck.map(({ obstacle: blocker }) => blocker))];
       return {
         severity: "warning",
-        message: `The removal of ${listSome(names, 3)} is blocked: ${[...obstacles].slice(0, 3).join("; ")}. A preview's name cannot be reused until it is removed.`,
+        message: `The removal of ${listSome(names, 3)} is blocked: ${[...blockers].slice(0, 3).join("; ")}. A preview's name cannot be reused until it is removed.`,
         remedies: [
           "bring any down node back online, or run 'skep node rm NODE'",
           "remove references to the preview's resources from other services",

@@ -46,7 +46,7 @@ import {
   pullingNodeFor,
   pullStateOf,
   revisionOf,
-  rollbackObstacle,
+  rollbackBlocker,
   slotWithHome,
   specOf,
   switchingVolumeOf,
@@ -75,7 +75,7 @@ export interface ServiceContext {
   /** Whether the task runs what the last good revision asks for. */
   isLastGood(task: Task): boolean;
   /** Why the service must not roll back by itself. @compat 0.5 */
-  rollbackObstacle(): string | undefined;
+  rollbackBlocker(): string | undefined;
   /** Whether no task of the service runs, also none that is stopping. */
   isDown(): boolean;
   /** Whether the candidate fits on the old task's node only without that task, and no task is about to free its room. */
@@ -168,7 +168,7 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
     isLastGood: (task) =>
       service.lastGoodRevision !== undefined &&
       !replacesAllTasks(taskSpecOf(view, task), revisionOf(view, service.id, service.lastGoodRevision).spec),
-    rollbackObstacle: () => rollbackObstacle(view, service),
+    rollbackBlocker: () => rollbackBlocker(view, service),
     isDown: () => {
       for (const task of view.table("task").by("service", service.id)) if (isRunning(task)) return false;
       return true;

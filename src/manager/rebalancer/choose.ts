@@ -7,7 +7,7 @@ import { isRebalancedAutomatically, nodeName } from "../../model/index.js";
 import type { NodeInfo, RebalanceStep, Subject } from "../../scheduler/index.js";
 import { specOf, type View } from "../../store/index.js";
 import type { Steadiness } from "./steadiness.js";
-import { obstacleOf, steadyMsOf } from "./subjects.js";
+import { blockerOf, steadyMsOf } from "./subjects.js";
 import { allSteps, nextStep, type Survey, subjectOf, survey } from "./survey.js";
 import { failedNodesOf } from "./write.js";
 
@@ -101,13 +101,13 @@ interface Candidate {
   readonly steadyMs: number;
 }
 
-/** The services that no obstacle keeps back, as they are now. */
+/** The services that no blocker keeps back, as they are now. */
 function* subjectsOf({ view, busy }: Facts, found: Survey, services: readonly Service[]): Generator<void, Candidate[]> {
   const candidates: Candidate[] = [];
   for (const { id } of services) {
     yield;
     const service = view.table("service").get(id);
-    if (service === undefined || (!busy.has(id) && obstacleOf(view, service))) continue;
+    if (service === undefined || (!busy.has(id) && blockerOf(view, service))) continue;
     const [spec, failed] = [specOf(view, service), failedNodesOf(service)];
     const subject = subjectOf(view, found, service, (info) => !failed.includes(info.id));
     const isAutomatic = isRebalancedAutomatically(spec, view.cluster);

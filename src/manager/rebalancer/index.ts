@@ -16,4 +16,4 @@
 
 export { planRebalance, type RebalancePlan } from "./plan.js";
 export { Rebalancer } from "./rebalancer.js";
-export { obstacleOf, steadyMsOf } from "./subjects.js";
+export { blockerOf, steadyMsOf } from "./subjects.js";

@@ -4,7 +4,7 @@ import type { Service } from "../../gen/skep/v1/objects.js";
 import { placementStrategy } from "../../model/index.js";
 import type { RebalanceStep } from "../../scheduler/index.js";
 import { specOf, type View } from "../../store/index.js";
-import { obstacleOf } from "./subjects.js";
+import { blockerOf } from "./subjects.js";
 import { allSteps, subjectOf, survey } from "./survey.js";
 
 /**
@@ -26,9 +26,9 @@ export function* planRebalance(view: View, ids: readonly string[], nowMs: number
   for (const id of ids.toSorted()) {
     const service = view.table("service").get(id);
     if (service === undefined) continue;
-    const obstacle = service.rebalance?.move ? undefined : obstacleOf(view, service);
-    const subject = obstacle ? undefined : subjectOf(view, found, service, () => true);
-    evaluated.push({ service, subject, why: obstacle ?? restingReason(view, service) });
+    const blocker = service.rebalance?.move ? undefined : blockerOf(view, service);
+    const subject = blocker ? undefined : subjectOf(view, found, service, () => true);
+    evaluated.push({ service, subject, why: blocker ?? restingReason(view, service) });
     yield;
   }
   const subjects = evaluated.flatMap(({ subject }) => subject ?? []);

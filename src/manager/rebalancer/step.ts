@@ -24,7 +24,7 @@ import {
   stateOf,
 } from "../../model/index.js";
 import { slotKey, specOf, type View } from "../../store/index.js";
-import { rolloutObstacle, wantedTasks } from "./subjects.js";
+import { rolloutBlocker, wantedTasks } from "./subjects.js";
 
 /**
  * A new task has this long to run.
@@ -54,8 +54,8 @@ export function outcomeOf(view: View, service: Service, step: RequestedStep, age
   const task = slot.find(({ id }) => id === step.taskId);
   const old = oldTaskOf(step, slot);
   const keepsOld = old !== undefined && isWanted(old) && isRunning(old);
-  const obstacle = rolloutObstacle(view, service, []);
-  if (obstacle !== undefined) return { kind: "cancelled", why: obstacle.text, keepsOld };
+  const blocker = rolloutBlocker(view, service, []);
+  if (blocker !== undefined) return { kind: "cancelled", why: blocker.text, keepsOld };
   const incomplete = { kind: "cancelled", why: "not all of its tasks are running", keepsOld } as const;
   if (step.taskId === "") return keepsOld && slot.filter(isWanted).length === 1 ? wait : incomplete;
   if (task === undefined) return { kind: "failed", why: "the new task was removed" };

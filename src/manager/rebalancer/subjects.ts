@@ -16,7 +16,7 @@ import {
 import { boundVolumesOf, specOf, taskSpecOf, type View } from "../../store/index.js";
 import { hasUpdate } from "../orchestrator/index.js";
 
-export interface Obstacle {
+export interface Blocker {
   readonly reason: "mode" | "held" | "updating" | "not-running" | "data" | "only-task";
   /** A clause without a full stop. */
   readonly text: string;
@@ -25,7 +25,7 @@ export interface Obstacle {
 }
 
 /** Why no task of the service may begin a step now; undefined: a task may. */
-export function obstacleOf(view: View, service: Service): Obstacle | undefined {
+export function blockerOf(view: View, service: Service): Blocker | undefined {
   const spec = specOf(view, service);
   const replicas = replicasOf(spec);
   if (replicas === undefined) return lasting("mode", "only the tasks of a replicated service can be rebalanced");
@@ -34,11 +34,11 @@ export function obstacleOf(view: View, service: Service): Obstacle | undefined {
     return lasting("data", "its tasks are pinned to the nodes that have their data");
   if (replicas === 1 && !startsFirst(spec))
     return lasting("only-task", "its only task would stop first, so it needs --update-order start-first");
-  return rolloutObstacle(view, service, tasks) ?? (runsEachReplica(tasks, replicas) ? undefined : notRunning);
+  return rolloutBlocker(view, service, tasks) ?? (runsEachReplica(tasks, replicas) ? undefined : notRunning);
 }
 
-/** An obstacle that also ends a step under way. */
-export function rolloutObstacle(view: View, service: Service, tasks: readonly Task[]): Obstacle | undefined {
+/** A blocker that also ends a step under way. */
+export function rolloutBlocker(view: View, service: Service, tasks: readonly Task[]): Blocker | undefined {
   // Docker's tasks may come back to the nodes that the slots have now.
   if (hasStaging(service))
     return { reason: "held", text: "its migration from Docker Swarm is not finished", isTransient: true };
@@ -69,9 +69,9 @@ export function steadyMsOf(spec: ServiceSpec): number {
   return rebalanceAfter.of(spec) ?? 60_000;
 }
 
-const notRunning: Obstacle = { reason: "not-running", text: "not all of its tasks are running", isTransient: true };
+const notRunning: Blocker = { reason: "not-running", text: "not all of its tasks are running", isTransient: true };
 
-function lasting(reason: Obstacle["reason"], text: string): Obstacle {
+function lasting(reason: Blocker["reason"], text: string): Blocker {
   return { reason, text, isTransient: false };
 }
 

@@ -6,7 +6,7 @@ import { type Note, withNote, withoutNote } from "../../model/index.js";
 import type { RebalanceStep } from "../../scheduler/index.js";
 import { nodeNameById, type Transaction, type View } from "../../store/index.js";
 import { type Outcome, outcomeOf, type StepAges } from "./step.js";
-import { obstacleOf, replaceableTasks } from "./subjects.js";
+import { blockerOf, replaceableTasks } from "./subjects.js";
 
 const feature = "rebalance";
 /** The most nodes that a service remembers as failed targets. */
@@ -24,7 +24,7 @@ const idle: Rebalance = {
 /** Asks the orchestrator for the new task. False: the service has changed since the step was chosen. */
 export function begin(tx: Transaction, chosen: RebalanceStep, revision: number, nowMs: number): boolean {
   const service = tx.table("service").get(chosen.subject.group.serviceId);
-  if (service?.revision !== revision || service.rebalance?.move || obstacleOf(tx, service)) return false;
+  if (service?.revision !== revision || service.rebalance?.move || blockerOf(tx, service)) return false;
   const old = replaceableTasks(tx, service).find((task) => task.id === chosen.taskId);
   if (old === undefined) return false;
   const { slot, nodeId: fromNodeId } = old;
@@ -71,11 +71,11 @@ export function advance(tx: Transaction, id: string, ages: StepAges, nowMs: numb
 export function endRequest(tx: Transaction, id: string, nowMs: number): void {
   const service = tx.table("service").get(id);
   if (!service?.rebalance?.isRequested || service.rebalance.move) return;
-  const obstacle = obstacleOf(tx, service);
+  const blocker = blockerOf(tx, service);
   const steps = plural(service.rebalance.moved, "move");
-  const message = obstacle ? `Stopped after ${steps}, because ${obstacle.text}.` : `Balanced after ${steps}.`;
-  const note = { kind: "action", reason: obstacle ? "stopped" : "balanced", message } as const;
-  put(tx, service, { isRequested: false, error: obstacle ? message : "" }, note, nowMs);
+  const message = blocker ? `Stopped after ${steps}, because ${blocker.text}.` : `Balanced after ${steps}.`;
+  const note = { kind: "action", reason: blocker ? "stopped" : "balanced", message } as const;
+  put(tx, service, { isRequested: false, error: blocker ? message : "" }, note, nowMs);
 }
 
 /** The service with a wait for a node, or without a wait. A warning stays while its failure counts. */

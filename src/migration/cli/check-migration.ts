@@ -60,6 +60,6 @@ export async function installFindings(
       }
     },
   );
-  const obstacles = await withRepeatedNotice("looking for Skep on the hosts", asking, world);
-  return [...new Set(obstacles.flat())].map(blocks);
+  const blockers = await withRepeatedNotice("looking for Skep on the hosts", asking, world);
+  return [...new Set(blockers.flat())].map(blocks);
 }

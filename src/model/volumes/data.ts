@@ -54,11 +54,11 @@ export function asksForOneHome(spec: ServiceSpec): boolean {
 
 /** The remedy that keeps a service's data on one node. A single replica may be a database, which needs one writer. */
 export function oneHomeRemedy(spec: ServiceSpec): string {
-  const obstacle = hasOneSlot(spec) ? undefined : whyReplicasSpread(spec);
+  const blocker = hasOneSlot(spec) ? undefined : whyReplicasSpread(spec);
   const label = `the label ${hasOneSlot(spec) ? `${dataLabel}=pin` : `${dataWriters.name}=replicas`}`;
   const how =
     hasOneSlot(spec) && hasOlderPin(spec) ? `remove ${label} (set by an earlier version) and add it again` : label;
-  return `${how} to keep all tasks on one node${obstacle ? `, without ${obstacle}` : ""}`;
+  return `${how} to keep all tasks on one node${blocker ? `, without ${blocker}` : ""}`;
 }
 
 function hasOlderPin(stored: ServiceSpec): boolean {

@@ -44,13 +44,13 @@ import { type FolderAnswers, type FolderNeed, folderNeedOf, writtenFolderOf } fr
 import { lastPlacedTask, successorNode } from "./history.js";
 import { rejoinedNodes } from "./rejoin.js";
 import {
+  type Blocker,
+  blockerAt,
+  blockerFor,
   type DataWait,
   dataWait,
   homesText,
   lostCopy,
-  type Obstacle,
-  obstacleAt,
-  obstacleFor,
   rejoinedHome,
   removedHome,
 } from "./waits.js";
@@ -119,7 +119,7 @@ export interface DecisionInputs {
   /** What the nodes said about the folders that the engine would create, by path. */
   readonly folders: Map<string, FolderAnswers>;
   /** Why the task may leave its home. */
-  obstacle?: Obstacle;
+  blocker?: Blocker;
   /** A paused node that takes the task all the same. */
   pausedHome?: string;
   /** A home that takes the task despite a drain or a constraint, because the data has yet to move. */
@@ -203,7 +203,7 @@ class Decision {
       this.#chooseWithoutStaleCopy(forgotten) ??
       this.#choosePreferred() ??
       anywhere;
-    return this.#withFolders(choice, homed.length > 0 && this.inputs.obstacle === undefined);
+    return this.#withFolders(choice, homed.length > 0 && this.inputs.blocker === undefined);
   }
 
   /** Waits until the homes have answered. A home that lacks its data would start the task empty. */
@@ -283,7 +283,7 @@ class Decision {
       return { kind: "node", info };
     }
     if (!this.#required?.isStrict) return undefined;
-    return waiting("imported", "", obstacleFor("the slot last ran", info, failed, this.#context.group).text);
+    return waiting("imported", "", blockerFor("the slot last ran", info, failed, this.#context.group).text);
   }
 
   #waitsForMove(row: Volume): boolean {
@@ -320,7 +320,7 @@ class Decision {
     if (homed.some(({ home }) => home !== first.home)) {
       const text = homesText(this.#context.view, homed);
       if (!mayLeave) return waiting("split", first.id, `${text}: move them to one node`);
-      this.inputs.obstacle = { cause: "split", text };
+      this.inputs.blocker = { cause: "split", text };
     }
     const last = this.#last?.nodeId;
     for (const row of homed.toSorted((a, b) => Number(b.home === last) - Number(a.home === last))) {
@@ -329,7 +329,7 @@ class Decision {
       const isGivenUp = (found.cause === "down" || found.cause === "removed") && this.#namesNone(homed);
       if (!(mayLeave || isGivenUp) || this.#isTransient(found, row.home))
         return waiting(found.cause, row.id, found.text);
-      this.inputs.obstacle ??= found;
+      this.inputs.blocker ??= found;
     }
     // The users of a volume stay together.
     const next = this.#context.nodes.get(successorNode(this.#context.view, first) ?? "");
@@ -355,7 +355,7 @@ class Decision {
     return unasked.includes(home) && !hasChosenPrefer(this.#user.spec, this.#context.view.cluster);
   }
 
-  #tryHome(row: Volume, forgotten: readonly Volume[]): NodeInfo | Obstacle {
+  #tryHome(row: Volume, forgotten: readonly Volume[]): NodeInfo | Blocker {
     const { nodes, group, view } = this.#context;
     const info = nodes.get(row.home);
     if (info === undefined || info.node.status?.state === NodeState.DOWN) {
@@ -373,7 +373,7 @@ class Decision {
     const isKept = this.#staysUntilMoved(row, info);
     if (isKept) this.inputs.keptHome = info.id;
     const failed = this.#failedFilter(info, isKept ? ["ready", "constraint"] : isResident ? ["ready"] : []);
-    return failed === undefined ? info : obstacleAt(row, info, failed, group);
+    return failed === undefined ? info : blockerAt(row, info, failed, group);
   }
 
   /** Whether a slot runs at home until its data has moved. One that ran there does, and all do after a failed move. */
@@ -390,7 +390,7 @@ class Decision {
   }
 
   /** Whether the node may soon answer again, suit a rule again, or get back what the replaced task holds. */
-  #isTransient({ cause }: Pick<Obstacle, "cause">, nodeId: string): boolean {
+  #isTransient({ cause }: Pick<Blocker, "cause">, nodeId: string): boolean {
     return cause === "unavailable" || cause === "affinity" || (cause === "full" && this.#isStoppingOn(nodeId));
   }
 

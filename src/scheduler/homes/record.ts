@@ -147,7 +147,7 @@ function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInp
   return { row, warning: unasked.length > 0 ? `${begins}, while ${unansweredText(view, unasked)}` : undefined };
 }
 
-function rowForLaterStart(start: Start, row: Volume, { obstacle }: DecisionInputs): RowUpdate {
+function rowForLaterStart(start: Start, row: Volume, { blocker }: DecisionInputs): RowUpdate {
   const { view, user, data, node, task } = start;
   if (!isBoundToHome(view, user, data, row)) return { row: withStale(view, row, [node.id]) };
   if (row.home === "") return { row: { ...withHome(view, withOwner(start, row), node), copy: optionalCopy } };
@@ -157,9 +157,9 @@ function rowForLaterStart(start: Start, row: Volume, { obstacle }: DecisionInput
     const loss = `${dataName(row.id)} ${lossText(row, nodeName(node))}`;
     return { row: { ...kept, copy: optionalCopy }, warning: `${taskName(user)} started without its data: ${loss}` };
   }
-  const why = obstacle?.text ?? homesText(view, [row]);
+  const why = blocker?.text ?? homesText(view, [row]);
   const warning = `${taskName(user)} was placed on ${nodeName(node)} without its data: ${why}`;
-  const isLost = obstacle?.cause === "down" || obstacle?.cause === "drained" || obstacle?.cause === "removed";
+  const isLost = blocker?.cause === "down" || blocker?.cause === "drained" || blocker?.cause === "removed";
   const succeeds = successorNode(view, row) === undefined && takesOverHome(start, row, isLost);
   return { row: { ...withStale(view, row, [node.id]), successor: succeeds ? task.id : row.successor }, warning };
 }

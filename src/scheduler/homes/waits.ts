@@ -55,33 +55,33 @@ export function dataWait(cause: DataCause, volume: string, text: string): DataWa
 }
 
 /** Why a home does not take a task. */
-export interface Obstacle {
+export interface Blocker {
   readonly cause: DataCause;
   /** `volume db is on node-2, which is down` */
   readonly text: string;
 }
 
 /** `failed`: the first filter that the home fails. */
-export function obstacleAt(row: Volume, info: NodeInfo, failed: Filter, request: PlacementRequest): Obstacle {
-  return obstacleFor(`${dataName(row.id)} is`, info, failed, request);
+export function blockerAt(row: Volume, info: NodeInfo, failed: Filter, request: PlacementRequest): Blocker {
+  return blockerFor(`${dataName(row.id)} is`, info, failed, request);
 }
 
 /** `subject`: the words before the node, such as `volume db is`. */
-export function obstacleFor(subject: string, info: NodeInfo, failed: Filter, request: PlacementRequest): Obstacle {
+export function blockerFor(subject: string, info: NodeInfo, failed: Filter, request: PlacementRequest): Blocker {
   const [cause, clause] = failed.name === "ready" ? notReadyCause(info) : filterCause(info, failed, request);
   return { cause, text: `${subject} on ${nodeName(info.node)}, ${clause}` };
 }
 
-export function lostCopy(view: View, row: Volume): Obstacle {
+export function lostCopy(view: View, row: Volume): Blocker {
   return { cause: "missing", text: `${dataName(row.id)} ${lossText(row, homeName(view, row))}` };
 }
 
 /** The wait for a home whose name a Ready node has. Neither "down" nor "left" would be true to a user. */
-export function rejoinedHome(view: View, row: Volume, cause: DataCause): Obstacle {
+export function rejoinedHome(view: View, row: Volume, cause: DataCause): Blocker {
   return { cause, text: `${dataName(row.id)} was on ${homeName(view, row)}, which has rejoined without it` };
 }
 
-export function removedHome(row: Volume): Obstacle {
+export function removedHome(row: Volume): Blocker {
   return { cause: "removed", text: `${dataName(row.id)} is on ${row.hostname || row.home}, which has left the swarm` };
 }
 

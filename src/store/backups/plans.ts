@@ -49,12 +49,12 @@ export interface BackupPlan {
   readonly pattern: CronPattern | undefined;
   readonly keepMs: number;
   readonly dump: readonly string[] | undefined;
-  readonly obstacle: BackupObstacle | undefined;
+  readonly blocker: BackupBlocker | undefined;
   /** The volume of the first replica, if `skep.backup.replicas` says that it has the same data. It may be this volume. */
   readonly savedAs?: string | undefined;
 }
 
-export interface BackupObstacle {
+export interface BackupBlocker {
   /** `brief`: a run waits for its end. `fault`: the backup becomes late. `nothing`: there is nothing that Skep could save. */
   readonly kind: "brief" | "fault" | "nothing";
   /** It follows "because". */
@@ -72,12 +72,12 @@ export function backupPlansOf(view: View): readonly BackupPlan[] {
   ];
   const keepMs = volumes.reduce((most, plan) => Math.max(most, plan.keepMs), backupDefaults.keepMs);
   const state = { id: stateId, record: backupRecordOf(view, stateId), row: undefined, service: undefined, labels: {} };
-  return [...volumes, { ...state, pattern: patternOf({}), keepMs, dump: undefined, obstacle: undefined }];
+  return [...volumes, { ...state, pattern: patternOf({}), keepMs, dump: undefined, blocker: undefined }];
 }
 
 /** Whether the volume has other data than its latest backup, and no user has confirmed that. */
-export function hasUnconfirmedData({ record, row, obstacle }: BackupPlan): boolean {
-  if (row === undefined || obstacle?.kind === "nothing" || isCopyLost(row) || row.isUnverified) return false;
+export function hasUnconfirmedData({ record, row, blocker }: BackupPlan): boolean {
+  if (row === undefined || blocker?.kind === "nothing" || isCopyLost(row) || row.isUnverified) return false;
   return record.isUnconfirmed || (record.last !== undefined && !!row.copy?.mark && !continuesBackups(record, row));
 }
 
@@ -108,18 +108,18 @@ function volumePlan(view: View, id: string, row: Volume | undefined, writers: re
   const lasting = spec && (!isJob(spec) || isLabelled(spec)) ? lastingLabelsOf(spec) : record.labels;
   const labels = service && skips(service) ? { ...lasting, [backupSchedule.name]: "off" } : lasting;
   const isGivenUp = service === undefined && row !== undefined && isBindFolder(id) && isCopyLost(row);
-  const ofRow = isGivenUp ? goneFolder : obstacleOf(view, row);
-  const obstacle = service && hasDriverOptions(view, service, id, slot) ? driverOptions : ofRow;
+  const ofRow = isGivenUp ? goneFolder : blockerOf(view, row);
+  const blocker = service && hasDriverOptions(view, service, id, slot) ? driverOptions : ofRow;
   return {
     id,
     record,
     row,
     service,
     labels,
-    pattern: obstacle?.kind === "nothing" ? undefined : patternOf(labels),
+    pattern: blocker?.kind === "nothing" ? undefined : patternOf(labels),
     keepMs: backupKeep.parse(labels[backupKeep.name] ?? "") ?? backupDefaults.keepMs,
     dump: spec && dumpedVolumeOf(spec, service.id, slot) === id ? backupDump.of(spec) : undefined,
-    obstacle,
+    blocker,
     savedAs: service && savedAs(service),
   };
 }
@@ -152,8 +152,8 @@ function patternOf(labels: Readonly<Record<string, string>>): CronPattern | unde
   return schedule === "off" ? undefined : schedule;
 }
 
-const goneFolder: BackupObstacle = { kind: "nothing", text: "it no longer exists, and no service writes to it" };
-const driverOptions: BackupObstacle = { kind: "nothing", text: "it has driver options" };
+const goneFolder: BackupBlocker = { kind: "nothing", text: "it no longer exists, and no service writes to it" };
+const driverOptions: BackupBlocker = { kind: "nothing", text: "it has driver options" };
 
 function hasDriverOptions(view: View, service: Service, id: string, slot: number): boolean {
   return dataUsesOf(specOf(view, service), service.id, slot).some(
@@ -161,7 +161,7 @@ function hasDriverOptions(view: View, service: Service, id: string, slot: number
   );
 }
 
-function obstacleOf(view: View, row: Volume | undefined): BackupObstacle | undefined {
+function blockerOf(view: View, row: Volume | undefined): BackupBlocker | undefined {
   if (!row?.home) return { kind: "nothing", text: "it has no home node" };
   if (row.copy?.isAbsent || !(isVolumeName(row.id) || isBindFolder(row.id)))
     return { kind: "nothing", text: "its home node has no such volume" };

@@ -66,7 +66,7 @@ export function leftGuardsId(spec: ServiceSpec | undefined): string {
  * Says why the service must not return to its previous spec, or to this one. Only the labels of an older format can be
  * a reason. @compat 0.5
  */
-export function rollbackObstacle(view: View, service: Service, to = previousOf(view, service)): string | undefined {
+export function rollbackBlocker(view: View, service: Service, to = previousOf(view, service)): string | undefined {
   const from = specOf(view, service);
   if (!isProtectedByLabels(view) || to?.sites === undefined || from.sites === undefined) return undefined;
   const lost = siteGuards.find(({ valueIn }) => valueIn(from) && !valueIn(to));
@@ -75,7 +75,7 @@ export function rollbackObstacle(view: View, service: Service, to = previousOf(v
 
 /** Whether the service has a previous spec, and may return to it. */
 export function canRollBack(view: View, service: Service): boolean {
-  return service.previousRevision !== undefined && rollbackObstacle(view, service) === undefined;
+  return service.previousRevision !== undefined && rollbackBlocker(view, service) === undefined;
 }
 
 /** A removed route stays closed while nothing serves it, or a wider route of its stack that lacks the label. */

@@ -15,8 +15,8 @@ export function unconfirmedText(name: string, cause = "the volume was replaced o
   );
 }
 
-export function skippedTestText(obstacle: string): string {
-  return `the restore test could not run: ${obstacle}`;
+export function skippedTestText(blocker: string): string {
+  return `the restore test could not run: ${blocker}`;
 }
 
 export function errorsOf({

@@ -11,7 +11,7 @@ import { parseAvailability } from "../../flags/swarm.js";
 import { onEachHost } from "../../machines/each-host.js";
 import { type DaemonPlan, planDaemon, startDaemon } from "../../machines/install.js";
 import { type Machine, machineAt, machineOf } from "../../machines/machine.js";
-import { nodeName, nodeObstacle } from "../../machines/node-state.js";
+import { nodeBlocker, nodeName } from "../../machines/node-state.js";
 import { Releases } from "../../machines/releases.js";
 import { waitUntilClear } from "../../machines/wait.js";
 import { swarmWithTokens } from "../swarm/words.js";
@@ -187,12 +187,12 @@ async function join(machine: Machine, managerAddress: string, flags: AddFlags, c
       });
   }
   const path = `/nodes/${segment((await machine.skep().get<Info>("/info")).Swarm.NodeID)}`;
-  const obstacle = await waitUntilClear(world, readyMs, async (signal) =>
-    nodeObstacle(await client.until(signal).get<Node>(path)),
+  const blocker = await waitUntilClear(world, readyMs, async (signal) =>
+    nodeBlocker(await client.until(signal).get<Node>(path)),
   );
-  if (obstacle !== undefined)
+  if (blocker !== undefined)
     throw new CliError(
-      `${machine.name} is in the swarm, but ${escapeControls(obstacle)}. Run: skep doctor ${machine.name}`,
+      `${machine.name} is in the swarm, but ${escapeControls(blocker)}. Run: skep doctor ${machine.name}`,
     );
   const node = await client.get<Node>(path);
   const what = member === undefined ? "joined the swarm as" : "is already in the swarm as";

@@ -14,7 +14,7 @@ import {
   nodeName,
 } from "../../../model/index.js";
 import { type View } from "../../../store/index.js";
-import { type Group, moveGroupOf, nodeObstacle, rankedNodes } from "../../volumes/mover/index.js";
+import { type Group, moveGroupOf, nodeBlocker, rankedNodes } from "../../volumes/mover/index.js";
 import { overwriteHint, successorOf } from "../../volumes/transfer/index.js";
 import { isDown, isEmpty } from "./loss.js";
 
@@ -42,7 +42,7 @@ export function chooseNode(view: View, query: NodeQuery): Node {
   const reasons: string[] = [];
   const live = [...(home ? [home] : []), ...rankedNodes(view, group)].filter((each) => !isDown(each));
   for (const node of live.sort((a, b) => Number(mayLackRoom(a, query)) - Number(mayLackRoom(b, query)))) {
-    const reason = nodeObstacle(view, group, node) ?? obstacleToDownload(node, query) ?? crowding(node, query);
+    const reason = nodeBlocker(view, group, node) ?? blockerForDownload(node, query) ?? crowding(node, query);
     if (reason === undefined) return node;
     reasons.push(`${nodeName(node)}: ${reason}`);
   }
@@ -51,7 +51,7 @@ export function chooseNode(view: View, query: NodeQuery): Node {
 }
 
 /** Why the node cannot fill a staging copy. A node that did not answer has the last word in the steps. */
-export function obstacleToDownload(node: Node, query: NodeQuery): string | undefined {
+export function blockerForDownload(node: Node, query: NodeQuery): string | undefined {
   const { volume, snapshot, answers, overwrites } = query;
   if (isDown(node)) return "it is down";
   const answer = answers.find((each) => each.node.id === node.id);
@@ -73,9 +73,9 @@ export function spaceOf({ tree }: NodeQuery["snapshot"]): number {
 }
 
 /** Why the volume's tasks will not run on a node that a user chose. */
-export function obstacleToTasks(view: View, volume: string, node: Node): string | undefined {
+export function blockerForTasks(view: View, volume: string, node: Node): string | undefined {
   const group = groupOf(view, volume);
-  return group.home === node.id || group.users.length === 0 ? undefined : nodeObstacle(view, group, node);
+  return group.home === node.id || group.users.length === 0 ? undefined : nodeBlocker(view, group, node);
 }
 
 /** The nodes that have files under the name. */

@@ -48,7 +48,7 @@ import { unmetConstraints } from "./constraints.js";
 import { laterJobWarnings } from "./later-jobs.js";
 import { type AssignmentOf, type LoadOrders, loaderOf } from "./load.js";
 import { type Loss, lossOf, lossSince } from "./loss.js";
-import { chooseNode, holdersOf, liveHome, obstacleToDownload, obstacleToTasks, spaceOf } from "./node.js";
+import { blockerForDownload, blockerForTasks, chooseNode, holdersOf, liveHome, spaceOf } from "./node.js";
 import { dumpedVolume, replicatedVolume, undecidedVolume, unsavedVolume } from "./steps.js";
 
 /**
@@ -258,11 +258,11 @@ export class Recovery {
     if (request.as !== undefined) (request.isInto ? requireKnown : requireUnused)(store, query);
     const node = nodeId === undefined ? chooseNode(store, query) : store.table("node").get(nodeId);
     if (node === undefined) throw new SwarmError("NotFound", `node ${nodeId} is no longer in the swarm`);
-    const obstacle = obstacleToDownload(node, query);
-    if (obstacle !== undefined)
-      throw new SwarmError("FailedPrecondition", `node ${nodeName(node)} cannot store volume ${volume}: ${obstacle}`);
+    const blocker = blockerForDownload(node, query);
+    if (blocker !== undefined)
+      throw new SwarmError("FailedPrecondition", `node ${nodeName(node)} cannot store volume ${volume}: ${blocker}`);
     const row = requireReplaceable(store, { volume, nodeId: node.id, isHomeOff: true });
-    const unfit = obstacleToTasks(store, volume, node);
+    const unfit = blockerForTasks(store, volume, node);
     const isHomeSilent = row !== undefined && row.home !== "" && !isCopyLost(row) && !liveHome(store, row);
     const json = {
       Snapshot,

@@ -15,10 +15,10 @@ const checkEveryMs = 10_000;
 /** @limit Stacks: previews that are removed at the same time */
 const removalsMax = 8;
 /** @limit Stacks: time that a node or an object can block removal before `preview-not-removed` */
-const obstacleWaitMs = 30_000;
+const blockerWaitMs = 30_000;
 /** @limit Stacks: time for a preview's tasks to stop before `preview-not-removed` */
 const tasksWaitMs = 5 * 60_000;
-const obstacleLengthMax = 300;
+const blockerLengthMax = 300;
 
 interface PreviewLoopModules extends LoopModules, RemovalModules {
   /** Whether the other nodes outvote the clock of this leader. */
@@ -107,20 +107,23 @@ export class PreviewLoop extends LeaderLoop<PreviewLoopModules> {
     log.info("preview removed", { stack });
   }
 
-  /** Stores an obstacle only when it lasts. After an election, for example, all nodes are away for a moment. */
-  async #noteWait(stack: string, progress: Progress, { obstacle: text, isForTasks }: Wait): Promise<void> {
+  /** Stores a blocker only when it lasts. After an election, for example, all nodes are away for a moment. */
+  async #noteWait(stack: string, progress: Progress, { blocker: text, isForTasks }: Wait): Promise<void> {
     const { store, writer, clock } = this.modules;
     const nowMs = clock.monotonic();
     const sinceMs = progress.wait?.isForTasks === isForTasks ? progress.wait.sinceMs : nowMs;
-    const isLong = nowMs - sinceMs >= (isForTasks ? tasksWaitMs : obstacleWaitMs);
+    const isLong = nowMs - sinceMs >= (isForTasks ? tasksWaitMs : blockerWaitMs);
     progress.wait = { isForTasks, sinceMs };
     progress.nextMs = nowMs + (isLong ? checkEveryMs : isForTasks ? 250 : 2_000);
-    const obstacle = truncate(text, obstacleLengthMax);
-    if (!isLong || previewOf(store, stack)?.removal?.obstacle === obstacle) return;
+    const blocker = truncate(text, blockerLengthMax);
+    if (!isLong || previewOf(store, stack)?.removal?.obstacle === blocker) return;
     await writer.update((tx) => {
       const row = tx.table("stack").get(stack);
       if (row?.preview?.removal)
-        tx.put("stack", { ...row, preview: { ...row.preview, removal: { ...row.preview.removal, obstacle } } });
+        tx.put("stack", {
+          ...row,
+          preview: { ...row.preview, removal: { ...row.preview.removal, obstacle: blocker } },
+        });
     });
   }
 }

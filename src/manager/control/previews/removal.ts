@@ -27,7 +27,7 @@ export interface RemovalModules extends WriterModules {
 }
 
 export interface Wait {
-  readonly obstacle: string;
+  readonly blocker: string;
   /** Tasks may take minutes to stop, and nothing is wrong. */
   readonly isForTasks: boolean;
 }
@@ -47,10 +47,10 @@ export class PreviewRemoval {
   async attempt(preview: Preview): Promise<Wait | undefined> {
     const refusals = await this.#removeServices();
     const tasks = this.#tasksLeft();
-    if (tasks) return { obstacle: tasks, isForTasks: true };
-    const obstacles = [...refusals, ...(await this.#removeObjects()), ...(await this.#removeVolumes(preview))];
-    if (obstacles.length > 0) return { obstacle: [...new Set(obstacles)].join(", and "), isForTasks: false };
-    if (this.#revisionsLeft().length > 0) return { obstacle: "its tasks have not been removed yet", isForTasks: true };
+    if (tasks) return { blocker: tasks, isForTasks: true };
+    const blockers = [...refusals, ...(await this.#removeObjects()), ...(await this.#removeVolumes(preview))];
+    if (blockers.length > 0) return { blocker: [...new Set(blockers)].join(", and "), isForTasks: false };
+    if (this.#revisionsLeft().length > 0) return { blocker: "its tasks have not been removed yet", isForTasks: true };
     await this.#modules.writer.update((tx) => this.#forget(tx));
     return undefined;
   }
@@ -125,10 +125,10 @@ export class PreviewRemoval {
         millis(status?.since) < millis(preview.createdAt);
       return !wasAlwaysAway && !this.#cleared.has(id);
     });
-    const obstacles = await Promise.all(
+    const blockers = await Promise.all(
       nodes.map(async (node) => {
         const result = await clearNode(node, this.#stack, preview, this.#modules);
-        if ("obstacle" in result) return result.obstacle;
+        if ("blocker" in result) return result.blocker;
         this.#cleared.set(
           node.id,
           result.staying.filter((name) => name.startsWith(`${this.#stack}_`)),
@@ -136,7 +136,7 @@ export class PreviewRemoval {
         return [];
       }),
     );
-    return obstacles.flat();
+    return blockers.flat();
   }
 
   /** Deletes the rows that outlive an ordinary stack, and frees the name. Certificates stay for a reopened preview. */

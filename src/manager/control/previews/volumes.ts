@@ -17,7 +17,7 @@ import type { View } from "../../../store/index.js";
 import { volumeUsers } from "../volumes/users.js";
 
 /** `staying`: the node has nothing of the preview any more, and these other volumes. */
-export type Clearance = { readonly obstacle: string } | { readonly staying: readonly string[] };
+export type Clearance = { readonly blocker: string } | { readonly staying: readonly string[] };
 
 export async function clearNode(
   node: Node,
@@ -25,7 +25,7 @@ export async function clearNode(
   preview: Preview,
   { store, volumes }: { readonly store: View; readonly volumes: NodeVolumes },
 ): Promise<Clearance> {
-  const silent = { obstacle: `${nodeName(node)} is not responding` };
+  const silent = { blocker: `${nodeName(node)} is not responding` };
   const list = async () => (await volumes.list({ nodeIds: [node.id] }))[0]?.copies;
   // An engine gives whole seconds.
   const isOlder = ({ createdAt }: VolumeCopy): boolean =>
@@ -44,11 +44,11 @@ export async function clearNode(
   const [own, evaluate] = [rest.filter(isOwn), freeIn(store)];
   const names = own.flatMap((copy) => (evaluate(copy) === true ? copy.name : []));
   const { errors } = names.length === 0 ? { errors: [] } : await volumes.remove(node.id, names);
-  const [obstacle] = [
+  const [blocker] = [
     ...own.map(evaluate).filter((result) => result !== true),
     ...errors.map((text) => `${nodeName(node)}: ${text}`),
   ];
-  return obstacle ? { obstacle } : { staying: rest.flatMap((copy) => (own.includes(copy) ? [] : volumeOf(copy))) };
+  return blocker ? { blocker } : { staying: rest.flatMap((copy) => (own.includes(copy) ? [] : volumeOf(copy))) };
 }
 
 /** A restored volume has no label, so its row tells. */

@@ -64,7 +64,7 @@ export function backupsOnBoard(view: View): (volume: string) => Pick<VolumeOverv
 }
 
 function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStatus {
-  const { id, record, row, service, labels, keepMs, obstacle } = plan;
+  const { id, record, row, service, labels, keepMs, blocker } = plan;
   const { last, check, failure } = record;
   const pattern = areBackupsOn(view) ? plan.pattern : undefined;
   const nextMs = pattern && nextRunMs(record, pattern, nowMs);
@@ -97,7 +97,7 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
     ...(test?.obstacle && { RestoreTestObstacle: test.obstacle }),
     ...(cleanupFailure && { CleanupError: cleanupFailure }),
     ...(record.loss && record.isUnconfirmed && { Loss: suddenLossText(record.loss) }),
-    ...(obstacle && { Obstacle: obstacle.text }),
+    ...(blocker && { Obstacle: blocker.text }),
     Answered: record.answered,
   };
 }

@@ -136,7 +136,7 @@ function failed(plan: BackupPlan | undefined): Finding | undefined {
 function late(plan: BackupPlan | undefined, { nowMs }: SwarmFacts): Finding | undefined {
   const sinceMs = plan && lateSinceMs(plan.record, plan.pattern, nowMs);
   if (plan === undefined || sinceMs === undefined) return undefined;
-  const cause = plan.obstacle ? `, because ${plan.obstacle.text}` : "";
+  const cause = plan.blocker ? `, because ${plan.blocker.text}` : "";
   return {
     severity: "failure",
     message: `The backup of ${subjectOf(plan.id)} is overdue${cause}. ${lastText(plan)}`,

@@ -128,10 +128,10 @@ function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse)
 }
 
 /** Why no backup has the data. A volume that has a backup and is only late is a problem, and not listed here. */
-function reasonOf({ id, labels, record, row, obstacle, savedAs = id }: BackupPlan): string | undefined {
+function reasonOf({ id, labels, record, row, blocker, savedAs = id }: BackupPlan): string | undefined {
   if (row?.copy?.isAbsent) return undefined;
   if (savedAs !== id) return `its label ${backupReplicas.name} says that ${savedAs} has the same data`;
   if (labels[backupSchedule.name] === "off") return `its label ${backupSchedule.name} is off`;
   if (record.last !== undefined) return undefined;
-  return obstacle && obstacle.kind !== "brief" ? obstacle.text : record.failure && "every backup has failed so far";
+  return blocker && blocker.kind !== "brief" ? blocker.text : record.failure && "every backup has failed so far";
 }

@@ -42,7 +42,7 @@ export const pathKinds = {
   "traffic-readable": {
     about: "Two nodes that should use WireGuard send their traffic unencrypted.",
     find(node, swarm) {
-      const peers = ownPeersOf(node, linksOf(swarm).readable, (each) => (obstacleOf(each) ? 1 : 0));
+      const peers = ownPeersOf(node, linksOf(swarm).readable, (each) => (blockerOf(each) ? 1 : 0));
       return peers.length > 0 ? readableFinding(node, peers, swarm.view) : undefined;
     },
   },
@@ -73,20 +73,20 @@ export function isLostBehindNat(node: Node, { lostPeer, isProxyBlocked }: Networ
 }
 
 function readableFinding(node: Node, peers: readonly Node[], view: View): Finding {
-  const [name, port, obstacle] = [nodeName(node), tunnelPortOf(view), obstacleOf(node)];
-  const cause = obstacle?.cause ?? `WireGuard gets no response on ${port}/udp`;
+  const [name, port, blocker] = [nodeName(node), tunnelPortOf(view), blockerOf(node)];
+  const cause = blocker?.cause ?? `WireGuard gets no response on ${port}/udp`;
   return {
     severity: "warning",
     message: `Traffic between ${name} and ${namesOf(peers)} is not encrypted: ${cause}.`,
     remedies: [
-      `${obstacle ? `${obstacle.remedy}, and ` : ""}open ${port}/udp between these nodes`,
+      `${blocker ? `${blocker.remedy}, and ` : ""}open ${port}/udp between these nodes`,
       "'skep swarm update --traffic-encryption off' if you trust every network between the nodes",
     ],
   };
 }
 
 /** Why the node can have no tunnel. */
-function obstacleOf(node: Node): { readonly cause: string; readonly remedy: string } | undefined {
+function blockerOf(node: Node): { readonly cause: string; readonly remedy: string } | undefined {
   const name = nodeName(node);
   // @compat 0.5
   if (!node.description?.overlay?.own)

@@ -13,7 +13,7 @@ import {
   updatesReaders,
 } from "../../../model/index.js";
 import { type NodeInfo, placementRequest } from "../../../scheduler/index.js";
-import { networkIdsOf, rollbackObstacle, type View } from "../../../store/index.js";
+import { networkIdsOf, rollbackBlocker, type View } from "../../../store/index.js";
 import { isRollingBack } from "../../orchestrator/index.js";
 import { evaluateNodes } from "../explain/nodes.js";
 import type { TaskDiff } from "./tasks-between.js";
@@ -58,7 +58,7 @@ function actionOf(
   spec: ServiceSpec,
 ): PlannedRollout["FailureAction"] {
   if (failureAction === UpdateFailureAction.CONTINUE) return "continue";
-  return rollsBackOnFailure(service, spec) && !rollbackObstacle(view, service) ? "rollback" : "pause";
+  return rollsBackOnFailure(service, spec) && !rollbackBlocker(view, service) ? "rollback" : "pause";
 }
 
 function nodesWithCapacity(view: View, service: Service, spec: ServiceSpec): readonly NodeRoom[] {

@@ -66,9 +66,9 @@ export class DataPlanner {
     return tasks.filter((task) => {
       const [volume] = volumesToMove(this.#draft, spec, task);
       if (volume === undefined || ++this.#tries > movesTriedMax) return true;
-      const { group, to, obstacle } = plannedMove(this.#draft, volume, this.#facts);
+      const { group, to, blocker } = plannedMove(this.#draft, volume, this.#facts);
       if (to === undefined) {
-        this.#note("cannot move", volume, slotName(this.#draft, service.name, task), { Reason: obstacle });
+        this.#note("cannot move", volume, slotName(this.#draft, service.name, task), { Reason: blocker });
         return task.nodeId === "";
       }
       for (const each of group.volumes) {

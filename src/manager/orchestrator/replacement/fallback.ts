@@ -98,11 +98,11 @@ function givesUp(context: ServiceContext, slot: readonly Task[]): boolean {
   return !isPausedByUser;
 }
 
-/** Whether the update would have rolled back, but for an obstacle. @compat 0.5 */
+/** Whether the update would have rolled back, but for a blocker. @compat 0.5 */
 function isRollbackWithheld(context: ServiceContext): boolean {
   const { service, spec } = context;
   if (service.updateStatus?.state !== UpdateState.PAUSED || !isPausedByFailure(service)) return false;
-  return rollsBackOnFailure(service, spec) && context.rollbackObstacle() !== undefined;
+  return rollsBackOnFailure(service, spec) && context.rollbackBlocker() !== undefined;
 }
 
 /** Whether the task has outlived `monitor`, or has taken over its slot and still runs. Undefined: it shows nothing. */

@@ -35,8 +35,8 @@ export function failureStep(context: ServiceContext, slots: readonly SlotProgres
   }
   const paused = `update paused${why}`;
   if (!rollsBackOnFailure(context.service, context.spec)) return pause(context, UpdateState.PAUSED, paused);
-  const obstacle = context.rollbackObstacle();
-  if (obstacle) return pause(context, UpdateState.PAUSED, `${paused}; ${obstacle}`);
+  const blocker = context.rollbackBlocker();
+  if (blocker) return pause(context, UpdateState.PAUSED, `${paused}; ${blocker}`);
   // No task keeps the cause of a missed deadline, so the rollback keeps it.
   const cause = why.startsWith(": ") ? why.slice(2) : undefined;
   return rollBack(context, `update rolled back${why}`, cause);

@@ -50,7 +50,7 @@ export async function askForMoves(
 }
 
 /** Why the home cannot send the group; undefined: nothing is known against it. */
-export function sourceObstacle(view: View, { home, volumes }: Group, facts: MoveFacts): string | undefined {
+export function sourceBlocker(view: View, { home, volumes }: Group, facts: MoveFacts): string | undefined {
   const answer = facts.get(home);
   if (answer?.copies === undefined) return undefined;
   const name = nodeNameById(view, home);
@@ -67,7 +67,7 @@ export function sourceObstacle(view: View, { home, volumes }: Group, facts: Move
 }
 
 /** Why the node cannot take the group; undefined: nothing is known against it. */
-export function targetObstacle(group: Group, nodeId: string, facts: MoveFacts): string | undefined {
+export function targetBlocker(group: Group, nodeId: string, facts: MoveFacts): string | undefined {
   const [source, target] = [facts.get(group.home), facts.get(nodeId)];
   if (target?.copies === undefined) return undefined;
   if (target.copyObstacle) return target.copyObstacle;

@@ -17,4 +17,4 @@
 export { askForMoves, type MoveFacts, noFacts } from "./facts.js";
 export { type Group, isLive, moveGroupOf } from "./group.js";
 export { Mover } from "./mover.js";
-export { nodeObstacle, plannedMove, rankedNodes } from "./target.js";
+export { nodeBlocker, plannedMove, rankedNodes } from "./target.js";

@@ -16,7 +16,7 @@ import { askForMoves } from "./facts.js";
 import { moveGroupOf, mustLeave } from "./group.js";
 import { beginSwitch, dropMove, failMove, finishMove, volumesOfMove } from "./rows.js";
 import { waitForTasksStopped } from "./stopped.js";
-import { needingRoom, obstacleTo, pathObstacle } from "./target.js";
+import { blockerTo, needingRoom, pathBlocker } from "./target.js";
 
 /**
  * How long a node may be away before the move fails. It covers an election, and the restart of a daemon.
@@ -165,8 +165,8 @@ export class Move {
     const answer = facts.get(target.id);
     if (answer?.copies) facts.set(target.id, { ...answer, freeBytes: undefined });
     await this.#nodesUp();
-    const obstacle = obstacleTo(store, group, target, facts);
-    if (obstacle !== undefined) throw aborted(obstacle);
+    const blocker = blockerTo(store, group, target, facts);
+    if (blocker !== undefined) throw aborted(blocker);
     for (const { spec } of needingRoom(group)) {
       const { image = "", registryAuth: own = "" } = spec.task?.container ?? {};
       const registryAuth = loginAuthFor(store.table("login"), image) ?? own;
@@ -206,9 +206,9 @@ export class Move {
     if (first === undefined || target === undefined || !this.#isNeeded(tx)) throw aborted("the target was removed");
     const group = moveGroupOf(tx, first);
     const added = group.volumes.find(({ id }) => !this.#names.includes(id));
-    const obstacle = obstacleTo(tx, group, target) ?? (added && `a task now uses it together with ${added.id}`);
-    if (obstacle !== undefined) throw aborted(obstacle);
-    const lost = this.#move.isRequested ? undefined : pathObstacle(tx, group, target);
+    const blocker = blockerTo(tx, group, target) ?? (added && `a task now uses it together with ${added.id}`);
+    if (blocker !== undefined) throw aborted(blocker);
+    const lost = this.#move.isRequested ? undefined : pathBlocker(tx, group, target);
     if (lost !== undefined) throw aborted(`node ${nodeNameById(tx, target.id)} cannot take it: ${lost}`);
     beginSwitch(tx, this.#move.id, runningSlots(group));
   }

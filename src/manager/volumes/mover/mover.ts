@@ -182,15 +182,15 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     if (service === undefined) return;
     const now = wallTime(clock.now());
     for (const volume of dueMoves(tx, service, clock.now()).ready.filter(({ id }) => ids.includes(id))) {
-      const { group, to, obstacle } = plannedMove(tx, volume, facts);
+      const { group, to, blocker } = plannedMove(tx, volume, facts);
       if (group.volumes.some(({ move }) => move !== undefined)) continue;
       const move = { id: newId(random), to: to?.id ?? "", isRequested: false };
       if (to) return beginMove(tx, group.volumes, { ...move, ...plainMove, phase: MovePhase.COPYING, startedAt: now });
       this.#noTargetAtMs.set(volume.id, clock.monotonic());
-      if (volume.failure?.message === obstacle && !isBeforeUpdate(volume, service)) continue;
-      failMove(tx, group.volumes, { move, message: obstacle, at: now });
+      if (volume.failure?.message === blocker && !isBeforeUpdate(volume, service)) continue;
+      failMove(tx, group.volumes, { move, message: blocker, at: now });
       // @log A drain or a constraint requires a move, but no node can take the volume. `reason` says why.
-      log.warn("volume cannot move", { volume: volume.id, reason: obstacle });
+      log.warn("volume cannot move", { volume: volume.id, reason: blocker });
     }
   }
 

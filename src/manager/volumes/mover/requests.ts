@@ -7,7 +7,7 @@ import { type Transaction, type View } from "../../../store/index.js";
 import { findNode } from "../../control/index.js";
 import { moveGroupOf } from "./group.js";
 import { beginMove, dropMove, plainMove } from "./rows.js";
-import { obstacleTo } from "./target.js";
+import { blockerTo } from "./target.js";
 
 interface MoveRequest {
   readonly id: string;
@@ -29,8 +29,8 @@ export function requestMove(tx: Transaction, request: MoveRequest): string {
   if (volume.move?.to === node.id && volume.home !== node.id) return volume.move.id;
   const group = moveGroupOf(tx, volume);
   const busy = group.volumes.find(({ move }) => move !== undefined);
-  const obstacle = (busy && busyText(tx, busy)) ?? obstacleTo(tx, group, node);
-  if (obstacle !== undefined) throw cannotMoveError(volume, obstacle);
+  const blocker = (busy && busyText(tx, busy)) ?? blockerTo(tx, group, node);
+  if (blocker !== undefined) throw cannotMoveError(volume, blocker);
   const { id, now: startedAt } = request;
   beginMove(tx, group.volumes, {
     id,

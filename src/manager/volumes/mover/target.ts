@@ -16,45 +16,45 @@ import {
 } from "../../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../../scheduler/index.js";
 import { anonymousVolumesOf, networkIdsOf, type View, visitorsCutOffFrom } from "../../../store/index.js";
-import { type MoveFacts, noFacts, sourceObstacle, targetObstacle } from "./facts.js";
+import { type MoveFacts, noFacts, sourceBlocker, targetBlocker } from "./facts.js";
 import { type Group, isLive, moveGroupOf, type VolumeConsumer } from "./group.js";
 
 /** The most nodes whose reasons a refusal lists. */
 const reasonsMax = 3;
 
 export type PlannedMove =
-  | { readonly group: Group; readonly to: Node; readonly obstacle?: undefined }
-  | { readonly group: Group; readonly to?: undefined; readonly obstacle: string };
+  | { readonly group: Group; readonly to: Node; readonly blocker?: undefined }
+  | { readonly group: Group; readonly to?: undefined; readonly blocker: string };
 
 /** The move that a drain or a constraint would cause for the volume. */
 export function plannedMove(view: View, volume: Volume, facts: MoveFacts): PlannedMove {
   const group = moveGroupOf(view, volume);
-  const obstacle = groupObstacle(view, group) ?? pinObstacle(view, group) ?? sourceObstacle(view, group, facts);
-  if (obstacle !== undefined) return { group, obstacle };
+  const blocker = groupBlocker(view, group) ?? pinBlocker(view, group) ?? sourceBlocker(view, group, facts);
+  if (blocker !== undefined) return { group, blocker };
   const reasons: string[] = [];
   for (const node of rankedNodes(view, group)) {
     const reason =
-      nodeObstacle(view, group, node) ?? targetObstacle(group, node.id, facts) ?? pathObstacle(view, group, node);
+      nodeBlocker(view, group, node) ?? targetBlocker(group, node.id, facts) ?? pathBlocker(view, group, node);
     if (reason === undefined) return { group, to: node };
     reasons.push(`${nodeName(node)}: ${reason}`);
   }
-  if (reasons.length === 0) return { group, obstacle: "the swarm has no other node" };
+  if (reasons.length === 0) return { group, blocker: "the swarm has no other node" };
   const more = reasons.length > reasonsMax ? [`${reasons.length - reasonsMax} more`] : [];
-  return { group, obstacle: `no other node can take it (${[...reasons.slice(0, reasonsMax), ...more].join("; ")})` };
+  return { group, blocker: `no other node can take it (${[...reasons.slice(0, reasonsMax), ...more].join("; ")})` };
 }
 
 /** Why the group cannot move to this node; undefined: it can. */
-export function obstacleTo(view: View, group: Group, node: Node, facts = noFacts): string | undefined {
-  const reason = nodeObstacle(view, group, node) ?? targetObstacle(group, node.id, facts);
+export function blockerTo(view: View, group: Group, node: Node, facts = noFacts): string | undefined {
+  const reason = nodeBlocker(view, group, node) ?? targetBlocker(group, node.id, facts);
   return (
-    groupObstacle(view, group) ??
-    sourceObstacle(view, group, facts) ??
+    groupBlocker(view, group) ??
+    sourceBlocker(view, group, facts) ??
     (reason && `node ${nodeName(node)} cannot take it: ${reason}`)
   );
 }
 
 /** Names the nodes that reach a task of the group now, and would not reach it there. A user's own move may lose them. */
-export function pathObstacle(view: View, { users, home }: Group, node: Node): string | undefined {
+export function pathBlocker(view: View, { users, home }: Group, node: Node): string | undefined {
   const lost = users.flatMap(({ task }) => (task?.nodeId === home ? visitorsCutOffFrom(view, node.id, task) : []));
   const names = [...new Set(lost.map(nodeName))];
   return names.length > 0
@@ -64,7 +64,7 @@ export function pathObstacle(view: View, { users, home }: Group, node: Node): st
 
 const foldersNamedMax = 5;
 
-function groupObstacle(view: View, { home, volumes, users }: Group): string | undefined {
+function groupBlocker(view: View, { home, volumes, users }: Group): string | undefined {
   const node = view.table("node").get(home);
   if (node === undefined) return `its node ${home} was removed`;
   if (node.status?.state === NodeState.DOWN) return `its node ${nodeName(node)} is down`;
@@ -83,13 +83,13 @@ function groupObstacle(view: View, { home, volumes, users }: Group): string | un
   return everywhere && `the global service ${everywhere.service.name} uses a volume of that name on each node`;
 }
 
-function pinObstacle(view: View, { users }: Group): string | undefined {
+function pinBlocker(view: View, { users }: Group): string | undefined {
   const pinning = users.find(({ spec }) => dataPolicyOf(spec, view.cluster) === "pin");
   return pinning && `the service ${pinning.service.name} uses it with ${dataLabel}=pin`;
 }
 
 /** Tries all the group's tasks on the node together, because each could fit alone. */
-export function nodeObstacle(view: View, group: Group, node: Node): string | undefined {
+export function nodeBlocker(view: View, group: Group, node: Node): string | undefined {
   if (node.status?.state === NodeState.DOWN) return "it is down";
   if (node.spec?.availability === NodeAvailability.DRAIN) return "it is drained";
   const info = nodeInfoOf(view, node);

@@ -3,7 +3,7 @@ import type { Node, SystemStatus, UnlockKey } from "../../../../docker/index.js"
 import { type Client, segment } from "../../../client.js";
 import type { CommandContext } from "../../../command.js";
 import { readInstallation } from "../../../machines/installation.js";
-import { lacksSession, nodeObstacle } from "../../../machines/node-state.js";
+import { lacksSession, nodeBlocker } from "../../../machines/node-state.js";
 import { waitUntilClear } from "../../../machines/wait.js";
 import { runsBuild, type Target } from "./survey.js";
 
@@ -21,8 +21,8 @@ export function comeBack(
   return waitUntilClear(world, timeoutMs + steadyMs, async (signal) => {
     const before = steady;
     steady = undefined;
-    const obstacle = await obstacleOf(target, key, client.until(signal), signal);
-    if (obstacle !== undefined) return obstacle;
+    const blocker = await blockerOf(target, key, client.until(signal), signal);
+    if (blocker !== undefined) return blocker;
     const installation = await readInstallation(target.machine);
     if (!runsBuild(installation, target.build))
       return "skep.service is not running the newly installed binary: see 'systemctl cat skep'";
@@ -31,7 +31,7 @@ export function comeBack(
   });
 }
 
-async function obstacleOf(
+async function blockerOf(
   { node, machine }: Target,
   key: UnlockKey,
   manager: Client,
@@ -53,5 +53,5 @@ async function obstacleOf(
     if ((Swarm.Raft?.AppliedIndex ?? 0) < (index?.Swarm?.Raft?.AppliedIndex ?? 0))
       return "it has not caught up with the leader's Raft log";
   }
-  return nodeObstacle(current);
+  return nodeBlocker(current);
 }

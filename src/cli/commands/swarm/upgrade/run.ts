@@ -5,7 +5,7 @@ import { type Client, filtersParam } from "../../../client.js";
 import type { CommandContext } from "../../../command.js";
 import { CliError } from "../../../errors.js";
 import { buildName } from "../../../machines/installation.js";
-import { nodeName, nodeObstacle } from "../../../machines/node-state.js";
+import { nodeBlocker, nodeName } from "../../../machines/node-state.js";
 import { installPackage } from "../../../machines/send-package.js";
 import { waitUntilClear } from "../../../machines/wait.js";
 import { alignTable } from "../../../table.js";
@@ -100,10 +100,10 @@ function warningsOf(due: readonly Target[], pausing: readonly Target[]): readonl
 /** Asks again before each node, because the leader may have changed and another node may have failed. */
 async function nextTarget(left: ReadonlyMap<string, Target>, run: Run): Promise<Target> {
   let next: Target | undefined;
-  const obstacle = await waitUntilClear(run.world, run.timeoutMs, async (signal) => {
+  const blocker = await waitUntilClear(run.world, run.timeoutMs, async (signal) => {
     const nodes = await run.client.until(signal).get<readonly Node[]>("/nodes");
-    const failed = nodes.find((node) => run.watched.has(node.ID) && nodeObstacle(node) !== undefined);
-    if (failed !== undefined) return `${nodeName(failed)}: ${nodeObstacle(failed)}`;
+    const failed = nodes.find((node) => run.watched.has(node.ID) && nodeBlocker(node) !== undefined);
+    if (failed !== undefined) return `${nodeName(failed)}: ${nodeBlocker(failed)}`;
     const [node] = inUpgradeOrder(nodes.filter(({ ID }) => left.has(ID)));
     if (node === undefined) return "The remaining nodes were removed from the swarm";
     if (losesQuorum(node, nodes) && !run.mayLoseQuorum.has(node.ID))
@@ -112,7 +112,7 @@ async function nextTarget(left: ReadonlyMap<string, Target>, run: Run): Promise<
     next = target && { ...target, node };
     return undefined;
   });
-  if (next === undefined) throw new CliError(escapeControls(`${obstacle}.`));
+  if (next === undefined) throw new CliError(escapeControls(`${blocker}.`));
   return next;
 }
 
@@ -126,10 +126,10 @@ async function upgradeNode(target: Target, run: Run): Promise<void> {
   await installPackage(machine, found).catch((error: unknown) => {
     throw error instanceof CliError ? new CliError(`${name}: ${error.message}`) : error;
   });
-  const obstacle = await comeBack(target, key, run.timeoutMs, run);
-  if (obstacle !== undefined)
+  const blocker = await comeBack(target, key, run.timeoutMs, run);
+  if (blocker !== undefined)
     throw new CliError(
-      `${name} did not become ready after the upgrade: ${escapeControls(obstacle)}\nRun 'journalctl -u skep' there.`,
+      `${name} did not become ready after the upgrade: ${escapeControls(blocker)}\nRun 'journalctl -u skep' there.`,
     );
   const after = new Set(await runningTasks(node, client));
   const kept = before.filter((id) => after.has(id)).length;

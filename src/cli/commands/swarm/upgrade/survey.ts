@@ -6,7 +6,7 @@ import { CliError, hasCode } from "../../../errors.js";
 import { onEachHost } from "../../../machines/each-host.js";
 import { type Build, type Installation, isSameBuild, readInstallation } from "../../../machines/installation.js";
 import { type Machine, machineOf } from "../../../machines/machine.js";
-import { lacksSession, nodeName, nodeObstacle } from "../../../machines/node-state.js";
+import { lacksSession, nodeBlocker, nodeName } from "../../../machines/node-state.js";
 import { givenUrl, machineOfNode, refuseUnknownNodes } from "../../../machines/nodes.js";
 import { type Package, Releases } from "../../../machines/releases.js";
 import { readBuild } from "../../../machines/send-package.js";
@@ -32,8 +32,8 @@ export async function surveyNodes(
   refuseUnknownNodes(nodes, flags);
   const chosen = inUpgradeOrder(withoutSkipped(nodes, flags.skip ?? []));
   await onEachHost(chosen, async (node) => {
-    const [name, obstacle] = [nodeName(node), nodeObstacle(node)];
-    if (obstacle !== undefined) throw new CliError(`${name}: ${obstacle}. Fix the node, or add --skip ${name}`);
+    const [name, blocker] = [nodeName(node), nodeBlocker(node)];
+    if (blocker !== undefined) throw new CliError(`${name}: ${blocker}. Fix the node, or add --skip ${name}`);
   });
   const first = machineOf(client, world);
   const { NodeID: firstId } = (await client.get<Info>("/info")).Swarm;
