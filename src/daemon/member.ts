@@ -28,8 +28,8 @@ import {
   type WorkerHost,
 } from "../worker/index.js";
 import { hostOf } from "./connection/address.js";
+import { AlternateAddresses } from "./connection/alternate-addresses.js";
 import type { Connector } from "./connection/connector.js";
-import { Detours } from "./connection/detours.js";
 import { type Interfaces, watchOwnAddress } from "./connection/own-address.js";
 import { TaskRelay } from "./connection/task-relay.js";
 import { type Issuers, type NodeIdentity, RootFollower } from "./identity/index.js";
@@ -73,7 +73,7 @@ export class Member {
   readonly #worker: Worker;
   readonly #roleRenewal: RoleRenewal;
   readonly #roots: RootFollower;
-  readonly #detours: Detours;
+  readonly #alternateAddresses: AlternateAddresses;
   readonly #scope: Scope;
   readonly #endListeners: ((error: Error) => void)[] = [];
   #state: SessionState | undefined;
@@ -88,9 +88,9 @@ export class Member {
     this.#scope = new Scope(log, (component, error) =>
       this.#notifyEnded(new Error(`${component}: ${messageOf(error)}`)),
     );
-    this.#detours = new Detours({
+    this.#alternateAddresses = new AlternateAddresses({
       ...modules,
-      detours: identity.detours,
+      alternateAddresses: identity.alternateAddresses,
       managerAt: (addr, signal) => managerAt(addr, identity.current, signal),
       tunnelHostsOf: (id) => this.#worker.tunnelHostsOf(id),
       isConnected: () => this.isConnected,
@@ -115,7 +115,7 @@ export class Member {
     this.#scope.start("certificate renewal", (signal) => identity.run(this.#issuers, signal));
     this.#scope.start("certificate validity", (signal) => identity.watchValidity(signal));
     this.#scope.start("root certificates", (signal) => this.#roots.run(signal));
-    this.#scope.start("addresses of managers", (signal) => this.#detours.run(signal));
+    this.#scope.start("addresses of managers", (signal) => this.#alternateAddresses.run(signal));
     this.#scope.start("manager part", (signal) => supervisor.run(signal));
   }
 
@@ -207,7 +207,10 @@ export class Member {
     const nodeAddr = hostOf(advertiseAddr) || (this.#state?.node?.status?.addr ?? "");
     const addrs = this.#modules.connector.managers;
     const listed = known.length > 0 ? known : addrs.map((addr) => ({ nodeId: "", addr }));
-    const managers = listed.map(({ nodeId, addr }) => ({ nodeId, addr: this.identity.detours.get(addr) ?? addr }));
+    const managers = listed.map(({ nodeId, addr }) => ({
+      nodeId,
+      addr: this.identity.alternateAddresses.get(addr) ?? addr,
+    }));
     const { state: manager, failure } = this.supervisor;
     const error = failure === undefined ? {} : { error: `the manager on this node is broken: ${failure}` };
     return { local: "active", nodeId, nodeAddr, manager, managers, ...error };
@@ -287,7 +290,7 @@ export class Member {
         state,
         apiSocket: this.#modules.apiSocket?.(),
         dataPath: () => this.#dataPath,
-        managerHosts: (id) => this.#detours.hostsOf(id),
+        managerHosts: (id) => this.#alternateAddresses.hostsOf(id),
         connect: (signal, patience) => connector.connect(signal, patience),
         daemonFacts: () => ({
           name,
@@ -327,7 +330,11 @@ export class Member {
     // @log This node was upgraded too far ahead of its managers. Containers keep running. Follow `reason`.
     if (reason && !tooOldManagersIn(this.#state)) this.#modules.log.error("the managers are too old", { reason });
     this.#state = state;
-    this.#detours.follow(state.managers, this.#modules.connector.last, state.reconnectSpreadMs !== undefined);
+    this.#alternateAddresses.follow(
+      state.managers,
+      this.#modules.connector.last,
+      state.reconnectSpreadMs !== undefined,
+    );
     this.#modules.connector.follow(state);
     this.#roots.follow(state);
     this.#connected.resolve();
@@ -342,7 +349,7 @@ export class Member {
     const { dataPathAddr, advertiseAddr } = this.membership;
     const host = (address: string | undefined): string => (address ? hostOf(address) : "");
     const [manager = ""] = this.#modules.connector.managers;
-    const towards = host(this.identity.detours.get(manager) ?? manager);
+    const towards = host(this.identity.alternateAddresses.get(manager) ?? manager);
     return {
       address: dataPathAddr || host(advertiseAddr),
       towards,

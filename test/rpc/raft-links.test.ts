@@ -226,7 +226,7 @@ describe("a link that breaks", () => {
     const nobody = "127.0.0.1:1";
     from.addrs.set(2, nobody);
     expect(await from.links.probe(2)).toBe("gone");
-    from.credentials = { ...swarm.manager, detours: new Map([[nobody, to.server.addr]]) };
+    from.credentials = { ...swarm.manager, alternateAddresses: new Map([[nobody, to.server.addr]]) };
     await eventually(() => from.links.probe(2)).toBe("alive");
   });
 

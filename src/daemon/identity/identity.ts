@@ -25,8 +25,8 @@ const clockSkewMessage =
   "the new certificate is not valid according to this host's clock: check for clock skew between this host and the managers";
 
 export class NodeIdentity implements CredentialSource {
-  /** All credentials of this node share this map. connection/detours.ts fills it. */
-  readonly detours = new Map<string, string>();
+  /** All credentials of this node share this map. connection/alternate-addresses.ts fills it. */
+  readonly alternateAddresses = new Map<string, string>();
   readonly #modules: IdentityModules;
   readonly #listeners = new Set<(credentials: Credentials) => void>();
   #credentials: TimedCredentials;
@@ -39,7 +39,7 @@ export class NodeIdentity implements CredentialSource {
 
   constructor(credentials: TimedCredentials, modules: IdentityModules) {
     this.#modules = modules;
-    this.#credentials = { ...credentials, detours: this.detours };
+    this.#credentials = { ...credentials, alternateAddresses: this.alternateAddresses };
     this.#dueMs = renewalAtMs(credentials, modules.random.next());
   }
 
@@ -211,7 +211,7 @@ export class NodeIdentity implements CredentialSource {
     const store = async (): Promise<void> => {
       const credentials = next();
       await storePems(disk, credentials, keyAtRest);
-      this.#credentials = { ...credentials, detours: this.detours };
+      this.#credentials = { ...credentials, alternateAddresses: this.alternateAddresses };
     };
     this.#storing = this.#storing.then(store, store);
     return this.#storing;

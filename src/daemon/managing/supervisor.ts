@@ -244,7 +244,7 @@ export class ManagerSupervisor {
     if (manager === undefined) throw new SwarmError("FailedPrecondition", "no advertise address is known");
     const bounded = AbortSignal.any([signal, timeoutSignal(addressTimeoutMs)]);
     return joinAddress(
-      await addressTowards(this.#modules.identity.detours.get(manager) ?? manager, bounded),
+      await addressTowards(this.#modules.identity.alternateAddresses.get(manager) ?? manager, bounded),
       splitAddress(listenAddr).port,
     );
   }

@@ -11,12 +11,12 @@ export interface Credentials {
   readonly certificate: string;
   readonly key: string;
   /** Where this node reaches the managers whose advertised address does not work for it: advertised → other. */
-  readonly detours?: ReadonlyMap<string, string>;
+  readonly alternateAddresses?: ReadonlyMap<string, string>;
 }
 
 /** The address at which this node reaches the manager that advertises `addr`. Every connection to a manager uses it. */
-export function reachableAt(addr: string, { detours }: Credentials): string {
-  return detours?.get(addr) ?? addr;
+export function reachableAt(addr: string, { alternateAddresses }: Credentials): string {
+  return alternateAddresses?.get(addr) ?? addr;
 }
 
 /** A manager to call, with the caller's credentials. */

@@ -61,7 +61,7 @@ export class Wires {
     if (!to || this.#destinationHost(to, vni, source) !== from || isIsolated(from, packet) || isIsolated(to, packet))
       return lost;
     const iface = to.tables.balancer.interfaces.get(vni);
-    if (packet.isKept && to !== from && !(iface?.senders?.has(source) && to.tables.isolation?.detour)) return lost;
+    if (packet.isKept && to !== from && !(iface?.senders?.has(source) && to.tables.isolation?.redirect)) return lost;
     const isForBalancer = iface?.link.isAttached && (iface.vips.has(target) || iface.proxyAddresses.has(target));
     if (isForBalancer) return this.#balance(to, `ip/${vni}/${target}`, passed);
     return [to.containers.find(({ places }) => places.some((place) => place.vni === vni && place.ip === target))];

@@ -43,7 +43,7 @@ function sysctlChanges({ wrongSysctls = [] }: Tables, want: Tables): readonly Ch
 
 function isSameIsolation(a: IngressIsolation | undefined, b: IngressIsolation | undefined): boolean {
   return a && b
-    ? a.subnet === b.subnet && isSameSet(a.balancers, b.balancers) && deepEqual(a.detour, b.detour)
+    ? a.subnet === b.subnet && isSameSet(a.balancers, b.balancers) && deepEqual(a.redirect, b.redirect)
     : a === b;
 }
 

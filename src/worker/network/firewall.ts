@@ -161,12 +161,12 @@ export function isolationChains(subnet: string): readonly BaseChain[] {
 
 export function isolationText(isolation: IngressIsolation | undefined): string {
   if (!isolation) return noTableText("bridge skep");
-  const { subnet, balancers, detour } = isolation;
+  const { subnet, balancers, redirect } = isolation;
   const sets = ["set balancers { type ipv4_addr; }", "map detours { type ifname : ether_addr; }"];
   return [
     tableText("bridge skep", sets, isolationChains(subnet)),
     elementsText("add", "bridge skep balancers", balancers),
-    elementsText("add", "bridge skep detours", detour ? [`"${detour.port}" : ${macOf(detour.balancer)}`] : []),
+    elementsText("add", "bridge skep detours", redirect ? [`"${redirect.port}" : ${macOf(redirect.balancer)}`] : []),
   ].join("");
 }
 

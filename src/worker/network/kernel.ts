@@ -79,7 +79,7 @@ export interface IngressIsolation {
   /** The addresses of all balancers, with the gateway. */
   readonly balancers: ReadonlySet<string>;
   /** Packets of real clients that come through this VXLAN port pass the balancer with this address first. */
-  readonly detour?: { readonly port: string; readonly balancer: string };
+  readonly redirect?: { readonly port: string; readonly balancer: string };
 }
 
 export type Change =
@@ -122,7 +122,7 @@ export interface DataPath {
   readonly address: string;
   readonly towards: string;
   readonly advertised?: string;
-  /** The address that a manager advertises. `towards` may be a detour to it. */
+  /** The address that a manager advertises. `towards` may be an alternate address of it. */
   readonly manager?: string;
   /** The address to which other nodes have sent their frames. Without `address`, only a private network counts. */
   readonly inUse?: string | undefined;

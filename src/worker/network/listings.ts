@@ -165,6 +165,6 @@ function isolationOf(listing: string): IngressIsolation | undefined {
   const subnet =
     prefix && areRulesOf(isolationChains(`${prefix.addr}/${prefix.len}`), rules) ? `${prefix.addr}/${prefix.len}` : "";
   const [[port, mac] = []] = elementsIn<readonly [string, string]>(listed, "detours");
-  const detour = port && { port, balancer: ipOf(mac ?? "") ?? "" };
-  return { subnet, balancers: new Set(elementsIn<string>(listed, "balancers")), ...(detour && { detour }) };
+  const redirect = port && { port, balancer: ipOf(mac ?? "") ?? "" };
+  return { subnet, balancers: new Set(elementsIn<string>(listed, "balancers")), ...(redirect && { redirect }) };
 }

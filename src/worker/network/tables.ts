@@ -72,7 +72,7 @@ function isolationOf(ingress: KnownNetwork, { interfaces }: Balancer): IngressIs
   return {
     subnet,
     balancers: new Set([...balancers, gateway]),
-    ...(balancer && { detour: { port: portName(vni), balancer } }),
+    ...(balancer && { redirect: { port: portName(vni), balancer } }),
   };
 }
 

@@ -63,7 +63,7 @@ function* kernelLines({
   yield* prefixedLines("open", firewall?.ports);
   if (isolation) yield `isolation ${isolation.subnet}`;
   yield* prefixedLines("gate", isolation?.balancers);
-  if (isolation?.detour) yield `detour ${isolation.detour.port} to ${isolation.detour.balancer}`;
+  if (isolation?.redirect) yield `detour ${isolation.redirect.port} to ${isolation.redirect.balancer}`;
   yield* balancerLines(balancer);
 }
 

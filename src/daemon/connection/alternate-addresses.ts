@@ -16,12 +16,12 @@ const checkMs = { lost: 5_000, manager: 30_000 };
 /** @limit Nodes: known-good alternate addresses that a node remembers per manager */
 const workedMax = 4;
 
-export interface DetoursModules {
+export interface AlternateAddressesModules {
   readonly clock: Clock;
   readonly log: Log;
   readonly record: MembershipRecord;
   /** Advertised address → the address to dial. */
-  readonly detours: Map<string, string>;
+  readonly alternateAddresses: Map<string, string>;
   /** The node id of the manager that answers at the address. */
   readonly managerAt: (addr: string, signal: AbortSignal) => Promise<string | undefined>;
   /** A manager that has met no leader outside its network does not know its public address, but its peers do. */
@@ -29,14 +29,14 @@ export interface DetoursModules {
   readonly isConnected: () => boolean;
 }
 
-export class Detours {
-  readonly #modules: DetoursModules;
+export class AlternateAddresses {
+  readonly #modules: AlternateAddressesModules;
   readonly #wake = new Wake();
   /** An address that gave a session, and that the leader does not list, such as that of the join. */
   #unlisted: string | undefined;
   #isDue = false;
 
-  constructor(modules: DetoursModules) {
+  constructor(modules: AlternateAddressesModules) {
     this.#modules = modules;
     this.#apply();
   }
@@ -80,12 +80,12 @@ export class Detours {
 
   /** Takes the first address that answers, so a node returns to the advertised address. */
   async #check({ nodeId, addr, otherAddrs, worked }: ManagerAddresses, signal: AbortSignal): Promise<void> {
-    const { detours, managerAt, tunnelHostsOf, log } = this.#modules;
+    const { alternateAddresses, managerAt, tunnelHostsOf, log } = this.#modules;
     const learnt = tunnelHostsOf(nodeId).map((host) => joinAddress(host, splitAddress(addr).port));
     const all = [...new Set([addr, ...worked, ...(this.#unlisted ? [this.#unlisted] : []), ...otherAddrs, ...learnt])];
     const answers = async (each: string): Promise<boolean> =>
       (await managerAt(each, AbortSignal.any([signal, timeoutSignal(answerMs)])).catch(() => "")) === nodeId;
-    const current = detours.get(addr) ?? addr;
+    const current = alternateAddresses.get(addr) ?? addr;
     if (all.length === 1 || (current === addr && (await answers(addr)))) return;
     const tries = all.map((each) => ({ each, answer: answers(each) }));
     for (const { each, answer } of tries) {
@@ -118,8 +118,9 @@ export class Detours {
   }
 
   #apply(): void {
-    const { detours } = this.#modules;
-    detours.clear();
-    for (const { addr, worked, isDetoured } of this.#known) if (isDetoured && worked[0]) detours.set(addr, worked[0]);
+    const { alternateAddresses } = this.#modules;
+    alternateAddresses.clear();
+    for (const { addr, worked, isDetoured } of this.#known)
+      if (isDetoured && worked[0]) alternateAddresses.set(addr, worked[0]);
   }
 }

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { silentLog } from "../../../src/base/index.js";
-import { Detours } from "../../../src/daemon/connection/detours.js";
+import { AlternateAddresses } from "../../../src/daemon/connection/alternate-addresses.js";
 import { MembershipRecord } from "../../../src/daemon/storage/membership-record.js";
 import { ManagerPeer } from "../../../src/gen/skep/v1/dispatcher.js";
 import { VirtualClock } from "../../../src/sim/index.js";
@@ -15,16 +15,16 @@ test("a node keeps each address at which it has reached a manager, and takes no 
   );
   /** Starts the daemon among hosts that answer with these node ids. Returns the address that it dials in the end. */
   async function dialledAmong(hosts: Readonly<Record<string, string>>, session?: string): Promise<string> {
-    const [clock, detours, over] = [new VirtualClock(), new Map<string, string>(), new AbortController()];
+    const [clock, alternateAddresses, over] = [new VirtualClock(), new Map<string, string>(), new AbortController()];
     onTestFinished(() => over.abort());
     const facts = { managerAt: async (addr: string) => hosts[addr], tunnelHostsOf: () => [], isConnected: () => false };
-    const found = new Detours({ clock, log: silentLog, record, detours, ...facts });
+    const found = new AlternateAddresses({ clock, log: silentLog, record, alternateAddresses, ...facts });
     const addrs: readonly string[] = [listed];
     const manager = ManagerPeer.fromPartial({ nodeId: "m", addr: advertised, other: { addrs } });
     if (session) found.follow([manager], session, false);
     found.run(over.signal).catch(() => undefined);
     await clock.advance(6_000);
-    return detours.get(advertised) ?? advertised;
+    return alternateAddresses.get(advertised) ?? advertised;
   }
 
   expect(await dialledAmong({ [advertised]: "another", [joined]: "m" }, joined)).toBe(joined);
