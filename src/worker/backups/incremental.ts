@@ -3,7 +3,7 @@
 import { isKind, messageOf, SwarmError } from "../../base/index.js";
 import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
 import type { Restic, SnapshotFacts } from "../../model/index.js";
-import type { HollowCopy, Step, VolumeFiles } from "../volumes/transfer/files.js";
+import type { SparseCopy, Step, VolumeFiles } from "../volumes/transfer/files.js";
 
 interface Upload {
   readonly restic: Restic;
@@ -16,11 +16,11 @@ interface Upload {
  * restic reads a placeholder's zeros if the repository has lost that file. So the snapshot is a draft until the count of
  * skipped files is right, and neither a crash nor a target that refuses deletions leaves it as a backup.
  */
-export function saveHollowCopy(hollow: HollowCopy, upload: Upload, step: Step): Promise<UploadedSnapshot> {
+export function saveSparseCopy(sparse: SparseCopy, upload: Upload, step: Step): Promise<UploadedSnapshot> {
   const { restic, repository, path, facts } = upload;
   const { signal, onProgress } = step;
   return restic.withCache(repository, async () => {
-    const parent = { id: await parentOf(hollow, upload, signal), unchangedFiles: hollow.unchangedFiles };
+    const parent = { id: await parentOf(sparse, upload, signal), unchangedFiles: sparse.unchangedFiles };
     const draft = await restic.saveFolder(repository, path, facts, { signal, onProgress, parent });
     return { ...draft, id: await restic.publishDraft(repository, draft.id, facts, signal) };
   });
@@ -31,15 +31,15 @@ export function saveHollowCopy(hollow: HollowCopy, upload: Upload, step: Step): 
  * If there may be such a file, a draft of the unchanged files takes the parent's place.
  */
 async function parentOf(
-  hollow: HollowCopy,
+  sparse: SparseCopy,
   { restic, repository, facts }: Upload,
   signal: AbortSignal,
 ): Promise<string> {
-  if (!hollow.hasLookalikes) return hollow.parentId;
-  const call = { signal, parent: { id: hollow.parentId, unchangedFiles: hollow.unchangedFiles } };
+  if (!sparse.hasLookalikes) return sparse.parentId;
+  const call = { signal, parent: { id: sparse.parentId, unchangedFiles: sparse.unchangedFiles } };
   // Plain restic must not take the draft for the latest snapshot, also on a target that keeps it.
   const earlier = { ...facts, timeMs: Math.max(0, facts.timeMs - 1) };
-  return (await hollow.withoutChanges((only) => restic.saveFolder(repository, only, earlier, call))).id;
+  return (await sparse.withoutChanges((only) => restic.saveFolder(repository, only, earlier, call))).id;
 }
 
 /**

@@ -17,7 +17,7 @@ import type { ArchiveFacts, Bytes, Step, StepResult } from "../volumes/transfer/
 import type { DumpLoader } from "./dump-loader.js";
 import { sizeChecked } from "./dump-size.js";
 import { InPlaceBackup, type InPlaceModules, lastPasses } from "./in-place.js";
-import { onParents, saveHollowCopy } from "./incremental.js";
+import { onParents, saveSparseCopy } from "./incremental.js";
 
 /** The end of a failed dump's error output that its message has. */
 const complaintLengthMax = 300;
@@ -56,13 +56,13 @@ export class BackupSteps {
     const { order, signal } = step;
     const [restic, repository] = [this.#restic(), repositoryOf(order)];
     const path = await files.snapshotPath(staging);
-    const [tree, hollow] = await Promise.all([
+    const [tree, sparse] = await Promise.all([
       files.describe(path, step),
-      files.increments?.hollowCopyOf(staging, step),
+      files.increments?.sparseCopyOf(staging, step),
     ]);
-    const facts = { ...factsOf(order, "files", archive), tree: { ...tree, diskBytes: (hollow ?? tree).diskBytes } };
-    const saved = hollow?.unchangedFiles
-      ? await onParents([order.volume], files, () => saveHollowCopy(hollow, { restic, repository, path, facts }, step))
+    const facts = { ...factsOf(order, "files", archive), tree: { ...tree, diskBytes: (sparse ?? tree).diskBytes } };
+    const saved = sparse?.unchangedFiles
+      ? await onParents([order.volume], files, () => saveSparseCopy(sparse, { restic, repository, path, facts }, step))
       : await restic.saveFolder(repository, path, facts, step);
     try {
       // restic does not miss the files that a prune removed before restic listed them.

@@ -1,4 +1,4 @@
-// Backups from a hollow copy, with the real restic and a real file system.
+// Backups from a sparse copy, with the real restic and a real file system.
 
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";

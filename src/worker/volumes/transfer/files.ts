@@ -41,7 +41,7 @@ export interface Installation {
 }
 
 /** A staging copy in which placeholders stand for the files that have not changed since a snapshot. */
-export interface HollowCopy {
+export interface SparseCopy {
   readonly parentId: string;
   /** Counts the names. All other files have their content. */
   readonly unchangedFiles: number;
@@ -58,7 +58,7 @@ export interface Increments {
   /** Whether the node can tell which files have changed since this snapshot. */
   knows(volume: string, snapshotId: string | undefined): Promise<boolean>;
   /** Undefined: the copy has the content of all files. */
-  hollowCopyOf(staging: EngineVolume, step: Step): Promise<HollowCopy | undefined>;
+  sparseCopyOf(staging: EngineVolume, step: Step): Promise<SparseCopy | undefined>;
   /** Notes the files of a new snapshot: those of `staging`, or else those of the step's `base` and `pass`. */
   remember(volume: EngineVolume, snapshotId: string, step: Step, staging?: EngineVolume): Promise<void>;
   /**

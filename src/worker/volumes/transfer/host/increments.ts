@@ -9,13 +9,13 @@ import { isKind, SwarmError } from "../../../../base/index.js";
 import type { EngineVolume } from "../../../../engine/index.js";
 import type { TreeSize } from "../../../../gen/skep/v1/transfer.js";
 import { showsEveryWrite } from "../../file-systems.js";
-import type { HollowCopy, Increments, Step } from "../files.js";
+import type { Increments, SparseCopy, Step } from "../files.js";
 import { inside } from "./jail.js";
 import { compare, type Entry, encoding, entriesOf, listingName, selectFiles } from "./listing.js";
 import { absent, flush, made, type Notes, readNote, shortNameOf, writeNote } from "./notes.js";
 import { run } from "./programs.js";
 import { differingFiles, pickSample } from "./sample.js";
-import { emptyFolder, hollowParentOf, requireCommitted, sidePath, treePath } from "./staging.js";
+import { emptyFolder, requireCommitted, sidePath, sparseParentOf, treePath } from "./staging.js";
 
 /** The space of a folder or a link. */
 const blockBytes = 4_096;
@@ -64,8 +64,8 @@ export class HostIncrements implements Increments {
     }
   }
 
-  async hollowCopyOf(staging: EngineVolume, { order, signal }: Step): Promise<HollowCopy | undefined> {
-    const parentId = await hollowParentOf(staging);
+  async sparseCopyOf(staging: EngineVolume, { order, signal }: Step): Promise<SparseCopy | undefined> {
+    const parentId = await sparseParentOf(staging);
     if (parentId === undefined) return undefined;
     const { pass, size } = await requireCommitted(staging, "any");
     const trusted = await this.trustedPath(order.volume, parentId);

@@ -44,7 +44,7 @@ export async function copyAll(pass: LocalPass): Promise<void> {
 }
 
 /** Fills an empty copy. Each file that is still as in the listing `trusted` gets a placeholder, and is not read. */
-export async function copyHollow(trusted: string, pass: LocalPass): Promise<void> {
+export async function copySparse(trusted: string, pass: LocalPass): Promise<void> {
   const { folders, signal } = pass;
   const listing = join(folders.notes, pass.listing);
   const { files, hasHardLinks } = await compare(trusted, listing, signal);

@@ -18,11 +18,11 @@ export interface Committed {
   readonly size?: TreeSize | undefined;
 }
 
-/** `whole`: a hollow copy does not count. */
+/** `whole`: a sparse copy does not count. */
 type Kind = "whole" | "any";
 
-/** A hollow copy has a note of another name, so that no earlier release takes its placeholders for files. */
-const noteNames = { whole: "committed", hollow: "committed-hollow", parent: "parent" } as const;
+/** A sparse copy has a note of another name, so that no earlier release takes its placeholders for files. */
+const noteNames = { whole: "committed", sparse: "committed-hollow", parent: "parent" } as const;
 
 export function treePath(staging: EngineVolume): string {
   return stagingTreePath(staging.mountpoint);
@@ -34,15 +34,15 @@ export function sidePath(staging: EngineVolume): string {
 }
 
 export async function commit(staging: EngineVolume, committed: Committed): Promise<void> {
-  await writeNote(notePath(staging, (await hollowParentOf(staging)) ? "hollow" : "whole"), committed);
+  await writeNote(notePath(staging, (await sparseParentOf(staging)) ? "sparse" : "whole"), committed);
 }
 
 export async function uncommit(staging: EngineVolume): Promise<void> {
-  for (const name of ["whole", "hollow"] as const) await rm(notePath(staging, name), { force: true });
+  for (const name of ["whole", "sparse"] as const) await rm(notePath(staging, name), { force: true });
 }
 
 export async function committedOf(staging: EngineVolume, kind: Kind): Promise<Committed | undefined> {
-  return readNote(notePath(staging, kind === "any" && (await hollowParentOf(staging)) ? "hollow" : "whole"));
+  return readNote(notePath(staging, kind === "any" && (await sparseParentOf(staging)) ? "sparse" : "whole"));
 }
 
 /** Refuses a staging copy that was removed and made again. It would give a valid archive without files. */
@@ -53,12 +53,12 @@ export async function requireCommitted(staging: EngineVolume, kind: Kind): Promi
 }
 
 /** The snapshot that has the content of the copy's placeholders. Undefined: the copy has none. */
-export function hollowParentOf(staging: EngineVolume): Promise<string | undefined> {
+export function sparseParentOf(staging: EngineVolume): Promise<string | undefined> {
   return readNote(notePath(staging, "parent"));
 }
 
 /** Only for an empty copy. */
-export function setHollowParent(staging: EngineVolume, parentId: string | undefined): Promise<void> {
+export function setSparseParent(staging: EngineVolume, parentId: string | undefined): Promise<void> {
   const path = notePath(staging, "parent");
   return parentId === undefined ? rm(path, { force: true }) : writeNote(path, parentId);
 }
@@ -69,7 +69,7 @@ export async function empty(staging: EngineVolume, signal: AbortSignal): Promise
     await emptyFolder(path, signal);
     await rmdir(path).catch(absent);
   }
-  await setHollowParent(staging, undefined);
+  await setSparseParent(staging, undefined);
 }
 
 export async function emptyFolder(copy: string, signal: AbortSignal): Promise<void> {

@@ -24,7 +24,7 @@ import {
   measure,
   printDigestTo,
 } from "./listing.js";
-import { canClone, copyAll, copyChanges, copyHollow, type LocalPass } from "./local-copy.js";
+import { canClone, copyAll, copyChanges, copySparse, type LocalPass } from "./local-copy.js";
 import { absent, flush, made, Notes, readNote, writeNote } from "./notes.js";
 import { addOtherNames } from "./placeholders.js";
 import { requirePrograms, run } from "./programs.js";
@@ -35,10 +35,10 @@ import {
   committedOf,
   empty,
   emptyFolder,
-  hollowParentOf,
   isEmpty,
   requireCommitted,
-  setHollowParent,
+  setSparseParent,
+  sparseParentOf,
   treePath,
   uncommit,
 } from "./staging.js";
@@ -122,7 +122,7 @@ export class HostVolumeFiles implements VolumeFiles {
     const [copy, listing, isLive] = [treePath(staging), listingName(order.pass), order.quiesce === Quiesce.NONE];
     await uncommit(staging);
     const copyFirst = order.base === "" ? await this.#beginCopy(staging, step) : copyAll;
-    const isHollow = (await hollowParentOf(staging)) !== undefined;
+    const isSparse = (await sparseParentOf(staging)) !== undefined;
     // The engine flushes a container's state when it pauses it, and cannot resume it while that waits behind the copy.
     if (!isLive) await run(["sync", "--file-system", copy], { signal: step.signal });
     let startedMs = performance.now();
@@ -135,7 +135,7 @@ export class HostVolumeFiles implements VolumeFiles {
           isLive ? [] : printDigestTo("digest"),
         );
         const changes = order.base === "" ? undefined : await changesSinceBase(notes, order, signal);
-        if (isHollow && changes?.hasHardLinks)
+        if (isSparse && changes?.hasHardLinks)
           await addOtherNames(await baseListingOf(notes, order), join(notes, listing), signal);
         return { size: { bytes, files }, notes, changes };
       });
@@ -157,13 +157,13 @@ export class HostVolumeFiles implements VolumeFiles {
     return digest === original ? { size } : { incomplete };
   }
 
-  /** Empties a staging copy, and chooses its first pass. The copy is hollow if the node knows the order's parent. */
+  /** Empties a staging copy, and chooses its first pass. The copy is sparse if the node knows the order's parent. */
   async #beginCopy(staging: EngineVolume, { order, signal }: Step): Promise<(pass: LocalPass) => Promise<void>> {
     await emptyFolder(treePath(staging), signal);
     const parentId = order.parents[order.volume];
     const trusted = await this.increments.trustedPath(order.volume, parentId);
-    await setHollowParent(staging, trusted && parentId);
-    return trusted ? (pass) => copyHollow(trusted, pass) : copyAll;
+    await setSparseParent(staging, trusted && parentId);
+    return trusted ? (pass) => copySparse(trusted, pass) : copyAll;
   }
 
   async send({ mountpoint: volume }: EngineVolume, step: Step): Promise<StepResult> {
