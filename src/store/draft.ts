@@ -1,5 +1,5 @@
-// The writes of one entry's transactions, laid over the applied state. Later transactions of the entry see them, nobody
-// else does. Each transaction can be taken back.
+// The writes of one entry's transactions, layered over the applied state. Later transactions of the entry see them,
+// nobody else does. Each transaction can be taken back.
 
 import type { WallTime } from "../base/index.js";
 import { invariant } from "../base/index.js";
@@ -158,7 +158,7 @@ interface Undo {
   readonly before: OverlayEntry<TableName>;
 }
 
-/** A table with the draft's writes laid over it. */
+/** A table with the draft's writes layered over it. */
 class DraftTable<T extends TableName> implements ReadTable<T> {
   readonly #name: T;
   readonly #base: Table<T>;
