@@ -86,8 +86,8 @@ class SchedulingMember {
       await writer.update((tx) => rows.slice(at, at + tasksEach).forEach((row) => tx.put("node", row)));
     }
     this.#scheduling = new AbortController();
-    const world = { clock: systemClock, log: silentLog, metrics: silentMetrics };
-    new Scheduler({ store, writer, ...world, volumes: { list: async () => [] } })
+    const environment = { clock: systemClock, log: silentLog, metrics: silentMetrics };
+    new Scheduler({ store, writer, ...environment, volumes: { list: async () => [] } })
       .run(this.#scheduling.signal)
       .catch(() => undefined);
   }

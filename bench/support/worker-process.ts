@@ -30,7 +30,7 @@ const joinsMax = 2;
 const joinTriesMax = 5;
 /** How many simulated nodes open their session at once. */
 const connectingMax = 20;
-const world = { clock: systemClock, random: systemRandom, log: silentLog };
+const environment = { clock: systemClock, random: systemRandom, log: silentLog };
 
 interface Start {
   readonly names: readonly string[];
@@ -94,7 +94,7 @@ class Workers {
         hostname: name,
         signal: AbortSignal.timeout(joinMs),
       },
-      { ...world, disk: openDisk(join(folder, name)), pki },
+      { ...environment, disk: openDisk(join(folder, name)), pki },
     );
     this.#run(name, options, identity.current, identity.tlsInfo);
   }
@@ -111,7 +111,7 @@ class Workers {
   }
 
   #run(name: string, { addr, isSimulated }: Start, credentials: Credentials, tlsInfo?: TlsInfo): void {
-    const engine = new EmbeddedEngine({ hostname: name }, world);
+    const engine = new EmbeddedEngine({ hostname: name }, environment);
     const connector = new Connector([addr], {
       clock: systemClock,
       random: systemRandom,
@@ -125,7 +125,7 @@ class Workers {
     const worker = new (isSimulated ? SimulatedWorker : Worker)(
       { nodeId, clusterId, bootId: "boot", advertiseAddr: "127.0.0.1" },
       {
-        ...world,
+        ...environment,
         engine,
         state: new MemoryState(),
         metrics: silentMetrics,

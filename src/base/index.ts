@@ -1,6 +1,6 @@
 /**
- * Foundations shared by all areas, with no knowledge of Skep: the injected runtime (clock, randomness, disk, logging,
- * metrics), typed errors and small utilities.
+ * Foundations shared by all areas, with no knowledge of Skep: the injected environment (clock, randomness, disk,
+ * logging, metrics), typed errors and small utilities.
  *
  * Invariants: nothing here imports another area, and only `host/` accesses the real machine. Start at clock.ts.
  */
@@ -18,6 +18,7 @@ export * from "./deadlines.js";
 export * from "./decode-text.js";
 export * from "./der.js";
 export * from "./disk.js";
+export type * from "./environment.js";
 export * from "./errors.js";
 export * from "./escape.js";
 export * from "./go-quote.js";
@@ -47,4 +48,3 @@ export * from "./throttled-log.js";
 export * from "./time-merge.js";
 export { Upload, type UploadPiece } from "./upload.js";
 export * from "./wake.js";
-export type * from "./world.js";

@@ -2,7 +2,7 @@
 import { compareVersions, errorMessageIn, readAll } from "../base/index.js";
 import { CliError, DaemonError, isNotFound } from "./errors.js";
 import { apiVersionMax, cannotConnect } from "./host.js";
-import { type Address, type HttpResponse, type World } from "./world.js";
+import { type Address, type HttpResponse, type Io } from "./io.js";
 
 export interface ClientOptions {
   readonly address: Address;
@@ -46,12 +46,12 @@ const answerBytesMax = 256 * 1024 * 1024;
 
 export class Client {
   private readonly options: ClientOptions;
-  private readonly world: World;
+  private readonly io: Io;
   private handshake: Promise<Handshake> | undefined;
 
-  constructor(options: ClientOptions, world: World) {
+  constructor(options: ClientOptions, io: Io) {
     this.options = options;
-    this.world = world;
+    this.io = io;
   }
 
   get address(): Address {
@@ -65,13 +65,13 @@ export class Client {
 
   /** A client for the same daemon. Its calls end with this signal, unless they have their own. */
   until(signal: AbortSignal): Client {
-    const transport: World["transport"] = (address, request) => this.world.transport(address, { signal, ...request });
-    return new Client(this.options, { ...this.world, transport });
+    const transport: Io["transport"] = (address, request) => this.io.transport(address, { signal, ...request });
+    return new Client(this.options, { ...this.io, transport });
   }
 
   /** A client for the same daemon, which adds these parameters to each request that may write. */
   withWriteQuery(writeQuery: Query): Client {
-    const client = new Client({ ...this.options, writeQuery }, this.world);
+    const client = new Client({ ...this.options, writeQuery }, this.io);
     client.handshake = this.handshake;
     return client;
   }
@@ -126,7 +126,7 @@ export class Client {
         `cannot get the API version of ${this.options.host}: it responded with status ${status}`,
       );
     }
-    const pinned = this.world.env["DOCKER_API_VERSION"];
+    const pinned = this.io.env["DOCKER_API_VERSION"];
     const offered = headers["api-version"] ?? "1.24";
     const common = compareVersions(offered, apiVersionMax) < 0 ? offered : apiVersionMax;
     return {
@@ -139,7 +139,7 @@ export class Client {
   private async send(method: string, path: string, options: CallOptions): Promise<HttpResponse> {
     const body = options.body === undefined ? undefined : `${JSON.stringify(options.body)}\n`;
     try {
-      return await this.world.transport(this.options.address, {
+      return await this.io.transport(this.options.address, {
         method,
         path:
           path + queryText({ ...(method !== "GET" && method !== "HEAD" && this.options.writeQuery), ...options.query }),

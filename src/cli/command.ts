@@ -1,7 +1,7 @@
 // Defines a verb: its help texts, flags and arguments, and the function that runs it.
 import type { Client } from "./client.js";
 import type { CompletionSource, FlagTable, FlagValues } from "./flags/flag.js";
-import type { World } from "./world.js";
+import type { Io } from "./io.js";
 
 export interface Arity {
   readonly min: number;
@@ -10,7 +10,7 @@ export interface Arity {
 }
 
 export interface CommandContext {
-  readonly world: World;
+  readonly io: Io;
   /** The daemon is known to be Skep, unless the verb works with any engine. */
   readonly client: Client;
 }
@@ -54,9 +54,9 @@ export interface Verb {
   /** Works with a plain Docker Engine too. */
   readonly anyEngine?: boolean;
   /** The verb gets the command line unchanged, without flags, help or client. */
-  readonly raw?: (argv: readonly string[], world: World) => Promise<number>;
+  readonly raw?: (argv: readonly string[], io: Io) => Promise<number>;
   /** The flags of a `raw` verb, for tab completion. */
-  readonly rawFlags?: (world: World) => Promise<FlagTable>;
+  readonly rawFlags?: (io: Io) => Promise<FlagTable>;
   run(invocation: Invocation<FlagTable>): Promise<number | undefined>;
 }
 

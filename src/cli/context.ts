@@ -5,9 +5,9 @@ import { Client } from "./client.js";
 import { CliError, ConnectionError, ignoreCliError } from "./errors.js";
 import { failingOver } from "./fail-over.js";
 import { defaultHost, namedHost, parseHost, skepSocket } from "./host.js";
+import type { Io, TlsFiles } from "./io.js";
 import { fileErrorText, readTextFile } from "./text-file.js";
 import { type TlsFlags, tlsFiles } from "./tls.js";
-import type { TlsFiles, World } from "./world.js";
 
 interface HostFlags extends TlsFlags {
   readonly host?: readonly string[];
@@ -26,83 +26,81 @@ interface Endpoint {
  * DOCKER_CONTEXT, the current context, then this machine's daemon. But a machine that has a daemon keeps using it,
  * whichever context is current.
  */
-export async function chooseClient(flags: HostFlags, world: World): Promise<Client> {
-  const plain = (host: string): Client => clientOf({ host, tls: tlsFiles(flags, world.env) }, world);
+export async function chooseClient(flags: HostFlags, io: Io): Promise<Client> {
+  const plain = (host: string): Client => clientOf({ host, tls: tlsFiles(flags, io.env) }, io);
   const inContext = async (name: string): Promise<Client> =>
-    name === "default" ? plain(defaultHost) : clientOf(await readContext(name, world), world);
+    name === "default" ? plain(defaultHost) : clientOf(await readContext(name, io), io);
   if (flags.context !== undefined && flags.context !== "") {
     if (flags.host !== undefined) throw new CliError("conflicting options: cannot specify both --host and --context");
     return inContext(flags.context);
   }
-  const access = world.env["SKEP_ACCESS"];
-  if (access !== undefined && flags.host === undefined) return accessClient(access, world);
-  const named = namedHost(flags.host, world.env);
+  const access = io.env["SKEP_ACCESS"];
+  if (access !== undefined && flags.host === undefined) return accessClient(access, io);
+  const named = namedHost(flags.host, io.env);
   if (named !== undefined) return plain(named);
   // Commands that need no daemon must work with a context that is gone.
-  const lazily = (name: string): Promise<Client> =>
-    inContext(name).catch((error: unknown) => failingClient(error, world));
-  const chosen = world.env["DOCKER_CONTEXT"] ?? "";
+  const lazily = (name: string): Promise<Client> => inContext(name).catch((error: unknown) => failingClient(error, io));
+  const chosen = io.env["DOCKER_CONTEXT"] ?? "";
   if (chosen !== "") {
     const client = await lazily(chosen);
-    const isLocal = client.address.kind === "unix" && (await world.exists(skepSocket));
+    const isLocal = client.address.kind === "unix" && (await io.exists(skepSocket));
     // The variable may name a second engine of this machine, such as a rootless one.
     return isLocal && (await client.negotiate().catch(ignoreCliError))?.isSkep !== true ? plain(defaultHost) : client;
   }
-  const current = await currentContext(world);
-  if (current === "default" || !(await world.exists(skepSocket))) return lazily(current);
-  const other = await readContext(current, world).catch(ignoreCliError);
-  if (world.stderr.isTerminal && other?.host.startsWith("unix:") === false)
-    world.stderr.write(`Using this host's daemon. For Docker's current context, add --context ${current}.\n`);
+  const current = await currentContext(io);
+  if (current === "default" || !(await io.exists(skepSocket))) return lazily(current);
+  const other = await readContext(current, io).catch(ignoreCliError);
+  if (io.stderr.isTerminal && other?.host.startsWith("unix:") === false)
+    io.stderr.write(`Using this host's daemon. For Docker's current context, add --context ${current}.\n`);
   return plain(defaultHost);
 }
 
 /** A client whose calls all fail. It names no local socket, so no command takes this machine for its host. */
-function failingClient(error: unknown, world: World): Client {
+function failingClient(error: unknown, io: Io): Client {
   const transport = () => Promise.reject(new ConnectionError(messageOf(error)));
-  return new Client({ host: "", address: { kind: "tcp", host: "", port: 0 } }, { ...world, transport });
+  return new Client({ host: "", address: { kind: "tcp", host: "", port: 0 } }, { ...io, transport });
 }
 
 /** The client for SKEP_ACCESS. An empty value fails, or a CI job without its secret would act as a local admin. */
-function accessClient(value: string, world: World): Client {
-  if (value === "")
-    return failingClient(new CliError("SKEP_ACCESS is empty: set it to a credential, or unset it"), world);
+function accessClient(value: string, io: Io): Client {
+  if (value === "") return failingClient(new CliError("SKEP_ACCESS is empty: set it to a credential, or unset it"), io);
   try {
     const {
       hosts: [host = "", ...others],
       texts,
     } = readAccessVariable(value);
-    return clientOf({ host, others, tls: { verify: true, texts } }, world);
+    return clientOf({ host, others, tls: { verify: true, texts } }, io);
   } catch (error) {
-    return failingClient(error, world);
+    return failingClient(error, io);
   }
 }
 
-function clientOf({ host, tls, others = [] }: Endpoint, world: World): Client {
+function clientOf({ host, tls, others = [] }: Endpoint, io: Io): Client {
   const address = parseHost(host, tls);
-  if (others.length === 0) return new Client({ host, address }, world);
-  const transport = failingOver([address, ...others.map((other) => parseHost(other, tls))], world.transport);
-  return new Client({ host: [host, ...others].join(", "), address }, { ...world, transport });
+  if (others.length === 0) return new Client({ host, address }, io);
+  const transport = failingOver([address, ...others.map((other) => parseHost(other, tls))], io.transport);
+  return new Client({ host: [host, ...others].join(", "), address }, { ...io, transport });
 }
 
-export function dockerConfigFolder(env: World["env"]): string {
+export function dockerConfigFolder(env: Io["env"]): string {
   return env["DOCKER_CONFIG"] || `${env["HOME"] ?? ""}/.docker`;
 }
 
 /** The context that Docker's config names. Docker also ignores a file that it cannot read. */
-export async function currentContext(world: World): Promise<string> {
+export async function currentContext(io: Io): Promise<string> {
   const config = tryParseJson(
-    await readTextFile(`${dockerConfigFolder(world.env)}/config.json`, world, decodeLeniently).catch(() => ""),
+    await readTextFile(`${dockerConfigFolder(io.env)}/config.json`, io, decodeLeniently).catch(() => ""),
   );
   const name = isRecord(config) ? config["currentContext"] : undefined;
   return typeof name === "string" && name !== "" ? name : "default";
 }
 
-export async function readContext(name: string, world: World): Promise<Endpoint> {
+export async function readContext(name: string, io: Io): Promise<Endpoint> {
   const { createHash } = await import("node:crypto");
   const id = createHash("sha256").update(name).digest("hex");
-  const folder = `${dockerConfigFolder(world.env)}/contexts`;
+  const folder = `${dockerConfigFolder(io.env)}/contexts`;
   const file = `${folder}/meta/${id}/meta.json`;
-  const text = await readTextFile(file, world, decodeLeniently).catch((error: unknown) => {
+  const text = await readTextFile(file, io, decodeLeniently).catch((error: unknown) => {
     throw new CliError(`context ${JSON.stringify(name)}: context not found: ${fileErrorText(file, error)}`);
   });
   const meta = tryParseJson(text);
@@ -113,7 +111,7 @@ export async function readContext(name: string, world: World): Promise<Endpoint>
   const files: Record<string, string> = {};
   for (const kind of ["ca", "cert", "key"]) {
     const path = `${folder}/tls/${id}/docker/${kind}.pem`;
-    if (await world.exists(path)) files[kind] = path;
+    if (await io.exists(path)) files[kind] = path;
   }
   const verify = field(endpoint, "SkipTLSVerify") !== true;
   const tls = verify && Object.keys(files).length === 0 ? undefined : { verify, ...files };

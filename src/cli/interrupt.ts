@@ -1,12 +1,9 @@
-import type { World } from "./world.js";
+import type { Io } from "./io.js";
 
 /** Runs `work` with a signal that aborts on Ctrl-C, and at the end. After Ctrl-C a failure gives undefined. */
-export async function untilInterrupted<T>(
-  world: World,
-  work: (signal: AbortSignal) => Promise<T>,
-): Promise<T | undefined> {
+export async function untilInterrupted<T>(io: Io, work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> {
   const stop = new AbortController();
-  const forget = world.onInterrupt(() => stop.abort());
+  const forget = io.onInterrupt(() => stop.abort());
   try {
     return await work(stop.signal);
   } catch (error) {

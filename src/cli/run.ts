@@ -14,10 +14,10 @@ import { parseLine } from "./flags/parse.js";
 import { refuseUnknownToDaemon } from "./flags/since.js";
 import { commandsPage, helpPage, usageLine } from "./help.js";
 import { defaultHost, namedHost } from "./host.js";
+import type { Io } from "./io.js";
 import { requireSkep } from "./skep-only.js";
 import { didYouMean, dockerCommand, withNoun } from "./suggest.js";
 import { cliVersion } from "./version.js";
-import type { World } from "./world.js";
 
 const program = "skep";
 const about = "A Docker Swarm-compatible orchestrator that runs Compose files on one host or many";
@@ -36,39 +36,39 @@ export const globalFlags = {
 };
 
 /** Returns the exit code of the whole command. Never throws: errors go to stderr. */
-export async function runCli(argv: readonly string[], world: World): Promise<number> {
+export async function runCli(argv: readonly string[], io: Io): Promise<number> {
   try {
-    return await dispatch(argv, world);
+    return await dispatch(argv, io);
   } catch (error) {
-    return reportError(error, world);
+    return reportError(error, io);
   }
 }
 
-async function dispatch(argv: readonly string[], world: World): Promise<number> {
+async function dispatch(argv: readonly string[], io: Io): Promise<number> {
   const { values, args, help } = parseGlobal(argv);
   const [first, ...rest] = args;
-  if (values.version === true) return print(world, `Skep version ${cliVersion}\n`);
-  if (first === undefined || (help && args.length === 0)) return print(world, topPage(world));
-  if (first === "__complete") return completeLine(rest, world);
-  if (first === "help") return dispatch([...rest, "--help"], world);
+  if (values.version === true) return print(io, `Skep version ${cliVersion}\n`);
+  if (first === undefined || (help && args.length === 0)) return print(io, topPage(io));
+  if (first === "__complete") return completeLine(rest, io);
+  if (first === "help") return dispatch([...rest, "--help"], io);
   const topVerb = findVerb(topVerbs, first);
-  if (topVerb !== undefined) return runVerb(topVerb, [program, topVerb.name], rest, values, world);
+  if (topVerb !== undefined) return runVerb(topVerb, [program, topVerb.name], rest, values, io);
   const noun = nouns.find(({ name }) => name === first);
   if (noun === undefined) {
     const suggestions = [...withNoun(first, nouns), ...nearest(first, commandNames([...nouns, ...topVerbs]))];
     throw unknownCommand(
       [program, first],
       [program],
-      [didYouMean(suggestions), dockerCommand(first, resolveHost(values, world))],
+      [didYouMean(suggestions), dockerCommand(first, resolveHost(values, io))],
     );
   }
-  return runNoun(noun, rest, values, world);
+  return runNoun(noun, rest, values, io);
 }
 
 /** The hidden command for the shells' scripts. Flags such as `-H` count if the line contains them. */
-async function completeLine(words: readonly string[], world: World): Promise<number> {
-  const client = (): Promise<Client> => chooseClient(parseGlobal(words).values, world);
-  await complete(words, { flags: globalFlags, nouns, verbs: topVerbs }, world, client);
+async function completeLine(words: readonly string[], io: Io): Promise<number> {
+  const client = (): Promise<Client> => chooseClient(parseGlobal(words).values, io);
+  await complete(words, { flags: globalFlags, nouns, verbs: topVerbs }, io, client);
   return 0;
 }
 
@@ -79,17 +79,17 @@ function parseGlobal(argv: readonly string[]): ReturnType<typeof parseLine<typeo
   return withUsage(page, () => parseLine(globalFlags, argv, { stopAtArgument: true }));
 }
 
-async function runNoun(noun: Noun, argv: readonly string[], globals: Globals, world: World): Promise<number> {
+async function runNoun(noun: Noun, argv: readonly string[], globals: Globals, io: Io): Promise<number> {
   const path = [program, noun.name];
   const { args } = withUsage({ path: path.join(" "), use: "" }, () => parseLine({}, argv, { stopAtArgument: true }));
   const [first, ...rest] = args;
-  if (first === undefined) return print(world, nounPage(noun, path.join(" ")));
+  if (first === undefined) return print(io, nounPage(noun, path.join(" ")));
   const found = findVerb(noun.verbs, first);
   if (found === undefined) {
-    const docker = dockerCommand(`${noun.name} ${first}`, resolveHost(globals, world));
+    const docker = dockerCommand(`${noun.name} ${first}`, resolveHost(globals, io));
     throw unknownCommand([...path, first], path, [didYouMean(nearest(first, commandNames(noun.verbs))), docker]);
   }
-  return runVerb(found, [...path, found.name], rest, globals, world);
+  return runVerb(found, [...path, found.name], rest, globals, io);
 }
 
 async function runVerb(
@@ -97,9 +97,9 @@ async function runVerb(
   path: readonly string[],
   argv: readonly string[],
   globals: Globals,
-  world: World,
+  io: Io,
 ): Promise<number> {
-  if (verb.raw !== undefined) return verb.raw(argv, world);
+  if (verb.raw !== undefined) return verb.raw(argv, io);
   const page = {
     path: path.join(" "),
     use: verb.use,
@@ -110,20 +110,20 @@ async function runVerb(
   };
   const help: HelpText = {
     get page() {
-      return helpPage(page, world.stdout.columns);
+      return helpPage(page, io.stdout.columns);
     },
     usage: usageLine(page),
   };
   const line = withUsage(page, () => parseLine(verb.flags, argv, { stopAtArgument: verb.stopAtArgument ?? false }));
-  if (line.help) return print(world, help.page);
+  if (line.help) return print(io, help.page);
   checkArity(verb.args, line.args.length, page);
-  const client = await chooseClient(globals, world);
-  if (verb.anyEngine !== true) await requireSkep(client, world);
+  const client = await chooseClient(globals, io);
+  if (verb.anyEngine !== true) await requireSkep(client, io);
   await refuseUnknownToDaemon(path.slice(1).join(" "), Object.keys(line.values), client);
-  return (await verb.run({ flags: line.values, args: line.args, world, client, help })) ?? 0;
+  return (await verb.run({ flags: line.values, args: line.args, io, client, help })) ?? 0;
 }
 
-function resolveHost({ host }: Globals, { env }: World): string {
+function resolveHost({ host }: Globals, { env }: Io): string {
   return namedHost(host, env) ?? defaultHost;
 }
 
@@ -180,7 +180,7 @@ function unknownCommand(path: readonly string[], parent: readonly string[], hint
   );
 }
 
-function topPage(world: World): string {
+function topPage(io: Io): string {
   return commandsPage(
     { path: program, about },
     [
@@ -190,7 +190,7 @@ function topPage(world: World): string {
       { title: "Commands", commands: topVerbs.toSorted(byName) },
     ],
     globalFlags,
-    world.stdout.columns,
+    io.stdout.columns,
   );
 }
 
@@ -208,15 +208,15 @@ function byName(a: Noun | Verb, b: Noun | Verb): number {
   return a.name < b.name ? -1 : 1;
 }
 
-function print(world: World, text: string): number {
-  world.stdout.write(text);
+function print(io: Io, text: string): number {
+  io.stdout.write(text);
   return 0;
 }
 
 /** Turns anything thrown into a readable text. A stack is printed only with SKEP_DEBUG. */
-function reportError(error: unknown, world: World): number {
+function reportError(error: unknown, io: Io): number {
   const message = error instanceof Error ? error.message : String(error);
-  if (message !== "") world.stderr.write(`${message}\n`);
-  if (world.env["SKEP_DEBUG"] === "1" && error instanceof Error) world.stderr.write(`${error.stack ?? ""}\n`);
+  if (message !== "") io.stderr.write(`${message}\n`);
+  if (io.env["SKEP_DEBUG"] === "1" && error instanceof Error) io.stderr.write(`${error.stack ?? ""}\n`);
   return error instanceof CliError ? error.exitCode : 1;
 }

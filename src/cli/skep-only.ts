@@ -2,11 +2,11 @@
 // mode.
 import type { Client } from "./client.js";
 import { CliError } from "./errors.js";
-import type { World } from "./world.js";
+import type { Io } from "./io.js";
 
 /** Refuses a daemon whose answers lack Skep's version. The `Server` header is the engine's, so it cannot tell. */
-export async function requireSkep(client: Client, world: World): Promise<void> {
-  if (world.env["SKEP_ALLOW_ENGINE"] === "1") return;
+export async function requireSkep(client: Client, io: Io): Promise<void> {
+  if (io.env["SKEP_ALLOW_ENGINE"] === "1") return;
   const { isSkep } = await client.negotiate();
   if (isSkep) return;
   throw new CliError(

@@ -1,5 +1,5 @@
 // Reads and writes `ssh://[USER@]HOST[:PORT][/SOCKET]`.
-import type { SshTarget } from "./world.js";
+import type { SshTarget } from "./io.js";
 
 export interface SshUrl {
   readonly target: SshTarget;

@@ -1,7 +1,7 @@
 // Reads every text that a user passes as a file or on standard input.
 import { decodeText, readAll, TextError } from "../base/index.js";
 import { CliError } from "./errors.js";
-import type { World } from "./world.js";
+import type { Io } from "./io.js";
 
 /**
  * More than any environment, certificate or configuration needs. It also stops at a device that never ends.
@@ -14,7 +14,7 @@ export type Decode = (bytes: Uint8Array) => string;
 /** `decode`: base/decode-text.ts has the readers for files that may have comments in an old code page. */
 export async function readTextFile(
   file: string,
-  { openFile }: Pick<World, "openFile">,
+  { openFile }: Pick<Io, "openFile">,
   decode: Decode = decodeText,
 ): Promise<string> {
   return readText(await openFile(file), decode);

@@ -1,5 +1,5 @@
 // docker's TLS flags, and the default files if only --tlsverify is given.
-import type { TlsFiles } from "./world.js";
+import type { TlsFiles } from "./io.js";
 
 export interface TlsFlags {
   readonly tls?: boolean;

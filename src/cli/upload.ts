@@ -4,7 +4,7 @@
 import { singleChunk } from "../base/index.js";
 import type { Client, Query } from "./client.js";
 import { DaemonError } from "./errors.js";
-import type { World } from "./world.js";
+import type { Io } from "./io.js";
 
 const pieceBytes = 1024 * 1024;
 /** Each upload may always have one piece on its way. So four uploads stay within the 8 MiB of a task's socket. */
@@ -22,13 +22,13 @@ export interface UploadTarget {
 /** The uploads of one command. */
 export class Uploader {
   readonly #client: Client;
-  readonly #world: Pick<World, "monotonic">;
+  readonly #io: Pick<Io, "monotonic">;
   #travelling = 0;
   #takesEarly = true;
 
-  constructor(client: Client, world: Pick<World, "monotonic">) {
+  constructor(client: Client, io: Pick<Io, "monotonic">) {
     this.#client = client;
-    this.#world = world;
+    this.#io = io;
   }
 
   /** Resolves with the length, when the leader has taken all bytes. */
@@ -40,11 +40,11 @@ export class Uploader {
       isQuick && this.#takesEarly && Math.max(this.#travelling, sending.length) < travellingMax;
     for await (const piece of toPieces(chunks)) {
       while (sending.length > 0 && !mayOverlap()) await sending.shift();
-      const startMs = this.#world.monotonic();
+      const startMs = this.#io.monotonic();
       this.#travelling += 1;
       const sent = this.#sendPiece(piece, offset, sending.at(-1), target).finally(() => {
         this.#travelling -= 1;
-        isQuick = this.#world.monotonic() - startMs < overlapMs;
+        isQuick = this.#io.monotonic() - startMs < overlapMs;
       });
       sent.catch(() => undefined);
       sending.push(sent);

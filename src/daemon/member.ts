@@ -3,7 +3,7 @@
 
 import type { SwarmNodeState } from "../api/index.js";
 import { timeoutSignal } from "../base/host/index.js";
-import { deferred, messageOf, Scope, SwarmError, settledWithin, type World } from "../base/index.js";
+import { deferred, type Environment, messageOf, Scope, SwarmError, settledWithin } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
@@ -54,7 +54,7 @@ export interface MemberOptions {
   readonly version: string;
 }
 
-export interface MemberModules extends World, Partial<WorkerHost> {
+export interface MemberModules extends Environment, Partial<WorkerHost> {
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
   readonly connector: Connector;

@@ -1,11 +1,11 @@
 // The control of a manager that does not lead. It reads the state applied here, and refuses every write.
 
-import type { World } from "../base/index.js";
+import type { Environment } from "../base/index.js";
 import { NotLeader, type Store, type Writer } from "../store/index.js";
 import { Ca, type Pki } from "./ca/index.js";
 import { Control, type ManagerStatuses } from "./control/index.js";
 
-export interface LocalControlModules extends World {
+export interface LocalControlModules extends Environment {
   readonly store: Store;
   readonly managerStatuses: ManagerStatuses;
   readonly pki: Pki;

@@ -1,6 +1,6 @@
 // Puts a member's parts together: everything around the core except the loop itself.
 
-import type { Disk, Gauge, Histogram, World } from "../base/index.js";
+import type { Disk, Environment, Gauge, Histogram } from "../base/index.js";
 import { LeadershipCheck } from "./leadership-check.js";
 import { LeadershipTracker } from "./leadership-tracker.js";
 import type { Storage } from "./load.js";
@@ -16,7 +16,7 @@ import { Ticker } from "./ticker.js";
 import { noTransport, type Transport } from "./transport.js";
 import type { StateMachine } from "./types.js";
 
-export interface RaftModules extends World {
+export interface RaftModules extends Environment {
   readonly disk: Disk;
   readonly sealer: Sealer;
   readonly stateMachine: StateMachine;

@@ -1,6 +1,6 @@
 // Puts the worker of one node together: agent, tasks, engine watch and reporter.
 
-import { millis, type World } from "../base/index.js";
+import { type Environment, millis } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { GoodbyeReason, type MigrationState, type SessionState } from "../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
@@ -42,7 +42,7 @@ export interface WorkerOptions extends Omit<TasksOptions, "name"> {
   readonly startsMax?: number;
 }
 
-export interface WorkerModules extends World, Partial<WorkerHost> {
+export interface WorkerModules extends Environment, Partial<WorkerHost> {
   readonly engine: Engine;
   readonly dataPath?: () => DataPath;
   /** The addresses at which this node has reached a manager. */

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { httpTransport } from "../../src/cli/host/transport.js";
 import { runCli } from "../../src/cli/index.js";
 import { findService, specOf } from "../../src/manager/control/index.js";
-import { fakeWorld } from "../cli/support/world.js";
+import { fakeIo } from "../cli/support/io.js";
 import { aServiceSpec } from "../support/memory.js";
 import { apiFixture, type Fixture } from "./fixture.js";
 
@@ -16,9 +16,9 @@ afterEach(() => api.close());
 
 /** Returns the output, or rejects with the error text. */
 async function skep(line: string, stdin: string | Uint8Array = ""): Promise<string> {
-  const world = fakeWorld({ stdin, env: { SKEP_HOST: `unix://${api.socketPath}` }, transport: httpTransport() });
-  if ((await runCli(line.split(" "), world)) !== 0) throw new Error(world.err());
-  return (world.out() + world.err()).trim();
+  const io = fakeIo({ stdin, env: { SKEP_HOST: `unix://${api.socketPath}` }, transport: httpTransport() });
+  if ((await runCli(line.split(" "), io)) !== 0) throw new Error(io.err());
+  return (io.out() + io.err()).trim();
 }
 
 const service = (name: string, flags: string) =>

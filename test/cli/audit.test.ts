@@ -5,8 +5,8 @@ import { orAborted, sleep } from "../../src/base/index.js";
 import { type HttpTransport, runCli } from "../../src/cli/index.js";
 import { parseLines } from "../api/audit/support.js";
 import { Managers } from "../api/managers.js";
+import { fakeIo } from "./support/io.js";
 import { withDatabase } from "./support/volumes.js";
-import { fakeWorld } from "./support/world.js";
 
 let swarm: Managers;
 /** While true, open answers send nothing more, like those of a frozen leader. */
@@ -44,7 +44,7 @@ const transport: HttpTransport = async (_, { method, path: url, signal = new Abo
 
 function start(line: string) {
   const { clock } = swarm;
-  const fake = fakeWorld({ transport });
+  const fake = fakeIo({ transport });
   const running = runCli(line.split(" "), {
     ...fake,
     now: () => clock.now(),

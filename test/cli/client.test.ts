@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { Client } from "../../src/cli/client.js";
-import { answer, fakeWorld } from "./support/world.js";
+import { answer, fakeIo } from "./support/io.js";
 
 test("a client reaches a daemon that starts after its first call, and then keeps the negotiated version", async () => {
   const paths: string[] = [];
-  const world = fakeWorld({
+  const io = fakeIo({
     transport: async (_, { path }) => {
       if (paths.push(path) === 1) throw Object.assign(new Error("no socket"), { code: "ENOENT" });
       return answer(200, undefined, { "api-version": "1.41" });
     },
   });
-  const client = new Client({ host: "unix:///s", address: { kind: "unix", path: "/s" } }, world);
+  const client = new Client({ host: "unix:///s", address: { kind: "unix", path: "/s" } }, io);
   await expect(client.get("/info")).rejects.toThrow("Cannot connect");
   await client.get("/info");
   await client.get("/nodes");

@@ -3,9 +3,9 @@ import { describe, expect, it } from "vitest";
 import { nouns, topVerbs } from "../../src/cli/commands/index.js";
 import { namesWaitMaxMs } from "../../src/cli/completion/names.js";
 import { runCli } from "../../src/cli/index.js";
-import type { HttpTransport } from "../../src/cli/world.js";
+import type { HttpTransport } from "../../src/cli/io.js";
+import { answer, fakeIo } from "./support/io.js";
 import { aNode, aService, aTask } from "./support/objects.js";
-import { answer, fakeWorld } from "./support/world.js";
 
 const objects: Readonly<Record<string, unknown>> = {
   "/services": [aService(), { ...aService(), ID: "s2", Spec: { ...aService().Spec, Name: "$(reboot)" } }],
@@ -22,10 +22,10 @@ const cluster: HttpTransport = async (_, { path }) =>
   path in objects ? answer(200, objects[path]) : answer(404, { message: "page not found" });
 
 async function offered(words: readonly string[], transport = cluster): Promise<readonly string[]> {
-  const world = fakeWorld({ transport });
-  expect(await runCli(["__complete", ...words], world)).toBe(0);
-  expect(world.err()).toBe("");
-  return world.out().split("\n").slice(0, -1);
+  const io = fakeIo({ transport });
+  expect(await runCli(["__complete", ...words], io)).toBe(0);
+  expect(io.err()).toBe("");
+  return io.out().split("\n").slice(0, -1);
 }
 
 const words = (lines: readonly string[]): readonly string[] => lines.map((line) => line.split("\t")[0] ?? "");
@@ -124,11 +124,11 @@ describe("completion quickly offers nothing when the daemon", () => {
   });
 
   it("does not answer", async () => {
-    const world = fakeWorld({
+    const io = fakeIo({
       transport: (_, { signal }) =>
         new Promise((_resolve, reject) => signal?.addEventListener("abort", () => reject(signal.reason as Error))),
     });
-    expect(await runCli(["__complete", "service", "logs", ""], world)).toBe(0);
-    expect({ out: world.out(), ms: world.elapsedMs() }).toEqual({ out: "", ms: namesWaitMaxMs });
+    expect(await runCli(["__complete", "service", "logs", ""], io)).toBe(0);
+    expect({ out: io.out(), ms: io.elapsedMs() }).toEqual({ out: "", ms: namesWaitMaxMs });
   });
 });

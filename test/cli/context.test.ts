@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { chooseClient } from "../../src/cli/context.js";
-import { answer, fakeWorld } from "./support/world.js";
+import { answer, fakeIo } from "./support/io.js";
 
 const idOf = (name: string) => createHash("sha256").update(name).digest("hex");
 const context = (name: string, Host: string, SkipTLSVerify = false) => ({
@@ -14,8 +14,8 @@ const current = (name: string) => ({ "/d/config.json": JSON.stringify({ currentC
 const local = "/run/skep/skep.sock";
 const daemonHere = { [local]: "" };
 
-function worldWith(env: Record<string, string>, files: Record<string, string>) {
-  return fakeWorld({
+function ioWith(env: Record<string, string>, files: Record<string, string>) {
+  return fakeIo({
     env: { DOCKER_CONFIG: "/d", ...env },
     isTerminal: true,
     files: {
@@ -46,27 +46,27 @@ describe("Docker's contexts", () => {
     ["a damaged config.json counts as empty", {}, {}, { "/d/config.json": "{" }, local],
     ["config.json may have a byte order mark", {}, {}, { "/d/config.json": '\ufeff{"currentContext":"a"}' }, "a"],
   ])("%s", async (_, flags, env, files, chosen) => {
-    const { address } = await chooseClient(flags, worldWith(env, files));
+    const { address } = await chooseClient(flags, ioWith(env, files));
     expect(address).toMatchObject(
       chosen.startsWith("/") ? { kind: "unix", path: chosen } : { target: { host: chosen } },
     );
   });
 
   it("says on a terminal that it ignores a context of another host", async () => {
-    const world = worldWith({}, { ...current("a"), ...daemonHere });
-    await chooseClient({}, world);
-    expect(world.err()).toBe("Using this host's daemon. For Docker's current context, add --context a.\n");
+    const io = ioWith({}, { ...current("a"), ...daemonHere });
+    await chooseClient({}, io);
+    expect(io.err()).toBe("Using this host's daemon. For Docker's current context, add --context a.\n");
   });
 
   it("needs the current context only when the daemon is called", async () => {
-    const client = await chooseClient({}, worldWith({}, current("gone")));
+    const client = await chooseClient({}, ioWith({}, current("gone")));
     await expect(client.get("/nodes")).rejects.toThrow(/^context "gone": context not found/);
   });
 
   it("takes the context's TLS files", async () => {
     const ca = `/d/contexts/tls/${idOf("t")}/docker/ca.pem`;
     const addressWith = async (files: Record<string, string>) =>
-      (await chooseClient({ context: "t" }, worldWith({}, files))).address;
+      (await chooseClient({ context: "t" }, ioWith({}, files))).address;
     expect(await addressWith({ ...context("t", "tcp://h:1"), [ca]: "" })).toMatchObject({ tls: { verify: true, ca } });
     expect(await addressWith(context("t", "tcp://h:1", true))).toMatchObject({ tls: { verify: false } });
     expect(await addressWith(context("t", "tcp://h:1"))).not.toHaveProperty("tls");
@@ -77,6 +77,6 @@ describe("Docker's contexts", () => {
     [{ context: "gone" }, {}, 'context "gone": context not found'],
     [{ context: "a" }, { [`/d/contexts/meta/${idOf("a")}/meta.json`]: "[]" }, "does not define a Docker endpoint"],
   ])("refuses %j", async (flags, files, text) => {
-    await expect(chooseClient(flags, worldWith({}, files))).rejects.toThrow(text);
+    await expect(chooseClient(flags, ioWith({}, files))).rejects.toThrow(text);
   });
 });

@@ -13,8 +13,8 @@ import { specFlags } from "../../src/cli/commands/swarm/spec.js";
 import { operationFlags } from "../../src/cli/commands/swarm/update.js";
 import type { FlagTable } from "../../src/cli/flags/flag.js";
 import { runCli } from "../../src/cli/index.js";
+import { answer, daemon, fakeIo } from "./support/io.js";
 import { asSkep, recordings, replay } from "./support/replay.js";
-import { answer, daemon, fakeWorld } from "./support/world.js";
 
 /** Skep's default heartbeat is shorter, and its help says so. */
 function withOwnHeartbeat(help: string): string {
@@ -32,14 +32,14 @@ function withoutDataPolicy(help: string): string {
 describe("skep sends the same requests and prints the same output as docker", () => {
   it.each(recordings())("%s", async (_, recording) => {
     const { transport, missing } = replay(recording.exchanges);
-    const world = fakeWorld({
+    const io = fakeIo({
       transport,
       nowMs: Date.parse(recording.now),
       ...(recording.env === undefined ? {} : { env: recording.env }),
       ...(recording.stdin === undefined ? {} : { stdin: recording.stdin }),
     });
-    const exit = await runCli(recording.args, world);
-    expect({ exit, out: withoutDataPolicy(world.out()), err: world.err() }).toEqual({
+    const exit = await runCli(recording.args, io);
+    expect({ exit, out: withoutDataPolicy(io.out()), err: io.err() }).toEqual({
       exit: recording.exit,
       out: withOwnHeartbeat(asSkep(recording.stdout)),
       err: asSkep(recording.stderr),
@@ -64,15 +64,15 @@ describe("service create accepts and refuses the same input as docker, with the 
   it.each(rows.map((row) => [`${row[0]} ${JSON.stringify(row[1])}`, row] as const))("%s", async (_, row) => {
     const [flags, value, exit, error, calls] = row;
     const seen: string[] = [];
-    const world = fakeWorld({
+    const io = fakeIo({
       transport: daemon(({ method, path, body }, bare) => {
         seen.push(`${method} ${path} ${body ?? ""}`.trimEnd());
         return stubListResponse(bare);
       }),
     });
     const given = value === "" && flags.includes("=") ? flags.split(" ") : [...flags.split(" "), value];
-    const code = await runCli(["service", "create", "-d", "--no-resolve-image", ...given, "img"], world);
-    expect({ code, error: world.err().split("\n\nUsage:")[0]?.trim() }).toEqual({ code: exit, error });
+    const code = await runCli(["service", "create", "-d", "--no-resolve-image", ...given, "img"], io);
+    expect({ code, error: io.err().split("\n\nUsage:")[0]?.trim() }).toEqual({ code: exit, error });
     expect(seen).toEqual(calls);
   });
 });
@@ -98,11 +98,11 @@ const pages = JSON.parse(readFileSync(new URL("./fixtures/help.json", import.met
 
 describe("help pages match docker's", () => {
   it.each(Object.entries(pages))("%s", async (command, page) => {
-    const world = fakeWorld({ transport: daemon(() => answer(404, {})) });
-    expect(await runCli([...command.split(" "), "--help"], world)).toBe(0);
+    const io = fakeIo({ transport: daemon(() => answer(404, {})) });
+    expect(await runCli([...command.split(" "), "--help"], io)).toBe(0);
     const theirs = withOwnHeartbeat(page).replaceAll("docker", "skep").replaceAll("docs.skep.com", "docs.docker.com");
     const own = ours[command] ?? [];
-    const shown = withoutNewFlags(withoutExamples(world.out()));
+    const shown = withoutNewFlags(withoutExamples(io.out()));
     if (own.length === 0) expect(shown).toBe(theirs);
     // Skep's own line may be the longest, and then it moves the columns of all lines.
     else expect(own.reduce(without, flat(shown))).toBe(flat(theirs));

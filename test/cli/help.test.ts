@@ -5,7 +5,7 @@ import { splitCommand } from "../../src/base/index.js";
 import { nouns, topVerbs } from "../../src/cli/commands/index.js";
 import { parseLine } from "../../src/cli/flags/parse.js";
 import { runCli } from "../../src/cli/run.js";
-import { answer, daemon, fakeWorld } from "./support/world.js";
+import { answer, daemon, fakeIo } from "./support/io.js";
 
 const commands = [
   ...topVerbs.map((verb) => ({ path: `skep ${verb.name}`, verb })),
@@ -14,9 +14,9 @@ const commands = [
 const withExamples = commands.filter(({ verb }) => verb.examples !== undefined).map(({ path }) => path);
 
 async function helpOf(path: string): Promise<string> {
-  const world = fakeWorld({ transport: daemon(() => answer(404, {})) });
-  expect(await runCli([...path.split(" ").slice(1), "--help"], world)).toBe(0);
-  return world.out();
+  const io = fakeIo({ transport: daemon(() => answer(404, {})) });
+  expect(await runCli([...path.split(" ").slice(1), "--help"], io)).toBe(0);
+  return io.out();
 }
 
 /** Returns the command that a line would run. Throws if its flags or arguments are invalid. */

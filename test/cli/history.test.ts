@@ -2,8 +2,8 @@
 
 import { expect, it } from "vitest";
 import { runCli } from "../../src/cli/index.js";
+import { answer, daemon, fakeIo } from "./support/io.js";
 import { aNode } from "./support/objects.js";
-import { answer, daemon, fakeWorld } from "./support/world.js";
 
 const nowMs = Date.parse("2026-11-20T12:00:00Z");
 const revision = (Number: number, Image: string, fields: object) => ({
@@ -32,9 +32,9 @@ async function run(argv: readonly string[], answers: Readonly<Record<string, unk
     const found = answers[`${method} ${path.split("?")[0]}`];
     return found === undefined ? answer(404, { message: "page not found" }) : answer(200, found);
   });
-  const world = fakeWorld({ transport, nowMs });
-  const exit = await runCli(argv, world);
-  return { exit, out: world.out(), err: world.err(), calls };
+  const io = fakeIo({ transport, nowMs });
+  const exit = await runCli(argv, io);
+  return { exit, out: io.out(), err: io.err(), calls };
 }
 
 it("shows the kept revisions, and marks those in use", async () => {

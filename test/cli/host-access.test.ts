@@ -8,7 +8,7 @@ import { findService, specOf } from "../../src/manager/control/index.js";
 import { allowancesOf } from "../../src/model/index.js";
 import { hostAccessConfig, ownSecurityOptions } from "../../src/worker/container/host-access.js";
 import { apiFixture, type Fixture, serviceBody } from "../api/fixture.js";
-import { answer, fakeWorld } from "./support/world.js";
+import { answer, fakeIo } from "./support/io.js";
 
 let fixture: Fixture;
 let services = 0;
@@ -21,15 +21,15 @@ const files = { "profile.json": '\ufeff{\r\n  "value": 18446744073709551615\r\n}
 
 /** Returns the output, or throws the error text. */
 async function skep(line: string, ...more: string[]): Promise<string> {
-  const world = fakeWorld({
+  const io = fakeIo({
     files,
     transport: async (_, { method, path, body }) => {
       const reply = await fixture.ask(method, path, body);
       return answer(reply.status, reply.text, { "api-version": "1.41", "content-type": "application/json" });
     },
   });
-  if ((await runCli([...line.split(" "), ...more], world)) !== 0) throw new Error(world.err());
-  return world.out();
+  if ((await runCli([...line.split(" "), ...more], io)) !== 0) throw new Error(io.err());
+  return io.out();
 }
 
 async function create(flags: string, ...more: string[]): Promise<string> {

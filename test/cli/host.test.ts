@@ -2,9 +2,9 @@ import { describe, expect, it } from "vitest";
 import { compareVersions } from "../../src/base/index.js";
 import { namedHost, parseHost } from "../../src/cli/host.js";
 import { runCli } from "../../src/cli/index.js";
+import type { Address } from "../../src/cli/io.js";
 import { tlsFiles } from "../../src/cli/tls.js";
-import type { Address } from "../../src/cli/world.js";
-import { answer, daemon, fakeWorld } from "./support/world.js";
+import { answer, daemon, fakeIo } from "./support/io.js";
 
 describe("choosing the daemon", () => {
   it.each([
@@ -89,13 +89,13 @@ describe("no daemon listens", () => {
     ],
     ["ETIMEDOUT", "error during connect: connect ETIMEDOUT (unix:///x.sock)\n"],
   ])("%s", async (code, text) => {
-    const world = fakeWorld({
+    const io = fakeIo({
       transport: async () => {
         throw Object.assign(new Error(`connect ${code}`), { code });
       },
     });
-    expect(await runCli(["-H", "unix:///x.sock", "service", "ls"], world)).toBe(1);
-    expect(world.err()).toBe(text);
+    expect(await runCli(["-H", "unix:///x.sock", "service", "ls"], io)).toBe(1);
+    expect(io.err()).toBe(text);
   });
 });
 
@@ -112,37 +112,37 @@ describe("an invalid answer", () => {
       'Error response from daemon: Use "skep swarm init" or "skep swarm join" to connect\n',
     ],
   ])("%d %j", async (status, body, text) => {
-    const world = fakeWorld({ transport: daemon(() => answer(status, body)) });
-    expect(await runCli(["service", "ls"], world)).toBe(1);
-    expect(world.err()).toBe(text);
+    const io = fakeIo({ transport: daemon(() => answer(status, body)) });
+    expect(await runCli(["service", "ls"], io)).toBe(1);
+    expect(io.err()).toBe(text);
   });
 });
 
 describe("versions", () => {
   const pathsWith = async (headers: Readonly<Record<string, string>>, env = {}): Promise<readonly string[]> => {
     const paths: string[] = [];
-    const world = fakeWorld({
+    const io = fakeIo({
       env,
       transport: async (_, { path }) => {
         paths.push(path);
         return path === "/_ping" ? answer(200, undefined, headers) : answer(200, []);
       },
     });
-    await runCli(["service", "ls", "-q"], world);
+    await runCli(["service", "ls", "-q"], io);
     return paths;
   };
 
   it("assumes no version when the daemon answers with an error", async () => {
     const paths: string[] = [];
-    const world = fakeWorld({
+    const io = fakeIo({
       transport: async (_, { path }) => {
         paths.push(path);
         return answer(502, undefined);
       },
     });
-    expect(await runCli(["service", "update", "--label-add", "a=b", "web"], world)).toBe(1);
+    expect(await runCli(["service", "update", "--label-add", "a=b", "web"], io)).toBe(1);
     expect(paths).toEqual(["/_ping"]);
-    expect(world.err()).toContain("responded with status 502");
+    expect(io.err()).toContain("responded with status 502");
   });
 
   it("uses the lower of both versions, an old version if the daemon names none, or the pinned version", async () => {

@@ -5,8 +5,8 @@ import { updateLines } from "../../src/cli/commands/service/explain-text.js";
 import { statusText } from "../../src/cli/commands/system/status.js";
 import { runCli } from "../../src/cli/index.js";
 import type { Explanation, Plan } from "../../src/docker/index.js";
+import { answer, daemon, type FakeIoOptions, fakeIo } from "./support/io.js";
 import { aService, aTask } from "./support/objects.js";
-import { answer, daemon, type FakeWorldOptions, fakeWorld } from "./support/world.js";
 
 const at = "2026-11-20T12:00:41Z";
 
@@ -57,7 +57,7 @@ const explanation: Explanation = {
 async function run(
   argv: readonly string[],
   answers: Readonly<Record<string, unknown>>,
-  options: Partial<FakeWorldOptions> = {},
+  options: Partial<FakeIoOptions> = {},
 ) {
   const calls: string[] = [];
   const transport = daemon((request, path) => {
@@ -69,9 +69,9 @@ async function run(
   // The path has Skep's version instead of Docker's.
   const own: typeof transport = (address, request) =>
     transport(address, { ...request, path: request.path.replace(/^\/skep\/v1/, "/v1/skep") });
-  const world = fakeWorld({ transport: own, ...options });
-  const exit = await runCli(argv, world);
-  return { exit, out: world.out(), err: world.err(), calls };
+  const io = fakeIo({ transport: own, ...options });
+  const exit = await runCli(argv, io);
+  return { exit, out: io.out(), err: io.err(), calls };
 }
 
 describe("service explain", () => {

@@ -1,7 +1,7 @@
 // The flags of `skep.` labels, against a daemon of an earlier release.
 import { expect, test } from "vitest";
 import { runCli } from "../../src/cli/index.js";
-import { answer, daemon, fakeWorld } from "./support/world.js";
+import { answer, daemon, fakeIo } from "./support/io.js";
 
 const stored = {
   ID: "id",
@@ -20,8 +20,8 @@ test.each([
     if (method === "POST") writes.push(path);
     return path.startsWith("/services/") ? answer(200, stored) : answer(404, { message: "page not found" });
   });
-  const world = fakeWorld({ transport });
-  await runCli(line.split(" "), world);
-  expect(world.err()).toBe(isSent ? "" : "the label skep.cron needs a newer Skep on every manager\n");
+  const io = fakeIo({ transport });
+  await runCli(line.split(" "), io);
+  expect(io.err()).toBe(isSent ? "" : "the label skep.cron needs a newer Skep on every manager\n");
   expect(writes).toHaveLength(Number(isSent));
 });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { sinceStamp } from "../../src/cli/commands/service/logs.js";
 import { runCli } from "../../src/cli/index.js";
+import { answer, chunks, daemon, fakeIo } from "./support/io.js";
 import { aService, aTask } from "./support/objects.js";
-import { answer, chunks, daemon, fakeWorld } from "./support/world.js";
 
 const details = "com.docker.swarm.node.id=node1,com.docker.swarm.service.id=service1,com.docker.swarm.task.id=task1";
 
@@ -14,7 +14,7 @@ function frame(stream: number, text: string): Uint8Array {
   return new Uint8Array([...header, ...payload]);
 }
 
-function logWorld(parts: readonly Uint8Array[], tty = false) {
+function logIo(parts: readonly Uint8Array[], tty = false) {
   const asked: string[] = [];
   const service = aService();
   const spec = {
@@ -22,7 +22,7 @@ function logWorld(parts: readonly Uint8Array[], tty = false) {
     TaskTemplate: { ContainerSpec: { TTY: tty } },
     Mode: { Replicated: { Replicas: 10 } },
   };
-  const world = fakeWorld({
+  const io = fakeIo({
     transport: daemon((_, path) => {
       asked.push(path);
       if (path.includes("/logs")) return { status: 200, headers: {}, body: chunks(parts) };
@@ -31,15 +31,15 @@ function logWorld(parts: readonly Uint8Array[], tty = false) {
       return answer(200, aTask(1, "running"));
     }),
   });
-  return { world, asked };
+  return { io, asked };
 }
 
 describe("service logs", () => {
   it("warns of a regular expression, and prints no lines of a leader that ignores the filter", async () => {
-    const { world, asked } = logWorld([frame(1, `${details} one\n`)]);
-    expect(await runCli("service logs --grep a|b --grep c -i --until 5 web".split(" "), world)).toBe(1);
+    const { io, asked } = logIo([frame(1, `${details} one\n`)]);
+    expect(await runCli("service logs --grep a|b --grep c -i --until 5 web".split(" "), io)).toBe(1);
     expect(asked.at(-1)).toMatch(/grep=a%7Cb&grep=c&ignoreCase=1.*until=5/);
-    expect([world.out(), world.err()]).toEqual(["", expect.stringMatching(/plain text.*need a newer Skep/s)]);
+    expect([io.out(), io.err()]).toEqual(["", expect.stringMatching(/plain text.*need a newer Skep/s)]);
   });
 
   it.each([
@@ -47,9 +47,9 @@ describe("service logs", () => {
     ["--since 1h --until 2h", "--until must not be before --since"],
     ["--until yesterday", 'invalid value for "until"'],
   ])("refuses %s", async (flags, text) => {
-    const { world } = logWorld([]);
-    expect(await runCli(`service logs ${flags} web`.split(" "), world)).toBe(1);
-    expect(world.err()).toContain(text);
+    const { io } = logIo([]);
+    expect(await runCli(`service logs ${flags} web`.split(" "), io)).toBe(1);
+    expect(io.err()).toContain(text);
   });
 
   it("puts the task before each line, asks for each name once, and keeps both streams apart", async () => {
@@ -58,10 +58,10 @@ describe("service logs", () => {
       frame(2, `${details} two three\n`),
       frame(1, `${details} \n`),
     ]);
-    const { world, asked } = logWorld([whole.subarray(0, 5), whole.subarray(5, 120), whole.subarray(120)]);
-    expect(await runCli(["service", "logs", "web"], world)).toBe(0);
-    expect(world.out()).toBe("web.1.task1@h1     | one\nweb.1.task1@h1     | \n");
-    expect(world.err()).toBe("web.1.task1@h1     | two three\n");
+    const { io, asked } = logIo([whole.subarray(0, 5), whole.subarray(5, 120), whole.subarray(120)]);
+    expect(await runCli(["service", "logs", "web"], io)).toBe(0);
+    expect(io.out()).toBe("web.1.task1@h1     | one\nweb.1.task1@h1     | \n");
+    expect(io.err()).toBe("web.1.task1@h1     | two three\n");
     expect(asked).toEqual([
       "/services/web?insertDefaults=false",
       "/services/web/logs?details=1&stderr=1&stdout=1&tail=all",
@@ -76,15 +76,15 @@ describe("service logs", () => {
     [["--no-task-ids"], "", "web.1@h1     | x\n"],
     [["--no-resolve"], "", "service1.1.task1@node1     | x\n"],
   ])("%j", async (flags, before, line) => {
-    const { world } = logWorld([frame(1, `${before}${details} x\n`)]);
-    expect(await runCli(["service", "logs", ...flags, "web"], world)).toBe(0);
-    expect(world.out()).toBe(line);
+    const { io } = logIo([frame(1, `${before}${details} x\n`)]);
+    expect(await runCli(["service", "logs", ...flags, "web"], io)).toBe(0);
+    expect(io.out()).toBe(line);
   });
 
   it("shows the log driver's details with --details, without the ids", async () => {
-    const { world } = logWorld([frame(1, `${details},tag=a%20b x\n`)]);
-    expect(await runCli(["service", "logs", "--details", "web"], world)).toBe(0);
-    expect(world.out()).toBe("web.1.task1@h1     | tag=a b x\n");
+    const { io } = logIo([frame(1, `${details},tag=a%20b x\n`)]);
+    expect(await runCli(["service", "logs", "--details", "web"], io)).toBe(0);
+    expect(io.out()).toBe("web.1.task1@h1     | tag=a b x\n");
   });
 
   it.each([
@@ -96,15 +96,15 @@ describe("service logs", () => {
     ["a malformed stream", [new TextEncoder().encode("hello, this is text")], /^the log stream is corrupt/],
     ["a line without its ids", [frame(1, "plain text\n")], /^missing context in log line/],
   ])("fails at %s", async (_, parts, text) => {
-    const { world } = logWorld(parts);
-    expect(await runCli(["service", "logs", "web"], world)).toBe(1);
-    expect(world.err()).toMatch(text);
+    const { io } = logIo(parts);
+    expect(await runCli(["service", "logs", "web"], io)).toBe(1);
+    expect(io.err()).toMatch(text);
   });
 
   it("continues when a task was deleted meanwhile, and closes the stream when it fails", async () => {
     let stream: AbortSignal | undefined;
     const broken = [frame(1, `${details} one\n`), new TextEncoder().encode("no frame, no ids at all")];
-    const world = fakeWorld({
+    const io = fakeIo({
       transport: async (_, { path, signal }) => {
         if (path === "/_ping")
           return { status: 200, headers: { "api-version": "1.50", "skep-version": "1" }, body: chunks([]) };
@@ -115,18 +115,18 @@ describe("service logs", () => {
         return answer(200, aService());
       },
     });
-    expect(await runCli(["service", "logs", "-f", "web"], world)).toBe(1);
-    expect(world.out()).toMatch(/^web\.\?\.task1@h1 +\| one\n$/);
-    expect(world.err()).toMatch(/the log stream is corrupt/);
+    expect(await runCli(["service", "logs", "-f", "web"], io)).toBe(1);
+    expect(io.out()).toMatch(/^web\.\?\.task1@h1 +\| one\n$/);
+    expect(io.err()).toMatch(/the log stream is corrupt/);
     expect(stream?.aborted).toBe(true);
   });
 
   it("refuses to format a terminal's output, and copies it with --raw", async () => {
-    const { world } = logWorld([new TextEncoder().encode("raw\r\n")], true);
-    expect(await runCli(["service", "logs", "web"], world)).toBe(1);
-    expect(world.err()).toBe("tty service logs only supported with --raw\n");
-    expect(await runCli(["service", "logs", "--raw", "web"], world)).toBe(0);
-    expect(world.out()).toBe("raw\r\n");
+    const { io } = logIo([new TextEncoder().encode("raw\r\n")], true);
+    expect(await runCli(["service", "logs", "web"], io)).toBe(1);
+    expect(io.err()).toBe("tty service logs only supported with --raw\n");
+    expect(await runCli(["service", "logs", "--raw", "web"], io)).toBe(0);
+    expect(io.out()).toBe("raw\r\n");
   });
 });
 

@@ -14,12 +14,12 @@ import { Releases } from "../../src/cli/machines/releases.js";
 import { installPackage, readBuild } from "../../src/cli/machines/send-package.js";
 import { parseSshUrl, sshUrl } from "../../src/cli/ssh-url.js";
 import { needs, programPath } from "../support/programs.js";
-import { fakeWorld } from "./support/world.js";
+import { fakeIo } from "./support/io.js";
 
 const noDaemon = () => Promise.reject(Object.assign(new Error("absent"), { code: "ENOENT" }));
 const here = machineAt(
   undefined,
-  fakeWorld({ transport: noDaemon, runProgram: (_, command, options) => runProcess(command, options) }),
+  fakeIo({ transport: noDaemon, runProgram: (_, command, options) => runProcess(command, options) }),
 );
 const text = fc.string({ unit: fc.constantFrom(..."ab1 \t\n'\"\\$`!*?~;&|<>(){}[]#%=-@:/.ü".split("")) });
 
@@ -75,9 +75,9 @@ describe("an ssh address", () => {
   });
 
   it("is not made from a node's strange name or address", () => {
-    const world = fakeWorld({ transport: noDaemon });
-    expect(() => machineBeside(undefined, "-oProxyCommand=x", world)).toThrow("ssh cannot connect to the address");
-    expect(machineBeside(undefined, "10.0.0.1", world, "$(x)").ssh?.alias).toBe("10.0.0.1");
+    const io = fakeIo({ transport: noDaemon });
+    expect(() => machineBeside(undefined, "-oProxyCommand=x", io)).toThrow("ssh cannot connect to the address");
+    expect(machineBeside(undefined, "10.0.0.1", io, "$(x)").ssh?.alias).toBe("10.0.0.1");
   });
 });
 
@@ -89,7 +89,7 @@ describe("choosing a package", () => {
     "r/SHA256SUMS": listed.map((name) => `${sum(name)}  ${name}${end}`).join(""),
   });
   const choose = (path: string | undefined, arch: string, kind?: string, files: Record<string, string> = folder()) =>
-    new Releases(path, fakeWorld({ transport: noDaemon, files })).packageFor("h", {
+    new Releases(path, fakeIo({ transport: noDaemon, files })).packageFor("h", {
       arch,
       release: kind && { kind },
     } as never);
@@ -163,7 +163,7 @@ describe("a host without a daemon", () => {
     ["system=Linux\npid=0\n", { "no-install": true }, "Skep is not installed on ssh://h"],
     ["system=Darwin\n", {}, "runs Darwin, but Skep's daemon needs Linux"],
   ])("that says %j is refused", async (stdout, flags, message) => {
-    const world = fakeWorld({ transport: noDaemon, runProgram: async () => ({ code: 0, stdout, stderr: "" }) });
-    await expect(ensureDaemon(machineAt("ssh://h", world), flags, world)).rejects.toThrow(message);
+    const io = fakeIo({ transport: noDaemon, runProgram: async () => ({ code: 0, stdout, stderr: "" }) });
+    await expect(ensureDaemon(machineAt("ssh://h", io), flags, io)).rejects.toThrow(message);
   });
 });

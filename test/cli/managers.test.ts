@@ -2,8 +2,8 @@
 
 import { describe, expect, it } from "vitest";
 import { type HttpRequest, type HttpResponse, runCli } from "../../src/cli/index.js";
+import { answer, chunks, daemon, type FakeIoOptions, fakeIo } from "./support/io.js";
 import { aNode } from "./support/objects.js";
-import { answer, chunks, daemon, type FakeWorldOptions, fakeWorld } from "./support/world.js";
 
 const key = `SWMKEY-1-${"k".repeat(43)}`;
 const swarm = (autolock: boolean) => ({
@@ -32,7 +32,7 @@ const unlockText =
 type Answers = Readonly<Record<string, HttpResponse | ((request: HttpRequest) => HttpResponse)>>;
 
 /** Runs a command against a daemon with these answers, by method and path without the query. */
-async function run(argv: readonly string[], answers: Answers, options: Partial<FakeWorldOptions> = {}) {
+async function run(argv: readonly string[], answers: Answers, options: Partial<FakeIoOptions> = {}) {
   const calls: string[] = [];
   const transport = daemon((request, path) => {
     const [bare = ""] = path.split("?");
@@ -41,9 +41,9 @@ async function run(argv: readonly string[], answers: Answers, options: Partial<F
     if (found === undefined) return answer(404, { message: `page not found: ${bare}` });
     return typeof found === "function" ? found(request) : found;
   });
-  const world = fakeWorld({ transport, ...options });
-  const exit = await runCli(argv, world);
-  return { exit, out: world.out(), err: world.err(), calls };
+  const io = fakeIo({ transport, ...options });
+  const exit = await runCli(argv, io);
+  return { exit, out: io.out(), err: io.err(), calls };
 }
 
 const ok = (body: unknown) => () => answer(200, body);

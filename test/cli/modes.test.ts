@@ -3,8 +3,8 @@
 import { describe, expect, test } from "vitest";
 import { runCli } from "../../src/cli/index.js";
 import type { ServiceMode } from "../../src/docker/index.js";
+import { answer, daemon, fakeIo } from "./support/io.js";
 import { aService } from "./support/objects.js";
-import { answer, daemon, fakeWorld } from "./support/world.js";
 
 async function run(argv: readonly string[], service = aService()) {
   const bodies: string[] = [];
@@ -14,9 +14,9 @@ async function run(argv: readonly string[], service = aService()) {
     if (path.startsWith("/services/create")) return answer(201, { ID: "service1" });
     return answer(404, { message: `page not found: ${path}` });
   });
-  const world = fakeWorld({ transport });
-  const code = await runCli(argv, world);
-  return { code, out: world.out(), err: world.err(), bodies };
+  const io = fakeIo({ transport });
+  const code = await runCli(argv, io);
+  return { code, out: io.out(), err: io.err(), bodies };
 }
 
 describe("service ls", () => {

@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { keepEquivalentValues } from "../../src/cli/commands/stack/specs.js";
 import { runCli } from "../../src/cli/index.js";
 import type { ServiceSpec } from "../../src/docker/index.js";
+import { answer, daemon, fakeIo } from "./support/io.js";
 import { aService } from "./support/objects.js";
-import { answer, daemon, fakeWorld } from "./support/world.js";
 
 const amd64 = { Architecture: "amd64", OS: "linux" };
 
@@ -19,7 +19,7 @@ test("service create stores only real platforms", async () => {
     sent.push(JSON.parse(String(body)) as ServiceSpec);
     return answer(201, { ID: "service1" });
   });
-  expect(await runCli(["service", "create", "-d", "app"], fakeWorld({ transport }))).toBe(0);
+  expect(await runCli(["service", "create", "-d", "app"], fakeIo({ transport }))).toBe(0);
   expect(sent.map(({ TaskTemplate }) => TaskTemplate.Placement?.Platforms)).toEqual([[amd64]]);
 });
 

@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import { registryAuth } from "../../src/cli/commands/service/registry-login.js";
-import { fakeWorld } from "./support/world.js";
+import { fakeIo } from "./support/io.js";
 
 const sentFor = async (files: Readonly<Record<string, string>>, env = {}) => {
-  const world = fakeWorld({
+  const io = fakeIo({
     transport: () => Promise.reject(new Error("not asked")),
     env: { DOCKER_CONFIG: "/c", ...env },
     files,
   });
-  const auth = JSON.parse(Buffer.from(await registryAuth("r.example:5000/a", world), "base64url").toString()) as object;
-  return { auth, err: world.err() };
+  const auth = JSON.parse(Buffer.from(await registryAuth("r.example:5000/a", io), "base64url").toString()) as object;
+  return { auth, err: io.err() };
 };
 
 test("an unreadable login file is reported without its content, and a missing file means no login", async () => {
@@ -54,8 +54,8 @@ test("DOCKER_AUTH_CONFIG wins for its registries, and the file serves the others
 
 test("the registry's own credential helper comes before the general store", async () => {
   const config = JSON.stringify({ credsStore: "general", credHelpers: { "r.example": "own" } });
-  const world = {
-    ...fakeWorld({
+  const io = {
+    ...fakeIo({
       transport: () => Promise.reject(new Error("not asked")),
       env: { DOCKER_CONFIG: "/c" },
       files: { "/c/config.json": config },
@@ -63,7 +63,7 @@ test("the registry's own credential helper comes before the general store", asyn
     askCredentialHelper: async (helper: string) => ({ username: "<token>", secret: helper }),
   };
   const sent = async (image: string): Promise<unknown> =>
-    JSON.parse(Buffer.from(await registryAuth(image, world), "base64url").toString());
+    JSON.parse(Buffer.from(await registryAuth(image, io), "base64url").toString());
   expect(await sent("r.example/a")).toEqual({ identitytoken: "own", serveraddress: "r.example" });
   expect(await sent("a")).toEqual({ identitytoken: "general", serveraddress: "https://index.docker.io/v1/" });
 });

@@ -2,8 +2,8 @@
 
 import { expect, it } from "vitest";
 import { runCli } from "../../src/cli/index.js";
+import { answer, daemon, fakeIo } from "./support/io.js";
 import { aService } from "./support/objects.js";
-import { answer, daemon, fakeWorld } from "./support/world.js";
 
 const counts = { Mode: { Replicated: { Replicas: 3 } }, Done: 3, Total: 3, Running: 3, IdleMs: 0, Tasks: [] };
 const canaries = (State: string, Running: number, Message: string) => ({
@@ -23,9 +23,9 @@ async function run(command: string, convergences: readonly object[] = []) {
     if (path.startsWith("/skep/v1/convergence")) return answer(200, [{ ID: service.ID, ...counts, ...left.shift() }]);
     return answer(200, method === "POST" ? {} : service);
   });
-  const world = fakeWorld({ transport });
-  const exit = await runCli(command.split(" "), world);
-  return { exit, out: world.out(), err: world.err(), posts, left };
+  const io = fakeIo({ transport });
+  const exit = await runCli(command.split(" "), io);
+  return { exit, out: io.out(), err: io.err(), posts, left };
 }
 
 it.each(["pause", "promote -d", "resume -d"])("service %s sends one request, and prints the name", async (words) => {

@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { runCli } from "../../src/cli/index.js";
 import type { SystemStatus } from "../../src/docker/index.js";
-import { answer, daemon, type FakeWorldOptions, fakeWorld } from "./support/world.js";
+import { answer, daemon, type FakeIoOptions, fakeIo } from "./support/io.js";
 
-async function run(argv: readonly string[], options: Partial<FakeWorldOptions> = {}) {
-  const world = fakeWorld({ transport: daemon(() => answer(404, { message: "page not found" })), ...options });
-  const exit = await runCli(argv, world);
-  return { exit, out: world.out(), err: world.err() };
+async function run(argv: readonly string[], options: Partial<FakeIoOptions> = {}) {
+  const io = fakeIo({ transport: daemon(() => answer(404, { message: "page not found" })), ...options });
+  const exit = await runCli(argv, io);
+  return { exit, out: io.out(), err: io.err() };
 }
 
 describe("commands that need Skep", () => {
@@ -86,9 +86,9 @@ describe("an unknown command or flag", () => {
 describe("the daemon", () => {
   it("gets its command line unchanged", async () => {
     const seen: (readonly string[])[] = [];
-    const world = fakeWorld({ transport: daemon(() => answer(404, {})) });
+    const io = fakeIo({ transport: daemon(() => answer(404, {})) });
     const exit = await runCli(["daemon", "--data-dir", "/x", "--help", "-H", "unix:///y"], {
-      ...world,
+      ...io,
       loadDaemon: async () => ({
         daemonFlags: () => [],
         runDaemon: async (argv) => {
@@ -104,7 +104,7 @@ describe("the daemon", () => {
 describe("waiting", () => {
   it("prints the reason after a second", async () => {
     let release = (): void => undefined;
-    const world = fakeWorld({
+    const io = fakeIo({
       transport: async (_, { path }) => {
         if (path.endsWith("/swarm/join")) await new Promise<void>((resolve) => (release = resolve));
         return answer(200, path.endsWith("/info") ? { Swarm: { ControlAvailable: false } } : undefined, {
@@ -113,15 +113,15 @@ describe("waiting", () => {
       },
     });
     const done = runCli(["swarm", "join", "--token", "SWMTKN-1-x", "10.0.0.1:2377"], {
-      ...world,
+      ...io,
       sleep: async (ms, signal) => {
-        await world.sleep(ms, signal);
+        await io.sleep(ms, signal);
         setImmediate(() => release());
       },
     });
     expect(await done).toBe(0);
-    expect(world.err()).toBe("waiting for the manager at 10.0.0.1:2377 …\n");
-    expect(world.out()).toBe("This node joined a swarm as a worker.\n");
+    expect(io.err()).toBe("waiting for the manager at 10.0.0.1:2377 …\n");
+    expect(io.out()).toBe("This node joined a swarm as a worker.\n");
   });
 });
 

@@ -8,7 +8,7 @@ import { parsePorts } from "../../src/cli/commands/service/port-forward.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { specOf } from "../../src/store/index.js";
 import { startShop } from "./releases/support.js";
-import { answer, fakeWorld } from "./support/world.js";
+import { answer, fakeIo } from "./support/io.js";
 
 async function deployed(services: readonly string[]) {
   const shop = await startShop({ hosts: 3 });
@@ -143,13 +143,13 @@ test("the ports of a port-forward are valid or refused", () => {
 
 test("input states its length, and is sent again after a stall of the leader", async () => {
   const seen: string[] = [];
-  const world = fakeWorld({
+  const io = fakeIo({
     transport: async (_, { path, headers, upload }) => {
       seen.push(upload ? `${path} ${headers["Content-Length"]} ${await text(upload)}` : path);
       return seen.length === 1 ? answer(503, { message: "no leader" }) : answer(200, { Offset: 4 });
     },
   });
-  const client = new Client({ address: { kind: "unix", path: "" }, host: "" }, world);
+  const client = new Client({ address: { kind: "unix", path: "" }, host: "" }, io);
   await sendInput({ ID: "e" }, singleChunk(Buffer.from("dump")), client);
   expect(seen).toEqual(
     ["input?offset=0 4 dump", "input?offset=0 4 dump", "close"].map((end) => `/skep/v1/exec/e/${end}`),

@@ -2,14 +2,14 @@
 import { describe, expect, it } from "vitest";
 import { runCli } from "../../src/cli/index.js";
 import { textFileBytesMax } from "../../src/cli/text-file.js";
-import { answer, daemon, fakeWorld } from "./support/world.js";
+import { answer, daemon, fakeIo } from "./support/io.js";
 
 const utf16 = (text: string) => Buffer.from(`\uFEFF${text}`, "utf16le");
 
 async function bodyOf(argv: readonly string[], given: { files?: Record<string, string | Uint8Array>; stdin?: Buffer }) {
   const bodies: unknown[] = [];
   const auths: (string | undefined)[] = [];
-  const world = fakeWorld({
+  const io = fakeIo({
     ...given,
     transport: daemon(({ method, body, headers }, path) => {
       if (method === "POST") {
@@ -21,8 +21,8 @@ async function bodyOf(argv: readonly string[], given: { files?: Record<string, s
       return answer(200, { ID: "id" });
     }),
   });
-  const exit = await runCli(argv, world);
-  return { exit, err: world.err(), body: bodies.at(-1), auth: auths.at(-1) };
+  const exit = await runCli(argv, io);
+  return { exit, err: io.err(), body: bodies.at(-1), auth: auths.at(-1) };
 }
 
 const swarm = {

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { runCli } from "../../src/cli/index.js";
 import { exampleOf, missingLines } from "../support/manual.js";
-import { answer, fakeWorld } from "./support/world.js";
+import { answer, fakeIo } from "./support/io.js";
 
 const tarball = "skep-2.0.0-linux-amd64.tar.gz";
 const files = { [`r/${tarball}`]: "", "r/SHA256SUMS": `${createHash("sha256").digest("hex")}  ${tarball}\n` };
@@ -49,7 +49,7 @@ function swarmOf(names: string, after: (name: string) => void = () => {}) {
     return `system=Linux\nmachine=x86_64\n/opt/skep=${build(host.version)}\npid=${host.pid}\nprogram=${program}\n`;
   };
   async function upgrade(flags = "", stdin = "") {
-    const world = fakeWorld({
+    const io = fakeIo({
       files,
       stdin,
       transport: async (address, { path }) => {
@@ -64,7 +64,7 @@ function swarmOf(names: string, after: (name: string) => void = () => {}) {
       }),
     });
     const argv = `-H ssh://m1 swarm upgrade --release r --timeout 5s ${flags}`.trim().split(" ");
-    return { code: await runCli(argv, world), out: world.out(), err: world.err() };
+    return { code: await runCli(argv, io), out: io.out(), err: io.err() };
   }
   return swarm;
 }

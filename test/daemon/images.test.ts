@@ -11,7 +11,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../scripts/free-ports.js";
 import { systemClock } from "../../src/base/host/index.js";
 import { Client } from "../../src/cli/client.js";
-import { realWorld } from "../../src/cli/host/world.js";
+import { realIo } from "../../src/cli/host/io.js";
 import { imageInEngine, Push } from "../../src/cli/images/index.js";
 import { ManagerSource } from "../../src/daemon/images/manager-source.js";
 import { NodeRegistry } from "../../src/daemon/images/node-registry.js";
@@ -59,9 +59,9 @@ const fileOf = (node: TestNode, bytes: Buffer) =>
 function cli() {
   const said: string[] = [];
   const stderr = { isTerminal: false, columns: 80, write: (text: string) => void said.push(text) };
-  const world = { ...realWorld(() => Promise.reject(), { mayPrompt: false, signal }), stderr };
+  const io = { ...realIo(() => Promise.reject(), { mayPrompt: false, signal }), stderr };
   const path = join(follower().folder, "api.sock");
-  return { said, world, client: new Client({ address: { kind: "unix", path }, host: path }, world) };
+  return { said, io, client: new Client({ address: { kind: "unix", path }, host: path }, io) };
 }
 
 async function push(layers: Buffer[], stack = "shop") {

@@ -257,17 +257,17 @@ describe("the restored swarm", () => {
         {},
         { clock, metrics: silentMetrics, log: { propose: (data, term) => member.propose(data, term) } },
       );
-      const world = new VirtualClock();
+      const virtualClock = new VirtualClock();
       const member = new RaftMember(
         { id: first.raftId, folder: "raft", bootstrap: false },
         {
           disk,
           sealer: noopSealer,
-          clock: world,
+          clock: virtualClock,
           random: new SeededRandom(life),
           log: silentLog,
           metrics: silentMetrics,
-          nextTurn: (fn: () => void) => void world.after(0, fn),
+          nextTurn: (fn: () => void) => void virtualClock.after(0, fn),
           stateMachine: {
             apply: (entry) => store.apply(entry),
             snapshot: () => store.snapshot(),
@@ -277,17 +277,17 @@ describe("the restored swarm", () => {
       );
       let term = 0;
       member.onLeadership((change) => (term = change.leading ? change.term : 0));
-      await world.finish(member.start(), 60_000, "the start");
-      await world.runUntil(() => term > 0, 10_000, "leadership");
+      await virtualClock.finish(member.start(), 60_000, "the start");
+      await virtualClock.runUntil(() => term > 0, 10_000, "leadership");
       const writer = store.lead(term);
-      await world.finish(
+      await virtualClock.finish(
         writer.update((tx) => tx.put("node", aNode({ id: `new${life}` }))),
         10_000,
         "a write",
       );
       expect(store.table("task").size).toBe(3);
       expect(store.table("node").size).toBe(4 + life);
-      await world.finish(member.stop(), 10_000, "the stop");
+      await virtualClock.finish(member.stop(), 10_000, "the stop");
     }
   });
 });

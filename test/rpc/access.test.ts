@@ -10,7 +10,7 @@ import {
 } from "../../src/rpc/index.js";
 
 const nowMs = 1_000_000;
-const world = { clusterId: "ours", nowMs, isRemoved: (id: string) => id === "removed" };
+const environment = { clusterId: "ours", nowMs, isRemoved: (id: string) => id === "removed" };
 
 const worker: PeerNode = { nodeId: "w", clusterId: "ours", role: NodeRole.WORKER, notAfterMs: nowMs + 1 };
 const manager: PeerNode = { ...worker, nodeId: "m", role: NodeRole.MANAGER };
@@ -93,6 +93,6 @@ describe("permissions of RPC methods", () => {
   ];
 
   test.each(rows)("$title", ({ peer, access, says }) => {
-    expect(authorizationError(peer, access, world)).toBe(says);
+    expect(authorizationError(peer, access, environment)).toBe(says);
   });
 });

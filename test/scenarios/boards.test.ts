@@ -13,7 +13,7 @@ import { plainText } from "../../src/cli/top/text.js";
 import { serviceState } from "../../src/cli/ui/web/format.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { commandLineOf, transportOf } from "../cli/support/cluster.js";
-import { fakeWorld } from "../cli/support/world.js";
+import { fakeIo } from "../cli/support/io.js";
 
 const size = { rows: 40, columns: 120 };
 
@@ -22,15 +22,15 @@ async function withService(options: Partial<SimServiceOptions>) {
   await cluster.do(cluster.user.create({ name: "app", stopGraceMs: 500, ...options }));
   await cluster.advance(10_000);
   const { clock } = cluster;
-  const world = {
-    ...fakeWorld({ transport: transportOf(cluster, false) }),
+  const io = {
+    ...fakeIo({ transport: transportOf(cluster, false) }),
     monotonic: () => clock.monotonic(),
     sleep: (ms: number, signal?: AbortSignal) => sleep(clock, ms, signal),
   };
-  const client = new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, world);
+  const client = new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, io);
   const over = new AbortController();
   onTestFinished(() => over.abort());
-  const feed = await cluster.do(BoardFeed.open({ client, world }, over.signal));
+  const feed = await cluster.do(BoardFeed.open({ client, io }, over.signal));
   const after = (keys: readonly string[]) =>
     keys.reduce((state, key) => press(state, key, feed.board, size).state, firstState);
   return {
@@ -42,14 +42,14 @@ async function withService(options: Partial<SimServiceOptions>) {
     /** The page of the key `h`. */
     runs: async () => {
       const { value } = await cluster.do(
-        load(after(["h"]).page.subject, feed.board, { client, world }, over.signal).next(),
+        load(after(["h"]).page.subject, feed.board, { client, io }, over.signal).next(),
       );
       return value?.lines?.join("\n");
     },
     /** The plan that a key of `top` opens for the service. */
     plan: (key: string) => {
       const { change } = after([key]).page.subject as { readonly change: Change };
-      return cluster.do(prepareChange(change, { client, world }));
+      return cluster.do(prepareChange(change, { client, io }));
     },
   };
 }

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { HomeCopyState } from "../../src/gen/skep/v1/volume.js";
-import { down, folder, homesWorld, volume } from "./homes-world.js";
+import { down, folder, homesFixture, volume } from "./homes-fixture.js";
 
 async function started(options = {}) {
-  const w = await homesWorld();
+  const w = await homesFixture();
   await w.start();
   await w.service("db", options);
   return w;

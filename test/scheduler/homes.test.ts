@@ -2,10 +2,10 @@ import { describe, expect, test } from "vitest";
 import { MovePhase } from "../../src/gen/skep/v1/volume.js";
 import { dataWaitOf, nodeSetOf, planPlacement } from "../../src/scheduler/index.js";
 import { boundVolumesOf, revisionOf } from "../../src/store/index.js";
-import { down, drained, folder, homesWorld, paused, volume } from "./homes-world.js";
+import { down, drained, folder, homesFixture, paused, volume } from "./homes-fixture.js";
 
 async function started(options = {}) {
-  const w = await homesWorld();
+  const w = await homesFixture();
   await w.start();
   await w.service("db", options);
   return w;

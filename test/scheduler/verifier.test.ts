@@ -3,14 +3,14 @@
 import { describe, expect, test } from "vitest";
 import { ContainerStatus, type TaskState } from "../../src/gen/skep/v1/objects.js";
 import { HomeCopyState } from "../../src/gen/skep/v1/volume.js";
-import { folder, homesWorld, volume } from "./homes-world.js";
+import { folder, homesFixture, volume } from "./homes-fixture.js";
 
 const path = "/srv/db";
 const container = ContainerStatus.fromPartial({ containerId: "c1" });
 
 /** The task db1 has its node n1, which has no data yet. */
 async function placed(mount = volume("data"), options = {}) {
-  const w = await homesWorld({ keepsData: true });
+  const w = await homesFixture({ keepsData: true });
   await w.start();
   await w.service("db", { mounts: [mount], ...options });
   await w.add("db1");

@@ -36,21 +36,21 @@ async function start(options: Partial<SimServiceOptions> = {}, plant?: Plant) {
   return { cluster, home, other, user: cluster.user, data: dataOf(cluster) };
 }
 
-type World = Awaited<ReturnType<typeof start>>;
+type Fixture = Awaited<ReturnType<typeof start>>;
 
-async function archiveOf({ cluster, data }: World) {
+async function archiveOf({ cluster, data }: Fixture) {
   await after(cluster, backUp(cluster, "live"));
   return data.archives.at(-1) ?? expect.unreachable();
 }
 
-function pruneHome(cluster: SimCluster, home: World["home"]): Promise<void> {
+function pruneHome(cluster: SimCluster, home: Fixture["home"]): Promise<void> {
   const model = new Model();
   model.set("db", toDesiredService(db));
   return prune(cluster, home, model);
 }
 
 /** Prunes the home while the service has no task. */
-async function pruneAtZero({ cluster, user, home }: World): Promise<void> {
+async function pruneAtZero({ cluster, user, home }: Fixture): Promise<void> {
   await after(cluster, user.scale("db", 0));
   await after(cluster, pruneHome(cluster, home));
   await after(cluster, user.scale("db", 1));
@@ -87,9 +87,9 @@ describe("no task starts on fewer writes than were confirmed", () => {
   });
 
   test("a task waits after a prune", async () => {
-    const world = await start();
-    await pruneAtZero(world);
-    expect(world.cluster.running("db")).toEqual([]);
+    const fixture = await start();
+    await pruneAtZero(fixture);
+    expect(fixture.cluster.running("db")).toEqual([]);
   });
 
   test.each([
@@ -105,7 +105,7 @@ describe("no task starts on fewer writes than were confirmed", () => {
     expect(cluster.store.table("task").get(id)?.status?.state).toBe(state);
   });
 
-  test.each<[string, (world: World) => Promise<unknown>]>([
+  test.each<[string, (fixture: Fixture) => Promise<unknown>]>([
     ["nothing", async () => {}],
     ["a restore", async (w) => after(w.cluster, restore(w.cluster, await archiveOf(w), { nodeId: undefined }))],
     ["a forget", (w) => after(w.cluster, forget(w.cluster, true)).then(() => after(w.cluster, w.user.force("db")))],
@@ -121,11 +121,11 @@ describe("no task starts on fewer writes than were confirmed", () => {
     ["a new service", (w) => after(w.cluster, w.user.remove("db")).then(() => after(w.cluster, w.user.create(db)))],
     ["a second replica", (w) => after(w.cluster, w.user.scale("db", 2))],
   ])("a start on a pruned volume is found, after %s", async (_, story) => {
-    const world = await start({}, startsEmpty);
-    await story(world);
-    expect(world.cluster.running("db")).not.toEqual([]);
-    const home = homeHost(world.cluster) ?? expect.unreachable();
-    await expect(pruneAtZero({ ...world, home })).rejects.toThrow(fewerWrites);
+    const fixture = await start({}, startsEmpty);
+    await story(fixture);
+    expect(fixture.cluster.running("db")).not.toEqual([]);
+    const home = homeHost(fixture.cluster) ?? expect.unreachable();
+    await expect(pruneAtZero({ ...fixture, home })).rejects.toThrow(fewerWrites);
   });
 
   test("a new leader knows that the first task has used its volume", async () => {
@@ -154,9 +154,9 @@ describe("no task starts on fewer writes than were confirmed", () => {
   });
 
   test("a restore is refused while a task starts away from the home under prefer", async () => {
-    const world = await start({ dataPolicy: "prefer", sim: "start=2s" });
-    const { cluster, user, home, other, data } = world;
-    const archive = await archiveOf(world);
+    const fixture = await start({ dataPolicy: "prefer", sim: "start=2s" });
+    const { cluster, user, home, other, data } = fixture;
+    const archive = await archiveOf(fixture);
     await cluster.do(user.setAvailability(home.name, "DRAIN"));
     await cluster.advance(500);
     await after(cluster, restore(cluster, archive, { nodeId: undefined }));
@@ -166,13 +166,13 @@ describe("no task starts on fewer writes than were confirmed", () => {
 
 describe("no task that stopped for a copy stays down", () => {
   /** `meanwhile` happens while the task is down. */
-  async function restoreBesideCompetitor(meanwhile?: (world: World) => Promise<void>): Promise<void> {
-    const world = await start();
-    const { cluster, user, home } = world;
-    const archive = await archiveOf(world);
+  async function restoreBesideCompetitor(meanwhile?: (fixture: Fixture) => Promise<void>): Promise<void> {
+    const fixture = await start();
+    const { cluster, user, home } = fixture;
+    const archive = await archiveOf(fixture);
     await after(cluster, user.create({ name: "rival", nanoCpus: 1e9, constraints: [`node.hostname==${home.name}`] }));
     await after(cluster, restore(cluster, archive, { nodeId: undefined }));
-    await meanwhile?.(world);
+    await meanwhile?.(fixture);
     await checkReturn(cluster);
   }
 
@@ -199,7 +199,7 @@ describe("no task that stopped for a copy stays down", () => {
     );
   });
 
-  test.each<[string, (world: World) => Promise<void>]>([
+  test.each<[string, (fixture: Fixture) => Promise<void>]>([
     ["a refused forget", (w) => after(w.cluster, forget(w.cluster, false))],
     [
       "a removal of another copy",

@@ -23,10 +23,10 @@ export interface TaskBehavior {
 }
 
 /** A store with its writer and its clock. */
-export type AgentsWorld = Pick<MemoryStore, "store" | "writer"> & { readonly clock: Clock };
+export type AgentsEnvironment = Pick<MemoryStore, "store" | "writer"> & { readonly clock: Clock };
 
 export class FakeAgents {
-  readonly #m: AgentsWorld;
+  readonly #m: AgentsEnvironment;
   readonly #timers = new Map<string, Timer>();
   /** Tasks with a container that runs, by id. */
   readonly running = new Map<string, Task>();
@@ -38,7 +38,7 @@ export class FakeAgents {
   /** If set, every report names this container. */
   container: ContainerStatus | undefined;
 
-  constructor(m: AgentsWorld) {
+  constructor(m: AgentsEnvironment) {
     this.#m = m;
   }
 

@@ -86,13 +86,13 @@ export class TestNode {
   static async start(
     folder: string,
     stateOf: (state: State) => State,
-    { modulesOf, ...world }: { pki: Pki; log: Log; disk: Disk; modulesOf?: ModulesOf },
+    { modulesOf, ...environment }: { pki: Pki; log: Log; disk: Disk; modulesOf?: ModulesOf },
   ): Promise<TestNode> {
     const opened = await openState(folder, process.pid);
     const state = stateOf(opened);
-    const [clock, random, log] = [systemClock, systemRandom, world.log];
+    const [clock, random, log] = [systemClock, systemRandom, environment.log];
     const engine = openEngine(parseEngineAddress("embedded:"), { clock, random });
-    const modules = { state, ...world, engine, clock, random, log, metrics: silentMetrics };
+    const modules = { state, ...environment, engine, clock, random, log, metrics: silentMetrics };
     const starter = new MemberStarter(
       { name: folder.slice(-6), version: "0.1.0", bootId: "boot", onFatal: () => {} },
       {

@@ -34,11 +34,11 @@ export interface OverLinks {
 export async function memberOverLinks(options: OverLinksOptions): Promise<OverLinks> {
   const { path, credentials, machine, addressOf, wrap, metrics, server: serverOptions, ...raftOptions } = options;
   const disk = openDisk(path);
-  const world = { clock: systemClock, log: silentLog, metrics: metrics ?? silentMetrics };
+  const environment = { clock: systemClock, log: silentLog, metrics: metrics ?? silentMetrics };
   const links = new RaftLinks(
     { raftId: options.id },
     {
-      ...world,
+      ...environment,
       addressOf,
       peers: () => member.membership.voters.filter((id) => id !== options.id),
       credentials: () => credentials,
@@ -49,7 +49,7 @@ export async function memberOverLinks(options: OverLinksOptions): Promise<OverLi
   const member: RaftMember = new RaftMember(
     { folder: "raft", bootstrap: false, join: false, segmentBytes: 64 * 1024, ...raftOptions },
     {
-      ...world,
+      ...environment,
       disk: wrap?.(disk) ?? disk,
       sealer: aesSealer(new Uint8Array(32)),
       random: systemRandom,
@@ -69,7 +69,7 @@ export async function memberOverLinks(options: OverLinksOptions): Promise<OverLi
       receiveSnapshot: (message, chunks) => member.receiveSnapshot(message, chunks),
       connectionBroken: (id) => member.connectionBroken(id),
     },
-    world,
+    environment,
   );
   const { bindings = [], ...more } = serverOptions ?? {};
   const server = await testServer({ identity: sourceOf(credentials), ...more, bindings: [binding, ...bindings] });

@@ -76,12 +76,12 @@ export class FolderEngine {
 export async function transferRig({ restic, below = tmpdir() }: { restic?: Restic; below?: string } = {}) {
   const folder = mkdtempSync(join(below, "skep-transfer-"));
   const life = new AbortController();
-  const world = { clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
+  const environment = { clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
   const swarm = await testSwarm();
   const hooks = { onOrder: (_nodeId: string, _order: TransferOrder): void => {}, readIndex: async () => {} };
   const store = { table: () => ({ get: (id: string) => ({ id, description: { hostname: id } }) }) };
   const calls: NodeCalls = new NodeCalls({
-    ...world,
+    ...environment,
     sessionOf: (nodeId) => ({
       isOver: false,
       request({ $case, value: order }) {
@@ -97,7 +97,7 @@ export async function transferRig({ restic, below = tmpdir() }: { restic?: Resti
       },
     }),
   });
-  const jobs = new TransferJobs({ ...world, store: store as unknown as View, calls });
+  const jobs = new TransferJobs({ ...environment, store: store as unknown as View, calls });
   const server = await testServer({
     identity: sourceOf(swarm.manager),
     bindings: [pipeBinding(() => jobs, silentLog)],
@@ -107,7 +107,7 @@ export async function transferRig({ restic, below = tmpdir() }: { restic?: Resti
     const volumeFiles = new HostVolumeFiles(join(folder, id, "transfers"), async () => join(folder, id, "memory"));
     const own = new NodeJobs({
       nodeId: "node",
-      ...world,
+      ...environment,
       engine: engine as unknown as Engine,
       volumeFiles,
       restic,
@@ -122,7 +122,7 @@ export async function transferRig({ restic, below = tmpdir() }: { restic?: Resti
     await server.close();
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   });
-  const copier = new Copier({ ...world, jobs, readIndex: () => hooks.readIndex() });
+  const copier = new Copier({ ...environment, jobs, readIndex: () => hooks.readIndex() });
   return { a: nodes.a.engine, b: nodes.b.engine, nodes, jobs, copier, hooks, server, signal: life.signal };
 }
 

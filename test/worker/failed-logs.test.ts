@@ -8,15 +8,15 @@ import { memoryStore } from "../support/memory.js";
 const dayMs = 24 * 3_600_000;
 
 function start(disk = new SimDisk()) {
-  const world = memoryStore();
-  const [logs, end] = [new FailedLogs({ disk, path: "logs" }, world), new AbortController()];
+  const fixture = memoryStore();
+  const [logs, end] = [new FailedLogs({ disk, path: "logs" }, fixture), new AbortController()];
   logs.run(end.signal).catch(() => undefined);
   onTestFinished(() => end.abort());
   const fail = (serviceId: string, taskId: string) =>
-    logs.add({ atMs: world.clock.now(), serviceId, taskId }, [LogLine.fromPartial({ taskId })]);
+    logs.add({ atMs: fixture.clock.now(), serviceId, taskId }, [LogLine.fromPartial({ taskId })]);
   const read = async (serviceId: string) =>
     (await logs.read({ serviceId, taskId: "" })).map(({ line, failure }) => line?.taskId ?? failure?.message);
-  return { disk, clock: world.clock, fail, read };
+  return { disk, clock: fixture.clock, fail, read };
 }
 
 test("a service that crashes all week stays within the bound, and displaces no other", async () => {

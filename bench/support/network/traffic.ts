@@ -7,7 +7,7 @@ import { skepProgram } from "../../../test/e2e/support/daemon.js";
 import { eventually, type Host, type Hosts, startHosts } from "../../../test/e2e/support/index.js";
 import { releasedProgram } from "../../../test/e2e/support/release.js";
 import { setHeartbeat, startSwarm } from "../../../test/e2e/support/swarm.js";
-import { startWorld } from "../../../test/e2e/support/worlds/index.js";
+import { startTopology } from "../../../test/e2e/support/topologies/index.js";
 import { median } from "../cluster.js";
 import type { Figure } from "./figure.js";
 
@@ -102,16 +102,16 @@ export async function measureBeside(commit: string, rounds: number): Promise<rea
 
 /** Two hosts on public addresses: the overlay through Skep's tunnel, beside a WireGuard tunnel between the hosts. */
 export async function measureTunnel(rounds: number): Promise<readonly Figure[]> {
-  await using world = await startWorld([{ kind: "public" }, { kind: "public" }]);
-  const [h1, h2] = [world.host(1), world.host(2)];
-  const overlay = await overlayOf(world, skepProgram);
-  await world.internet.tunnel.up(h1, h2);
-  for (const host of world.all) await host.exec("ip link set tun0 mtu 1420".split(" "));
+  await using topology = await startTopology([{ kind: "public" }, { kind: "public" }]);
+  const [h1, h2] = [topology.host(1), topology.host(2)];
+  const overlay = await overlayOf(topology, skepProgram);
+  await topology.internet.tunnel.up(h1, h2);
+  for (const host of topology.all) await host.exec("ip link set tun0 mtu 1420".split(" "));
   await serve(h2, []);
   const isEncrypted = async () => /encrypted, [\d.]+ ms/.test(await skep(h1, "node inspect --pretty h1"));
   await eventually(isEncrypted, { what: "the path is encrypted", withinMs: 30_000 });
   const paths = new Map<string, Path>([
-    ["plain WireGuard", { from: h1, enter: [], ip: world.internet.tunnel.address(h2), offset: 0 }],
+    ["plain WireGuard", { from: h1, enter: [], ip: topology.internet.tunnel.address(h2), offset: 0 }],
     ["overlay in the tunnel", overlay],
   ]);
   for (const [name, path] of paths) await eventually(() => requests(path), { what: name, withinMs: 30_000 });

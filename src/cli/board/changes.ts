@@ -88,12 +88,12 @@ async function postIfUnchanged({ ID, Spec }: Service, path: string, client: Clie
   return [];
 }
 
-async function prepareService(change: Change, { client, world }: CommandContext): Promise<PreparedChange> {
+async function prepareService(change: Change, { client, io }: CommandContext): Promise<PreparedChange> {
   const { kind, id, value = "" } = change;
   // Warnings belong to the plan, because the board may own the terminal.
   let warnings = "";
-  const stderr = { ...world.stderr, write: (text: string | Uint8Array) => void (warnings += String(text)) };
-  const request = await updateRequest(updateFlagsFor(change), id, { client, world: { ...world, stderr } });
+  const stderr = { ...io.stderr, write: (text: string | Uint8Array) => void (warnings += String(text)) };
+  const request = await updateRequest(updateFlagsFor(change), id, { client, io: { ...io, stderr } });
   const { Mode } = request.spec;
   const spec = { ...request.spec, Mode: kind === "scale" ? scaledMode(Mode, parseReplicas(value.trim())) : Mode };
   const { ID, Version } = request.service;

@@ -4,7 +4,7 @@ import { messageOf } from "../../base/index.js";
 import type { OverviewBatchEnd, OverviewChange, OverviewLine, SiteRoute, Usage } from "../../docker/index.js";
 import type { Client } from "../client.js";
 import { CliError, DaemonError, isNotFound } from "../errors.js";
-import type { World } from "../world.js";
+import type { Io } from "../io.js";
 import { applyUpdate, type Board, type BoardUpdate, emptyBoard, withRemovals } from "./board.js";
 import { eventsBetween } from "./events.js";
 import { splitLines } from "./lines.js";
@@ -25,7 +25,7 @@ const usageEveryMs = 5_000;
 
 export interface FeedModules {
   readonly client: Client;
-  readonly world: Pick<World, "sleep" | "monotonic">;
+  readonly io: Pick<Io, "sleep" | "monotonic">;
 }
 
 export class BoardFeed {
@@ -74,18 +74,18 @@ export class BoardFeed {
       const stale = end ?? noLeader;
       if (this.#board.atMs === 0) throw new CliError(stale);
       if (stale !== this.#board.stale) this.#publish({ stale });
-      await this.#modules.world.sleep(end === undefined ? noLeaderRetryMs : waitMs, this.#signal);
+      await this.#modules.io.sleep(end === undefined ? noLeaderRetryMs : waitMs, this.#signal);
     }
   }
 
   /** Reads one answer to its end. Returns why the board is stale from then on, or undefined without a leader. */
   async #read(): Promise<string | undefined> {
-    const { client, world } = this.#modules;
+    const { client, io } = this.#modules;
     const connection = new AbortController();
     const { signal } = connection;
     const close = (): void => connection.abort();
     this.#signal.addEventListener("abort", close);
-    let deadlineMs = world.monotonic() + connectMs;
+    let deadlineMs = io.monotonic() + connectMs;
     this.#waitForDeadline(() => deadlineMs, signal).then(close, () => undefined);
     try {
       const { headers, body } = await client.stream("/skep/v1/overview", { signal });
@@ -99,7 +99,7 @@ export class BoardFeed {
             [changes, isFirst] = [[], false];
           } else if (line.Table in emptyBoard) changes.push(line);
         }
-        deadlineMs = world.monotonic() + (isFirst ? connectMs : staleAfterMs);
+        deadlineMs = io.monotonic() + (isFirst ? connectMs : staleAfterMs);
       }
       return stale ? undefined : "The leader has stepped down.";
     } catch (error) {
@@ -112,15 +112,15 @@ export class BoardFeed {
 
   /** Resolves after a deadline that may move. */
   async #waitForDeadline(deadlineMs: () => number, signal: AbortSignal): Promise<void> {
-    const { world } = this.#modules;
-    while (world.monotonic() < deadlineMs()) {
-      await world.sleep(Math.min(staleAfterMs, deadlineMs() - world.monotonic()), signal);
+    const { io } = this.#modules;
+    while (io.monotonic() < deadlineMs()) {
+      await io.sleep(Math.min(staleAfterMs, deadlineMs() - io.monotonic()), signal);
     }
   }
 
   /** Keeps asking for the usage and the sites. The board shows neither while the leader gives none. */
   async #pollUsage(): Promise<never> {
-    const { client, world } = this.#modules;
+    const { client, io } = this.#modules;
     const signal = this.#signal;
     for (;;) {
       let waitMs = usageEveryMs;
@@ -132,7 +132,7 @@ export class BoardFeed {
       const sites = hasSites ? await client.get<SiteRoute[]>("/skep/v1/sites", { signal }).catch(() => null) : [];
       signal.throwIfAborted();
       this.#publish({ usage, sites });
-      await world.sleep(waitMs, signal);
+      await io.sleep(waitMs, signal);
     }
   }
 

@@ -32,13 +32,13 @@ export const audit = verb({
     tail: text("Number of records to show from the end of the audit log", { short: "n", shown: '"all"' }),
     until: text('Show records until a timestamp (e.g. "2026-01-02T13:23:37Z") or relative (e.g. "42m")'),
   },
-  async run({ flags, client, world }) {
-    const stamp = (name: "since" | "until") => flags[name] && sinceStamp(flags[name], world.now(), name);
+  async run({ flags, client, io }) {
+    const stamp = (name: "since" | "until") => flags[name] && sinceStamp(flags[name], io.now(), name);
     const [since, until] = [stamp("since"), stamp("until")];
     const query = { since, until, tail: flags.tail, follow: flags.follow, filters: filtersParam(flags.filter ?? {}) };
-    const reader = new TrailReader({ client, world }, query, printer(flags.format));
+    const reader = new TrailReader({ client, io }, query, printer(flags.format));
     const untilMs = Number(until || 0) * 1000 || Number.POSITIVE_INFINITY;
-    await untilInterrupted(world, (signal) => (flags.follow ? reader.follow(untilMs, signal) : reader.readAll(signal)));
+    await untilInterrupted(io, (signal) => (flags.follow ? reader.follow(untilMs, signal) : reader.readAll(signal)));
   },
 });
 
@@ -64,9 +64,9 @@ class TrailReader {
 
   /** Continues at the cursor after each break. It gives up only if the daemon refuses the request. */
   async follow(untilMs: number, signal: AbortSignal): Promise<void> {
-    const { world } = this.#context;
+    const { io } = this.#context;
     for (;;) {
-      const isLast = world.now() > untilMs;
+      const isLast = io.now() > untilMs;
       try {
         await this.#read(signal);
         if (isLast) return;
@@ -75,19 +75,19 @@ class TrailReader {
         if (isRefused || signal.aborted || this.#cursor === undefined) needsNewerManagers("skep audit")(error);
         this.#warnOnce(messageOf(error).split("\n")[0] ?? "");
       }
-      await world.sleep(reconnectMs, signal);
+      await io.sleep(reconnectMs, signal);
     }
   }
 
   /** Prints only whole batches, so that the cursor tells exactly what was printed. */
   async #read(signal: AbortSignal): Promise<void> {
-    const { client, world } = this.#context;
+    const { client, io } = this.#context;
     const query = this.#cursor === undefined ? this.#query : { ...this.#query, tail: undefined, after: this.#cursor };
     const connection = new AbortController();
     const close = (): void => connection.abort(new CliError("the leader is not responding"));
-    let heardAtMs = world.monotonic();
+    let heardAtMs = io.monotonic();
     const watch = async (): Promise<void> => {
-      while (world.monotonic() - heardAtMs < silenceMaxMs) await world.sleep(1_000, connection.signal);
+      while (io.monotonic() - heardAtMs < silenceMaxMs) await io.sleep(1_000, connection.signal);
     };
     if (query["follow"]) watch().then(close, () => undefined);
     signal.addEventListener("abort", close);
@@ -101,14 +101,14 @@ class TrailReader {
         for (const line of lines.map((each) => JSON.parse(each) as AuditLine)) {
           if ("Cursor" in line) {
             if (line.Missed)
-              world.stderr.write(
+              io.stderr.write(
                 `WARNING: skipped ${plural(line.Missed, "record")} that the audit log no longer retains\n`,
               );
-            if (records.length > 0 || this.#cursor === undefined) world.stdout.write(this.#render(records));
+            if (records.length > 0 || this.#cursor === undefined) io.stdout.write(this.#render(records));
             [this.#cursor, records] = [line.Cursor, []];
           } else records.push(line);
         }
-        heardAtMs = world.monotonic();
+        heardAtMs = io.monotonic();
       }
     } finally {
       signal.removeEventListener("abort", close);
@@ -117,7 +117,7 @@ class TrailReader {
   }
 
   #warnOnce(text: string): void {
-    if (!this.#isInterrupted) this.#context.world.stderr.write(`WARNING: ${text}\n`);
+    if (!this.#isInterrupted) this.#context.io.stderr.write(`WARNING: ${text}\n`);
     this.#isInterrupted = true;
   }
 }

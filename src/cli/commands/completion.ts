@@ -16,8 +16,8 @@ function scriptVerb(shell: string, script: string): Verb {
     args: noArguments,
     anyEngine: true,
     flags: {},
-    async run({ world }) {
-      world.stdout.write(script);
+    async run({ io }) {
+      io.stdout.write(script);
     },
   });
 }

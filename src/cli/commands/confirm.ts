@@ -1,7 +1,7 @@
 // Asks before a change that cannot be undone. Any answer but y or yes means no.
-import type { World } from "../world.js";
+import type { Io } from "../io.js";
 
-export async function confirm(question: string, { stdin, stdout }: World): Promise<boolean> {
+export async function confirm(question: string, { stdin, stdout }: Io): Promise<boolean> {
   stdout.write(`${question} [y/N] `);
   const answer = (await stdin.readLine()).trim().toLowerCase();
   return answer === "y" || answer === "yes";

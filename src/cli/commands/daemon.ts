@@ -2,7 +2,7 @@
 import { anyArguments, verb } from "../command.js";
 import { text, toggle } from "../flags/basic.js";
 import type { FlagTable } from "../flags/flag.js";
-import type { DaemonModule } from "../world.js";
+import type { DaemonModule } from "../io.js";
 
 export const daemon = verb({
   name: "daemon",
@@ -10,8 +10,8 @@ export const daemon = verb({
   about: "Run the Skep daemon on this host",
   args: anyArguments,
   flags: {},
-  raw: async (argv, world) => (await world.loadDaemon()).runDaemon(argv),
-  rawFlags: async (world) => flagTable((await world.loadDaemon()).daemonFlags()),
+  raw: async (argv, io) => (await io.loadDaemon()).runDaemon(argv),
+  rawFlags: async (io) => flagTable((await io.loadDaemon()).daemonFlags()),
   run: async () => undefined,
 });
 

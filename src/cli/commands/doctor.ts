@@ -37,7 +37,7 @@ export const doctor = verb({
   anyEngine: true,
   flags,
   async run(invocation) {
-    const { flags: given, world } = invocation;
+    const { flags: given, io } = invocation;
     const show = (findings: readonly Finding[]): string =>
       renderListing(listing, findings, { format: given.format, quiet: false });
     // A wrong template fails before the checks run.
@@ -45,13 +45,13 @@ export const doctor = verb({
     const findings = await check(invocation);
     const shown = findings.filter(({ Severity }) => !given.quiet || Severity !== "ok");
     const isTable = (given.format ?? "table") === "table";
-    world.stdout.write(isTable ? findingsText(shown) + summaryText(findings) : show(shown));
+    io.stdout.write(isTable ? findingsText(shown) + summaryText(findings) : show(shown));
     return hasFailure(findings) ? 1 : 0;
   },
 });
 
 async function check(invocation: Invocation<typeof flags>): Promise<readonly Finding[]> {
-  const { flags: given, args, client, world } = invocation;
+  const { flags: given, args, client, io } = invocation;
   const dataDir = given["data-dir"];
   if (dataDir?.startsWith("/") === false) throw new CliError("--data-dir must be an absolute path");
   if (given.ssh !== undefined && !given.all) throw new CliError("--ssh needs --all");
@@ -61,25 +61,25 @@ async function check(invocation: Invocation<typeof flags>): Promise<readonly Fin
     pools: given["addr-pool"],
     dataDir,
   };
-  const named = args.map((url) => ({ machine: machineAt(url, world) }));
+  const named = args.map((url) => ({ machine: machineAt(url, io) }));
   const { checkHosts, checkThroughApi } = await import("../doctor/index.js");
-  if (given.all) return await checkHosts([...(await allNodes(invocation)), ...named], options, world);
-  if (named.length > 0) return await checkHosts(named, options, world);
-  const machine = machineOf(client, world);
-  return machine === undefined ? await checkThroughApi(client) : await checkHosts([{ machine }], options, world);
+  if (given.all) return await checkHosts([...(await allNodes(invocation)), ...named], options, io);
+  if (named.length > 0) return await checkHosts(named, options, io);
+  const machine = machineOf(client, io);
+  return machine === undefined ? await checkThroughApi(client) : await checkHosts([{ machine }], options, io);
 }
 
-async function allNodes({ flags: given, client, world }: Invocation<typeof flags>): Promise<readonly Target[]> {
-  await requireSkep(client, world);
+async function allNodes({ flags: given, client, io }: Invocation<typeof flags>): Promise<readonly Target[]> {
+  await requireSkep(client, io);
   const [info, nodes] = await Promise.all([client.get<Info>("/info"), client.get<readonly Node[]>("/nodes")]);
   refuseUnknownNodes(nodes, given);
-  const first = machineOf(client, world);
+  const first = machineOf(client, io);
   const nameOf = ({ ID, Description }: Node): string => Description.Hostname || ID;
   return nodes
     .toSorted((a, b) => compareNatural(nameOf(a), nameOf(b)))
     .map((node) => {
       const asked = node.ID === info.Swarm.NodeID && givenUrl(node, given) === undefined ? first : undefined;
-      return { machine: asked ?? machineOfNode(node, first, given, world), name: nameOf(node), nodeId: node.ID };
+      return { machine: asked ?? machineOfNode(node, first, given, io), name: nameOf(node), nodeId: node.ID };
     });
 }
 

@@ -3,7 +3,7 @@
 import { goJson, type TemplateObject } from "../../gotemplate/index.js";
 import { CliError } from "../errors.js";
 import { formatError, parseFormat } from "../format.js";
-import type { Output } from "../world.js";
+import type { Output } from "../io.js";
 
 export interface InspectOptions<T> {
   readonly names: readonly string[];

@@ -15,10 +15,10 @@ const test = verb({
   about: "Send a test notification to the configured webhook",
   args: noArguments,
   flags: {},
-  async run({ client, world }) {
+  async run({ client, io }) {
     const request = client.post<NotifyTest>("/skep/v1/notify/test", {}).catch(needsNewerManagers("notify test"));
-    const { Reached } = await withSlowNotice("the webhook", request, world);
-    for (const kind of Reached) world.stdout.write(`${results[kind]}\n`);
+    const { Reached } = await withSlowNotice("the webhook", request, io);
+    for (const kind of Reached) io.stdout.write(`${results[kind]}\n`);
   },
 });
 

@@ -47,19 +47,19 @@ export async function removePreview(
   detaches: boolean,
   context: CommandContext,
 ): Promise<void> {
-  const { client, world } = context;
+  const { client, io } = context;
   await lock.client.post(stackPath(stack, "remove"));
   lock.forget();
-  world.stdout.write(`Removing preview ${stack} with its volumes\n`);
+  io.stdout.write(`Removing preview ${stack} with its volumes\n`);
   const follow = async (): Promise<string | undefined> => {
-    for (; ; await world.sleep(pollMs)) {
-      const { Preview } = await retryDuringOutage(() => readStackHistory(stack, client), world);
+    for (; ; await io.sleep(pollMs)) {
+      const { Preview } = await retryDuringOutage(() => readStackHistory(stack, client), io);
       if (!Preview?.Removing || Preview.Obstacle) return Preview?.Obstacle;
     }
   };
-  const blocker = detaches ? undefined : await withSlowNotice(`the removal of ${stack}`, follow(), world);
+  const blocker = detaches ? undefined : await withSlowNotice(`the removal of ${stack}`, follow(), io);
   if (blocker)
-    world.stderr.write(
+    io.stderr.write(
       "WARNING: " +
         `the removal of ${stack} is incomplete and will continue in the background: ${escapeControls(blocker)}\n`,
     );

@@ -13,16 +13,16 @@ export function rm(kind: PayloadKind | "service"): Verb {
     args: someArguments,
     offers: { names: [kind] },
     flags: {},
-    async run({ args, client, world }) {
+    async run({ args, client, io }) {
       await forEach(args, async (name) => {
         const { headers, body } = await client.stream(`/${kind}s/${segment(name)}`, {}, "DELETE");
         for await (const _ of body) continue;
         const keepers = headers["skep-kept-for"];
         if (keepers)
-          world.stderr.write(
+          io.stderr.write(
             `WARNING: The old tasks of ${keepers} still need the ${kind} ${name}. Skep erases its value once an update has replaced them.\n`,
           );
-        world.stdout.write(`${name}\n`);
+        io.stdout.write(`${name}\n`);
       });
     },
   });

@@ -24,7 +24,7 @@ export const taskFlags = {
 export async function printTasks(
   tasks: readonly Task[],
   flags: FlagValues<typeof taskFlags>,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<void> {
   const { format, quiet = false } = flags;
   const truncates = flags["no-trunc"] !== true && !quiet;
@@ -36,7 +36,7 @@ export async function printTasks(
   const shown = isTable
     ? rows.map((row, index) => ({ ...row, name: indented(row.name, rows[index - 1]?.name) }))
     : rows;
-  world.stdout.write(renderListing(listing(truncates, world.now()), shown, { format, quiet }));
+  io.stdout.write(renderListing(listing(truncates, io.now()), shown, { format, quiet }));
 }
 
 interface TaskRow {

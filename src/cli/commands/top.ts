@@ -7,8 +7,8 @@ export const top = verb({
   about: "Show a live dashboard of the swarm in the terminal",
   args: noArguments,
   flags: {},
-  async run({ client, world }) {
+  async run({ client, io }) {
     const { runTop } = await import("../top/run.js");
-    await runTop({ client, world });
+    await runTop({ client, io });
   },
 });

@@ -20,9 +20,9 @@ export const ui = verb({
       short: "p",
     }),
   },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     const { runUi } = await import("../ui/run.js");
-    await runUi({ port: flags.port ?? 0, allowsChanges: flags["allow-changes"] ?? false }, { client, world });
+    await runUi({ port: flags.port ?? 0, allowsChanges: flags["allow-changes"] ?? false }, { client, io });
   },
 });
 

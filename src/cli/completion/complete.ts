@@ -1,7 +1,7 @@
 // Answers the shell's script when the tab key is pressed: one line per candidate, with its description after a tab.
 import type { Client } from "../client.js";
 import type { Verb } from "../command.js";
-import type { World } from "../world.js";
+import type { Io } from "../io.js";
 import { fetchNames } from "./names.js";
 import { type Candidate, type CandidateLookup, type CommandTree, completeWords } from "./place.js";
 
@@ -11,33 +11,31 @@ export const filesLine = ":files";
 export async function complete(
   words: readonly string[],
   tree: CommandTree,
-  world: World,
+  io: Io,
   client: () => Promise<Client>,
 ): Promise<void> {
-  const verbs = await Promise.all(tree.verbs.map((verb) => withFlags(verb, words, world)));
+  const verbs = await Promise.all(tree.verbs.map((verb) => withFlags(verb, words, io)));
   const next = completeWords({ ...tree, verbs }, words);
-  const candidates = "candidates" in next ? next.candidates : await lookUpCandidates(next, client, world);
+  const candidates = "candidates" in next ? next.candidates : await lookUpCandidates(next, client, io);
   const lines = candidates === "files" ? [filesLine] : candidates.map(candidateLine);
-  world.stdout.write(lines.map((line) => `${line}\n`).join(""));
+  io.stdout.write(lines.map((line) => `${line}\n`).join(""));
 }
 
-async function withFlags(verb: Verb, words: readonly string[], world: World): Promise<Verb> {
-  return verb.rawFlags === undefined || !words.includes(verb.name)
-    ? verb
-    : { ...verb, flags: await verb.rawFlags(world) };
+async function withFlags(verb: Verb, words: readonly string[], io: Io): Promise<Verb> {
+  return verb.rawFlags === undefined || !words.includes(verb.name) ? verb : { ...verb, flags: await verb.rawFlags(io) };
 }
 
 async function lookUpCandidates(
   { offers, before, taken }: CandidateLookup,
   client: () => Promise<Client>,
-  world: World,
+  io: Io,
 ): Promise<readonly Candidate[] | "files"> {
   if (offers === "files") return offers;
   const after = "after" in offers ? (offers.after ?? "") : "";
   const found =
     "words" in offers
       ? offers.words.map((word) => ({ word, about: "" }))
-      : await fetchNames(offers.names, await client(), world);
+      : await fetchNames(offers.names, await client(), io);
   return found
     .filter(({ word }) => !taken.some((each) => each === word || (after !== "" && each.startsWith(word + after))))
     .map(({ word, about }) => ({ word: before + word + after, about }));

@@ -12,7 +12,7 @@ import {
 import type { Client } from "../client.js";
 import { familiarImage } from "../commands/images/names.js";
 import type { NamedKind } from "../flags/flag.js";
-import type { World } from "../world.js";
+import type { Io } from "../io.js";
 import type { Candidate } from "./place.js";
 
 /** If the daemon has not answered by then, nothing is offered. */
@@ -22,14 +22,10 @@ const sshWaitMaxMs = 3_000;
 
 type Get = <T>(path: string) => Promise<T>;
 
-export async function fetchNames(
-  kinds: readonly NamedKind[],
-  client: Client,
-  world: World,
-): Promise<readonly Candidate[]> {
+export async function fetchNames(kinds: readonly NamedKind[], client: Client, io: Io): Promise<readonly Candidate[]> {
   const stop = new AbortController();
   const get: Get = (path) => client.get(path, { signal: stop.signal, isExact: true });
-  const late = world.sleep(client.address.kind === "ssh" ? sshWaitMaxMs : namesWaitMaxMs, stop.signal).then(() => []);
+  const late = io.sleep(client.address.kind === "ssh" ? sshWaitMaxMs : namesWaitMaxMs, stop.signal).then(() => []);
   const found = Promise.all(kinds.map((kind) => sources[kind](get)));
   try {
     return (await Promise.race([found, late])).flat().filter(({ word }) => isShellSafe(word));

@@ -3,8 +3,8 @@
 import { mapAtMost } from "../../base/index.js";
 import type { Client } from "../client.js";
 import { CliError } from "../errors.js";
+import type { Io } from "../io.js";
 import { hostsAtOnce } from "../parallel.js";
-import type { World } from "../world.js";
 import { type Context, type HostFacts, skepOf } from "./facts.js";
 import { type Finding, failure, warning } from "./finding.js";
 import { gather, skepFacts, type Target } from "./gather.js";
@@ -29,14 +29,14 @@ const hostsMax = 250;
 export async function checkHosts(
   targets: readonly Target[],
   options: CheckOptions,
-  world: World,
+  io: Io,
 ): Promise<readonly Finding[]> {
   if (targets.length > hostsMax)
     throw new CliError(`at most ${hostsMax} hosts can be checked at once: specify fewer hosts`);
   const unreachable: Finding[] = [];
   const answers = await mapAtMost(targets, hostsAtOnce, async (target): Promise<Reached[]> => {
     try {
-      const facts = await gather(target, options.dataDir ?? "/var/lib/skep", world);
+      const facts = await gather(target, options.dataDir ?? "/var/lib/skep", io);
       const found = skepOf(facts)?.status.Node.NodeID;
       if (target.nodeId === undefined || found === undefined || found === target.nodeId) return [{ target, facts }];
       throw new CliError(`${target.machine.name} connects to a different node (${found})`);

@@ -4,8 +4,8 @@ import { imageStoreSocketOf, isRecord, messageOf } from "../../base/index.js";
 import type { Info, Network, Node, SystemStatus } from "../../docker/index.js";
 import type { Client } from "../client.js";
 import { CliError, ignoreCliError } from "../errors.js";
+import type { Io } from "../io.js";
 import type { Machine } from "../machines/machine.js";
-import type { World } from "../world.js";
 import { type Failed, type HostFacts, hasFailed, type SkepFacts } from "./facts.js";
 import { readSystem, systemScript } from "./system.js";
 
@@ -27,7 +27,7 @@ const answerMs = 30_000;
 const noRootCode = 126;
 
 /** Rejects if no shell runs on the host. */
-export async function gather({ machine, name }: Target, dataDir: string, world: World): Promise<HostFacts> {
+export async function gather({ machine, name }: Target, dataDir: string, io: Io): Promise<HostFacts> {
   // The login may ask questions or fail. That must not count against a daemon.
   if (machine.ssh !== undefined) await machine.run(["true"]);
   const skep = await ask(machine.skep(), skepFacts);
@@ -36,13 +36,13 @@ export async function gather({ machine, name }: Target, dataDir: string, world: 
   const folders = [dataDir, ...(engineDir?.startsWith("/") ? [engineDir] : [])];
   const socket = (hasFailed(engine) ? undefined : imageStoreSocketOf(engine)) ?? "";
   const run = async (asRoot: boolean) => {
-    const startedMs = world.now();
+    const startedMs = io.now();
     const result = await machine.run(["sh", "-s", "--", socket, ...folders], {
       input: systemScript,
       asRoot,
       mayFail: true,
     });
-    return { ...result, folders, startedMs, endedMs: world.now() };
+    return { ...result, folders, startedMs, endedMs: io.now() };
   };
   const first = await run(true);
   const result = first.code === noRootCode ? await run(false) : first;

@@ -1,6 +1,6 @@
 // Runs programs on this machine and on others. The code for that loads at its first use.
 import { orAborted } from "../../base/index.js";
-import type { RunProgram, SshAddress } from "../world.js";
+import type { RunProgram, SshAddress } from "../io.js";
 import type { SshPool } from "./ssh/pool.js";
 
 export interface MachinesOptions {

@@ -1,6 +1,6 @@
 // The terminal of this process.
 import { spawnSync } from "node:child_process";
-import type { Terminal } from "../world.js";
+import type { Terminal } from "../io.js";
 
 const sttyMs = 2_000;
 

@@ -4,8 +4,8 @@ import { request as tlsRequest } from "node:https";
 import { pipeline, Readable } from "node:stream";
 import { decodeLeniently, decodePemWith } from "../../base/index.js";
 import { CliError } from "../errors.js";
+import type { Address, HttpRequest, HttpResponse, HttpTransport, TlsFiles } from "../io.js";
 import { fileErrorText, readTextFile } from "../text-file.js";
-import type { Address, HttpRequest, HttpResponse, HttpTransport, TlsFiles } from "../world.js";
 import { openFile } from "./files.js";
 import type { Machines } from "./machines.js";
 

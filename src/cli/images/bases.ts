@@ -4,8 +4,8 @@ import { isAbsolute, resolve } from "node:path";
 import { decodeLeniently, isRecord, shortestImageName } from "../../base/index.js";
 import type { StackBuild } from "../../compose/index.js";
 import { CliError } from "../errors.js";
+import type { Io } from "../io.js";
 import { readTextFile } from "../text-file.js";
-import type { World } from "../world.js";
 import { imagesInDockerfile, stageNames } from "./dockerfile.js";
 
 /** The bases of each needed build, by the name of their image. A build comes after all that it needs. */
@@ -21,14 +21,14 @@ interface Builds {
  * Finds the bases. `clash` says why they cannot be named contexts: BuildKit would drop a stage that has a context's name.
  * @throws CliError if builds need each other
  */
-export async function findBases(builds: Builds, world: World): Promise<{ bases: Bases; clash: string | undefined }> {
+export async function findBases(builds: Builds, io: Io): Promise<{ bases: Bases; clash: string | undefined }> {
   let clash: string | undefined;
   const found = new Map<StackBuild, ReadonlyMap<string, StackBuild>>();
   const visit = async (build: StackBuild, path: readonly StackBuild[]): Promise<void> => {
     if (found.has(build)) return;
     if (path.includes(build))
       throw new CliError(`circular dependency between builds: ${[...path, build].map(({ key }) => key).join(" -> ")}`);
-    const { bases, stages } = await basesOf(build, builds, world);
+    const { bases, stages } = await basesOf(build, builds, io);
     const stage = stages.find((name) => bases.has(name));
     if (stage)
       clash =
@@ -56,12 +56,12 @@ export function textsIn({ section }: StackBuild, key: "additional_contexts" | "a
   );
 }
 
-async function basesOf(build: StackBuild, { platform, all }: Builds, world: World) {
+async function basesOf(build: StackBuild, { platform, all }: Builds, io: Io) {
   const bases = new Map<string, StackBuild>();
   // `image: nginx` with `FROM nginx` means the registry's image.
   const settled = [...build.images, ...textsIn(build, "additional_contexts").keys()].map(shortestImageName);
   const others = all.filter(({ images }) => images.some((name) => !settled.includes(name)));
-  const text = others.length === 0 ? "" : await dockerfileOf(build, others, world);
+  const text = others.length === 0 ? "" : await dockerfileOf(build, others, io);
   const [TARGETOS = "", TARGETARCH = "", TARGETVARIANT = ""] = platform.split("/");
   const given = Object.entries({ TARGETPLATFORM: platform, TARGETOS, TARGETARCH, TARGETVARIANT });
   const { target } = build.section;
@@ -72,29 +72,29 @@ async function basesOf(build: StackBuild, { platform, all }: Builds, world: Worl
   for (const name of imagesInDockerfile(text, use).map(shortestImageName)) {
     const makers = settled.includes(name) ? [] : others.filter(({ images }) => images.includes(name));
     const base = makers.find(({ isWanted }) => isWanted) ?? makers[0];
-    if (base === undefined || !(base.isWanted || (await canBeBuilt(base, world)))) continue;
+    if (base === undefined || !(base.isWanted || (await canBeBuilt(base, io)))) continue;
     bases.set(name, base);
   }
   return { bases, stages: stageNames(text) };
 }
 
-async function canBeBuilt({ fault, context }: StackBuild, world: World): Promise<boolean> {
-  return fault === undefined && (!isAbsolute(context) || (await world.exists(context)));
+async function canBeBuilt({ fault, context }: StackBuild, io: Io): Promise<boolean> {
+  return fault === undefined && (!isAbsolute(context) || (await io.exists(context)));
 }
 
 /** Returns "" for a file that this machine cannot read. If the file is missing, buildx says so. */
-async function dockerfileOf(build: StackBuild, others: readonly StackBuild[], world: World): Promise<string> {
+async function dockerfileOf(build: StackBuild, others: readonly StackBuild[], io: Io): Promise<string> {
   const { dockerfile, dockerfile_inline: inline } = build.section;
   if (typeof inline === "string") return inline;
   const name = typeof dockerfile === "string" && dockerfile !== "" ? dockerfile : "Dockerfile";
-  const read = (file: string): Promise<string> => readTextFile(resolve(build.context, file), world, decodeLeniently);
+  const read = (file: string): Promise<string> => readTextFile(resolve(build.context, file), io, decodeLeniently);
   if (isAbsolute(build.context))
     return read(name)
       .catch(() => read(name.replace(/Dockerfile$/, "dockerfile")))
       .catch(() => "");
   const base = others.find(({ isWanted, namesImage }) => isWanted && namesImage);
   if (base)
-    world.stderr.write(
+    io.stderr.write(
       `WARNING: the Dockerfile of ${build.key} is in a remote repository, so its base images cannot be detected. ` +
         `If it uses ${base.images[0]}, add 'additional_contexts: ` +
         `{ "${base.images[0]}": "service:${base.key}" }' to its build.\n`,

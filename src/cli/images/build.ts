@@ -43,9 +43,9 @@ type PlacedRound = Round & Pick<BakeRequest, "buildx" | "folder">;
 export async function buildImages(request: BuildRequest, docker: DockerCli, context: CommandContext): Promise<Stored> {
   const rounds = await mapAtMost([...request.targets], 1, async ([platform, targets]): Promise<Round> => {
     const builds = { ...request, platform, targets };
-    return { ...builds, ...(await findBases(builds, context.world)) };
+    return { ...builds, ...(await findBases(builds, context.io)) };
   });
-  return withMemory(request.stack, context.world, async (memory) => {
+  return withMemory(request.stack, context.io, async (memory) => {
     const attempt = (
       builder: Builder,
       former = formerImages(rounds, builder.exportsFolders, docker),
@@ -64,13 +64,13 @@ export async function buildImages(request: BuildRequest, docker: DockerCli, cont
     const builder = buildx ? { buildx, exportsFolders: true } : await findBuilder(docker, clash);
     return attempt(builder, former).catch(async (error: unknown) => {
       if (error instanceof SourceLost) {
-        context.world.stderr.write(`Rebuilding: ${error.message}\n`);
+        context.io.stderr.write(`Rebuilding: ${error.message}\n`);
         memory.layers.clear();
         return attempt(builder);
       }
       const present = buildx && error instanceof BuildFailed ? await findBuilder(docker) : builder;
       if (present.buildx === builder.buildx && present.exportsFolders === builder.exportsFolders) throw error;
-      context.world.stderr.write("Rebuilding: the builder has changed\n");
+      context.io.stderr.write("Rebuilding: the builder has changed\n");
       return attempt(present);
     });
   });

@@ -8,8 +8,8 @@ import type { Readable } from "node:stream";
 import { type ProgramEnd, runProgram } from "../../base/host/index.js";
 import { isDigest, isRecord, readAll, truncate, tryParseJson } from "../../base/index.js";
 import { CliError, ignoreCliError } from "../errors.js";
+import type { Io } from "../io.js";
 import { withoutLogins } from "../words.js";
-import type { World } from "../world.js";
 import { type EngineWish, engineVariables } from "./engine-choice.js";
 import { SourceLost } from "./source.js";
 
@@ -30,16 +30,16 @@ export interface LocalImage {
 }
 
 export class DockerCli {
-  readonly #world: World;
+  readonly #io: Io;
   readonly #env: Env;
 
-  private constructor(env: Env, world: World) {
-    this.#world = world;
+  private constructor(env: Env, io: Io) {
+    this.#io = io;
     this.#env = env;
   }
 
-  static async open(wish: EngineWish, world: World): Promise<DockerCli> {
-    return new DockerCli(await engineVariables(wish, world), world);
+  static async open(wish: EngineWish, io: Io): Promise<DockerCli> {
+    return new DockerCli(await engineVariables(wish, io), io);
   }
 
   /** The settings that choose the builder. */
@@ -49,7 +49,7 @@ export class DockerCli {
 
   /** Shows the program's output on stderr. False: it failed, and has said why. */
   async show(command: readonly string[], env: Env, cwd?: string): Promise<boolean> {
-    const { stderr } = this.#world;
+    const { stderr } = this.#io;
     const output = stderr.isTerminal ? 2 : "pipe";
     const child = this.#spawn(command, {
       cwd,

@@ -3,8 +3,8 @@
 import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { isDigest, isRecord, singleChunk, tryParseJson } from "../../base/index.js";
+import type { Io } from "../io.js";
 import { readTextFile } from "../text-file.js";
-import type { World } from "../world.js";
 import { type Builder, buildxCommands } from "./builder.js";
 import type { Layer } from "./exported-image.js";
 
@@ -21,12 +21,12 @@ export interface Memory {
 }
 
 /** Lends the stack's memory to `use`, and stores the changes, also after a failure. */
-export async function withMemory<T>(stack: string, world: World, use: (memory: Memory) => Promise<T>): Promise<T> {
-  const { XDG_CACHE_HOME: cache, HOME: home } = world.env;
+export async function withMemory<T>(stack: string, io: Io, use: (memory: Memory) => Promise<T>): Promise<T> {
+  const { XDG_CACHE_HOME: cache, HOME: home } = io.env;
   const folder = cache || (home && join(home, ".cache"));
   if (!folder) return use(parseMemory(""));
   const path = join(folder, "skep", "images", `${stack || "_"}.json`);
-  const memory = parseMemory(await readTextFile(path, world).catch(() => ""));
+  const memory = parseMemory(await readTextFile(path, io).catch(() => ""));
   const before = textOf(memory);
   try {
     return await use(memory);
@@ -35,7 +35,7 @@ export async function withMemory<T>(stack: string, world: World, use: (memory: M
     // Hashes are secret. A CI job may have no home that it can write.
     if (text !== before)
       await mkdir(dirname(path), { recursive: true })
-        .then(() => world.writeSecretFile(path, singleChunk(Buffer.from(text))))
+        .then(() => io.writeSecretFile(path, singleChunk(Buffer.from(text))))
         .catch(() => undefined);
   }
 }

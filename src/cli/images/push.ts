@@ -53,8 +53,8 @@ export class Push {
   constructor(request: PushRequest, context: CommandContext) {
     this.#request = request;
     this.#context = context;
-    this.#view = new ProgressView({ ...context.world.stderr, ...(request.isQuiet && { write: () => undefined }) });
-    this.#shownAtMs = context.world.monotonic();
+    this.#view = new ProgressView({ ...context.io.stderr, ...(request.isQuiet && { write: () => undefined }) });
+    this.#shownAtMs = context.io.monotonic();
   }
 
   /** Resolves with the images in their order, when a majority of the managers has them. */
@@ -98,8 +98,8 @@ export class Push {
 
   async #upload(uploads: Uploads): Promise<void> {
     const total = [...uploads.values()].reduce((sum, { blob }) => sum + blob.length, 0);
-    const { client, world } = this.#context;
-    const uploader = new Uploader(client, world);
+    const { client, io } = this.#context;
+    const uploader = new Uploader(client, io);
     let done = 0;
     await mapAtMost([...uploads], uploadsMax, async ([digest, { blob, image }]) => {
       let read = 0;
@@ -144,24 +144,24 @@ export class Push {
   }
 
   async #untilCopied(name: string, pushed: PushedImage): Promise<StoredImage> {
-    const { client, world } = this.#context;
-    const startMs = world.monotonic();
+    const { client, io } = this.#context;
+    const startMs = io.monotonic();
     let hopefulAtMs = startMs;
     for (;;) {
       const [image] = await retryDuringOutage(
         () => client.get<StoredImage[]>("/skep/v1/images", { query: { name } }),
-        world,
+        io,
       );
       if (image === undefined) throw new LayerLost(`the image ${name} was removed during its push`);
       const { Ready, Copies } = image;
       if (Ready && Copies.some(({ Complete }) => Complete)) return image;
-      const nowMs = world.monotonic();
+      const nowMs = io.monotonic();
       if (Copies.filter(({ Error }) => Error === "").length > Copies.length / 2) hopefulAtMs = nowMs;
       if (nowMs - hopefulAtMs > faultWaitMs || nowMs - startMs > copyWaitMs)
         throw await this.#copyFailure(image, pushed);
       const waiting = Copies.flatMap(({ Complete, Hostname }) => (Complete ? [] : Hostname));
       if (nowMs - startMs > 1_000) this.#show(`copying to the managers ${escapeControls(waiting.join(", "))}`);
-      await world.sleep(Math.min(1_000, 30 + (nowMs - startMs) / 10));
+      await io.sleep(Math.min(1_000, 30 + (nowMs - startMs) / 10));
     }
   }
 
@@ -176,14 +176,14 @@ export class Push {
   }
 
   #showUpload(done: number, total: number): void {
-    const { world } = this.#context;
-    const { isTerminal } = world.stderr;
-    if (!isTerminal && world.monotonic() - this.#shownAtMs < progressLineMs) return;
+    const { io } = this.#context;
+    const { isTerminal } = io.stderr;
+    if (!isTerminal && io.monotonic() - this.#shownAtMs < progressLineMs) return;
     this.#show(`sending ${sizeText(done)} of ${sizeText(total)}${isTerminal ? ` ${bar(done / total)}` : ""}`);
   }
 
   #show(step: string): void {
-    this.#shownAtMs = this.#context.world.monotonic();
+    this.#shownAtMs = this.#context.io.monotonic();
     const names = this.#request.images.map(titleOf);
     this.#view.show([`${names.length === 1 ? names[0] : plural(names.length, "image")}: ${step}`], [], []);
   }
@@ -193,13 +193,13 @@ export class Push {
 export async function missingBlobs(
   stack: string,
   digests: readonly string[],
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<Set<string>> {
   const [asked, missing] = [[...new Set(digests)], new Set<string>()];
   while (asked.length > 0) {
     const call = { query: { stack }, body: { Digests: asked.splice(0, askedMax) } };
     const ask = () => client.post<{ Digests: string[] }>("/skep/v1/images/missing", call);
-    for (const digest of (await retryDuringOutage(ask, world)).Digests) missing.add(digest);
+    for (const digest of (await retryDuringOutage(ask, io)).Digests) missing.add(digest);
   }
   return missing;
 }

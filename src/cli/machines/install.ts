@@ -2,7 +2,7 @@
 import { CliError, ConnectionError } from "../errors.js";
 import { text, toggle } from "../flags/basic.js";
 import type { FlagValues } from "../flags/flag.js";
-import type { World } from "../world.js";
+import type { Io } from "../io.js";
 import { readInstallation } from "./installation.js";
 import type { Machine } from "./machine.js";
 import { type Package, Releases } from "./releases.js";
@@ -32,12 +32,12 @@ const shared = new WeakMap<InstallFlags, Releases>();
 export async function ensureDaemon(
   machine: Machine,
   flags: InstallFlags,
-  world: World,
+  io: Io,
 ): Promise<{ readonly installed: boolean; readonly started: boolean }> {
-  const releases = shared.get(flags) ?? new Releases(flags.release, world);
+  const releases = shared.get(flags) ?? new Releases(flags.release, io);
   shared.set(flags, releases);
   const plan = await planDaemon(machine, flags, releases);
-  await startDaemon(machine, plan, world);
+  await startDaemon(machine, plan, io);
   return { installed: plan.step === "install", started: plan.step !== "none" };
 }
 
@@ -58,13 +58,13 @@ export async function planDaemon(machine: Machine, flags: InstallFlags, releases
   return { step: "install", found: await releases.packageFor(machine.name, installation) };
 }
 
-export async function startDaemon(machine: Machine, plan: DaemonPlan, world: World): Promise<void> {
+export async function startDaemon(machine: Machine, plan: DaemonPlan, io: Io): Promise<void> {
   if (plan.step === "none") return;
   if (plan.step === "install") await installPackage(machine, plan.found);
   // systemd refuses the socket while the service runs, and release 0.1 has none.
   const start = "systemctl --quiet enable --now skep.socket 2>/dev/null; systemctl --quiet enable --now skep.service";
   await machine.run(["sh", "-c", start], { asRoot: true, name: "starting skep.service" });
-  const blocker = await waitUntilClear(world, startMs, async (signal) => {
+  const blocker = await waitUntilClear(io, startMs, async (signal) => {
     await machine.skep().until(signal).negotiate();
     return undefined;
   });

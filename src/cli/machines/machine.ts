@@ -3,8 +3,8 @@ import { messageOf } from "../../base/index.js";
 import { Client } from "../client.js";
 import { CliError } from "../errors.js";
 import { skepSocket } from "../host.js";
+import type { Io, ProgramOptions, ProgramResult, SshTarget } from "../io.js";
 import { isSshHost, parseSshUrl, sshUrl, withoutPassword } from "../ssh-url.js";
-import type { ProgramOptions, ProgramResult, SshTarget, World } from "../world.js";
 
 export interface Machine {
   /** Its URL, or "this host". */
@@ -34,27 +34,27 @@ const startAsRoot = `[ "$(id -u)" = 0 ] || {
 }; ${start}`;
 
 /** `url` is `ssh://[USER@]HOST[:PORT]`, or undefined for this host. */
-export function machineAt(url: string | undefined, world: World): Machine {
-  if (url === undefined) return machine(undefined, world);
+export function machineAt(url: string | undefined, io: Io): Machine {
+  if (url === undefined) return machine(undefined, io);
   try {
     const { target, path } = parseSshUrl(url);
-    return machine(target, world, path);
+    return machine(target, io, path);
   } catch (error) {
     throw new CliError(`invalid host ${JSON.stringify(withoutPassword(url))}: ${messageOf(error)}`);
   }
 }
 
 /** The host of the client's daemon. Undefined for a daemon behind TCP. */
-export function machineOf({ address }: Client, world: World): Machine | undefined {
+export function machineOf({ address }: Client, io: Io): Machine | undefined {
   if (address.kind === "tcp") return undefined;
-  return machine(address.kind === "ssh" ? address.target : undefined, world, address.path);
+  return machine(address.kind === "ssh" ? address.target : undefined, io, address.path);
 }
 
 /**
  * Another host of the same swarm. If the user's ssh configuration names `hostname` or `address`, that entry counts.
  * Otherwise ssh logs in as on `first`, directly or through `first`.
  */
-export function machineBeside(first: Machine | undefined, address: string, world: World, hostname = ""): Machine {
+export function machineBeside(first: Machine | undefined, address: string, io: Io, hostname = ""): Machine {
   if (!isSshHost(address)) throw new CliError(`ssh cannot connect to the address ${JSON.stringify(address)}`);
   const target: SshTarget = {
     ...first?.ssh,
@@ -62,17 +62,17 @@ export function machineBeside(first: Machine | undefined, address: string, world
     beside: first?.ssh ?? "here",
     alias: isSshHost(hostname) ? hostname : address,
   };
-  return machine(target, world);
+  return machine(target, io);
 }
 
-function machine(ssh: SshTarget | undefined, world: World, skepPath = skepSocket): Machine {
+function machine(ssh: SshTarget | undefined, io: Io, skepPath = skepSocket): Machine {
   const name = ssh === undefined ? "this host" : sshUrl(ssh);
   const client = (path: string, daemon: "Docker" | "Skep"): Client =>
     new Client(
       ssh === undefined
         ? { daemon, host: `unix://${path}`, address: { kind: "unix", path } }
         : { daemon, host: name, address: { kind: "ssh", target: ssh, path, maySudo: true } },
-      world,
+      io,
     );
   return {
     name,
@@ -82,7 +82,7 @@ function machine(ssh: SshTarget | undefined, world: World, skepPath = skepSocket
     async run(command, { asRoot = false, mayFail = false, ...options } = {}) {
       const program = command[0] ?? "";
       const line = ["sh", "-c", ...(asRoot ? [startAsRoot, start] : [start, "sh"]), ...command];
-      const result = await world.runProgram(ssh, line, { name: program, ...options });
+      const result = await io.runProgram(ssh, line, { name: program, ...options });
       if (result.code === 0 || mayFail) return result;
       const why = result.stderr.trim() || result.stdout.trim() || `exit code ${result.code}`;
       throw new CliError(`${options.name ?? program} failed on ${name}: ${why}`);

@@ -3,8 +3,8 @@ import type { Node } from "../../docker/index.js";
 import { CliError } from "../errors.js";
 import { listOf } from "../flags/basic.js";
 import { type FlagValues, flag } from "../flags/flag.js";
+import type { Io } from "../io.js";
 import { parseSshUrl } from "../ssh-url.js";
-import type { World } from "../world.js";
 import { type Machine, machineAt, machineBeside } from "./machine.js";
 
 export const sshFlags = {
@@ -14,15 +14,15 @@ export const sshFlags = {
 export type SshFlags = FlagValues<typeof sshFlags>;
 
 /** `first` is the host that the user named. The caller checks that the host which answers is that node. */
-export function machineOfNode(node: Node, first: Machine | undefined, flags: SshFlags, world: World): Machine {
+export function machineOfNode(node: Node, first: Machine | undefined, flags: SshFlags, io: Io): Machine {
   const given = givenUrl(node, flags);
-  if (given !== undefined) return machineAt(given, world);
+  if (given !== undefined) return machineAt(given, io);
   // Docker shows 0.0.0.0 as the address of some managers.
   const managerAddress = node.ManagerStatus?.Addr.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");
   const address = [node.Status.Addr, managerAddress, node.Description.Hostname].find(
     (each) => each !== undefined && !/^(|0\.0\.0\.0|127\..*|::1?)$/.test(each),
   );
-  return machineBeside(first, address ?? "", world, node.Description.Hostname);
+  return machineBeside(first, address ?? "", io, node.Description.Hostname);
 }
 
 export function givenUrl({ ID, Description }: Node, { ssh = [] }: SshFlags): string | undefined {

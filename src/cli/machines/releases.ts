@@ -2,8 +2,8 @@
 import { basename, dirname, join } from "node:path";
 import { decodeLeniently, readAll } from "../../base/index.js";
 import { CliError, ignoreCliError } from "../errors.js";
+import type { Io } from "../io.js";
 import { fileErrorText, fileFailure, readTextFile } from "../text-file.js";
-import type { World } from "../world.js";
 import { type Installation, type PackageKind, parseBuild, readInstallation } from "./installation.js";
 import { type Machine, machineAt } from "./machine.js";
 
@@ -29,21 +29,21 @@ const packageBytesMax = 256 * 1024 * 1024;
 
 export class Releases {
   readonly #path: string | undefined;
-  readonly #world: World;
+  readonly #io: Io;
   readonly #model: Machine | undefined;
   #offers: Promise<readonly Offer[]> | undefined;
   readonly #loaded = new Map<Offer, Promise<Package>>();
 
   /** `path` is the flag --release. Without it, the release on `model` counts, and then the release of this CLI. */
-  constructor(path: string | undefined, world: World, model?: Machine) {
+  constructor(path: string | undefined, io: Io, model?: Machine) {
     this.#path = path;
-    this.#world = world;
+    this.#io = io;
     this.#model = model;
   }
 
   /** Picks a package. A host keeps its kind of package. A host without one gets the tarball, if there is a choice. */
   async packageFor(host: string, { arch, release }: Installation): Promise<Package> {
-    this.#offers ??= this.#path === undefined ? this.#installed() : filesAt(this.#path, this.#world);
+    this.#offers ??= this.#path === undefined ? this.#installed() : filesAt(this.#path, this.#io);
     const kinds = release === undefined ? (["tarball", "deb"] as const) : [release.kind];
     const offers = (await this.#offers).filter((each) => each.arch === arch);
     const [offer] = kinds.flatMap((kind) => offers.filter((each) => each.kind === kind));
@@ -66,10 +66,10 @@ export class Releases {
     const model = this.#model;
     const theirs = model && (await readInstallation(model).catch(ignoreCliError))?.release;
     const folder = dirname(dirname(process.execPath));
-    const own = parseBuild(await readTextFile(join(folder, "release.json"), this.#world).catch(() => ""));
+    const own = parseBuild(await readTextFile(join(folder, "release.json"), this.#io).catch(() => ""));
     return [
       ...(model === undefined || theirs === undefined ? [] : [copyOf(model, theirs.folder, theirs.build.arch)]),
-      ...(own === undefined ? [] : [copyOf(machineAt(undefined, this.#world), folder, own.arch)]),
+      ...(own === undefined ? [] : [copyOf(machineAt(undefined, this.#io), folder, own.arch)]),
     ];
   }
 }
@@ -91,29 +91,29 @@ function copyOf(machine: Machine, folder: string, arch: string): Offer {
  */
 export const transferMs = 30 * 60_000;
 
-async function filesAt(path: string, world: World): Promise<readonly Offer[]> {
+async function filesAt(path: string, io: Io): Promise<readonly Offer[]> {
   const isFile = /\.(tar\.gz|deb)$/.test(path);
   const folder = isFile ? dirname(path) : path;
   const sumsFile = join(folder, "SHA256SUMS");
-  const sums = await readTextFile(sumsFile, world, decodeLeniently).catch((error: unknown) => {
+  const sums = await readTextFile(sumsFile, io, decodeLeniently).catch((error: unknown) => {
     throw new CliError(`--release needs the release's checksums: ${fileErrorText(sumsFile, error)}`);
   });
   const offers: Offer[] = [];
   for (const [, sum = "", name = ""] of sums.matchAll(/^([\da-f]{64}) [ *](?:\.\/)?([\w.~+-]+)\r?$/gim)) {
     const [, tarball, deb] = /^skep(?:-.+-linux-(\w+)\.tar\.gz|_.+_(\w+)\.deb)$/.exec(name) ?? [];
     const [file, arch] = [join(folder, name), tarball ?? deb];
-    if (arch === undefined || (isFile ? name !== basename(path) : !(await world.exists(file)))) continue;
+    if (arch === undefined || (isFile ? name !== basename(path) : !(await io.exists(file)))) continue;
     const kind = tarball === undefined ? "deb" : "tarball";
-    offers.push({ name, kind, arch, load: () => readPackage(file, kind, sum.toLowerCase(), world) });
+    offers.push({ name, kind, arch, load: () => readPackage(file, kind, sum.toLowerCase(), io) });
   }
   if (isFile && offers.length === 0)
     throw new CliError(`${sumsFile} has no checksum for a package named ${basename(path)}`);
   return offers;
 }
 
-async function readPackage(file: string, kind: PackageKind, sha256: string, world: World): Promise<Package> {
+async function readPackage(file: string, kind: PackageKind, sha256: string, io: Io): Promise<Package> {
   const tooLong = (): CliError => new CliError(`${file} is longer than ${packageBytesMax} bytes`);
-  const bytes = await readAll(await world.openFile(file).catch(fileFailure(file)), packageBytesMax, tooLong);
+  const bytes = await readAll(await io.openFile(file).catch(fileFailure(file)), packageBytesMax, tooLong);
   const found = await packageOf(basename(file), kind, bytes);
   if (found.sha256 !== sha256) throw new CliError(`${file} does not match its checksum: download it again`);
   return found;

@@ -1,7 +1,7 @@
 // Waits for a condition on a host whose daemon may be starting.
 import { timeoutSignal } from "../../base/host/index.js";
 import { CliError } from "../errors.js";
-import type { World } from "../world.js";
+import type { Io } from "../io.js";
 
 const pollMs = 250;
 
@@ -10,11 +10,11 @@ const pollMs = 250;
  * or with the last reason after `timeoutMs`. The signal ends calls that hang.
  */
 export async function waitUntilClear(
-  world: World,
+  io: Io,
   timeoutMs: number,
   blocker: (signal: AbortSignal) => Promise<string | undefined>,
 ): Promise<string | undefined> {
-  const deadline = world.monotonic() + timeoutMs;
+  const deadline = io.monotonic() + timeoutMs;
   const signal = timeoutSignal(Math.ceil(Math.min(timeoutMs, 2 ** 31 - 1)));
   let last = "it is not responding";
   for (;;) {
@@ -23,8 +23,8 @@ export async function waitUntilClear(
       if (error instanceof CliError) return error.message;
       throw error;
     });
-    if (reason === undefined || signal.aborted || world.monotonic() >= deadline) return reason;
+    if (reason === undefined || signal.aborted || io.monotonic() >= deadline) return reason;
     last = reason;
-    await world.sleep(pollMs);
+    await io.sleep(pollMs);
   }
 }

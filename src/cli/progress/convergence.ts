@@ -12,15 +12,15 @@ import {
 import { type Client, filtersParam } from "../client.js";
 import type { CommandContext } from "../command.js";
 import { isNotFound } from "../errors.js";
+import type { Io } from "../io.js";
 import { parseTimeMs } from "../words.js";
-import type { World } from "../world.js";
 
 type Selection = { readonly service: string } | { readonly stack: string };
 
 export class ConvergencePoller {
   readonly #selection: Selection;
   readonly #client: Client;
-  readonly #world: World;
+  readonly #io: Io;
   readonly #progressAtMs = new Map<string, number>();
   /** The services whose task had to outlive its failed predecessors, and when it failed too. */
   readonly #failedAgainAtMs = new Map<string, number | undefined>();
@@ -28,10 +28,10 @@ export class ConvergencePoller {
   readonly #seenAtMs = new Map<string, number>();
   readonly #firstTasks = new Map<string, string>();
 
-  constructor(selection: Selection, { client, world }: CommandContext) {
+  constructor(selection: Selection, { client, io }: CommandContext) {
     this.#selection = selection;
     this.#client = client;
-    this.#world = world;
+    this.#io = io;
   }
 
   /**
@@ -45,7 +45,7 @@ export class ConvergencePoller {
         if (!isNotFound(error)) throw error;
         return this.#evaluateLocally(signal);
       });
-    const nowMs = this.#world.monotonic();
+    const nowMs = this.#io.monotonic();
     return new Map(
       convergences.map((convergence) => {
         const atMs = Math.max(this.#progressAtMs.get(convergence.ID) ?? nowMs, nowMs - convergence.IdleMs);
@@ -83,7 +83,7 @@ export class ConvergencePoller {
       ? client.get<Service[]>("/services", { query: { filters: filtersParam(filter), status: true }, signal })
       : client.get<Service>(`/services/${selection.service}`, { query: { insertDefaults: false }, signal }));
     const nodes = new Map((await client.get<Node[]>("/nodes", { signal })).map((node) => [node.ID, node]));
-    const nowMs = this.#world.monotonic();
+    const nowMs = this.#io.monotonic();
     return [services].flat().map(({ ID: id, Spec: spec, UpdateStatus: update, Version, JobStatus, ServiceStatus }) => {
       const change = `${id} ${update?.StartedAt ?? Version.Index}`;
       const preceding = new Map<TaskFacts["slot"], Task>();

@@ -45,7 +45,7 @@ export class EarlyHints {
       this.#told.add(fix);
     }
     if (!Started || (Reason !== "starting" && Reason !== "updating")) return;
-    const nowMs = this.#context.world.monotonic();
+    const nowMs = this.#context.io.monotonic();
     if (nowMs - getOrInsert(this.#startingSinceMs, ID, () => nowMs) < checkedAfterMs) return;
     this.#startingSinceMs.set(ID, Number.POSITIVE_INFINITY);
     const explanation = await readExplanation(ID, true, this.#context, signal);
@@ -54,7 +54,7 @@ export class EarlyHints {
 
   #print(text: string): void {
     this.#view.erase();
-    this.#context.world.stderr.write(text);
+    this.#context.io.stderr.write(text);
   }
 }
 

@@ -31,14 +31,14 @@ export class Explainer {
     this.lastLine = lastLine;
     this.id = id;
     this.parts = parts;
-    this.explainsStartAtMs = parts.world.monotonic() + explainStartAfterMs;
+    this.explainsStartAtMs = parts.io.monotonic() + explainStartAfterMs;
   }
 
   /** Asks when there was no progress for long enough, then less and less often. It never repeats a text. */
   async explain(idleMs: number, signal: AbortSignal): Promise<void> {
     if (idleMs < this.nextMs) return;
     this.nextMs *= 2;
-    const { client, world, view } = this.parts;
+    const { client, io, view } = this.parts;
     // The manager may have another version, or none answers. Then the wait continues without an explanation.
     const explanation = await client
       .get<Explanation>(`/skep/v1/services/${this.id}/explain`, { signal })
@@ -46,7 +46,7 @@ export class Explainer {
     if (explanation === undefined || causesKey(explanation) === this.reported) return;
     this.reported = causesKey(explanation);
     view.leave();
-    world.stderr.write(`${explanationText(explanation, paintFor({ ...world, stdout: world.stderr }))}${this.lastLine}`);
+    io.stderr.write(`${explanationText(explanation, paintFor({ ...io, stdout: io.stderr }))}${this.lastLine}`);
   }
 
   /** Prints the errors of the failed tasks, and the last lines of their programs. */
@@ -57,20 +57,20 @@ export class Explainer {
   /** Prints once what the healthcheck says of a task that is slow to start. A typing error in it would cost minutes. */
   async explainStart({ Reason, Started }: Convergence, signal: AbortSignal): Promise<void> {
     const isStarting = Started && (Reason === "starting" || Reason === "updating");
-    if (!isStarting || this.parts.world.monotonic() < this.explainsStartAtMs) return;
+    if (!isStarting || this.parts.io.monotonic() < this.explainsStartAtMs) return;
     this.explainsStartAtMs = Number.POSITIVE_INFINITY;
     await this.printOutputs(healthcheckText, signal);
   }
 
   private async printOutputs(textOf: (explanation: Explanation) => string, signal: AbortSignal): Promise<void> {
-    const { client, world, view } = this.parts;
+    const { client, io, view } = this.parts;
     const explanation = await client
       .get<Explanation>(`/skep/v1/services/${this.id}/explain`, { query: { output: true }, signal })
       .catch(ignoreCliError);
     const text = explanation && textOf(explanation);
     if (!text) return;
     view.leave();
-    world.stderr.write(text);
+    io.stderr.write(text);
   }
 }
 

@@ -2,8 +2,8 @@
 
 import { escapeControls } from "../../base/index.js";
 import { type SlotProgress, stateProgress } from "../../docker/index.js";
+import type { Output } from "../io.js";
 import { ellipsis } from "../words.js";
-import type { Output } from "../world.js";
 
 const barWidth = 50;
 /** A narrower terminal has no room for bars. */

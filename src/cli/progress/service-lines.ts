@@ -1,7 +1,7 @@
 // One line for each service of a deploy. A terminal redraws the lines, and a log gets each state of a service once.
 
 import { getOrInsert } from "../../base/index.js";
-import type { World } from "../world.js";
+import type { Io } from "../io.js";
 import { ProgressView } from "./render.js";
 
 export interface ServiceLine {
@@ -21,13 +21,13 @@ const defaultRows = 24;
 export class ServiceLines {
   /** For other text between the lines. */
   readonly view: ProgressView;
-  readonly #world: World;
+  readonly #io: Io;
   readonly #isTerminal: boolean;
   readonly #seen = new Map<string, Set<string>>();
 
-  constructor(world: World, isQuiet: boolean) {
-    const { stdout, env } = world;
-    this.#world = world;
+  constructor(io: Io, isQuiet: boolean) {
+    const { stdout, env } = io;
+    this.#io = io;
     this.#isTerminal = stdout.isTerminal && env["TERM"] !== "dumb";
     this.view = new ProgressView({
       isTerminal: this.#isTerminal,
@@ -42,7 +42,7 @@ export class ServiceLines {
   show(lines: readonly ServiceLine[], isLast = false): void {
     if (this.#isTerminal) {
       // The cursor cannot go back to a line that has left the screen.
-      const rows = isLast ? Number.POSITIVE_INFINITY : (this.#world.terminal.size().rows || defaultRows) - 1;
+      const rows = isLast ? Number.POSITIVE_INFINITY : (this.#io.terminal.size().rows || defaultRows) - 1;
       return this.view.show(fitted(lines, rows), [], []);
     }
     for (const { name, logged, states } of lines) {

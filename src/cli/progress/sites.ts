@@ -3,7 +3,7 @@
 import { escapeControls, groupBy, listSome } from "../../base/index.js";
 import { type Convergence, type SiteRoute, stallLimitMs } from "../../docker/index.js";
 import { CliError } from "../errors.js";
-import type { World } from "../world.js";
+import type { Io } from "../io.js";
 import type { ProgressView } from "./render.js";
 
 const pollMs = 500;
@@ -29,26 +29,26 @@ export interface SiteWait {
   /** The lines that `printEarlyUrls` has printed. */
   readonly printed?: ReadonlySet<string>;
   readonly view: ProgressView;
-  readonly world: World;
+  readonly io: Io;
   readonly signal: AbortSignal;
 }
 
 /** @throws CliError that names the routes that do not work, with their remedies */
 export async function waitForSites(wait: SiteWait): Promise<void> {
-  const { poll, view, world, signal, withinMs = stallLimitMs } = wait;
+  const { poll, view, io, signal, withinMs = stallLimitMs } = wait;
   const routesIn = (convergences: readonly Convergence[]) => convergences.flatMap(({ Sites = [] }) => Sites);
-  const [startMs, told] = [world.monotonic(), new Set<string>()];
+  const [startMs, told] = [io.monotonic(), new Set<string>()];
   let routes = routesIn(wait.convergences);
   const isOpen = ({ State, Fault }: SiteRoute): boolean =>
     State === "pending" ||
-    ((Fault?.Kind === "proxy" || Fault?.Kind === "unreachable") && world.monotonic() - startMs < proxyFaultWaitMs);
-  while (routes.some(isOpen) && world.monotonic() - startMs < withinMs) {
-    const waiting = world.monotonic() - startMs < tellAfterMs ? [] : routes.filter(isOpen);
+    ((Fault?.Kind === "proxy" || Fault?.Kind === "unreachable") && io.monotonic() - startMs < proxyFaultWaitMs);
+  while (routes.some(isOpen) && io.monotonic() - startMs < withinMs) {
+    const waiting = io.monotonic() - startMs < tellAfterMs ? [] : routes.filter(isOpen);
     for (const line of waiting.map(faultLine).filter((each) => !told.has(each))) {
       told.add(line);
       view.note(line);
     }
-    await world.sleep(pollMs, signal);
+    await io.sleep(pollMs, signal);
     routes = routesIn(await poll());
   }
   // A swarm must stay usable while a host is off.

@@ -6,8 +6,8 @@ import { type Convergence, stallLimitMs } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
 import { CliError, ConnectionError, DaemonError } from "../errors.js";
 import { untilInterrupted } from "../interrupt.js";
+import type { Io } from "../io.js";
 import { humanDuration } from "../words.js";
-import type { World } from "../world.js";
 import { ConvergencePoller } from "./convergence.js";
 import { Explainer } from "./explainer.js";
 import { ProgressView } from "./render.js";
@@ -34,16 +34,16 @@ const outageMaxMs = 30_000;
 /** Returns the exit code. @throws CliError when the service has failed or is stalled, or the daemon stays away */
 export async function waitOnService(
   { id, name, quiet, onRollback }: WaitOptions,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<number> {
-  const view = new ProgressView(quiet ? { ...world.stdout, write: () => undefined } : world.stdout);
-  const explainer = new Explainer(id, { client, world, view });
-  const poller = new ConvergencePoller({ service: id }, { client, world });
-  const warn = warningPrinter(view, world);
+  const view = new ProgressView(quiet ? { ...io.stdout, write: () => undefined } : io.stdout);
+  const explainer = new Explainer(id, { client, io, view });
+  const poller = new ConvergencePoller({ service: id }, { client, io });
+  const warn = warningPrinter(view, io);
   const onOutage = (error: Error): void => view.note(`waiting: ${error.message}`);
   const lastConvergence = async (signal: AbortSignal): Promise<Convergence> => {
-    for (let before: Convergence | undefined; ; await world.sleep(pollMs, signal)) {
-      const [now] = (await retryDuringOutage(() => poller.poll(signal), world, signal, onOutage)).values();
+    for (let before: Convergence | undefined; ; await io.sleep(pollMs, signal)) {
+      const [now] = (await retryDuringOutage(() => poller.poll(signal), io, signal, onOutage)).values();
       if (now === undefined) throw new CliError(`no such service: ${name}`);
       warn(now);
       const isOver = report(view, name, now, before);
@@ -59,12 +59,12 @@ export async function waitOnService(
       if (now.MonitorLeftMs === undefined) await explainer.explain(now.IdleMs, signal);
     }
   };
-  const isOver = await untilInterrupted(world, async (signal) => {
+  const isOver = await untilInterrupted(io, async (signal) => {
     const convergence = await lastConvergence(signal);
-    printHints(convergence, view, world);
+    printHints(convergence, view, io);
     if (onRollback === undefined || !convergence.Update?.State?.startsWith("rollback")) {
-      const poll = async () => [...(await retryDuringOutage(() => poller.poll(signal), world, signal)).values()];
-      await waitForSites({ convergences: [convergence], poll, view, world, signal });
+      const poll = async () => [...(await retryDuringOutage(() => poller.poll(signal), io, signal)).values()];
+      await waitForSites({ convergences: [convergence], poll, view, io, signal });
       return true;
     }
     await explainer.explainFailure(signal);
@@ -148,18 +148,18 @@ function summary({ Mode, Done, Total, Running }: Convergence, isRollback: boolea
 /** Repeats a read while the daemon restarts or the managers elect a leader. `onOutage` gets the first failure. */
 export async function retryDuringOutage<T>(
   read: () => Promise<T>,
-  world: World,
+  io: Io,
   signal?: AbortSignal,
   onOutage?: (error: Error) => void,
 ): Promise<T> {
-  for (let sinceMs: number | undefined; ; await world.sleep(pollMs, signal)) {
+  for (let sinceMs: number | undefined; ; await io.sleep(pollMs, signal)) {
     try {
       return await read();
     } catch (error) {
       if (!isTemporary(error)) throw error;
       if (sinceMs === undefined) onOutage?.(error);
-      sinceMs ??= world.monotonic();
-      if (world.monotonic() - sinceMs > outageMaxMs) throw error;
+      sinceMs ??= io.monotonic();
+      if (io.monotonic() - sinceMs > outageMaxMs) throw error;
     }
   }
 }

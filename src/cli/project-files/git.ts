@@ -5,7 +5,7 @@ import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import { getOrInsert } from "../../base/index.js";
-import type { World } from "../world.js";
+import type { Io } from "../io.js";
 import { tryStat } from "./entries.js";
 
 /** What Git knows about one path. Names are relative to that path, and "" is the path itself. */
@@ -35,11 +35,11 @@ const submoduleMode = "160000";
 
 /** Reads the index of each repository once, however many paths a stack mounts. */
 export class Git {
-  readonly #world: Pick<World, "runProgram">;
+  readonly #io: Pick<Io, "runProgram">;
   readonly #indexes = new Map<string, Promise<Index | undefined>>();
 
-  constructor(world: Pick<World, "runProgram">) {
-    this.#world = world;
+  constructor(io: Pick<Io, "runProgram">) {
+    this.#io = io;
   }
 
   /** Undefined: Git is not installed, or the path is outside any checkout that it accepts. */
@@ -105,9 +105,7 @@ export class Git {
 
   async #run(root: string, words: readonly string[], input = ""): Promise<readonly string[] | undefined> {
     const command = ["git", "--no-optional-locks", "-c", "core.fsmonitor=false", "-C", root, ...words];
-    const result = await this.#world
-      .runProgram(undefined, command, { timeoutMs: gitMaxMs, input })
-      .catch(() => undefined);
+    const result = await this.#io.runProgram(undefined, command, { timeoutMs: gitMaxMs, input }).catch(() => undefined);
     return result?.code === 0 ? (result.stdout.match(/[^\0]+/g) ?? []) : undefined;
   }
 }

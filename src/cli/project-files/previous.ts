@@ -15,7 +15,7 @@ const blobBytesMax = 2 * sentBytesMax;
 export async function downloadContents(
   name: string,
   stack: string,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<Contents | undefined> {
   const download = async (part: "config" | "layer"): Promise<Buffer> => {
     const { body } = await client.stream("/skep/v1/images/files", { query: { stack, name, part } });
@@ -23,9 +23,7 @@ export async function downloadContents(
     return gunzipSync(packed, { maxOutputLength: blobBytesMax });
   };
   try {
-    return await unpack(
-      ...(await retryDuringOutage(() => Promise.all([download("config"), download("layer")]), world)),
-    );
+    return await unpack(...(await retryDuringOutage(() => Promise.all([download("config"), download("layer")]), io)));
   } catch (error) {
     if (error instanceof DaemonError && error.status === 404) return undefined;
     throw error;

@@ -67,7 +67,7 @@ export async function* load(
 /** Keeps asking for the last hour. The page shows no history while the leader gives none. */
 async function* pollHistory(
   { kind, id }: { readonly kind: "service" | "node"; readonly id: string },
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
   signal: AbortSignal,
 ): AsyncGenerator<Loaded, never> {
   for (;;) {
@@ -75,28 +75,28 @@ async function* pollHistory(
       client.get<T>(`/skep/v1/${kind}s/${id}/${what}`, { signal }).catch(() => undefined);
     const history = await read<UsageHistory>("usage");
     yield { history, requests: kind === "service" ? await read<SiteHistory>("requests") : undefined };
-    await world.sleep(historyEveryMs, signal);
+    await io.sleep(historyEveryMs, signal);
   }
 }
 
-async function* pollBackups({ client, world }: CommandContext, signal: AbortSignal): AsyncGenerator<Loaded, never> {
+async function* pollBackups({ client, io }: CommandContext, signal: AbortSignal): AsyncGenerator<Loaded, never> {
   for (;;) {
     yield await client.get<BackupList>("/skep/v1/backups", { signal }).then(
       (backups) => ({ backups, error: undefined }),
       (error: unknown) => ({ error: messageOf(error) }),
     );
-    await world.sleep(backupsEveryMs, signal);
+    await io.sleep(backupsEveryMs, signal);
   }
 }
 
 async function* pollText(
   read: (nowMs: number) => Promise<string>,
-  { world }: CommandContext,
+  { io }: CommandContext,
   signal: AbortSignal,
 ): AsyncGenerator<Loaded, never> {
   for (;;) {
-    yield { lines: (await read(world.now())).trimEnd().split("\n") };
-    await world.sleep(historyEveryMs, signal);
+    yield { lines: (await read(io.now())).trimEnd().split("\n") };
+    await io.sleep(historyEveryMs, signal);
   }
 }
 
@@ -104,7 +104,7 @@ async function* pollText(
 async function* keepLog(
   { id, taskId }: Extract<Subject, { kind: "log" }>,
   tail: number,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
   signal: AbortSignal,
 ): AsyncGenerator<Loaded, never> {
   for (;;) {
@@ -118,6 +118,6 @@ async function* keepLog(
     } catch (error) {
       yield { error: messageOf(error) };
     }
-    await world.sleep(logRetryMs, signal);
+    await io.sleep(logRetryMs, signal);
   }
 }

@@ -4,7 +4,7 @@
 import { BoardFeed } from "../board/feed.js";
 import { paintFor, plain } from "../colour.js";
 import type { CommandContext } from "../command.js";
-import type { World } from "../world.js";
+import type { Io } from "../io.js";
 import { paint, type TerminalCapabilities } from "./paint.js";
 import { pageLines } from "./screen.js";
 import { Session } from "./session.js";
@@ -13,16 +13,16 @@ import { firstState } from "./state.js";
 const printedEventsMax = 10;
 
 export async function runTop(modules: CommandContext): Promise<void> {
-  const { world } = modules;
+  const { io } = modules;
   const end = new AbortController();
   const quit = (): void => end.abort();
-  const forget = world.onInterrupt(quit, ["SIGINT", "SIGTERM"]);
+  const forget = io.onInterrupt(quit, ["SIGINT", "SIGTERM"]);
   try {
     const client = modules.client.until(end.signal);
-    const feed = await BoardFeed.open({ client, world }, end.signal);
-    const isInteractive = world.stdin.isTerminal && world.stdout.isTerminal && world.env["TERM"] !== "dumb";
-    if (isInteractive) await new Session(detectCapabilities(world), { client, world, feed, quit }).run(end.signal);
-    else await printOnce(feed, world);
+    const feed = await BoardFeed.open({ client, io }, end.signal);
+    const isInteractive = io.stdin.isTerminal && io.stdout.isTerminal && io.env["TERM"] !== "dumb";
+    if (isInteractive) await new Session(detectCapabilities(io), { client, io, feed, quit }).run(end.signal);
+    else await printOnce(feed, io);
   } catch (error) {
     if (!end.signal.aborted) throw error;
   } finally {
@@ -31,16 +31,16 @@ export async function runTop(modules: CommandContext): Promise<void> {
   }
 }
 
-async function printOnce(feed: BoardFeed, world: World): Promise<void> {
+async function printOnce(feed: BoardFeed, io: Io): Promise<void> {
   await new Promise<void>((resolve) => feed.subscribe(({ usage, stale }) => (usage || stale) && resolve()));
-  const { columns } = world.stdout;
+  const { columns } = io.stdout;
   const board = { ...feed.board, events: feed.board.events.slice(0, printedEventsMax) };
   const lines = pageLines(board, firstState.page, { rows: Infinity, columns });
-  world.stdout.write(lines.map((line) => `${paint(line, columns, detectCapabilities(world))}\n`).join(""));
+  io.stdout.write(lines.map((line) => `${paint(line, columns, detectCapabilities(io))}\n`).join(""));
 }
 
-function detectCapabilities(world: World): TerminalCapabilities {
-  const { env } = world;
+function detectCapabilities(io: Io): TerminalCapabilities {
+  const { env } = io;
   const locale = env["LC_ALL"] || env["LC_CTYPE"] || env["LANG"] || "";
-  return { hasColour: paintFor(world) !== plain, hasUnicode: /utf-?8/i.test(locale) };
+  return { hasColour: paintFor(io) !== plain, hasUnicode: /utf-?8/i.test(locale) };
 }

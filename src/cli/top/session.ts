@@ -38,16 +38,16 @@ export class Session {
   constructor(abilities: TerminalCapabilities, modules: SessionModules) {
     this.#capabilities = abilities;
     this.#modules = modules;
-    this.#display = new Display(modules.world.stdout);
+    this.#display = new Display(modules.io.stdout);
   }
 
   /** Runs until the input ends or the signal aborts. The terminal is restored in any case. */
   async run(signal: AbortSignal): Promise<void> {
-    const { world, feed } = this.#modules;
-    const restore = await world.terminal.makeRaw();
+    const { io, feed } = this.#modules;
+    const restore = await io.terminal.makeRaw();
     const reading = new AbortController();
     feed.subscribe(() => this.#redraw.notify());
-    world.terminal.onResize(() => this.#repaint(), signal);
+    io.terminal.onResize(() => this.#repaint(), signal);
     try {
       await Promise.race([this.#readInput(reading.signal), this.#drawFrames(signal)]);
     } finally {
@@ -60,24 +60,24 @@ export class Session {
   }
 
   get #size(): Size {
-    const { rows, columns } = this.#modules.world.terminal.size();
+    const { rows, columns } = this.#modules.io.terminal.size();
     return { rows: rows || 24, columns: columns || 80 };
   }
 
   async #readInput(signal: AbortSignal): Promise<void> {
     const keys = keyboard((key, isPasted) => this.#press(key, isPasted));
-    for await (const chunk of this.#modules.world.stdin.bytes(signal)) (this.#shellInput ?? keys).write(chunk);
+    for await (const chunk of this.#modules.io.stdin.bytes(signal)) (this.#shellInput ?? keys).write(chunk);
   }
 
   async #drawFrames(signal: AbortSignal): Promise<never> {
-    const { world, feed } = this.#modules;
+    const { io, feed } = this.#modules;
     for (;;) {
       const size = this.#size;
       if (!this.#shellInput)
         this.#display.draw(
           renderScreen(feed.board, this.#state, size).map((line) => paint(line, size.columns, this.#capabilities)),
         );
-      await world.sleep(frameMs, signal);
+      await io.sleep(frameMs, signal);
       await this.#redraw.wait(signal);
     }
   }
@@ -145,7 +145,7 @@ export class Session {
     this.#shellInput = new PassThrough();
     this.#display.close();
     const greeting = span(`Shell in ${name}. Type 'exit' to return to the dashboard.`, "title");
-    this.#modules.world.stdout.write(`${paint([greeting], this.#size.columns, this.#capabilities)}\r\n`);
+    this.#modules.io.stdout.write(`${paint([greeting], this.#size.columns, this.#capabilities)}\r\n`);
     await runShell(target, this.#shellInput, this.#modules).catch((error: unknown) =>
       this.#showNotice(`the shell in ${name} failed`, messageOf(error)),
     );

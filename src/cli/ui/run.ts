@@ -19,17 +19,17 @@ const connectionsMax = 128;
 
 export async function runUi(
   { port, allowsChanges }: { readonly port: number; readonly allowsChanges: boolean },
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<void> {
   const stop = new AbortController();
   const server = createServer();
   server.maxConnections = connectionsMax;
   try {
-    const [feed, files] = await Promise.all([BoardFeed.open({ client, world }, stop.signal), readFiles()]);
+    const [feed, files] = await Promise.all([BoardFeed.open({ client, io }, stop.signal), readFiles()]);
     const identity = await unlessNotFound(client.get<Identity>("/skep/v1/access/whoami"));
     const routes = new Routes(
       { access: { allowsChanges, identity }, files },
-      { client: client.until(stop.signal), world, feed },
+      { client: client.until(stop.signal), io, feed },
     );
     const gate = new AccessGuard(await listen(server, port));
     server.on("request", (request, response) => {
@@ -39,14 +39,14 @@ export async function runUi(
       else if (decision.kind === "allowed") void routes.answer(decision.path, request, response);
       else {
         response.writeHead(303, decision.headers).end();
-        world.stdout.write(`The dashboard was opened in a browser. For another browser use ${gate.address}\n`);
+        io.stdout.write(`The dashboard was opened in a browser. For another browser use ${gate.address}\n`);
       }
     });
     const rights = rightsText(allowsChanges, identity);
-    world.stdout.write(
+    io.stdout.write(
       `Open this single-use URL in a browser:\n\n    ${gate.address}\n\n${rights} Press Ctrl-C to stop it.\n`,
     );
-    const forget = world.onInterrupt(() => stop.abort());
+    const forget = io.onInterrupt(() => stop.abort());
     await once(stop.signal, "abort");
     forget();
   } finally {

@@ -4,7 +4,14 @@
 import type { TLSSocket } from "node:tls";
 import type { AcceptedClient } from "../../api/host/index.js";
 import type { Caller } from "../../api/index.js";
-import { type Counter, invariant, peerWarningMs, ThrottledLog, type Timer, type World } from "../../base/index.js";
+import {
+  type Counter,
+  type Environment,
+  invariant,
+  peerWarningMs,
+  ThrottledLog,
+  type Timer,
+} from "../../base/index.js";
 import { issueServerCertificate } from "../../manager/ca/host/index.js";
 import { serverNamesIn } from "../../manager/control/index.js";
 import { hasLostRights, isServerName } from "../../model/index.js";
@@ -33,7 +40,7 @@ export interface ClientApi {
   refused(address: string, words: string, name?: string): void;
 }
 
-export interface AccessGateModules extends Omit<World, "random">, FreshnessModules {
+export interface AccessGateModules extends Omit<Environment, "random">, FreshnessModules {
   readonly view: View & Pick<Store, "watch">;
   readonly api: ClientApi;
   /** The addresses and names of this manager. */

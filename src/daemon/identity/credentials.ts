@@ -1,11 +1,11 @@
 // Makes credentials from three PEM texts, if they belong together (ID3).
 
-import { type Disk, messageOf, SwarmError, type World } from "../../base/index.js";
+import { type Disk, type Environment, messageOf, SwarmError } from "../../base/index.js";
 import type { CertificateFacts, Pki } from "../../manager/ca/index.js";
 import type { Credentials } from "../../rpc/index.js";
 import type { KeyAtRest, Pems } from "./files.js";
 
-export interface IdentityModules extends Omit<World, "metrics"> {
+export interface IdentityModules extends Omit<Environment, "metrics"> {
   /** The data folder. */
   readonly disk: Disk;
   readonly pki: Pki;

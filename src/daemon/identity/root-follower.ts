@@ -1,7 +1,7 @@
 // The node's part in a root rotation. It stores the roots that the leader names, and gets a certificate from a new
 // root.
 
-import { messageOf, ProblemLog, Wake, type World } from "../../base/index.js";
+import { type Environment, messageOf, ProblemLog, Wake } from "../../base/index.js";
 import type { SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { NodeIdentity } from "./identity.js";
@@ -9,7 +9,7 @@ import type { NodeIdentity } from "./identity.js";
 /** The least time between two tries to store the roots, or to renew. */
 const retryMs = 5_000;
 
-export interface RootFollowerModules extends Omit<World, "metrics"> {
+export interface RootFollowerModules extends Omit<Environment, "metrics"> {
   readonly identity: NodeIdentity;
 }
 

@@ -1,4 +1,4 @@
-// What the leader needs from the world to get certificates.
+// What the leader needs from its host to get certificates.
 
 import type { AcmeConfig } from "../../gen/skep/v1/specs.js";
 import type { AccountBinding, NamedBundle } from "../../store/index.js";

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import type { View } from "../../store/index.js";
 
-/** Refuses a request that would reach the world outside. `effect` follows "so it". */
+/** Refuses a request that would reach external systems. `effect` follows "so it". */
 export function refuseInDrill({ cluster }: View, effect: string): void {
   if (!cluster?.isDrill) return;
   const remedy = "if the original swarm is gone, run 'skep system end-drill'";

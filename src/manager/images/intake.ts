@@ -4,11 +4,11 @@
 import {
   atMost,
   childController,
+  type Environment,
   SwarmError,
   type Timer,
   Upload,
   type UploadPiece,
-  type World,
 } from "../../base/index.js";
 import type { ImageBlob } from "../../gen/skep/v1/images.js";
 import { type BlobUpload, holdsSentFiles, type ImageIntake, type NewImage, type Uploader } from "../../model/index.js";
@@ -28,7 +28,7 @@ const configBytesMax = 4 * 1024 * 1024;
 /** The number of uploaded blobs whose stack the leader remembers. */
 const proofsMax = 50_000;
 
-export interface IntakeModules extends Pick<World, "clock"> {
+export interface IntakeModules extends Pick<Environment, "clock"> {
   readonly store: View;
   readonly replica: ImageReplica;
   /** Aborts when this leadership ends. */

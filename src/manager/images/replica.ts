@@ -3,13 +3,13 @@
 import {
   atMost,
   childController,
+  type Environment,
   messageOf,
   ProblemLog,
   SwarmError,
   singleChunk,
   sleep,
   Wake,
-  type World,
 } from "../../base/index.js";
 import {
   type BlobRequest,
@@ -30,7 +30,7 @@ const strayMs = 24 * 3_600_000;
 /** For this long, the blobs that an upload relies on stay without a row. */
 const leaseMs = 3_600_000;
 
-export interface ReplicaModules extends Omit<World, "random"> {
+export interface ReplicaModules extends Omit<Environment, "random"> {
   readonly nodeId: string;
   readonly store: Store;
   readonly blobs: Blobs;

@@ -3,7 +3,16 @@
 // The leader announces a subscription in the session. The node answers on a connection of its own, so a slow reader
 // cannot delay heartbeats. The positions exist only in the leader's memory, so an election ends the stream.
 
-import { type Gauge, getOrInsert, messageOf, newId, SwarmError, sleep, Wake, type World } from "../../base/index.js";
+import {
+  type Environment,
+  type Gauge,
+  getOrInsert,
+  messageOf,
+  newId,
+  SwarmError,
+  sleep,
+  Wake,
+} from "../../base/index.js";
 import type { LogBatch, LogReadOptions, LogSubscriptions } from "../../gen/skep/v1/logs.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { LogPart, LogSelector } from "../../model/index.js";
@@ -22,7 +31,7 @@ const openTimeoutMs = 5_000;
 /** Time between two checks of which nodes have the tasks that are followed. */
 const retargetIntervalMs = 100;
 
-export interface LogBrokerModules extends World {
+export interface LogBrokerModules extends Environment {
   readonly store: Store;
 }
 

@@ -11,10 +11,10 @@ export const back = verb({
   anyEngine: true,
   flags: runFlags,
   async run(invocation) {
-    const { args, flags, world } = invocation;
+    const { args, flags, io } = invocation;
     checkRunFlags(flags);
     const { url, names } = splitArguments(args);
     const { goBack } = await import("./go-back.js");
-    await goBack(await connect(url, flags, invocation), names, flags, world);
+    await goBack(await connect(url, flags, invocation), names, flags, io);
   },
 });

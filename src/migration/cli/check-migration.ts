@@ -2,10 +2,10 @@
 
 import { groupBy, mapAtMost } from "../../base/index.js";
 import { CliError, ignoreCliError } from "../../cli/errors.js";
+import type { Io } from "../../cli/io.js";
 import { type InstallFlags, planDaemon } from "../../cli/machines/install.js";
 import { Releases } from "../../cli/machines/releases.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
-import type { World } from "../../cli/world.js";
 import type { Task } from "../../docker/index.js";
 import type { MigrationHosts } from "./hosts.js";
 import type { Finding, MigrationPlan } from "./plan.js";
@@ -16,24 +16,20 @@ import type { Choices } from "./survey/choices.js";
 import { blocks } from "./survey/findings.js";
 import { surveySwarm } from "./survey/survey.js";
 
-export async function checkMigration(
-  hosts: MigrationHosts,
-  flags: Choices & InstallFlags,
-  world: World,
-): Promise<number> {
+export async function checkMigration(hosts: MigrationHosts, flags: Choices & InstallFlags, io: Io): Promise<number> {
   const begun = await findMigration(hosts);
   const migrated = (begun?.journal?.groups ?? []).filter(({ state }) => state !== "docker");
   const skip = new Set(migrated.flatMap(({ serviceIds }) => serviceIds));
   const options = { choices: flags, skip, skep: begun?.journal && hosts.first.skep };
-  const surveyed = (await surveySwarm(hosts, options, world)).plan;
+  const surveyed = (await surveySwarm(hosts, options, io)).plan;
   const tasks = groupBy(await hosts.first.engine.get<readonly Task[]>("/tasks"), ({ ServiceID }) => ServiceID);
   const findings = [
     ...surveyed.findings,
     ...startFindings(recordsOf(surveyed, surveyed.groups, tasks), migrated, begun?.status.Services ?? []),
-    ...(await installFindings(surveyed, hosts, flags, world)),
+    ...(await installFindings(surveyed, hosts, flags, io)),
   ];
   const plan = { ...surveyed, findings };
-  world.stdout.write(`Docker swarm: ${summaryOf(plan)}. Nothing was changed.\n${planText(plan)}`);
+  io.stdout.write(`Docker swarm: ${summaryOf(plan)}. Nothing was changed.\n${planText(plan)}`);
   return blocking(plan).length > 0 ? 1 : 0;
 }
 
@@ -42,9 +38,9 @@ export async function installFindings(
   { nodes }: MigrationPlan,
   hosts: MigrationHosts,
   flags: InstallFlags,
-  world: World,
+  io: Io,
 ): Promise<readonly Finding[]> {
-  const releases = new Releases(flags.release, world);
+  const releases = new Releases(flags.release, io);
   const asking = mapAtMost(
     nodes.filter(({ isReady }) => isReady),
     16,
@@ -60,6 +56,6 @@ export async function installFindings(
       }
     },
   );
-  const blockers = await withRepeatedNotice("looking for Skep on the hosts", asking, world);
+  const blockers = await withRepeatedNotice("looking for Skep on the hosts", asking, io);
   return [...new Set(blockers.flat())].map(blocks);
 }

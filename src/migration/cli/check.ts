@@ -12,8 +12,8 @@ export const check = verb({
   anyEngine: true,
   flags: { ...hostFlags, ...choiceFlags, ...installFlags },
   async run(invocation) {
-    const { flags, args, world } = invocation;
+    const { flags, args, io } = invocation;
     const { checkMigration } = await import("./check-migration.js");
-    return checkMigration(await connect(args[0], flags, invocation), flags, world);
+    return checkMigration(await connect(args[0], flags, invocation), flags, io);
   },
 });

@@ -3,10 +3,10 @@
 import { mapAtMost, plural } from "../../base/index.js";
 import { type Client, segment } from "../../cli/client.js";
 import { CliError } from "../../cli/errors.js";
+import type { Io } from "../../cli/io.js";
 import { ensureDaemon, type InstallFlags } from "../../cli/machines/install.js";
 import { pollMs, retryDuringOutage } from "../../cli/progress/wait.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
-import type { World } from "../../cli/world.js";
 import type { InitRequest, JoinRequest, Node, NodeSpec, Swarm, SwarmInfo } from "../../docker/index.js";
 import { swarmInfo } from "./connect.js";
 import type { MigrationHost, MigrationHosts } from "./hosts.js";
@@ -29,7 +29,7 @@ const readyMaxMs = 120_000;
 export async function startCluster(
   plan: MigrationPlan,
   known: SwarmRecord | undefined,
-  { hosts, flags, world }: { readonly hosts: MigrationHosts; readonly flags: InstallFlags; readonly world: World },
+  { hosts, flags, io }: { readonly hosts: MigrationHosts; readonly flags: InstallFlags; readonly io: Io },
 ): Promise<SwarmRecord> {
   let installs = 0;
   const starting = mapAtMost(
@@ -41,22 +41,18 @@ export async function startCluster(
         ({ isSkep }) => isSkep,
         () => false,
       );
-      if (!answers && (await ensureDaemon(host.machine, flags, world)).installed) installs++;
+      if (!answers && (await ensureDaemon(host.machine, flags, io)).installed) installs++;
       return { node, host, info: await swarmInfo(host.skep) };
     },
   );
-  const members = await withRepeatedNotice("installing and starting Skep on the nodes", starting, world);
-  if (installs > 0) world.stdout.write(`Installed Skep on ${plural(installs, "node")}.\n`);
+  const members = await withRepeatedNotice("installing and starting Skep on the nodes", starting, io);
+  if (installs > 0) io.stdout.write(`Installed Skep on ${plural(installs, "node")}.\n`);
   const skep = await withRepeatedNotice(
     "joining the nodes to the Skep swarm",
-    formSwarm(plan, members, hosts.first, world),
-    world,
+    formSwarm(plan, members, hosts.first, io),
+    io,
   );
-  const ids = await withRepeatedNotice(
-    "waiting until all nodes are ready in Skep",
-    untilReady(members, skep, world),
-    world,
-  );
+  const ids = await withRepeatedNotice("waiting until all nodes are ready in Skep", untilReady(members, skep, io), io);
   const earlier = known?.nodes ?? [];
   const added = members.filter(({ node }) => !earlier.some((each) => each.skepId === ids.get(node.id)));
   const records = await mapAtMost(added, hostsAtOnce, async ({ node }): Promise<NodeRecord> => {
@@ -65,8 +61,7 @@ export async function startCluster(
     await updateNode(skep, skepId, { Labels: labels, Availability: availability });
     return { dockerId, skepId, hostname, address, availability };
   });
-  if (records.length > 0)
-    world.stdout.write(`Skep runs on ${plural(members.length, "node")}, alongside Docker Swarm.\n`);
+  if (records.length > 0) io.stdout.write(`Skep runs on ${plural(members.length, "node")}, alongside Docker Swarm.\n`);
   const kept = earlier.filter(({ dockerId }) => !records.some((record) => record.dockerId === dockerId));
   return { ...known, dockerId: plan.swarmId, nodes: [...kept, ...records] };
 }
@@ -86,17 +81,17 @@ async function formSwarm(
   plan: MigrationPlan,
   members: readonly Member[],
   first: MigrationHost,
-  world: World,
+  io: Io,
 ): Promise<Client> {
   const sponsor = await findOrInit(plan, members, first);
   const { skep } = sponsor.host;
-  await retryDuringOutage(() => skep.post("/skep/v1/move/begin", { body: { DockerClusterID: plan.swarmId } }), world);
+  await retryDuringOutage(() => skep.post("/skep/v1/move/begin", { body: { DockerClusterID: plan.swarmId } }), io);
   const waiting = members.filter((member) => member !== sponsor && member.info.LocalNodeState === "inactive");
   const { JoinTokens } = await skep.get<Swarm>("/swarm");
   // The consensus takes one new member at a time.
-  for (const member of waiting.filter(isManager)) await join(member, sponsor, JoinTokens.Manager, world);
+  for (const member of waiting.filter(isManager)) await join(member, sponsor, JoinTokens.Manager, io);
   const workers = waiting.filter((member) => !isManager(member));
-  await mapAtMost(workers, hostsAtOnce, (member) => join(member, sponsor, JoinTokens.Worker, world));
+  await mapAtMost(workers, hostsAtOnce, (member) => join(member, sponsor, JoinTokens.Worker, io));
   return skep;
 }
 
@@ -133,10 +128,10 @@ async function findOrInit(
 }
 
 /** After 20 s the daemon answers with an error, and goes on joining. */
-async function join(member: Member, sponsor: Member, JoinToken: string, world: World): Promise<void> {
+async function join(member: Member, sponsor: Member, JoinToken: string, io: Io): Promise<void> {
   const { skep } = member.host;
   const body: JoinRequest = { ...addressesOf(member.node), RemoteAddrs: [managerAddress(sponsor.node)], JoinToken };
-  const endMs = world.monotonic() + readyMaxMs;
+  const endMs = io.monotonic() + readyMaxMs;
   try {
     await skep.post("/swarm/join", { body });
   } catch (error) {
@@ -144,7 +139,7 @@ async function join(member: Member, sponsor: Member, JoinToken: string, world: W
     const info = await pollUntil(
       () => swarmInfo(skep),
       ({ LocalNodeState }) => LocalNodeState !== "pending",
-      { world, timeoutMs: endMs - world.monotonic(), everyMs: 5 * pollMs },
+      { io, timeoutMs: endMs - io.monotonic(), everyMs: 5 * pollMs },
     );
     if (info.LocalNodeState !== "active")
       throw new CliError(`${nameOf(member)} did not join: ${shown(info.Error || error.message)}`);
@@ -161,11 +156,7 @@ function managerAddress({ address }: PlannedNode): string {
 }
 
 /** Returns Skep's id of each node. */
-async function untilReady(
-  members: readonly Member[],
-  skep: Client,
-  world: World,
-): Promise<ReadonlyMap<string, string>> {
+async function untilReady(members: readonly Member[], skep: Client, io: Io): Promise<ReadonlyMap<string, string>> {
   const ids = new Map<string, string>();
   const firstLate = async () => {
     const unnamed = members.filter(({ node }) => !ids.get(node.id));
@@ -173,13 +164,13 @@ async function untilReady(
       ids.set(node.id, (await swarmInfo(host.skep)).NodeID),
     );
     const nodes = new Map(
-      (await retryDuringOutage(() => skep.get<Node[]>("/nodes"), world)).map((node) => [node.ID, node]),
+      (await retryDuringOutage(() => skep.get<Node[]>("/nodes"), io)).map((node) => [node.ID, node]),
     );
     const inSkep = ({ node }: Member) => nodes.get(ids.get(node.id) ?? "");
     const late = members.find((member) => inSkep(member)?.Status.State !== "ready");
     return late && { name: nameOf(late), why: shown(inSkep(late)?.Status.Message ?? "it has not joined") };
   };
-  const late = await pollUntil(firstLate, (found) => !found, { world, timeoutMs: readyMaxMs });
+  const late = await pollUntil(firstLate, (found) => !found, { io, timeoutMs: readyMaxMs });
   if (late === undefined) return ids;
   throw new CliError(
     `${late.name} did not become ready in Skep: ${late.why}\nRun skep doctor, then run this command again.`,

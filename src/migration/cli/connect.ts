@@ -23,8 +23,8 @@ export async function connect(
   flags: SshFlags,
   context: CommandContext,
 ): Promise<MigrationHosts> {
-  const { client, world } = context;
-  const machine = url === undefined ? machineOf(client, world) : machineAt(url, world);
+  const { client, io } = context;
+  const machine = url === undefined ? machineOf(client, io) : machineAt(url, io);
   if (machine === undefined)
     throw new CliError("migration does not support tcp:// addresses: specify a manager as ssh://USER@HOST");
   // DOCKER_HOST usually names the old swarm's engine.
@@ -42,7 +42,7 @@ export async function connect(
     const name = escapeControls(hostname);
     const node = all.find(({ ID }) => ID === id);
     if (node === undefined) throw new CliError(`node ${name} is no longer in the Docker swarm`);
-    const host = await hostOf(machineOfNode(node, machine, flags, world));
+    const host = await hostOf(machineOfNode(node, machine, flags, io));
     if ((await swarmInfo(host.engine)).NodeID === id) return host;
     throw new CliError(
       `${host.machine.name} is not the node ${name}: specify that node's SSH address with --ssh ${id}=ssh://USER@HOST`,

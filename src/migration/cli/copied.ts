@@ -2,8 +2,8 @@
 
 import { listSome, plural } from "../../base/index.js";
 import { CliError } from "../../cli/errors.js";
+import type { Io } from "../../cli/io.js";
 import { retryDuringOutage } from "../../cli/progress/wait.js";
-import type { World } from "../../cli/world.js";
 import { type Service, stackLabel } from "../../docker/index.js";
 import { type MigrationStatus, type MigrationSwitch } from "../docker/index.js";
 import type { MigrationHosts } from "./hosts.js";
@@ -19,10 +19,10 @@ export async function startCopied(
     readonly hosts: MigrationHosts;
     readonly names: readonly string[];
     readonly flags: RunFlags;
-    readonly world: World;
+    readonly io: Io;
   },
 ): Promise<number> {
-  const { names, flags, world } = run;
+  const { names, flags, io } = run;
   const { skep } = run.hosts.first;
   const stacks = new Map(
     (await skep.get<Service[]>("/services")).map(({ ID, Spec }) => [ID, Spec.Labels?.[stackLabel]]),
@@ -34,7 +34,7 @@ export async function startCopied(
   const chosen = Services.filter((service) => names.length === 0 || names.some((name) => isNamed(name, service)));
   const staged = chosen.filter(({ Held, Ports }) => Held || Ports !== "open");
   if (staged.length > 0) {
-    world.stdout.write(
+    io.stdout.write(
       `${shown(
         listSome(
           staged.map(({ Name }) => Name),
@@ -42,19 +42,19 @@ export async function startCopied(
         ),
       )}\nStop these in the old swarm and copy their volumes first.\n`,
     );
-    await requireConsent(`Start ${plural(staged.length, "service")}?`, flags, world);
+    await requireConsent(`Start ${plural(staged.length, "service")}?`, flags, io);
     const body: MigrationSwitch = { Services: staged.map(({ ID }) => ({ ID, Held: false, Ports: "open" })) };
     await skep.post("/skep/v1/move/switch", { body });
   }
   const ids = new Set(chosen.map(({ ID }) => ID));
   const lateNames = async (): Promise<readonly string[]> => {
-    const now = await retryDuringOutage(() => skep.get<MigrationStatus>("/skep/v1/move"), world);
+    const now = await retryDuringOutage(() => skep.get<MigrationStatus>("/skep/v1/move"), io);
     return now.Services.filter(({ ID, Running, Desired }) => ids.has(ID) && Running < Desired).map(({ Name }) => Name);
   };
-  const late = await pollUntil(lateNames, (names) => names.length === 0, { world, timeoutMs: timeoutMsOf(flags) });
+  const late = await pollUntil(lateNames, (names) => names.length === 0, { io, timeoutMs: timeoutMsOf(flags) });
   if (late.length > 0) throw new CliError(shown(`${listSome(late, 5)} did not start: run skep service explain`));
   const isAll = Services.every(({ ID, Held }) => !Held || ids.has(ID));
-  world.stdout.write(
+  io.stdout.write(
     `Skep runs ${plural(chosen.length, "service")}.${isAll ? " To complete the migration, run 'skep move finish'." : ""}\n`,
   );
   return 0;

@@ -3,9 +3,9 @@
 import { plural } from "../../base/index.js";
 import type { Client } from "../../cli/client.js";
 import { CliError } from "../../cli/errors.js";
+import type { Io } from "../../cli/io.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import { alignTable } from "../../cli/table.js";
-import type { World } from "../../cli/world.js";
 import type { Node, Service, Task } from "../../docker/index.js";
 import { type MigrationStatus } from "../docker/index.js";
 import { copyFindings, dataRows, type NodePairs, pairNodes, unplaced } from "./copy-plan.js";
@@ -25,7 +25,7 @@ export async function copySwarm(
   hosts: MigrationHosts,
   skep: Client,
   flags: Choices & { readonly node?: readonly (readonly [string, string])[] },
-  world: World,
+  io: Io,
 ): Promise<number> {
   const [nodes, services, migration] = await Promise.all([
     skep.get<readonly Node[]>("/nodes"),
@@ -34,7 +34,7 @@ export async function copySwarm(
   ]);
   if (migration.Nodes.some(({ InDockerSwarm }) => InDockerSwarm))
     throw new CliError("the new swarm shares hosts with a Docker swarm: use skep move start");
-  const { plan, logins } = await surveySwarm(hosts, { choices: flags, skep, asks: true, isCopy: true }, world);
+  const { plan, logins } = await surveySwarm(hosts, { choices: flags, skep, asks: true, isCopy: true }, io);
   const pairs = pairNodes(plan.nodes, nodes, flags.node ?? []);
   const imported = new Set(migration.Services.map(({ ID }) => ID));
   const findings = [
@@ -46,7 +46,7 @@ export async function copySwarm(
     ),
   ];
   const isBlocked = findings.some(({ level }) => level === "blocks");
-  world.stdout.write(
+  io.stdout.write(
     `Docker swarm: ${summaryOf(plan)}.${isBlocked ? " Nothing was changed." : ""}\n${findingLines(findings)}`,
   );
   if (isBlocked) return 1;
@@ -57,17 +57,13 @@ export async function copySwarm(
   const nodeIds = new Map([...pairs].map(([id, { ID }]) => [id, ID]));
   const ids = await withRepeatedNotice(
     "copying secrets, configs and networks",
-    createObjects(plan, hosts, skep, nodeIds, world, { isCopy: true }),
-    world,
+    createObjects(plan, hosts, skep, nodeIds, io, { isCopy: true }),
+    io,
   );
-  const serviceIds = await withRepeatedNotice("creating the services", createStaged(plan.services, ids, skep), world);
-  const tasks = await withRepeatedNotice(
-    "placing the tasks",
-    placedTasks(skep, new Set(serviceIds.values()), world),
-    world,
-  );
+  const serviceIds = await withRepeatedNotice("creating the services", createStaged(plan.services, ids, skep), io);
+  const tasks = await withRepeatedNotice("placing the tasks", placedTasks(skep, new Set(serviceIds.values()), io), io);
   const rows = dataRows(plan, pairs, nodes, serviceIds, tasks).map((cells) => cells.map(shown).join("\t"));
-  world.stdout.write(
+  io.stdout.write(
     `Copied and verified ${plural(plan.secrets.length, "secret")}. ` +
       `Created ${plural(plan.services.length, "service")} in Skep, not yet started.\n` +
       findingLines(unplaced(serviceIds, tasks)) +
@@ -91,7 +87,7 @@ async function copyLabels(plan: MigrationPlan, pairs: NodePairs, skep: Client): 
 }
 
 /** Waits until the scheduler has seen each task, so that the list of data can name the new nodes. */
-async function placedTasks(skep: Client, serviceIds: ReadonlySet<string>, world: World): Promise<readonly Task[]> {
+async function placedTasks(skep: Client, serviceIds: ReadonlySet<string>, io: Io): Promise<readonly Task[]> {
   const look = async () => {
     const { Services } = await skep.get<MigrationStatus>("/skep/v1/move");
     const desired = Services.filter(({ ID }) => serviceIds.has(ID)).reduce((sum, { Desired }) => sum + Desired, 0);
@@ -101,6 +97,5 @@ async function placedTasks(skep: Client, serviceIds: ReadonlySet<string>, world:
     const isSettled = tasks.length >= desired && tasks.every(({ NodeID, Status }) => NodeID || Status.Err);
     return { tasks, isSettled };
   };
-  return (await pollUntil(look, ({ isSettled }) => isSettled, { world, timeoutMs: placementMaxMs, everyMs: 250 }))
-    .tasks;
+  return (await pollUntil(look, ({ isSettled }) => isSettled, { io, timeoutMs: placementMaxMs, everyMs: 250 })).tasks;
 }

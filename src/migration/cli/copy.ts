@@ -19,10 +19,10 @@ export const copy = verb({
     node: flag(listOf("list", parsePair), 'Map an old node to the new node that replaces it (format: "OLD=NEW")'),
   },
   async run({ flags, args: [from, to], ...context }) {
-    const skep = to === undefined ? context.client : machineAt(to, context.world).skep();
+    const skep = to === undefined ? context.client : machineAt(to, context.io).skep();
     if (!(await skep.negotiate()).isSkep) throw new CliError("specify a manager of the new Skep swarm as ssh://NEW");
     const { copySwarm } = await import("./copy-swarm.js");
-    return copySwarm(await connect(from, flags, context), skep, flags, context.world);
+    return copySwarm(await connect(from, flags, context), skep, flags, context.io);
   },
 });
 

@@ -3,7 +3,7 @@
 import { mapAtMost, plural } from "../../base/index.js";
 import { type Client, filtersParam } from "../../cli/client.js";
 import { CliError } from "../../cli/errors.js";
-import type { World } from "../../cli/world.js";
+import type { Io } from "../../cli/io.js";
 import { type Network, type Node, type Service } from "../../docker/index.js";
 import { isParked, type JournalEntry, type MigrationStatus, type MigrationSwitch } from "../docker/index.js";
 import { backFindings } from "./back-findings.js";
@@ -29,12 +29,7 @@ import { withSkepHomes } from "./switch/homes.js";
 import { callsAtOnce, Migration } from "./switch/migration.js";
 import { activateNodes, parkAgain, settleNodes } from "./switch/pause.js";
 
-export async function goBack(
-  hosts: MigrationHosts,
-  names: readonly string[],
-  flags: RunFlags,
-  world: World,
-): Promise<void> {
+export async function goBack(hosts: MigrationHosts, names: readonly string[], flags: RunFlags, io: Io): Promise<void> {
   const { engine, skep } = hosts.first;
   const [begun, docker] = await Promise.all([findMigration(hosts), swarmInfo(engine)]);
   const before = begun?.journal;
@@ -50,7 +45,7 @@ export async function goBack(
           "but no Skep manager with the record of that migration is reachable on this host: " +
           "start Skep, or specify another manager",
       );
-    world.stdout.write("No service group has been migrated.\n");
+    io.stdout.write("No service group has been migrated.\n");
     return;
   }
   const copied = await skep.get<JournalEntry[]>("/skep/v1/move/journal", { query: { key: copiedKey } });
@@ -61,14 +56,14 @@ export async function goBack(
     );
   const chosen = selectGroups(before.groups, names).filter(({ state }) => state !== "docker");
   const findings = await findingsFor(chosen, before, hosts);
-  world.stdout.write(findingLines(findings));
+  io.stdout.write(findingLines(findings));
   if (findings.some(({ level }) => level === "blocks"))
     throw new CliError("The rollback to Docker Swarm is blocked. Nothing was changed.");
   const settled = chosen.filter((group) => !isUnderway(group));
-  if (settled.length > 0) await requireConsent(`Return ${plural(chosen.length, "group")} to Docker?`, flags, world);
+  if (settled.length > 0) await requireConsent(`Return ${plural(chosen.length, "group")} to Docker?`, flags, io);
   const writer = await JournalWriter.takeOver(skep, "back");
   const journal = (await readJournal(skep)) ?? before;
-  const migration = new Migration(journal.swarm, { hosts, skep, world, journal: writer });
+  const migration = new Migration(journal.swarm, { hosts, skep, io, journal: writer });
   // A group that a killed command has left on its way may be down, so it goes back, too.
   const switches = journal.groups
     .filter((group) => isUnderway(group) || (group.state === "skep" && chosen.some(({ name }) => name === group.name)))
@@ -88,7 +83,7 @@ export async function goBack(
   const left = journal.groups.filter(
     (group) => group.state === "skep" && !switches.some((groupSwitch) => groupSwitch.group === group),
   );
-  world.stdout.write(
+  io.stdout.write(
     left.length === 0
       ? "All services are back in Docker Swarm. Deploy to Docker from now on. " +
           "To migrate again, run 'skep move start'.\n"

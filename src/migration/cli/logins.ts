@@ -12,8 +12,8 @@ import {
 import { type Client, segment } from "../../cli/client.js";
 import { registryAuth } from "../../cli/commands/service/registry-login.js";
 import { DaemonError } from "../../cli/errors.js";
+import type { Io } from "../../cli/io.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
-import type { World } from "../../cli/world.js";
 import type { AuthConfig, RegistryLogin } from "../../docker/index.js";
 import { explain } from "./objects.js";
 import type { Finding, MigrationPlan } from "./plan.js";
@@ -52,7 +52,7 @@ const triesMax = 3;
 export async function findLogins(
   plan: MigrationPlan,
   options: LoginOptions,
-  world: World,
+  io: Io,
 ): Promise<{ readonly logins: Logins; readonly findings: readonly Finding[] }> {
   const stored = (await options.skep?.get<readonly RegistryLogin[]>("/skep/v1/registries")) ?? [];
   const open = repositoriesOf(plan).filter(
@@ -61,15 +61,15 @@ export async function findLogins(
   );
   const asking = mapAtMost([...groupBy(open, ({ domain }) => domain)], 8, async ([domain, all]) => ({
     domain,
-    answers: await askRegistry(all, undefined, options.engine, world),
+    answers: await askRegistry(all, undefined, options.engine, io),
   }));
-  const registries = await withRepeatedNotice("checking access to the images in their registries", asking, world);
+  const registries = await withRepeatedNotice("checking access to the images in their registries", asking, io);
   const logins = new Map<string, AuthConfig>();
   const findings: Finding[] = [];
   for (const { domain, answers } of registries) {
     const having = (...kinds: readonly Access[]) =>
       answers.flatMap(({ access, repository }) => (kinds.includes(access) ? repository : []));
-    const { login, denied } = await chooseLogin(domain, having("denied"), options, world);
+    const { login, denied } = await chooseLogin(domain, having("denied"), options, io);
     if (login) logins.set(domain, login);
     findings.push(...findingsFor(domain, denied, having("missing", "silent")));
   }
@@ -106,28 +106,18 @@ function repositoriesOf({ services, groups }: MigrationPlan): readonly Repositor
 }
 
 /** Checks the access to repositories. A registry that stays silent is not asked about its other repositories. */
-async function askRegistry(
-  repositories: readonly Repository[],
-  login: AuthConfig | undefined,
-  engine: Client,
-  world: World,
-) {
+async function askRegistry(repositories: readonly Repository[], login: AuthConfig | undefined, engine: Client, io: Io) {
   let isSilent = false;
   return mapAtMost(repositories, 4, async (repository) => {
-    const access: Access = isSilent ? "silent" : await accessTo(repository, login, engine, world);
+    const access: Access = isSilent ? "silent" : await accessTo(repository, login, engine, io);
     isSilent ||= access === "silent";
     return { repository, access };
   });
 }
 
-async function accessTo(
-  { image }: Repository,
-  login: AuthConfig | undefined,
-  engine: Client,
-  world: World,
-): Promise<Access> {
+async function accessTo({ image }: Repository, login: AuthConfig | undefined, engine: Client, io: Io): Promise<Access> {
   const stop = new AbortController();
-  world.sleep(answerMaxMs, stop.signal).then(
+  io.sleep(answerMaxMs, stop.signal).then(
     () => stop.abort(),
     () => undefined,
   );
@@ -152,25 +142,25 @@ async function chooseLogin(
   domain: string,
   closed: readonly Repository[],
   { engine, asks }: LoginOptions,
-  world: World,
+  io: Io,
 ): Promise<{ readonly login?: AuthConfig; readonly denied: readonly Repository[] }> {
   let best: Awaited<ReturnType<typeof chooseLogin>> = { denied: closed };
   const attempt = async (login: AuthConfig | undefined): Promise<void> => {
     if (!login?.password && !login?.identitytoken) return;
     const answers = await withRepeatedNotice(
       `logging in to ${shown(domain)}`,
-      askRegistry(closed, login, engine, world),
-      world,
+      askRegistry(closed, login, engine, io),
+      io,
     );
     const denied = answers.flatMap(({ access, repository }) =>
       access === "denied" || access === "silent" ? repository : [],
     );
     if (denied.length < best.denied.length) best = { login, denied };
   };
-  const header = closed[0] && (await registryAuth(closed[0].name, world));
+  const header = closed[0] && (await registryAuth(closed[0].name, io));
   if (header) await attempt(JSON.parse(Buffer.from(header, "base64url").toString()) as AuthConfig);
-  for (let tries = 0; asks && world.stdin.isTerminal && tries < triesMax && best.denied.some(needsLogin); tries++) {
-    world.stderr.write(
+  for (let tries = 0; asks && io.stdin.isTerminal && tries < triesMax && best.denied.some(needsLogin); tries++) {
+    io.stderr.write(
       `${shown(
         listSome(
           best.denied.map(({ name }) => name),
@@ -178,11 +168,9 @@ async function chooseLogin(
         ),
       )} needs a login.\nUsername for ${shown(domain)}: `,
     );
-    const username = (await world.stdin.readLine()).trim();
+    const username = (await io.stdin.readLine()).trim();
     if (username === "") break;
-    await attempt(
-      authConfigOf({ username, secret: await world.stdin.readSecret("Password: ") }, registryServer(domain)),
-    );
+    await attempt(authConfigOf({ username, secret: await io.stdin.readSecret("Password: ") }, registryServer(domain)));
   }
   return best;
 }

@@ -3,7 +3,7 @@
 import { mapAtMost } from "../../base/index.js";
 import { type Client, segment } from "../../cli/client.js";
 import { CliError, DaemonError } from "../../cli/errors.js";
-import type { World } from "../../cli/world.js";
+import type { Io } from "../../cli/io.js";
 import type { Network, Payload, PayloadKind, Rotation } from "../../docker/index.js";
 import type { MigrationHosts } from "./hosts.js";
 import type { MigrationPlan, PlannedNetwork, SkepIds } from "./plan.js";
@@ -22,7 +22,7 @@ export async function createObjects(
   hosts: MigrationHosts,
   skep: Client,
   nodeIds: SkepIds,
-  world: World,
+  io: Io,
   { isCopy = false, withTask }: Options = {},
 ): Promise<SkepIds> {
   const ids = new Map(nodeIds);
@@ -30,7 +30,7 @@ export async function createObjects(
   const secrets = await Payloads.open("secret", skep, ids, isCopy);
   const missing = secrets.toCopy(plan.secrets);
   const read = () =>
-    readSecrets(missing, plan, hosts, world, (secret, value) => secrets.put(secret, value.toString("base64")));
+    readSecrets(missing, plan, hosts, io, (secret, value) => secrets.put(secret, value.toString("base64")));
   await (withTask && missing.length > 0 ? withTask(read) : read());
   await mapAtMost(configs.toCopy(plan.configs), 8, (config) => configs.put(config, config.Spec.Data ?? ""));
   await createNetworks(plan.networks, skep, ids);

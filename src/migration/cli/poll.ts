@@ -1,9 +1,10 @@
 // The wait that all steps of a migration share.
+
+import type { Io } from "../../cli/io.js";
 import { pollMs } from "../../cli/progress/wait.js";
-import type { World } from "../../cli/world.js";
 
 interface PollOptions {
-  readonly world: Pick<World, "monotonic" | "sleep">;
+  readonly io: Pick<Io, "monotonic" | "sleep">;
   readonly timeoutMs: number;
   readonly everyMs?: number;
 }
@@ -12,12 +13,12 @@ interface PollOptions {
 export async function pollUntil<T>(
   look: () => Promise<T>,
   isDone: (value: T) => boolean,
-  { world, timeoutMs, everyMs = pollMs }: PollOptions,
+  { io, timeoutMs, everyMs = pollMs }: PollOptions,
 ): Promise<T> {
-  const endMs = world.monotonic() + timeoutMs;
+  const endMs = io.monotonic() + timeoutMs;
   for (;;) {
     const value = await look();
-    if (isDone(value) || world.monotonic() >= endMs) return value;
-    await world.sleep(everyMs);
+    if (isDone(value) || io.monotonic() >= endMs) return value;
+    await io.sleep(everyMs);
   }
 }

@@ -8,7 +8,7 @@ import { mapAtMost, readAll, singleChunk } from "../../base/index.js";
 import { type Client, filtersParam, segment, unlessNotFound } from "../../cli/client.js";
 import { logFrames } from "../../cli/commands/service/log-frames.js";
 import { CliError, DaemonError, ignoreCliError } from "../../cli/errors.js";
-import type { World } from "../../cli/world.js";
+import type { Io } from "../../cli/io.js";
 import type { Payload, ServiceSpec, Task } from "../../docker/index.js";
 import type { MigrationHost, MigrationHosts } from "./hosts.js";
 import type { MigrationPlan, PlannedNode } from "./plan.js";
@@ -51,7 +51,7 @@ interface Reader {
   readonly host: MigrationHost;
   readonly image: string;
   readonly folders: readonly string[];
-  readonly world: World;
+  readonly io: Io;
 }
 
 /** Calls `use` with each secret and its value, after Docker has confirmed the value. */
@@ -59,7 +59,7 @@ export async function readSecrets(
   secrets: readonly Payload[],
   plan: MigrationPlan,
   hosts: MigrationHosts,
-  world: World,
+  io: Io,
   use: (secret: Payload, value: Buffer) => Promise<void>,
 ): Promise<void> {
   await removeReader(hosts);
@@ -69,7 +69,7 @@ export async function readSecrets(
   if (node === undefined) throw new CliError("no node of the Docker swarm is active, so its secrets cannot be read");
   const host = await hosts.of(node);
   await removeImages(host.engine);
-  const reader = { docker, node, host, world, folders: await foldersOf(host), image: await importImage(host.engine) };
+  const reader = { docker, node, host, io, folders: await foldersOf(host), image: await importImage(host.engine) };
   try {
     for (let at = 0; at < secrets.length; at += secretsPerTask) {
       const batch = secrets.slice(at, at + secretsPerTask);
@@ -166,13 +166,13 @@ async function readBatch(secrets: readonly Payload[], first: Needs, reader: Read
 }
 
 /** Resolves when the task runs, or has ended. */
-async function startTask(spec: ServiceSpec, { docker, world }: Reader): Promise<Task> {
+async function startTask(spec: ServiceSpec, { docker, io }: Reader): Promise<Task> {
   const { ID } = await docker.post<{ ID: string }>("/services/create", { body: spec });
   const query = { filters: filtersParam({ service: [ID] }) };
   const hasStarted = ([task]: readonly Task[]): boolean =>
     ["running", "failed", "rejected", "complete", "shutdown"].includes(task?.Status.State ?? "");
   const [task] = await pollUntil(() => docker.get<readonly Task[]>("/tasks", { query }), hasStarted, {
-    world,
+    io,
     timeoutMs: startMaxMs,
     everyMs: pollMs,
   });

@@ -3,7 +3,7 @@
 import { listSome, mapAtMost } from "../../base/index.js";
 import { confirm } from "../../cli/commands/confirm.js";
 import { CliError, ConnectionError, needsNewerManagers } from "../../cli/errors.js";
-import type { World } from "../../cli/world.js";
+import type { Io } from "../../cli/io.js";
 import { isParked, type MigrationStatus } from "../docker/index.js";
 import { swarmInfo } from "./connect.js";
 import type { MigrationHosts } from "./hosts.js";
@@ -32,9 +32,9 @@ export async function findMigration({ first: { skep } }: MigrationHosts): Promis
   return status.Active ? { status, journal: await readJournal(skep) } : undefined;
 }
 
-export async function requireConsent(question: string, { yes }: RunFlags, world: World): Promise<void> {
-  if (yes !== true && !(await confirm(question, world)))
-    throw new CliError(`${world.stdin.isTerminal ? "" : "\n"}Cancelled. In a script, pass --yes.`);
+export async function requireConsent(question: string, { yes }: RunFlags, io: Io): Promise<void> {
+  if (yes !== true && !(await confirm(question, io)))
+    throw new CliError(`${io.stdin.isTerminal ? "" : "\n"}Cancelled. In a script, pass --yes.`);
 }
 
 /** All groups without names. */
@@ -66,14 +66,14 @@ export async function runSwitches(
   importer: Importer,
   flags: RunFlags,
 ): Promise<boolean> {
-  const { world } = migration;
+  const { io } = migration;
   const progress = new MigrationProgress(
     switches.map(({ group }) => group),
-    world,
+    io,
   );
   const driver = new Driver(migration, { progress, importer, timeoutMs: timeoutMsOf(flags) });
   let isStopping = false;
-  const forget = world.onInterrupt(() => {
+  const forget = io.onInterrupt(() => {
     forget();
     isStopping = true;
     progress.warn("Finishing the groups that are in progress. Press Ctrl-C again to stop now, and resume later.");

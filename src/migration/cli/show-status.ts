@@ -2,8 +2,8 @@
 
 import { groupBy, listSome } from "../../base/index.js";
 import { CliError } from "../../cli/errors.js";
+import type { Io } from "../../cli/io.js";
 import { alignTable } from "../../cli/table.js";
-import type { World } from "../../cli/world.js";
 import { type Node, type Service, type Task } from "../../docker/index.js";
 import { isParked, type MigrationService, type MigrationStatus } from "../docker/index.js";
 import { swarmInfo } from "./connect.js";
@@ -21,7 +21,7 @@ const stateTexts: Readonly<Record<GroupState, string>> = {
   returning: "going back",
 };
 
-export async function showStatus(hosts: MigrationHosts, world: World): Promise<void> {
+export async function showStatus(hosts: MigrationHosts, io: Io): Promise<void> {
   const { engine } = hosts.first;
   const [begun, { ControlAvailable }] = await Promise.all([findMigration(hosts), swarmInfo(engine)]);
   const services = ControlAvailable ? await engine.get<Service[]>("/services") : [];
@@ -31,19 +31,19 @@ export async function showStatus(hosts: MigrationHosts, world: World): Promise<v
         "Docker has parked services (scaled to zero by a migration), " +
           "but no Skep manager with the record of that migration is reachable on this host",
       );
-    world.stdout.write("No migration is in progress.\n");
+    io.stdout.write("No migration is in progress.\n");
     return;
   }
   const tasks = ControlAvailable ? await engine.get<Task[]>("/tasks") : [];
   const groups = begun.journal?.groups ?? [];
   const docker = new Map(services.map((service) => [service.ID, service]));
-  world.stdout.write(tableOf(groups, begun.status, docker, tasks));
+  io.stdout.write(tableOf(groups, begun.status, docker, tasks));
   const nodes = ControlAvailable && needsPause(groups) ? await engine.get<Node[]>("/nodes") : [];
   const active = nodes.flatMap(({ ID, Spec, Description }) =>
     Spec.Availability === "active" ? (Description?.Hostname ?? ID) : [],
   );
   if (nodes.length > 0 && active.length === 0 && groups.some(({ state }) => state === "docker"))
-    world.stdout.write(`${pausedText}\n`);
+    io.stdout.write(`${pausedText}\n`);
   const warnings = [
     ...(active.length > 0
       ? [
@@ -56,8 +56,8 @@ export async function showStatus(hosts: MigrationHosts, world: World): Promise<v
     ),
     ...begun.status.Nodes.flatMap(({ Hostname, Conflicts }) => Conflicts.map((text) => `${Hostname}: ${text}`)),
   ];
-  for (const warning of warnings) world.stderr.write(`WARNING: ${shown(warning)}\n`);
-  world.stdout.write(`${adviceFor(groups, begun.status)}\n`);
+  for (const warning of warnings) io.stderr.write(`WARNING: ${shown(warning)}\n`);
+  io.stdout.write(`${adviceFor(groups, begun.status)}\n`);
 }
 
 function tableOf(

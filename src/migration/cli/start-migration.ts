@@ -3,9 +3,9 @@
 import { groupBy, listSome, mapAtMost, plural } from "../../base/index.js";
 import { unlessNotFound } from "../../cli/client.js";
 import { CliError } from "../../cli/errors.js";
+import type { Io } from "../../cli/io.js";
 import type { InstallFlags } from "../../cli/machines/install.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
-import type { World } from "../../cli/world.js";
 import type { Service, Task } from "../../docker/index.js";
 import { type MigrationStatus } from "../docker/index.js";
 import { installFindings } from "./check-migration.js";
@@ -41,7 +41,7 @@ interface Run {
   readonly hosts: MigrationHosts;
   readonly names: readonly string[];
   readonly flags: RunFlags & Choices & InstallFlags;
-  readonly world: World;
+  readonly io: Io;
   /** Replaces the survey of the hosts. */
   readonly survey?: typeof surveySwarm;
 }
@@ -78,7 +78,7 @@ async function resume(journal: Journal | undefined, run: Run): Promise<boolean> 
 
 /** Migrates the groups that are still in Docker, as they are now. */
 async function migrateFurther(run: Run): Promise<boolean> {
-  const { hosts, names, world } = run;
+  const { hosts, names, io } = run;
   const begun = await findMigration(hosts);
   const migrated = migratedGroups(begun?.journal);
   const migratedIds = new Set(migrated.flatMap(({ serviceIds }) => serviceIds));
@@ -98,14 +98,14 @@ async function migrateFurther(run: Run): Promise<boolean> {
   );
   const findings = [
     ...surveyed.plan.findings,
-    ...(await installFindings(surveyed.plan, hosts, run.flags, world)),
+    ...(await installFindings(surveyed.plan, hosts, run.flags, io)),
     ...startFindings(records, migrated, begun?.status.Services ?? []),
   ];
   const chosen = groups.map(({ name }) => name);
   const plan = { ...surveyed.plan, findings: findings.filter(({ group }) => !group || chosen.includes(group)) };
-  world.stdout.write(`Docker swarm: ${summaryOf(plan)}.\n${planText({ ...plan, groups })}`);
+  io.stdout.write(`Docker swarm: ${summaryOf(plan)}.\n${planText({ ...plan, groups })}`);
   if (blocking(plan).length > 0) throw new CliError("The migration is blocked. Nothing was changed.");
-  await requireConsent(`Migrate ${plural(groups.length, "group")} to Skep?`, run.flags, world);
+  await requireConsent(`Migrate ${plural(groups.length, "group")} to Skep?`, run.flags, io);
   const swarm = await startCluster(plan, begun?.journal?.swarm, run);
   const migration = await openMigration(swarm, run);
   // The question may have been open for long, and another command may have run meanwhile.
@@ -114,9 +114,9 @@ async function migrateFurther(run: Run): Promise<boolean> {
     throw new CliError("another command has migrated service groups in the meantime: run this command again");
   await migration.journal.putSwarm(swarm);
   await storeLogins(surveyed.logins, migration.skep);
-  const ids = await withRepeatedNotice("copying secrets, configs and networks", copyObjects(plan, migration), world);
-  if (plan.secrets.length > 0) world.stdout.write(`Copied and verified ${plural(plan.secrets.length, "secret")}.\n`);
-  await withRepeatedNotice("writing the migration journal", recordGroups(plan, records, journal, migration), world);
+  const ids = await withRepeatedNotice("copying secrets, configs and networks", copyObjects(plan, migration), io);
+  if (plan.secrets.length > 0) io.stdout.write(`Copied and verified ${plural(plan.secrets.length, "secret")}.\n`);
+  await withRepeatedNotice("writing the migration journal", recordGroups(plan, records, journal, migration), io);
   const switches = records.map((group): GroupSwitch => ({ group, direction: "forward" }));
   const importer: Importer = (services) => createStaged(services, ids, migration.skep);
   return withPausedNodesActive(migration, () => runSwitches(switches, migration, importer, run.flags));
@@ -152,7 +152,7 @@ async function withPausedNodesActive<T>({ swarm, skep }: Migration, work: () => 
 }
 
 async function conclude(isComplete: boolean, run: Run): Promise<number> {
-  const { hosts, world } = run;
+  const { hosts, io } = run;
   const journal = await readJournal(hosts.first.skep);
   if (journal === undefined) throw new CliError("the migration journal no longer exists");
   const migration = await openMigration(journal.swarm, run);
@@ -173,13 +173,13 @@ async function conclude(isComplete: boolean, run: Run): Promise<number> {
         "then run 'skep move start' to retry or 'skep move back' to roll back.",
     );
   if (added.length > 0) {
-    world.stdout.write(
+    io.stdout.write(
       `${shown(listSome(added, 5))} appeared in Docker during the migration and was not migrated: ` +
         "run 'skep move start' again.\n",
     );
     return 0;
   }
-  world.stdout.write(
+  io.stdout.write(
     left === 0
       ? "Deploy to Skep from now on. Run 'skep move finish' to complete the migration, " +
           "or 'skep move back' to roll back.\n"
@@ -189,27 +189,27 @@ async function conclude(isComplete: boolean, run: Run): Promise<number> {
   return 0;
 }
 
-async function openMigration(swarm: SwarmRecord, { hosts, world }: Run): Promise<Migration> {
+async function openMigration(swarm: SwarmRecord, { hosts, io }: Run): Promise<Migration> {
   const { skep } = hosts.first;
-  return new Migration(swarm, { hosts, skep, world, journal: await JournalWriter.takeOver(skep, "start") });
+  return new Migration(swarm, { hosts, skep, io, journal: await JournalWriter.takeOver(skep, "start") });
 }
 
 function survey(journal: Journal | undefined, run: Run) {
-  const { hosts, flags: choices, world } = run;
+  const { hosts, flags: choices, io } = run;
   const skip = new Set(migratedGroups(journal).flatMap(({ serviceIds }) => serviceIds));
   return (run.survey ?? surveySwarm)(
     hosts,
     { choices, skip, skep: journal && hosts.first.skep, asks: choices.yes !== true },
-    world,
+    io,
   );
 }
 
 /** Copies Docker's objects to Skep. */
 function copyObjects(plan: MigrationPlan, migration: Migration): Promise<SkepIds> {
   // An earlier run may have paused Docker's nodes. They then take tasks only while new secrets are read.
-  const { hosts, skep, swarm, world } = migration;
+  const { hosts, skep, swarm, io } = migration;
   const ids = new Map(swarm.nodes.map(({ dockerId, skepId }) => [dockerId, skepId]));
-  if (!swarm.hasChangedNodes) return createObjects(plan, hosts, skep, ids, world);
+  if (!swarm.hasChangedNodes) return createObjects(plan, hosts, skep, ids, io);
   const originals = new Map(swarm.nodes.map(({ dockerId, availability }) => [dockerId, availability]));
   const nodes = plan.nodes.map((node) => ({ ...node, availability: originals.get(node.id) ?? node.availability }));
   const withTask = async (read: () => Promise<void>): Promise<void> => {
@@ -219,7 +219,7 @@ function copyObjects(plan: MigrationPlan, migration: Migration): Promise<SkepIds
       await pauseNodes(migration);
     }
   };
-  return createObjects({ ...plan, nodes }, hosts, skep, ids, world, { withTask });
+  return createObjects({ ...plan, nodes }, hosts, skep, ids, io, { withTask });
 }
 
 function migratedGroups(journal: Journal | undefined): readonly GroupRecord[] {

@@ -15,10 +15,10 @@ export const start = verb({
   anyEngine: true,
   flags,
   async run(invocation) {
-    const { args, flags: given, world } = invocation;
+    const { args, flags: given, io } = invocation;
     checkRunFlags(given);
     const { url, names } = splitArguments(args);
     const { startMigration } = await import("./start-migration.js");
-    return startMigration({ hosts: await connect(url, given, invocation), names, flags: given, world });
+    return startMigration({ hosts: await connect(url, given, invocation), names, flags: given, io });
   },
 });

@@ -12,11 +12,11 @@ export const status = verb({
   anyEngine: true,
   flags: hostFlags,
   async run(invocation) {
-    const { args, flags, world } = invocation;
+    const { args, flags, io } = invocation;
     const { url, names } = splitArguments(args);
     if (names.length > 0)
       throw new CliError(escapeControls(`invalid host ${JSON.stringify(names[0])}: expected ssh://USER@HOST`));
     const { showStatus } = await import("./show-status.js");
-    await showStatus(await connect(url, flags, invocation), world);
+    await showStatus(await connect(url, flags, invocation), io);
   },
 });

@@ -2,7 +2,7 @@
 // of Skep waits for a container of Docker, and a container of Docker that comes second is removed. Docker starts its
 // containers without asking, so such a container may run for a moment. The guard reports that.
 
-import { type Counter, childController, messageOf, Wake, type World } from "../../base/index.js";
+import { type Counter, childController, type Environment, messageOf, Wake } from "../../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine } from "../../engine/index.js";
 import type { MigrationState } from "../../gen/skep/v1/dispatcher.js";
 import type { DockerConflict } from "../../gen/skep/v1/objects.js";
@@ -23,7 +23,7 @@ const removedMax = 1_000;
 const taskContainers = { [taskLabel]: "" };
 const remedy = "Stop deploying to the old swarm, and stop that service there.";
 
-export interface GuardModules extends World {
+export interface GuardModules extends Environment {
   readonly engine: Engine;
   readonly isOwn: (container: ContainerSummary) => boolean;
   readonly isEngineUnresponsive: () => boolean;

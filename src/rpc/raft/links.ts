@@ -1,6 +1,6 @@
 // This member's links to the other members of the consensus. They implement the network that src/raft needs.
 
-import { type Counter, getOrInsert, ThrottledLog, type Timer, type World } from "../../base/index.js";
+import { type Counter, type Environment, getOrInsert, ThrottledLog, type Timer } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { Credentials } from "../connection/credentials.js";
 import { RaftLink } from "./link.js";
@@ -19,7 +19,7 @@ export interface RaftLinksOptions {
   readonly raftId: number;
 }
 
-export interface RaftLinksModules extends Omit<World, "random"> {
+export interface RaftLinksModules extends Omit<Environment, "random"> {
   /** The host:port of a member, read at every dial; undefined while it is unknown. */
   addressOf(raftId: number): string | undefined;
   /**

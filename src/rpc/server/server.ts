@@ -8,7 +8,7 @@ import {
   type ServerOptions,
   setLogVerbosity,
 } from "@grpc/grpc-js";
-import { atMost, SwarmError, type Timer, type World } from "../../base/index.js";
+import { atMost, type Environment, SwarmError, type Timer } from "../../base/index.js";
 import type { CredentialSource } from "../connection/credentials.js";
 import type { Access } from "./access.js";
 import { type AuthorizationModules, authorization } from "./authorization.js";
@@ -34,7 +34,7 @@ const http2 = "h2";
 
 export type RpcServerOptions = TlsListenerOptions;
 
-export interface RpcServerModules extends Omit<World, "random"> {
+export interface RpcServerModules extends Omit<Environment, "random"> {
   readonly identity: CredentialSource;
   readonly bindings: readonly Binding[];
   readonly apiClients?: ApiClients | undefined;

@@ -1,4 +1,4 @@
-// Advances the simulated world: one timer, then everything that follows from it without time passing. Turns of members
+// Advances the simulation: one timer, then everything that follows from it without time passing. Turns of members
 // are kept here instead of as timers, because there are so many of them.
 
 import type { VirtualClock } from "../time.js";

@@ -1,6 +1,6 @@
 // The agent: keeps a session with the leader for as long as the daemon runs, and opens a new one whenever it breaks.
 
-import { messageOf, ProblemLog, sleep, untilAborted, Wake, type World } from "../../base/index.js";
+import { type Environment, messageOf, ProblemLog, sleep, untilAborted, Wake } from "../../base/index.js";
 import {
   type AgentOpen,
   type Assignments,
@@ -40,7 +40,7 @@ const goodbyeTimeoutMs = 500;
 /** The level of the first release whose leader answers `askVisitors`. */
 const firstVisitorLevel = 6;
 
-export interface AgentModules extends Omit<World, "metrics"> {
+export interface AgentModules extends Omit<Environment, "metrics"> {
   readonly reporter: Reporter;
   readonly contact?: LeaderContact;
   /**

@@ -1,7 +1,7 @@
 // Removes old images that Skep pulled while their disk is above the swarm's limit. The leader says which images
 // the services need, so a node without a leader removes nothing.
 
-import { atMost, type Counter, deferred, isKind, messageOf, sleep, type World } from "../../base/index.js";
+import { atMost, type Counter, deferred, type Environment, isKind, messageOf, sleep } from "../../base/index.js";
 import type { ImageStore, StoredImage } from "../../engine/index.js";
 import type { ImageQuestion, NeededImages } from "../../gen/skep/v1/dispatcher.js";
 import { askedImageKeysMax, type DiskBounds, diskBounds, imageKey, imageMatcher } from "../../model/index.js";
@@ -14,7 +14,7 @@ const answerMs = 10_000;
 /** An older answer of the leader does not count. */
 const answerAgeMaxMs = 10_000;
 
-export interface ImageCollectorModules extends Omit<World, "random"> {
+export interface ImageCollectorModules extends Omit<Environment, "random"> {
   readonly images: ImageStore;
   readonly files: LedgerFiles;
   /** The used percent of the images' disk. Undefined: it is unknown. */

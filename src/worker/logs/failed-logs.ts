@@ -1,7 +1,7 @@
 // Keeps the last lines of failed tasks beyond their containers. Each task has one file, whose name is all the index.
 // Lines wait in memory until they are written, so a slow or full disk delays no task.
 
-import { type Disk, messageOf, ProblemLog, Wake, type World } from "../../base/index.js";
+import { type Disk, type Environment, messageOf, ProblemLog, Wake } from "../../base/index.js";
 import { LogBatch, type LogFailure, type LogLine, type LogSubscription } from "../../gen/skep/v1/logs.js";
 import { byTimestamp } from "../../model/index.js";
 import type { LogItem } from "./batches.js";
@@ -22,7 +22,7 @@ interface Entry extends FailedTask {
 
 export class FailedLogs {
   readonly #folder: LogFolder;
-  readonly #modules: World;
+  readonly #modules: Environment;
   /** By the id of the task. */
   readonly #entries = new Map<string, Entry>();
   readonly #added = new Wake();
@@ -30,7 +30,7 @@ export class FailedLogs {
   readonly #unwanted = new Set<string>();
   #loading: Promise<void> | undefined;
 
-  constructor(folder: LogFolder, modules: World) {
+  constructor(folder: LogFolder, modules: Environment) {
     this.#folder = folder;
     this.#modules = modules;
   }

@@ -1,7 +1,7 @@
 // Makes the kernel's tables match the wanted tables. It remembers the kernel's entries, so a change does not
 // have to read them.
 
-import { type Counter, type Gauge, messageOf, type Timer, type World } from "../../base/index.js";
+import { type Counter, type Environment, type Gauge, messageOf, type Timer } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import { CheckPeriod } from "./check-period.js";
 import { changesBetween } from "./difference.js";
@@ -17,7 +17,7 @@ const faultMs = 7_000;
 const repeatedReads = 3;
 const repeatedMs = 35_000;
 
-interface KernelTablesModules extends Omit<World, "random"> {
+interface KernelTablesModules extends Omit<Environment, "random"> {
   /** On a slow node the kernel's programs get the same extra time as the engine. */
   readonly engine: Pick<Engine, "slackMs">;
   /** Whether the engine may also be in a Docker swarm. */

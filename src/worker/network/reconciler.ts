@@ -1,6 +1,6 @@
 // Makes the engine's bridges and the kernel's tables match the rows, round after round. `#round` has the steps.
 
-import { backoffMs, deferred, messageOf, ProblemLog, sleep, Wake, type World } from "../../base/index.js";
+import { backoffMs, deferred, type Environment, messageOf, ProblemLog, sleep, Wake } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
 import { FastPath } from "./fast-path/fast-path.js";
@@ -27,7 +27,7 @@ const engineMs = 100;
 /** After this many tries a bridge stays when the node leaves, because a container of somebody else uses it. */
 const removalTries = 10;
 
-export interface ReconcilerModules extends World {
+export interface ReconcilerModules extends Environment {
   readonly engine: Engine;
   /** Absent: this node's engine is simulated. */
   readonly kernel: Kernel | undefined;

@@ -1,6 +1,6 @@
 // Keeps the proxy of this node running with the leader's sites, and reports its state and its requests.
 
-import { backoffMs, messageOf, ProblemLog, sleep, Wake, type World } from "../../base/index.js";
+import { backoffMs, type Environment, messageOf, ProblemLog, sleep, Wake } from "../../base/index.js";
 import type { SiteChange, SiteReport, SiteRequests } from "../../gen/skep/v1/sites.js";
 import { deepEqual, unsealSite } from "../../model/index.js";
 import type { IngressState } from "../network/index.js";
@@ -22,7 +22,7 @@ const ingressPollMs = 100;
 const siteFaultsMax = 100;
 const faultLengthMax = 400;
 
-export interface SitesModules extends Omit<World, "metrics">, Pick<ReachModules, "hasTasks" | "warnings"> {
+export interface SitesModules extends Omit<Environment, "metrics">, Pick<ReachModules, "hasTasks" | "warnings"> {
   /** Absent: the engine is on another host. */
   readonly proxy?: Proxy | undefined;
   /** Absent: the host has no real firewall. */

@@ -1,6 +1,6 @@
 // The tasks of this node. It combines the leader's assignments, the local state and the engine's containers.
 
-import { deferred, type Gauge, SwarmError, sleep, type World } from "../../base/index.js";
+import { deferred, type Environment, type Gauge, SwarmError, sleep } from "../../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine, EngineInfo } from "../../engine/index.js";
 import type { Assignments, KnownAssignment, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.js";
@@ -51,7 +51,7 @@ export interface TasksOptions {
   readonly startsMax?: number;
 }
 
-export interface TasksModules extends World {
+export interface TasksModules extends Environment {
   readonly engine: Engine;
   readonly joining: TaskModules["joining"];
   readonly publishPorts?: TaskModules["publishPorts"];

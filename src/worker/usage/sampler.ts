@@ -1,7 +1,7 @@
 // Reads the counters of this node's running containers in rounds, and reports their usage. A node without running
 // tasks asks its engine nothing, and reports only what its host uses.
 
-import { type Counter, messageOf, sleep, type World } from "../../base/index.js";
+import { type Counter, type Environment, messageOf, sleep } from "../../base/index.js";
 import type { ContainerStats, Engine } from "../../engine/index.js";
 import { type HostUsage, type TaskAssignment, type UsageReport } from "../../gen/skep/v1/dispatcher.js";
 import { usagePeriodMs, usageTasksMax } from "../../model/index.js";
@@ -25,7 +25,7 @@ export interface Sample extends RunningTask {
   readonly stats: ContainerStats | undefined;
 }
 
-export interface UsageSamplerModules extends Omit<World, "random"> {
+export interface UsageSamplerModules extends Omit<Environment, "random"> {
   readonly engine: Pick<Engine, "stats">;
   /** Absent: the engine is on another host. */
   readonly readHostCounters?: ReadHostCounters | undefined;

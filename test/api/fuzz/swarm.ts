@@ -107,12 +107,12 @@ export class FuzzedSwarm {
     const usage = new UsageCollector(loops);
     // No node answers, so a transfer fails after its request was accepted.
     const calls = new NodeCalls({ clock, sessionOf: () => undefined });
-    const world = { ...loops, jobs: new TransferJobs({ ...loops, calls }), readIndex: async () => {} };
+    const environment = { ...loops, jobs: new TransferJobs({ ...loops, calls }), readIndex: async () => {} };
     const volumes = { list: async () => [], remove: async () => ({ removed: [], errors: [] }), prune: async () => [] };
-    const copier = new Copier(world);
+    const copier = new Copier(environment);
     const moves = new Mover({ ...loops, copier });
     const archives = new Archives({
-      ...world,
+      ...environment,
       copier,
       moves,
       volumes,
@@ -120,7 +120,7 @@ export class FuzzedSwarm {
     });
     const self = { nodeId: "" };
     const backupModules = {
-      ...world,
+      ...environment,
       copier,
       volumes,
       self,
@@ -130,7 +130,7 @@ export class FuzzedSwarm {
     const backups = new BackupLoop(backupModules);
     const keptBackups = new KeptBackups({ ...backupModules, archives, runs: backups });
     const intake = fuzzedIntake({ ...loops, signal: leading.signal });
-    const recovery = new Recovery({ ...world, archives, volumes, taskAssignment });
+    const recovery = new Recovery({ ...environment, archives, volumes, taskAssignment });
     const logs = { subscribe: nothing };
     const parts = { imageIntake: intake, backups, execs, usage, mover: moves, archives, volumes, recovery, logs };
     const pathless = { call: async () => ({ number: 0, paths: [] }) } as unknown as NodeCalls;

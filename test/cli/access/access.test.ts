@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { runCli } from "../../../src/cli/index.js";
-import { answer, daemon, fakeWorld } from "../support/world.js";
+import { answer, daemon, fakeIo } from "../support/io.js";
 
 test.each([
   ["service exec web -it sh", "options go before the service name"],
@@ -16,8 +16,8 @@ test.each([
   ["registry login -u a --password=hush r.example", "unknown flag: --password"],
   ["registry login -u a -p hush r.example", "unknown shorthand flag"],
 ])("%s: %s", async (line, text) => {
-  const world = fakeWorld({ transport: daemon(() => answer(404, { message: "page not found" })) });
-  expect(await runCli(line.split(" "), world)).not.toBe(0);
-  expect(world.err()).toContain(text);
-  expect(world.err()).not.toContain("hush");
+  const io = fakeIo({ transport: daemon(() => answer(404, { message: "page not found" })) });
+  expect(await runCli(line.split(" "), io)).not.toBe(0);
+  expect(io.err()).toContain(text);
+  expect(io.err()).not.toContain("hush");
 });

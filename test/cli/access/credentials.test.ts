@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { encodeAccessFile, readAccessVariable } from "../../../src/cli/access.js";
 import { chooseClient } from "../../../src/cli/context.js";
 import type { HttpResponse, HttpTransport } from "../../../src/cli/index.js";
-import { answer, fakeWorld } from "../support/world.js";
+import { answer, fakeIo } from "../support/io.js";
 
 const file = { hosts: ["tcp://m1:2377", "tcp://m2:2377"], texts: { ca: "authority", cert: "mine", key: "hush" } };
 const archive = encodeAccessFile("ci", file);
@@ -40,16 +40,16 @@ describe("SKEP_ACCESS", () => {
   test("comes after -H and before the other variables, and a damaged value reaches no other daemon", async () => {
     const env = { SKEP_ACCESS: variable, SKEP_HOST: "tcp://other", DOCKER_HOST: "tcp://other" };
     const transport: HttpTransport = async () => answer(200, {});
-    const world = fakeWorld({ env, transport });
-    expect((await chooseClient({}, world)).address).toMatchObject({ host: "m1", tls: { verify: true } });
-    expect((await chooseClient({ host: ["tcp://named"] }, world)).address).toEqual({
+    const io = fakeIo({ env, transport });
+    expect((await chooseClient({}, io)).address).toMatchObject({ host: "m1", tls: { verify: true } });
+    expect((await chooseClient({ host: ["tcp://named"] }, io)).address).toEqual({
       kind: "tcp",
       host: "named",
       port: 2375,
     });
-    const damaged = await chooseClient({}, fakeWorld({ env: { ...env, SKEP_ACCESS: "ci.dockercontext" }, transport }));
+    const damaged = await chooseClient({}, fakeIo({ env: { ...env, SKEP_ACCESS: "ci.dockercontext" }, transport }));
     await expect(damaged.get("/services")).rejects.toThrow("incomplete or invalid");
-    const empty = await chooseClient({}, fakeWorld({ env: { ...env, SKEP_ACCESS: "" }, transport }));
+    const empty = await chooseClient({}, fakeIo({ env: { ...env, SKEP_ACCESS: "" }, transport }));
     await expect(empty.get("/services")).rejects.toThrow("SKEP_ACCESS is empty");
   });
 });
@@ -71,7 +71,7 @@ describe("the second manager of a credential", () => {
       asked.push(address.kind === "tcp" ? address.host : "");
       return asked.at(-1) === "m1" ? atFirst() : answer(200, {});
     };
-    const client = await chooseClient({}, fakeWorld({ env: { SKEP_ACCESS: variable }, transport }));
+    const client = await chooseClient({}, fakeIo({ env: { SKEP_ACCESS: variable }, transport }));
     for (let count = 0; count < 2; count++) await Promise.allSettled([client[method]("/skep/v1/anything")]);
     expect(asked.join(" ")).toBe(expected);
   });

@@ -5,7 +5,7 @@ import { parseEnvFile } from "../../../src/cli/commands/backups/env-file.js";
 import { readTargetEnv } from "../../../src/cli/commands/backups/keys.js";
 import { CliError } from "../../../src/cli/errors.js";
 import { SeededRandom } from "../../../src/sim/random.js";
-import { fakeWorld } from "../support/world.js";
+import { fakeIo } from "../support/io.js";
 
 test("a file is read as people save it, and nothing is expanded", async () => {
   const key = `SKEPKEY-1-${"k".repeat(43)}`;
@@ -19,9 +19,9 @@ test("a file is read as people save it, and nothing is expanded", async () => {
     "",
     `SKEP_RECOVERY_KEY=${key}`,
   ];
-  const world = fakeWorld({ transport: () => expect.unreachable(), files: { "keys.env": lines.join("\r\n") } });
+  const io = fakeIo({ transport: () => expect.unreachable(), files: { "keys.env": lines.join("\r\n") } });
   const env = { A: "a$b#c", B: 'x"y\nz', C: "$1 \\", D: "" };
-  expect(await readTargetEnv("keys.env", world)).toEqual({ env, recoveryKey: key });
+  expect(await readTargetEnv("keys.env", io)).toEqual({ env, recoveryKey: key });
 });
 
 test("any text gives variables, or an error that names a line and quotes nothing", () => {

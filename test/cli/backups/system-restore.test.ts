@@ -11,7 +11,7 @@ import { MemoryRestic } from "../../../src/restic/index.js";
 import { FakeNode } from "../../api/fixture.js";
 import { aNode, aService, memoryStore, putService } from "../../support/memory.js";
 import { apiTransport } from "../support/cluster.js";
-import { type FakeWorldOptions, fakeWorld } from "../support/world.js";
+import { type FakeIoOptions, fakeIo } from "../support/io.js";
 
 const url = "s3:https://s3.example.com/acme";
 const key = `SKEPKEY-1-${"k".repeat(43)}`;
@@ -20,7 +20,7 @@ const keys = "export AWS_ACCESS_KEY_ID=id\r\nAWS_SECRET_ACCESS_KEY='hidden'";
 
 async function restore(
   flags: string,
-  options: Partial<FakeWorldOptions> & { readonly isLocked?: boolean; readonly isOld?: boolean } = {},
+  options: Partial<FakeIoOptions> & { readonly isLocked?: boolean; readonly isOld?: boolean } = {},
 ) {
   const { signal } = new AbortController();
   const restic = new MemoryRestic();
@@ -67,9 +67,9 @@ async function restore(
     },
   );
   const files = { "keys.env": keys, "recovery.key": `${key}\n`, "unlock.key": unlockKey, ...options.files };
-  const world = fakeWorld({ ...options, files, transport: apiTransport(api, { kind: "local" }, options.isOld) });
-  const exit = await runCli(`system restore ${flags}`.split(" "), world);
-  return { exit, out: world.out(), err: world.err(), state, methods: [...methods] };
+  const io = fakeIo({ ...options, files, transport: apiTransport(api, { kind: "local" }, options.isOld) });
+  const exit = await runCli(`system restore ${flags}`.split(" "), io);
+  return { exit, out: io.out(), err: io.err(), state, methods: [...methods] };
 }
 
 const target = `${url} --env-file keys.env`;

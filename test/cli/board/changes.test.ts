@@ -33,9 +33,9 @@ test("a plan is refused after another change", async () => {
 });
 
 test("a warning about the image is part of the plan", async () => {
-  const { prepare, world } = await withWeb();
+  const { prepare, io } = await withWeb();
   const { plan } = await prepare("image", "nginx:2");
-  expect([plan.at(-1), world.err()]).toEqual([expect.stringMatching(/^WARNING: image nginx:2 could not/), ""]);
+  expect([plan.at(-1), io.err()]).toEqual([expect.stringMatching(/^WARNING: image nginx:2 could not/), ""]);
 });
 
 test.each([

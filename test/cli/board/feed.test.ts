@@ -10,7 +10,7 @@ import { groupByStack } from "../../../src/cli/board/select.js";
 import { NodeState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
 import { workerId } from "../../api/fixture.js";
 import { aNode, aService, aTask, putService } from "../../support/memory.js";
-import { chunks } from "../support/world.js";
+import { chunks } from "../support/io.js";
 import { boardFixture } from "./support.js";
 
 const running = (slot: number) => aTask({ id: `t${slot}`, serviceId: "s1", slot, nodeId: workerId, state: "RUNNING" });

@@ -13,7 +13,7 @@ import { createInsight } from "../../../src/manager/insight/index.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { FakeNode, swarmOfTwo } from "../../api/fixture.js";
 import type { MemoryStore } from "../../support/memory.js";
-import { answer, chunks, fakeWorld } from "../support/world.js";
+import { answer, chunks, fakeIo } from "../support/io.js";
 
 export async function boardFixture(status?: () => Promise<SystemStatus>, memory?: MemoryStore) {
   const over = new AbortController();
@@ -60,12 +60,12 @@ export async function boardFixture(status?: () => Promise<SystemStatus>, memory?
     if (sent.kind === "stream") return { status, headers, body: carried(sent.stream, signal) };
     return { status, headers, body: chunks(sent.kind === "bytes" ? [sent.bytes] : [...sent.pieces]) };
   };
-  const world = {
-    ...fakeWorld({ transport }),
+  const io = {
+    ...fakeIo({ transport }),
     monotonic: () => clock.monotonic(),
     sleep: (ms: number, signal?: AbortSignal) => sleep(clock, ms, signal),
   };
-  const client = new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, world);
-  const openFeed = () => clock.finish(BoardFeed.open({ client, world }, over.signal), 10_000);
-  return { ...swarm, clock, node, link, client, world, openFeed };
+  const client = new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, io);
+  const openFeed = () => clock.finish(BoardFeed.open({ client, io }, over.signal), 10_000);
+  return { ...swarm, clock, node, link, client, io, openFeed };
 }

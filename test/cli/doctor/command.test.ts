@@ -7,7 +7,7 @@ import { readSystem } from "../../../src/cli/doctor/system.js";
 import { runCli } from "../../../src/cli/index.js";
 import type { Machine } from "../../../src/cli/machines/machine.js";
 import type { Network } from "../../../src/docker/index.js";
-import { answer, type FakeWorldOptions, fakeWorld } from "../support/world.js";
+import { answer, type FakeIoOptions, fakeIo } from "../support/io.js";
 import { engineWith, faultsOf, goodHost, node, skepWith } from "./support.js";
 
 const nowMs = 1_800_000_000_000;
@@ -34,8 +34,8 @@ const outputOf = (all: object): string =>
     .map(([name, text]) => `@@${name}\n${text}\n`)
     .join("");
 
-async function doctor(line: string, changes: object = {}, options: Partial<FakeWorldOptions> = {}) {
-  const world = fakeWorld({
+async function doctor(line: string, changes: object = {}, options: Partial<FakeIoOptions> = {}) {
+  const io = fakeIo({
     nowMs,
     runProgram: async () => ({ code: 0, stdout: outputOf({ ...parts, ...changes }), stderr: "" }),
     transport: async (address) => {
@@ -44,8 +44,8 @@ async function doctor(line: string, changes: object = {}, options: Partial<FakeW
     },
     ...options,
   });
-  const code = await runCli(line.split(" "), world);
-  return { code, out: world.out(), err: world.err() };
+  const code = await runCli(line.split(" "), io);
+  return { code, out: io.out(), err: io.err() };
 }
 
 test("a good host without Skep passes", async () => {
@@ -160,7 +160,7 @@ test("over TCP it reports what the daemon knows", async () => {
   const Problems = [{ ...down, Object: { Type: "node", ID: "n2", Name: "h2" } }];
   const { status, info, nodes } = skepWith({ Problems }, {}, [node(1), node(2, { Status: { State: "down" } })]);
   const answers: Record<string, unknown> = { status, info, nodes, networks: [] };
-  const transport: FakeWorldOptions["transport"] = async (_, { path }) =>
+  const transport: FakeIoOptions["transport"] = async (_, { path }) =>
     answer(200, answers[path.split("/").at(-1) ?? ""], { "api-version": "1.50", "skep-version": "0.1.0" });
   const { code, out } = await doctor("-H tcp://h1:2375 doctor --format {{.Host}}={{.Code}}", {}, { transport });
   expect({ code, out }).toEqual({ code: 1, out: "h1=no-shell\nh1=ok\nh2=node-not-ready\n" });

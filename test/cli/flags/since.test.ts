@@ -6,7 +6,7 @@ import { compareVersions } from "../../../src/base/index.js";
 import { nouns, topVerbs } from "../../../src/cli/commands/index.js";
 import { commandSince, flagSince } from "../../../src/cli/flags/since.js";
 import { runCli } from "../../../src/cli/index.js";
-import { answer, fakeWorld } from "../support/world.js";
+import { answer, fakeIo } from "../support/io.js";
 
 /**
  * The version for each command and flag, as docker 28.2.2 prints it with DOCKER_API_VERSION 1.24. "(command)" is the
@@ -44,15 +44,15 @@ function later(one: string | undefined, other: string | undefined): string | und
 describe("a daemon of an older API", () => {
   async function run(args: readonly string[], offered: string, env: Readonly<Record<string, string>> = {}) {
     const calls: string[] = [];
-    const world = fakeWorld({
+    const io = fakeIo({
       env,
       transport: async (_, { method, path }) => {
         if (path !== "/_ping") calls.push(`${method} ${path}`);
         return answer(200, { ID: "service1" }, { "api-version": offered });
       },
     });
-    const exit = await runCli(args, world);
-    return { exit, err: world.err(), calls };
+    const exit = await runCli(args, io);
+    return { exit, err: io.err(), calls };
   }
   const score = ["service", "create", "--detach", "--no-resolve-image", "--oom-score-adj", "-500", "nginx"];
 

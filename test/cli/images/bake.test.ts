@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { bakeFile } from "../../../src/cli/images/bake.js";
 import { findBases } from "../../../src/cli/images/bases.js";
 import { convertStack, loadProject, Warnings } from "../../../src/compose/index.js";
-import { fakeWorld } from "../support/world.js";
+import { fakeIo } from "../support/io.js";
 
 async function convert(files: Record<string, string>, { env = {}, buildsAll = false } = {}) {
   const warnings = new Warnings();
@@ -14,11 +14,11 @@ async function convert(files: Record<string, string>, { env = {}, buildsAll = fa
 async function bake(yaml: string, env = {}, files = {}) {
   const stack = await convert({ "/src/compose.yaml": yaml }, { env });
   const targets = stack.builds.filter(({ isWanted }) => isWanted);
-  const world = fakeWorld({ files, transport: () => expect.unreachable() });
+  const io = fakeIo({ files, transport: () => expect.unreachable() });
   const builds = { stack: "Shop", platform: "linux/arm64", targets, all: stack.builds };
-  const { bases, clash } = await findBases(builds, world);
+  const { bases, clash } = await findBases(builds, io);
   const made = bakeFile({ ...builds, bases, link: "contexts", outputs: new Map(targets.map((each) => [each, []])) });
-  return { ...made, json: JSON.parse(made.file), stack, clash, err: world.err() };
+  return { ...made, json: JSON.parse(made.file), stack, clash, err: io.err() };
 }
 
 test("buildx gets the section with absolute folders, and expands no variable again", async () => {

@@ -11,7 +11,7 @@ import { DockerCli } from "../../../src/cli/images/docker-cli.js";
 import { engineVariables } from "../../../src/cli/images/engine-choice.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { commandLineOf } from "../support/cluster.js";
-import { fakeWorld } from "../support/world.js";
+import { fakeIo } from "../support/io.js";
 
 async function start() {
   const skep = commandLineOf(await SimCluster.start({ hosts: 2 }));
@@ -20,8 +20,8 @@ async function start() {
   return { stack };
 }
 
-const worldWith = (env: Record<string, string>) => fakeWorld({ env, transport: () => expect.unreachable() });
-const dockerIn = (PATH: string) => DockerCli.open({ buildHost: undefined, swarmHost: "" }, worldWith({ PATH }));
+const ioWith = (env: Record<string, string>) => fakeIo({ env, transport: () => expect.unreachable() });
+const dockerIn = (PATH: string) => DockerCli.open({ buildHost: undefined, swarmHost: "" }, ioWith({ PATH }));
 
 /** A PATH whose only program is this script, named docker. */
 function pathWithDocker(script: string): string {
@@ -67,7 +67,7 @@ test.each([
 test("a DOCKER_HOST that names the swarm does not build, and --build-host does", async () => {
   const env = { PATH: pathWithDocker('echo "at $DOCKER_HOST." >&2; exit 1'), DOCKER_HOST: "tcp://swarm" };
   const engineOf = (buildHost: string | undefined, swarmHost: string) =>
-    DockerCli.open({ buildHost, swarmHost }, worldWith(env))
+    DockerCli.open({ buildHost, swarmHost }, ioWith(env))
       .then((docker) => docker.inspect(["web"]))
       .catch(messageOf);
   expect(await engineOf(undefined, "tcp://swarm")).toBe("at .");
@@ -76,9 +76,9 @@ test("a DOCKER_HOST that names the swarm does not build, and --build-host does",
 });
 
 test("the log of a build has no password of a repository", async () => {
-  const world = worldWith({ PATH: pathWithDocker("printf 'fetch https://ci:hush@git.test/a.git' >&2") });
-  await (await DockerCli.open({ buildHost: undefined, swarmHost: "" }, world)).show(["docker"], {});
-  expect(world.err()).toBe("fetch https://git.test/a.git\n");
+  const io = ioWith({ PATH: pathWithDocker("printf 'fetch https://ci:hush@git.test/a.git' >&2") });
+  await (await DockerCli.open({ buildHost: undefined, swarmHost: "" }, io)).show(["docker"], {});
+  expect(io.err()).toBe("fetch https://git.test/a.git\n");
 });
 
 test("two services whose names differ only in case are refused before a build", async () => {
@@ -127,12 +127,12 @@ test.each([
       files[`/d/contexts/meta/${createHash("sha256").update(name).digest("hex")}/meta.json`] = JSON.stringify({
         Endpoints: { docker: { Host } },
       });
-    const world = fakeWorld({
+    const io = fakeIo({
       env: { DOCKER_CONFIG: "/d", DOCKER_CONTEXT },
       files,
       transport: () => expect.unreachable(),
     });
-    const variables = await engineVariables({ buildHost: undefined, swarmHost: "tcp://m1, tcp://m2" }, world);
+    const variables = await engineVariables({ buildHost: undefined, swarmHost: "tcp://m1, tcp://m2" }, io);
     expect(variables["DOCKER_CONTEXT"]).toBe(chosen);
   },
 );

@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import { registryFaultOf } from "../../../src/cli/commands/service/unchecked-image.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { commandLineOf } from "../support/cluster.js";
-import { answer } from "../support/world.js";
+import { answer } from "../support/io.js";
 
 const texts = {
   unknown: "manifest unknown: manifest unknown",

@@ -1,7 +1,7 @@
 // A migration neither starts a service away from its data, nor hides that data had two writers.
 import { expect, test } from "vitest";
 import { refuseLosses } from "../../../src/migration/cli/finish/finish.js";
-import { answer } from "../support/world.js";
+import { answer } from "../support/io.js";
 import { expectAllIn } from "./kills.js";
 import { replicas, service, TwoSwarms, volume } from "./two-swarms.js";
 

@@ -3,7 +3,7 @@
 import type { Clock } from "../../../src/base/index.js";
 import type { HttpRequest, HttpResponse } from "../../../src/cli/index.js";
 import type { ServiceSpec } from "../../../src/docker/index.js";
-import { answer } from "../support/world.js";
+import { answer } from "../support/io.js";
 
 interface Row {
   readonly ID: string;

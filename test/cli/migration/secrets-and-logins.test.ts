@@ -7,7 +7,7 @@ import { findLogins, storeLogins } from "../../../src/migration/cli/logins.js";
 import { createObjects } from "../../../src/migration/cli/objects.js";
 import { splitValues } from "../../../src/migration/cli/reader-spec.js";
 import { createStaged } from "../../../src/migration/cli/staged-services.js";
-import { fakeWorld } from "../support/world.js";
+import { fakeIo } from "../support/io.js";
 import { planOf, service } from "./old-swarm.js";
 
 type Answer = readonly [status: number, body: unknown];
@@ -15,7 +15,7 @@ type Answer = readonly [status: number, body: unknown];
 /** A daemon that answers with `reply`, or else with an empty list. */
 function daemon(reply: (call: string, request: HttpRequest) => Answer | undefined, options: object = {}) {
   const calls: { call: string; body: string | undefined }[] = [];
-  const world = fakeWorld({
+  const io = fakeIo({
     ...options,
     async transport(_, request) {
       const call = `${request.method} ${request.path.replace(/^\/v1\.\d+/, "").replace(/\?filters.*|\?all.*/, "")}`;
@@ -25,7 +25,7 @@ function daemon(reply: (call: string, request: HttpRequest) => Answer | undefine
       return { status, headers: { "api-version": "1.50" }, body: singleChunk(bytes) };
     },
   });
-  return { world, calls, client: new Client({ host: "test", address: { kind: "unix", path: "/test" } }, world) };
+  return { io, calls, client: new Client({ host: "test", address: { kind: "unix", path: "/test" } }, io) };
 }
 
 describe("the file of values", () => {
@@ -62,10 +62,10 @@ describe("copying a secret", () => {
       "POST /secrets/create": [201, { ID: "new" }],
       ...changes,
     };
-    const { client, world, calls } = daemon((call) => answers[call.split("?")[0] ?? ""]);
+    const { client, io, calls } = daemon((call) => answers[call.split("?")[0] ?? ""]);
     const first = { engine: client, run: async () => ({ stdout: "/bin\n" }) };
     const hosts = { first, of: async () => first } as unknown as MigrationHosts;
-    const result = createObjects(planOf({ secrets: [secret] }), hosts, client, new Map(), world, { isCopy });
+    const result = createObjects(planOf({ secrets: [secret] }), hosts, client, new Map(), io, { isCopy });
     return { result, calls, called: (text: string) => calls.filter(({ call }) => call.startsWith(text)) };
   }
 
@@ -148,8 +148,8 @@ describe("logins", () => {
     findings.filter(({ level }) => level === "blocks");
 
   test.each([undefined, "wrong"])("a private image blocks with the password %s", async (password) => {
-    const { client, world, calls } = registries(password);
-    const found = await findLogins(plan, { engine: client, without: [] }, world);
+    const { client, io, calls } = registries(password);
+    const found = await findLogins(plan, { engine: client, without: [] }, io);
     expect(found.findings.map(({ level, text, group }) => [level, group, text])).toEqual([
       ["blocks", "s2", "ghcr.io/acme/b needs a login: run docker login ghcr.io, or pass --no-login ghcr.io"],
       [
@@ -163,8 +163,8 @@ describe("logins", () => {
   });
 
   test("the user's docker login goes to its own registry only, and is stored", async () => {
-    const { client, world, calls } = registries("right");
-    const found = await findLogins(plan, { engine: client, without: [] }, world);
+    const { client, io, calls } = registries("right");
+    const found = await findLogins(plan, { engine: client, without: [] }, io);
     expect(blocked(found)).toEqual([]);
     await storeLogins(found.logins, client);
     expect(calls.flatMap(({ body }) => (body ? JSON.parse(body) : []))).toEqual([
@@ -173,22 +173,22 @@ describe("logins", () => {
   });
 
   test("a terminal is asked until the password works", async () => {
-    const { client, world } = registries();
+    const { client, io } = registries();
     const passwords = ["wrong", "right"];
     const stdin = {
-      ...world.stdin,
+      ...io.stdin,
       isTerminal: true,
       readLine: async () => "me",
       readSecret: async () => passwords.shift() ?? "",
     };
-    const found = await findLogins(plan, { engine: client, without: [], asks: true }, { ...world, stdin });
+    const found = await findLogins(plan, { engine: client, without: [], asks: true }, { ...io, stdin });
     expect([blocked(found), found.logins.get("ghcr.io")?.password]).toEqual([[], "right"]);
-    expect(world.err()).toBe("ghcr.io/acme/b needs a login.\nUsername for ghcr.io: ".repeat(2));
+    expect(io.err()).toBe("ghcr.io/acme/b needs a login.\nUsername for ghcr.io: ".repeat(2));
   });
 
   test("a login that Skep has counts, and so does --no-login", async () => {
-    const { client, world } = registries(undefined, [{ Registry: "ghcr.io/acme" }]);
-    expect(blocked(await findLogins(plan, { engine: client, skep: client, without: [] }, world))).toEqual([]);
-    expect(blocked(await findLogins(plan, { engine: client, without: ["ghcr.io"] }, world))).toEqual([]);
+    const { client, io } = registries(undefined, [{ Registry: "ghcr.io/acme" }]);
+    expect(blocked(await findLogins(plan, { engine: client, skep: client, without: [] }, io))).toEqual([]);
+    expect(blocked(await findLogins(plan, { engine: client, without: ["ghcr.io"] }, io))).toEqual([]);
   });
 });

@@ -2,7 +2,7 @@
 import { sleep } from "../../../src/base/index.js";
 import { Client } from "../../../src/cli/client.js";
 import { CliError } from "../../../src/cli/errors.js";
-import type { Address, HttpRequest } from "../../../src/cli/world.js";
+import type { Address, HttpRequest } from "../../../src/cli/io.js";
 import { goBack } from "../../../src/migration/cli/go-back.js";
 import type { MigrationHosts } from "../../../src/migration/cli/hosts.js";
 import { showStatus } from "../../../src/migration/cli/show-status.js";
@@ -12,7 +12,7 @@ import { readSwarm } from "../../../src/migration/cli/survey/read.js";
 import type { SurveyOptions } from "../../../src/migration/cli/survey/survey.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { commandLineOf, transportOf } from "../support/cluster.js";
-import { answer, fakeWorld } from "../support/world.js";
+import { answer, fakeIo } from "../support/io.js";
 import { FakeDocker } from "./fake-docker.js";
 
 const hostnames = ["m1", "w1", "w2"];
@@ -104,7 +104,7 @@ export class TwoSwarms {
     const transport = async (address: Address, request: HttpRequest) => {
       if (isKilled) return never;
       const [side = "", host = ""] = (address as { path: string }).path.split(" ");
-      if (slowPath && request.method === "POST" && request.path.includes(slowPath)) await world.sleep(35_000);
+      if (slowPath && request.method === "POST" && request.path.includes(slowPath)) await io.sleep(35_000);
       const response = await this.#answer(side, host, request);
       if (request.method === "POST" || request.method === "DELETE") {
         writes.push(`${side} ${request.path.replace(/^\/v[\d.]+|\?.*/g, "")} ${request.body ?? ""}`.trim());
@@ -114,14 +114,14 @@ export class TwoSwarms {
       if (isKilled) kill();
       return isKilled ? never : response;
     };
-    const fake = fakeWorld({ transport, ...terminal });
-    const world = {
+    const fake = fakeIo({ transport, ...terminal });
+    const io = {
       ...fake,
       now: () => clock.now(),
       monotonic: () => clock.monotonic(),
       sleep: (ms: number, signal = new AbortController().signal) => sleep(clock, ms, signal),
     };
-    const client = (path: string) => new Client({ host: path, address: { kind: "unix", path } }, world);
+    const client = (path: string) => new Client({ host: path, address: { kind: "unix", path } }, io);
     const all = hostnames.map((name) => ({
       machine: { name },
       engine: client(`docker ${name}`),
@@ -137,9 +137,9 @@ export class TwoSwarms {
       logins: new Map(),
     });
     const running = {
-      start: () => startMigration({ hosts, names, flags, world, survey }),
-      back: () => goBack(hosts, names, flags, world),
-      status: () => showStatus(hosts, world),
+      start: () => startMigration({ hosts, names, flags, io, survey }),
+      back: () => goBack(hosts, names, flags, io),
+      status: () => showStatus(hosts, io),
     }[verb]();
     const ended = running.then(
       (exit) => exit ?? 0,

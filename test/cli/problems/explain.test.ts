@@ -5,7 +5,7 @@ import { ProgressView } from "../../../src/cli/progress/render.js";
 import { printHints } from "../../../src/cli/progress/warnings.js";
 import type { Convergence } from "../../../src/docker/index.js";
 import { portConflictWarning } from "../../../src/model/index.js";
-import { fakeWorld } from "../support/world.js";
+import { fakeIo } from "../support/io.js";
 import { describeWorker, failTask, putTask, rows } from "./rows.js";
 import { healthySwarm } from "./support.js";
 
@@ -18,9 +18,9 @@ test.each([
   await clock.advance(6000);
   const [result] = await client.get<Convergence[]>("/skep/v1/convergence");
   expect(result).toMatchObject({ State: "converged" });
-  const world = fakeWorld({ transport: () => Promise.reject(new Error("no request is expected")) });
-  printHints(result as Convergence, new ProgressView(world.stdout), world);
-  expect(world.err()).toBe(`WARNING: ${warning}\n`);
+  const io = fakeIo({ transport: () => Promise.reject(new Error("no request is expected")) });
+  printHints(result as Convergence, new ProgressView(io.stdout), io);
+  expect(io.err()).toBe(`WARNING: ${warning}\n`);
 });
 
 test("a port conflict does not concern a service without that port", async () => {

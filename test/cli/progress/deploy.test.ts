@@ -4,9 +4,9 @@ import { describe, expect, test } from "vitest";
 import { trackerOf } from "../../../src/manager/insight/problems/tracker.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { type CommandOptions, commandLineOf } from "../support/cluster.js";
+import { answer } from "../support/io.js";
 import { problemsOf, withProblems } from "../support/problems.js";
 import { Screen } from "../support/screen.js";
-import { answer } from "../support/world.js";
 
 const minuteMs = 60_000;
 const crash = "command: [sh, -c, 'echo Cannot find module express; exit 3']";

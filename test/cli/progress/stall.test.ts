@@ -10,8 +10,8 @@ import {
   type TaskOutput,
   type TaskState,
 } from "../../../src/docker/index.js";
+import { answer, daemon, type FakeIo, fakeIo } from "../support/io.js";
 import { aNode, aService, aTask } from "../support/objects.js";
-import { answer, daemon, type FakeWorld, fakeWorld } from "../support/world.js";
 
 const port = "no suitable node (host-mode port already in use on 3 nodes)";
 const minute = 60_000;
@@ -41,10 +41,10 @@ interface Scenario {
   readonly outputs?: readonly TaskOutput[];
 }
 
-function play({ tasks, why, service = aService(), outputs = [] }: Scenario): FakeWorld {
-  const world: FakeWorld = fakeWorld({
+function play({ tasks, why, service = aService(), outputs = [] }: Scenario): FakeIo {
+  const io: FakeIo = fakeIo({
     transport: async (address, request) => {
-      const elapsedMs = world.elapsedMs();
+      const elapsedMs = io.elapsedMs();
       if (request.path.startsWith("/skep/v1/"))
         return why === undefined || request.path.includes("convergence")
           ? answer(404, { message: "page not found" })
@@ -56,7 +56,7 @@ function play({ tasks, why, service = aService(), outputs = [] }: Scenario): Fak
       })(address, request);
     },
   });
-  return world;
+  return io;
 }
 
 const two = [aTask(1, "running"), aTask(2, "running")];
@@ -71,9 +71,9 @@ describe("a service that cannot converge", () => {
     ["create", "--no-resolve-image", "nginx"],
     ["update", "--quiet", "--force", "web"],
   ])("service %s %s explains the cause after five seconds, and exits with 1 after five minutes", async (...args) => {
-    const world = play(stuck);
-    expect(await runCli(["service", ...args], world)).toBe(1);
-    const [told = "", ended] = world
+    const io = play(stuck);
+    expect(await runCli(["service", ...args], io)).toBe(1);
+    const [told = "", ended] = io
       .err()
       .split("Press Ctrl-C to stop waiting. The operation continues in the background.\n");
     expect(told).toContain(
@@ -83,34 +83,34 @@ describe("a service that cannot converge", () => {
     expect(ended).toMatch(
       /^(?:web: )?service (web|service1) has not converged, and has made no progress for 5 minutes\.\nOperation continuing in background\.\nUse `skep service explain (web|service1)` to see why\.\n$/,
     );
-    expect(world.elapsedMs()).toBeGreaterThanOrEqual(stallLimitMs);
-    expect(world.elapsedMs()).toBeLessThan(stallLimitMs + 2000);
+    expect(io.elapsedMs()).toBeGreaterThanOrEqual(stallLimitMs);
+    expect(io.elapsedMs()).toBeLessThan(stallLimitMs + 2000);
   });
 
   it("prints each new cause once", async () => {
-    const world = play({ ...stuck, why: (elapsedMs) => (elapsedMs < 30_000 ? port : "insufficient resources") });
-    expect(await runCli(["service", "scale", "web=3"], world)).toBe(1);
-    expect(world.err().match(/ago\): [^(.]*/g)).toHaveLength(2);
+    const io = play({ ...stuck, why: (elapsedMs) => (elapsedMs < 30_000 ? port : "insufficient resources") });
+    expect(await runCli(["service", "scale", "web=3"], io)).toBe(1);
+    expect(io.err().match(/ago\): [^(.]*/g)).toHaveLength(2);
   });
 
   it("also ends when no manager can explain", async () => {
-    const world = play({ tasks: stuck.tasks });
-    expect(await runCli(["service", "scale", "web=3"], world)).toBe(1);
-    expect(world.err()).toMatch(/^web: service web has not converged/);
+    const io = play({ tasks: stuck.tasks });
+    expect(await runCli(["service", "scale", "web=3"], io)).toBe(1);
+    expect(io.err()).toMatch(/^web: service web has not converged/);
   });
 
   it("prints no cause when a task starts within seconds", async () => {
-    const world = play({ ...stuck, tasks: (elapsedMs) => third(elapsedMs < 4000 ? "pending" : "running") });
-    expect(await runCli(["service", "scale", "web=3"], world)).toBe(0);
-    expect(world.err()).toBe("");
+    const io = play({ ...stuck, tasks: (elapsedMs) => third(elapsedMs < 4000 ? "pending" : "running") });
+    expect(await runCli(["service", "scale", "web=3"], io)).toBe(0);
+    expect(io.err()).toBe("");
   });
 });
 
 describe("a command keeps waiting for", () => {
   it("a pull of twelve minutes", async () => {
-    const world = play({ ...stuck, tasks: (elapsedMs) => third(elapsedMs < 12 * minute ? "preparing" : "running") });
-    expect(await runCli(["service", "scale", "web=3"], world)).toBe(0);
-    expect(world.err()).toBe("");
+    const io = play({ ...stuck, tasks: (elapsedMs) => third(elapsedMs < 12 * minute ? "preparing" : "running") });
+    expect(await runCli(["service", "scale", "web=3"], io)).toBe(0);
+    expect(io.err()).toBe("");
   });
 
   it.each([
@@ -119,21 +119,21 @@ describe("a command keeps waiting for", () => {
   ])("a start of %i ms, and shows a long failing healthcheck once", async (startMs, err) => {
     const Healthcheck = { ExitCode: 127, Output: ["curl: not found"] };
     const outputs = [{ Task: "web.3", TaskID: "t3", Node: "h3", Healthcheck, Log: ["starting"] }];
-    const world = play({
+    const io = play({
       ...stuck,
       outputs,
       tasks: (elapsedMs) => third(elapsedMs < startMs ? "starting" : "running"),
     });
-    expect(await runCli(["service", "scale", "web=3"], world)).toBe(0);
-    expect(world.err()).toBe(err);
+    expect(await runCli(["service", "scale", "web=3"], io)).toBe(0);
+    expect(io.err()).toBe(err);
   });
 
   it("a rollback of sixteen minutes, whose slots keep their shut-down tasks", async () => {
     const old = [1, 2, 3].map((slot) => aTask(slot, "shutdown", { ID: `old${slot}`, DesiredState: "shutdown" }));
     const tasks = (elapsedMs: number) => [...old, ...third(elapsedMs < 16 * minute ? "preparing" : "running")];
-    const world = play({ tasks: (elapsedMs) => tasks(elapsedMs).slice(0, 4 + elapsedMs / (4 * minute)) });
-    expect(await runCli(["service", "rollback", "web"], world)).toBe(0);
-    expect(world.err()).toBe("");
+    const io = play({ tasks: (elapsedMs) => tasks(elapsedMs).slice(0, 4 + elapsedMs / (4 * minute)) });
+    expect(await runCli(["service", "rollback", "web"], io)).toBe(0);
+    expect(io.err()).toBe("");
   });
 
   it("a job of twelve minutes", async () => {

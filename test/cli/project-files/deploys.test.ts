@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import type { World } from "../../../src/cli/index.js";
+import type { Io } from "../../../src/cli/index.js";
 import { unpack } from "../../../src/cli/project-files/archive.js";
 import { sentFilesOf } from "../../../src/model/index.js";
 import { specOf } from "../../../src/store/index.js";
@@ -17,7 +17,7 @@ const sh = (cwd: string, script: string) =>
 const commit = "git add -A; git commit -qm change";
 
 /** Synchronous, because the cluster's virtual clock runs on during real waits. */
-const runProgram: World["runProgram"] = async (_, [program = "", ...words], { input } = {}) => {
+const runProgram: Io["runProgram"] = async (_, [program = "", ...words], { input } = {}) => {
   const { status, stdout, stderr } = spawnSync(program, words, {
     encoding: "utf8",
     input: input as string | undefined,

@@ -1,7 +1,7 @@
 // `--auto`: the newest run wins, and a person's intervention holds.
 import { describe, expect, test } from "vitest";
 import { sleep } from "../../../src/base/index.js";
-import { answer } from "../support/world.js";
+import { answer } from "../support/io.js";
 import { crash, startShop } from "./support.js";
 
 const web = (image: string, rest = "") => [`web: {image: ${image}, ${rest}}`, "db: {image: db}"];

@@ -1,7 +1,7 @@
 // What makes a release, what `stack history` shows, and how a failed deploy ends.
 import { expect, test } from "vitest";
 import type { HttpTransport } from "../../../src/cli/index.js";
-import { answer } from "../support/world.js";
+import { answer } from "../support/io.js";
 import { crash, site, startShop } from "./support.js";
 
 test("the history shows who deployed which commit, with the result and the changed services", async () => {

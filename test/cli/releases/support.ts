@@ -2,11 +2,11 @@
 import { resolve } from "node:path";
 import { expect } from "vitest";
 import { sleep, Wake } from "../../../src/base/index.js";
-import { type HttpTransport, runCli, type World } from "../../../src/cli/index.js";
+import { type HttpTransport, type Io, runCli } from "../../../src/cli/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { specOf } from "../../../src/store/index.js";
 import { transportOf } from "../support/cluster.js";
-import { fakeWorld } from "../support/world.js";
+import { fakeIo } from "../support/io.js";
 
 export const crash = "command: 'false'";
 export const site = 'deploy: {labels: {skep.http: "http://shop.test:80"}}';
@@ -20,7 +20,7 @@ export async function startShop(options: Parameters<typeof SimCluster.start>[0] 
 
   /** Without a value, the folder is no checkout. */
   const git: { isDirty?: boolean | undefined } = {};
-  const runGit: World["runProgram"] = async (_, command) => ({
+  const runGit: Io["runProgram"] = async (_, command) => ({
     code: 0,
     stdout: command.includes("log") ? "41d07e9\nFix" : git.isDirty ? " M compose.yaml" : "",
     stderr: "",
@@ -29,10 +29,10 @@ export async function startShop(options: Parameters<typeof SimCluster.start>[0] 
   async function begin(line: string, services?: readonly string[], transport: HttpTransport = direct) {
     const rest = "secrets: {key: {environment: KEY}, shared: {external: true}}\nvolumes: {data: {}, other: {}}";
     const files = services && { [resolve("compose.yaml")]: `services:\n  ${services.join("\n  ")}\n${rest}` };
-    const fake = fakeWorld({ transport, env, stdin: env["KEY"] ?? "", files: files ?? {} });
+    const fake = fakeIo({ transport, env, stdin: env["KEY"] ?? "", files: files ?? {} });
     const connected = new Wake();
     let thawAtMs = 0;
-    const world: World = {
+    const io: Io = {
       ...fake,
       ...(git.isDirty !== undefined && { runProgram: runGit }),
       transport: async (address, request) => {
@@ -44,7 +44,7 @@ export async function startShop(options: Parameters<typeof SimCluster.start>[0] 
       monotonic: () => clock.monotonic(),
       sleep: (ms, signal) => sleep(clock, ms, signal),
     };
-    const running = runCli(line.split(" "), world);
+    const running = runCli(line.split(" "), io);
     // A deploy first imports the reader of its files. That takes real time, so the virtual clock must wait.
     await Promise.race([connected.next(), running]);
     return {

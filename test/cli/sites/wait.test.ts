@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { ProgressView } from "../../../src/cli/progress/render.js";
 import { waitForSites } from "../../../src/cli/progress/sites.js";
 import type { Convergence, SiteFault, SiteRoute } from "../../../src/docker/index.js";
-import { fakeWorld } from "../support/world.js";
+import { fakeIo } from "../support/io.js";
 
 function route(State: SiteRoute["State"], Kind?: SiteFault["Kind"]): SiteRoute {
   const names = { Name: "a.test", Path: "", URL: "https://a.test", ServiceID: "s1", ServiceName: "web", Port: 80 };
@@ -15,10 +15,10 @@ function route(State: SiteRoute["State"], Kind?: SiteFault["Kind"]): SiteRoute {
 /** Each poll gets the next state, and the last state stays. */
 async function waited(...states: SiteRoute[]): Promise<{ out: string; error: string | undefined }> {
   let nowMs = 0;
-  const fake = fakeWorld({ transport: () => Promise.reject(new Error("no request is expected")) });
-  const world = { ...fake, monotonic: () => nowMs, sleep: async (ms: number) => void (nowMs += ms) };
+  const fake = fakeIo({ transport: () => Promise.reject(new Error("no request is expected")) });
+  const io = { ...fake, monotonic: () => nowMs, sleep: async (ms: number) => void (nowMs += ms) };
   const poll = async () => [{ Sites: states.length > 1 ? states.splice(0, 1) : states } as unknown as Convergence];
-  const wait = { poll, view: new ProgressView(world.stdout), world, signal: new AbortController().signal };
+  const wait = { poll, view: new ProgressView(io.stdout), io, signal: new AbortController().signal };
   const error = await waitForSites({ ...wait, convergences: await poll() }).catch((failure: Error) => failure.message);
   return { out: fake.out(), error: error ?? undefined };
 }

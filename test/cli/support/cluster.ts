@@ -2,12 +2,12 @@
 import { resolve } from "node:path";
 import { Api, type ApiBody, type Caller } from "../../../src/api/index.js";
 import { readAll, SwarmError, silentLog, silentMetrics, sleep, Wake } from "../../../src/base/index.js";
-import { type HttpTransport, runCli, type World } from "../../../src/cli/index.js";
+import { type HttpTransport, type Io, runCli } from "../../../src/cli/index.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
 import { FakeNode } from "../../api/fixture.js";
+import { answer, fakeIo } from "./io.js";
 import type { Screen } from "./screen.js";
-import { answer, fakeWorld } from "./world.js";
 // A command imports these files. That must take little real time, because the virtual clock runs on.
 import "../../../src/cli/images/index.js";
 import "../../../src/cli/commands/stack/mounts/contents.js";
@@ -23,7 +23,7 @@ export interface CommandOptions {
   /** Takes both outputs. */
   readonly screen?: Screen;
   readonly interruptAtMs?: number;
-  readonly runProgram?: World["runProgram"] | undefined;
+  readonly runProgram?: Io["runProgram"] | undefined;
 }
 
 const commandMaxMs = 30 * 60_000;
@@ -48,9 +48,9 @@ export function commandLineOf(cluster: SimCluster, { isOlderLeader = false, regi
   return async (line: string | readonly string[], options: CommandOptions = {}) => {
     const { files = {}, stdin = "", env = {}, interruptAtMs, screen } = options;
     const named = Object.entries(files).map(([name, text]) => [resolve(name), text] as const);
-    const fake = fakeWorld({ transport, stdin, env, files: Object.fromEntries(named) });
+    const fake = fakeIo({ transport, stdin, env, files: Object.fromEntries(named) });
     const opened = new Wake();
-    const world: World = {
+    const io: Io = {
       ...fake,
       runProgram: options.runProgram ?? fake.runProgram,
       stderr: options.isMerged ? fake.stdout : fake.stderr,
@@ -65,7 +65,7 @@ export function commandLineOf(cluster: SimCluster, { isOlderLeader = false, regi
       sleep: (ms, signal = new AbortController().signal) => sleep(clock, ms, signal),
     };
     if (interruptAtMs !== undefined) clock.after(interruptAtMs, fake.interrupt);
-    const running = runCli(typeof line === "string" ? line.split(" ") : line, world);
+    const running = runCli(typeof line === "string" ? line.split(" ") : line, io);
     // A command first imports the reader of its files. That takes real time, so the virtual clock must wait.
     if (named.length > 0) await Promise.race([opened.next(), running]);
     const exit = await cluster.do(running, commandMaxMs);

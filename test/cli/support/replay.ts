@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import type { HttpRequest, HttpResponse, HttpTransport } from "../../../src/cli/index.js";
-import { answer } from "./world.js";
+import { answer } from "./io.js";
 
 export interface Exchange {
   readonly method: string;

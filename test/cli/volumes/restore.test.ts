@@ -11,7 +11,7 @@ import { TransferOrder } from "../../../src/gen/skep/v1/transfer.js";
 import type { Bytes } from "../../../src/worker/volumes/transfer/files.js";
 import { pack } from "../../../src/worker/volumes/transfer/host/tar.js";
 import { sh } from "../../support/transfers.js";
-import { answer, chunks, daemon, fakeWorld } from "../support/world.js";
+import { answer, chunks, daemon, fakeIo } from "../support/io.js";
 
 let folder: string;
 
@@ -59,14 +59,14 @@ async function restore(archive: Buffer, flags: readonly string[] = [], typed?: s
     for await (const bytes of request.upload ?? []) sent.push(bytes);
     return respond(address, request);
   };
-  const fake = fakeWorld({ transport, isTerminal, stdin: typed ?? "", files: { "/a.tar": archive } });
+  const fake = fakeIo({ transport, isTerminal, stdin: typed ?? "", files: { "/a.tar": archive } });
   const pieces = Array.from({ length: archive.length / 128 }, (_, at) => archive.subarray(128 * at, 128 * (at + 1)));
-  const world = {
+  const io = {
     ...fake,
     stdin: { ...fake.stdin, isTerminal: isTerminal && typed !== undefined, bytes: () => chunks(pieces) },
   };
   const input = typed === undefined ? [] : ["-i", "/a.tar"];
-  const exit = await runCli(["volume", "restore", "-q", ...input, ...flags, "data"], world);
+  const exit = await runCli(["volume", "restore", "-q", ...input, ...flags, "data"], io);
   return { exit, err: fake.err(), out: fake.out(), sent: Buffer.concat(sent) };
 }
 

@@ -6,7 +6,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { readAll, singleChunk } from "../../../src/base/index.js";
-import type { World } from "../../../src/cli/index.js";
+import type { Io } from "../../../src/cli/index.js";
 import type { ManagerFiles } from "../../../src/manager/index.js";
 import { holdsOneFile, isWithin } from "../../../src/model/index.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
@@ -98,7 +98,7 @@ export class SentFiles {
   }
 
   /** Git tracks every file that is not named `local`. */
-  readonly git: World["runProgram"] = async (_, command) => {
+  readonly git: Io["runProgram"] = async (_, command) => {
     if (!command.includes("ls-files")) return { code: 1, stdout: "", stderr: "" };
     const root = command[command.indexOf("-C") + 1] ?? "";
     const names = readdirSync(root, { recursive: true, encoding: "utf8" });

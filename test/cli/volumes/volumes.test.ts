@@ -3,8 +3,8 @@ import { describe, expect, test, vi } from "vitest";
 import { wallTime } from "../../../src/base/index.js";
 import { humanSize } from "../../../src/cli/commands/volumes/words.js";
 import { runCli } from "../../../src/cli/index.js";
+import { answer, fakeIo } from "../support/io.js";
 import { withDatabase } from "../support/volumes.js";
-import { answer, fakeWorld } from "../support/world.js";
 
 const failure = (text: string) => ({ exit: 1, err: expect.stringContaining(text) });
 const states = "volume ls --format {{.Name}}@{{.Node}}:{{.State}}";
@@ -251,8 +251,8 @@ test("stack rm --volumes keeps the data of another service that has no task now"
 describe("against a fake daemon", () => {
   const run = async (line: string, reply: ReturnType<typeof answer>) => {
     const asked: string[] = [];
-    const world = fakeWorld({ transport: async (_, { path }) => (asked.push(path), reply) });
-    return { exit: await runCli(line.split(" "), world), out: world.out(), err: world.err(), asked };
+    const io = fakeIo({ transport: async (_, { path }) => (asked.push(path), reply) });
+    return { exit: await runCli(line.split(" "), io), out: io.out(), err: io.err(), asked };
   };
 
   test("ls shows a lower bound of the size, and a move", async () => {

@@ -17,7 +17,7 @@ import { splitAddress } from "../../../src/daemon/connection/address.js";
 import { accessPki } from "../../../src/manager/ca/host/index.js";
 import { adminRights } from "../../../src/model/index.js";
 import { leaveMembers } from "../../../src/rpc/index.js";
-import { fakeWorld } from "../../cli/support/world.js";
+import { fakeIo } from "../../cli/support/io.js";
 import { LocalNodes, type TestNode } from "../../support/local-nodes.js";
 
 let nodes: LocalNodes;
@@ -33,9 +33,9 @@ afterEach(() => nodes.close());
 /** Runs a command at a node's socket, or with a value of SKEP_ACCESS. */
 async function skep(at: TestNode | string, line: string) {
   const env = typeof at === "string" ? { SKEP_ACCESS: at } : { SKEP_HOST: `unix://${at.folder}/api.sock` };
-  const world = fakeWorld({ env: { ...env, SKEP_ALLOW_ENGINE: "" }, transport: httpTransport(), nowMs: Date.now() });
-  const exit = await runCli(line.split(" "), { ...world, exists, openFile, createSecretFile, writeSecretFile });
-  return { exit, out: world.out(), err: world.err() };
+  const io = fakeIo({ env: { ...env, SKEP_ALLOW_ENGINE: "" }, transport: httpTransport(), nowMs: Date.now() });
+  const exit = await runCli(line.split(" "), { ...io, exists, openFile, createSecretFile, writeSecretFile });
+  return { exit, out: io.out(), err: io.err() };
 }
 
 async function credential(line: string, at = first) {

@@ -16,9 +16,9 @@ async function answersAtMs(
   const startMs = clock.monotonic();
   const nowMs = (): number => clock.monotonic() - startMs;
   const state = (): SwarmNodeState => story.findLast(([fromMs]) => fromMs <= nowMs())?.[1] ?? pending;
-  const world = { clock, state, isConnected: () => nowMs() >= connectedAtMs };
+  const environment = { clock, state, isConnected: () => nowMs() >= connectedAtMs };
   let at: number | undefined;
-  void waitForSwarmState(world, new AbortController().signal).then(() => {
+  void waitForSwarmState(environment, new AbortController().signal).then(() => {
     at = nowMs();
   });
   while (at === undefined && nowMs() < 60_000) await clock.advance(10);

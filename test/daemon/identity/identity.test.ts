@@ -319,8 +319,8 @@ async function startManager(clock: Clock = systemClock): Promise<TestManager> {
   });
   const identity = await adopt(created, modules({ disk: new SimDisk(), clock }));
   const { store, writer } = memory;
-  const world = { store, writer, clock, random: systemRandom, log: silentLog, metrics: silentMetrics };
-  const ca = new Ca({ ...world, pki });
+  const environment = { store, writer, clock, random: systemRandom, log: silentLog, metrics: silentMetrics };
+  const ca = new Ca({ ...environment, pki });
   const calls: ManagerCalls = {
     root: () => store.cluster?.rootCa?.certificate ?? "",
     leader: () => ({ ca, dispatcher: { session: echo }, members: noMembers(), logs: noLogs() }),

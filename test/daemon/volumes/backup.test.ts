@@ -22,8 +22,8 @@ async function rig(afterPause: () => Promise<unknown>) {
     if ("quiesce" in args[1] && args[1].quiesce === Quiesce.PAUSE) await afterPause();
     return result;
   };
-  const world = { clock: systemClock, random: systemRandom, log: silentLog };
-  const archives = new Archives({ ...world, store, jobs, copier, moves, signal } as never);
+  const environment = { clock: systemClock, random: systemRandom, log: silentLog };
+  const archives = new Archives({ ...environment, store, jobs, copier, moves, signal } as never);
   const backUp = async () => {
     const pieces: Uint8Array[] = [];
     for await (const event of await archives.backup({ volume: "data", nodeId: undefined }, "snapshot", signal))

@@ -21,8 +21,8 @@ async function rig() {
   });
   const volume = a.add("data");
   sh(volume, "echo precious > file");
-  const world = { clock: systemClock, random: systemRandom, log: silentLog };
-  const archives = new Archives({ ...world, store, writer, jobs, copier, signal } as never);
+  const environment = { clock: systemClock, random: systemRandom, log: silentLog };
+  const archives = new Archives({ ...environment, store, writer, jobs, copier, signal } as never);
   const restore = async (args: string, midway = async (): Promise<void> => {}): Promise<void> => {
     sh(a.root, `echo new > file; tar -cf in.tar ${args}`);
     const bytes = readFileSync(join(a.root, "in.tar"));

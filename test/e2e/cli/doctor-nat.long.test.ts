@@ -5,14 +5,16 @@ import { expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { startSsh } from "../support/sshd.js";
-import { startWorld } from "../support/worlds/index.js";
+import { startTopology } from "../support/topologies/index.js";
 
 onRealHosts(...needs(["ssh", "sshd"], "doctor before the swarm"), () => {
   test("reaches a host behind a cloud's NAT at its ssh address, and finds a port that is closed there", async () => {
-    await using world = await startWorld([{ kind: "public" }, { kind: "cloud" }, { kind: "cloud" }], { images: [] });
-    const laptop = await startSsh(world);
-    const outer = world.all.map((host) => world.internet.publicAddress(host));
-    for (const [at, { address }] of world.all.entries())
+    await using topology = await startTopology([{ kind: "public" }, { kind: "cloud" }, { kind: "cloud" }], {
+      images: [],
+    });
+    const laptop = await startSsh(topology);
+    const outer = topology.all.map((host) => topology.internet.publicAddress(host));
+    for (const [at, { address }] of topology.all.entries())
       appendFileSync(laptop.sshConfig, `Host ${outer[at]}\n  HostKeyAlias ${address}\n`);
     const complaints = async () => {
       const command = ["doctor", "--format", "json", ...outer.map((address) => `ssh://root@${address}`)];
@@ -27,7 +29,7 @@ onRealHosts(...needs(["ssh", "sshd"], "doctor before the swarm"), () => {
     };
 
     expect(await complaints()).toEqual([]);
-    await world.internet.closePort(world.host(2), "2377/tcp");
+    await topology.internet.closePort(topology.host(2), "2377/tcp");
     expect(await complaints()).toEqual(["h1 cannot reach 203.0.113.2:2377/tcp: the packets are dropped in transit"]);
   });
 });

@@ -6,41 +6,41 @@ import { documentedPorts, sh, startFirewalld, startUfw } from "../support/firewa
 import { web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { docker, page, soon, taskOn } from "../support/plain-containers.js";
-import { startWorld, type World } from "../support/worlds/index.js";
-import { formSwarm, showLogs, untilPaths } from "../support/worlds/shop.js";
+import { startTopology, type Topology } from "../support/topologies/index.js";
+import { formSwarm, showLogs, untilPaths } from "../support/topologies/shop.js";
 
 const programs = ["ufw", "firewalld", "dbus-daemon", "wireguard-go", "wg"];
 
 onRealHosts(...needs(programs, "the tunnel between a manager with ufw and a worker with firewalld"), () => {
-  let world: World;
-  const manager = () => world.host(1);
-  const worker = () => world.host(2);
+  let topology: Topology;
+  const manager = () => topology.host(1);
+  const worker = () => topology.host(2);
 
   async function untilTrafficPasses(): Promise<void> {
-    for (const from of world.all) {
+    for (const from of topology.all) {
       const task = await taskOn(from, "web");
       const peer = from === manager() ? "on-h2" : "on-h1";
       await soon(async () => expect(await page(from, task, peer)).toBe(`web 1 on ${peer}`));
     }
-    await untilPaths(world, worker(), ["h1 at 203.0.113.1:4790, encrypted"]);
+    await untilPaths(topology, worker(), ["h1 at 203.0.113.1:4790, encrypted"]);
   }
 
   beforeAll(async () => {
-    world = await startWorld([{ kind: "public" }, { kind: "public" }], { images: [web("1")] });
+    topology = await startTopology([{ kind: "public" }, { kind: "public" }], { images: [web("1")] });
     // At boot, the firewall starts before the engine.
-    await Promise.all(world.all.map((host) => host.engine.stop()));
+    await Promise.all(topology.all.map((host) => host.engine.stop()));
     await Promise.all([
       startUfw(manager(), documentedPorts("manager", "internet")),
       startFirewalld(worker(), documentedPorts("worker", "internet")),
     ]);
-    await Promise.all(world.all.map((host) => host.startEngine()));
-    await formSwarm(world, manager().address, { heartbeat: "4s" });
+    await Promise.all(topology.all.map((host) => host.startEngine()));
+    await formSwarm(topology, manager().address, { heartbeat: "4s" });
     await docker(manager(), "network create -d overlay app");
     const flags = "--mode global --network app --hostname on-{{.Node.Hostname}}";
     await docker(manager(), `service create -d --no-resolve-image --name web ${flags} web:1`);
   });
-  afterEach(({ task }) => void (task.result?.state === "fail" && showLogs(world)));
-  afterAll(() => world?.end());
+  afterEach(({ task }) => void (task.result?.state === "fail" && showLogs(topology)));
+  afterAll(() => topology?.end());
 
   test("carries overlay traffic in both directions", untilTrafficPasses);
 

@@ -11,8 +11,8 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 import { docker, page, taskOn } from "../support/plain-containers.js";
 import { startRequests } from "../support/requests.js";
 import { managerStates } from "../support/swarm.js";
-import { type Place, startWorld, type World } from "../support/worlds/index.js";
-import { postgresShop } from "../support/worlds/postgres-shop.js";
+import { type Place, startTopology, type Topology } from "../support/topologies/index.js";
+import { postgresShop } from "../support/topologies/postgres-shop.js";
 import {
   deployShop,
   formSwarm,
@@ -24,34 +24,34 @@ import {
   untilPaths,
   untilProblems,
   within,
-} from "../support/worlds/shop.js";
+} from "../support/topologies/shop.js";
 
 /** The header of VXLAN with the id of the ingress network. Every plain frame of the path probes has it. */
 const ingressHeader = Buffer.from("0800000000100000", "hex");
 
-let world: World;
+let topology: Topology;
 
 async function start(...places: readonly Place[]): Promise<readonly [Host, Host, Host, Host]> {
-  world = await startWorld(places, { images: [shopImage] });
-  return world.all as [Host, Host, Host, Host];
+  topology = await startTopology(places, { images: [shopImage] });
+  return topology.all as [Host, Host, Host, Host];
 }
 
 async function deploy(on: { readonly web: Host; readonly db: Host }): Promise<void> {
   await Promise.all([on.web.importImage(postgresShop.web), on.db.importImage(postgresShop.db)]);
-  await deployShop(world, on, postgresShop);
+  await deployShop(topology, on, postgresShop);
 }
 
 /** Each host loses its power once. The shop comes back each time, and keeps every order that it has confirmed. */
 async function rebootEach(doors: readonly Host[], { problems = [], reboot = cutPower }: Reboots = {}): Promise<void> {
-  const markers = [await order(world, ...doors)];
-  for (const host of world.all) {
+  const markers = [await order(topology, ...doors)];
+  for (const host of topology.all) {
     await reboot(host);
-    markers.push(await order(world, ...doors));
+    markers.push(await order(topology, ...doors));
   }
   await within("the rows are there", async () =>
-    expect((await rowsOf(world, postgresShop)).split("\n")).toEqual(expect.arrayContaining(markers)),
+    expect((await rowsOf(topology, postgresShop)).split("\n")).toEqual(expect.arrayContaining(markers)),
   );
-  await untilProblems(world, problems);
+  await untilProblems(topology, problems);
 }
 
 interface Reboots {
@@ -82,35 +82,35 @@ async function doctorsComplaints(host: Host): Promise<readonly string[]> {
 }
 
 onRealHosts("rented networks", () => {
-  describe(...needs(["wireguard-go", "wg", "tcpdump", "postgres"], "each world", { timeout: 1_500_000 }), () => {
+  describe(...needs(["wireguard-go", "wg", "tcpdump", "postgres"], "each topology", { timeout: 1_500_000 }), () => {
     afterEach(async ({ task }) => {
-      if (task.result?.state === "fail") showLogs(world);
-      await world?.end();
+      if (task.result?.state === "fail") showLogs(topology);
+      await topology?.end();
     });
 
     test("public addresses: encrypted unless it is turned off, and never readable by itself", async () => {
       const [h1, h2] = await start({ kind: "public" }, { kind: "public" });
-      await formSwarm(world, h1.address);
+      await formSwarm(topology, h1.address);
       await deploy({ web: h2, db: h1 });
-      expect(await isReadable(world, h1, h2)).toBe(false);
+      expect(await isReadable(topology, h1, h2)).toBe(false);
       await skep(h1, "swarm update --traffic-encryption off");
-      await untilPaths(world, h1, ["h2 at 203.0.113.2:4789, plain"]);
-      expect(await isReadable(world, h1)).toBe(true);
-      await untilProblems(world, []);
+      await untilPaths(topology, h1, ["h2 at 203.0.113.2:4789, plain"]);
+      expect(await isReadable(topology, h1)).toBe(true);
+      await untilProblems(topology, []);
       await skep(h1, "swarm update --traffic-encryption auto");
-      await untilPaths(world, h2, ["h1 at 203.0.113.1:4790, encrypted"]);
-      await untilPaths(world, h1, ["h2 at 203.0.113.2:4790, encrypted"]);
+      await untilPaths(topology, h2, ["h1 at 203.0.113.1:4790, encrypted"]);
+      await untilPaths(topology, h1, ["h2 at 203.0.113.2:4790, encrypted"]);
       await rebootEach([h1, h2]);
 
       // A daemon that was killed leaves the tunnel running, and a tunnel that was killed is started again.
       // The long heartbeat keeps the node Ready meanwhile.
       await skep(h1, "swarm update --dispatcher-heartbeat 30s");
-      await order(world, h1);
+      await order(topology, h1);
       await h2.killDaemon();
-      await order(world, h1);
+      await order(topology, h1);
       await h2.startDaemon();
       await shell(h2, "ip link delete skw0");
-      expect(await isReadable(world, h1)).toBe(false);
+      expect(await isReadable(topology, h1)).toBe(false);
 
       // After a boot without a manager, the node has its key and its peer.
       await h1.killDaemon("SIGTERM");
@@ -122,24 +122,24 @@ onRealHosts("rented networks", () => {
       await within("h2 reaches the database", () => shell(h2, `${balancer} ${isReady} -U postgres -h ${ip}`));
       await h1.startDaemon();
 
-      const capture = await world.internet.capture();
-      for (const host of [h1, h2]) await world.internet.closePort(host, "4790/udp");
+      const capture = await topology.internet.capture();
+      for (const host of [h1, h2]) await topology.internet.closePort(host, "4790/udp");
       await restart(h2);
-      expect(await untilProblems(world, ["network-warning", "network-warning"])).toContain("port 4790 is open");
+      expect(await untilProblems(topology, ["network-warning", "network-warning"])).toContain("port 4790 is open");
       expect((await capture.stop()).includes(ingressHeader)).toBe(false);
     });
 
     test("public addresses with only the old port open: it works, and one problem says that it is readable", async () => {
       const [h1, h2] = await start({ kind: "public" }, { kind: "public" });
-      for (const host of [h1, h2]) await world.internet.closePort(host, "4790/udp");
-      await formSwarm(world, h1.address);
+      for (const host of [h1, h2]) await topology.internet.closePort(host, "4790/udp");
+      await formSwarm(topology, h1.address);
       await deploy({ web: h2, db: h1 });
-      expect(await isReadable(world, h1)).toBe(true);
-      expect(await untilProblems(world, ["traffic-readable"])).toContain("open 4790/udp");
+      expect(await isReadable(topology, h1)).toBe(true);
+      expect(await untilProblems(topology, ["traffic-readable"])).toContain("open 4790/udp");
       await rebootEach([h1, h2], { problems: ["traffic-readable"] });
-      for (const host of [h1, h2]) await world.internet.openPort(host, "4790/udp");
-      await untilProblems(world, []);
-      expect(await isReadable(world, h1, h2)).toBe(false);
+      for (const host of [h1, h2]) await topology.internet.openPort(host, "4790/udp");
+      await untilProblems(topology, []);
+      expect(await isReadable(topology, h1, h2)).toBe(false);
     });
 
     test("two clouds: a private network stays plain, and managers reach each other through NAT", async () => {
@@ -149,11 +149,11 @@ onRealHosts("rented networks", () => {
         { kind: "cloud", name: "b", prefix: "10.128.0" },
       );
       // This cloud does not lead its own hosts to its public addresses.
-      await formSwarm(world, "203.0.113.1", { doors: { h2: `${h1.address}:2377` } });
+      await formSwarm(topology, "203.0.113.1", { doors: { h2: `${h1.address}:2377` } });
       await deploy({ web: h2, db: h3 });
-      expect(await isReadable(world, h1, h2, h3)).toBe(false);
-      await untilPaths(world, h2, ["h1 at 172.31.0.11:4789, plain", "h3 at 203.0.113.3:4790, encrypted"]);
-      for (const host of world.all) expect(await doctorsComplaints(host)).toEqual([]);
+      expect(await isReadable(topology, h1, h2, h3)).toBe(false);
+      await untilPaths(topology, h2, ["h1 at 172.31.0.11:4789, plain", "h3 at 203.0.113.3:4790, encrypted"]);
+      for (const host of topology.all) expect(await doctorsComplaints(host)).toEqual([]);
       await rebootEach([h1, h3]);
       await skep(h1, "node promote h2 h3");
       await untilThreeManagers(h3);
@@ -164,24 +164,24 @@ onRealHosts("rented networks", () => {
       await h1.startDaemon();
       await untilThreeManagers(h3);
       await h3.reboot("power cut");
-      await order(world, h1, h2, h3);
+      await order(topology, h1, h2, h3);
 
       await skep(h1, "swarm update --traffic-encryption always");
-      await untilPaths(world, h2, ["h1 at 172.31.0.11:4790, encrypted", "h3 at 203.0.113.3:4790, encrypted"]);
-      await order(world, h1);
+      await untilPaths(topology, h2, ["h1 at 172.31.0.11:4790, encrypted", "h3 at 203.0.113.3:4790, encrypted"]);
+      await order(topology, h1);
       await skep(h1, "swarm update --traffic-encryption auto");
-      await untilPaths(world, h2, ["h1 at 172.31.0.11:4789, plain", "h3 at 203.0.113.3:4790, encrypted"]);
+      await untilPaths(topology, h2, ["h1 at 172.31.0.11:4789, plain", "h3 at 203.0.113.3:4790, encrypted"]);
     });
 
     test("a cloud's manager that advertises its private address: a worker at home joins at the public one", async () => {
       const [h1, h2] = await start({ kind: "cloud" }, { kind: "home" });
       await shell(h2, "ip link set eth0 mtu 1400");
-      expect(await formSwarm(world, h1.address, { doors: { h2: "203.0.113.1:2377" } })).toContain(
+      expect(await formSwarm(topology, h1.address, { doors: { h2: "203.0.113.1:2377" } })).toContain(
         "must use this host's public address to join",
       );
       await deploy({ web: h2, db: h1 });
-      expect(await isReadable(world, h1)).toBe(false);
-      for (const host of world.all) expect(await shell(host, "ip -o link show skw0")).toContain("mtu 1320");
+      expect(await isReadable(topology, h1)).toBe(false);
+      for (const host of topology.all) expect(await shell(host, "ip -o link show skw0")).toContain("mtu 1320");
       await rebootEach([h1]);
 
       // DHCP gives the worker a new address while it runs.
@@ -192,7 +192,7 @@ onRealHosts("rented networks", () => {
       await within("the address is known", async () =>
         expect(await skep(h1, "node inspect --pretty h2")).toMatch(/Data Path:\s+192.168.1.77/),
       );
-      expect(await isReadable(world, h1)).toBe(false);
+      expect(await isReadable(topology, h1)).toBe(false);
     });
 
     test("homes: two with the same addresses, two hosts in one, and one problem for those that have no path", async () => {
@@ -203,30 +203,30 @@ onRealHosts("rented networks", () => {
         { kind: "home", name: "b" },
       );
       // Two routers that keep the port would find each other. Many do not keep it.
-      await world.internet.separate(h2, h4);
-      await formSwarm(world, h1.address);
+      await topology.internet.separate(h2, h4);
+      await formSwarm(topology, h1.address);
       await deploy({ web: h3, db: h2 });
       await skep(
         h1,
         `service create -d --no-resolve-image --name twin --network shop_default --constraint node.hostname==h4 -p 8081:80 ${shopImage.name}`,
       );
-      expect(await isReadable(world, h1)).toBe(false);
+      expect(await isReadable(topology, h1)).toBe(false);
       await within("the twin answers", () =>
-        world.internet.visit(["curl", "-fsS", "--noproxy", "*", "-m", "3", `http://${h1.address}:8081/`]),
+        topology.internet.visit(["curl", "-fsS", "--noproxy", "*", "-m", "3", `http://${h1.address}:8081/`]),
       );
-      await untilPaths(world, h1, [
+      await untilPaths(topology, h1, [
         /h2 at 203.0.113.2:\d+, encrypted$/,
         /h3 at 203.0.113.2:\d+, encrypted$/,
         /h4 at 203.0.113.4:\d+, encrypted$/,
       ]);
-      await untilPaths(world, h3, [
+      await untilPaths(topology, h3, [
         "h1 at 203.0.113.1:4790, encrypted",
         "h2 at 192.168.1.10:4789, plain",
         /h4 .*lost!/,
       ]);
       // Each pair finds its loss by itself, so the problem may first name only one.
       await within("the problem names both pairs", async () =>
-        expect(await untilProblems(world, ["nodes-behind-nat"])).toContain("h4 cannot reach h2, h3"),
+        expect(await untilProblems(topology, ["nodes-behind-nat"])).toContain("h4 cannot reach h2, h3"),
       );
       await skep(h1, `service create -d --no-resolve-image --name free --network shop_default ${shopImage.name}`);
       expect(await page(h1, await taskOn(h1, "free"), "twin")).toBe("shop");
@@ -237,10 +237,10 @@ onRealHosts("rented networks", () => {
     test("a private network beside public addresses is used, though a third host is outside", async () => {
       const both = { kind: "public", hasPrivateNetwork: true } as const;
       const [h1, h2, h3, h4] = await start(both, both, { kind: "public" }, both);
-      await formSwarm(world, h1.address, { doors: { h4: "10.0.0.11:2377" } });
+      await formSwarm(topology, h1.address, { doors: { h4: "10.0.0.11:2377" } });
       await deploy({ web: h2, db: h4 });
-      expect(await isReadable(world, h1, h3)).toBe(false);
-      await untilPaths(world, h2, [
+      expect(await isReadable(topology, h1, h3)).toBe(false);
+      await untilPaths(topology, h2, [
         "h1 at 10.0.0.11:4790, encrypted",
         "h3 at 203.0.113.3:4790, encrypted",
         "h4 at 10.0.0.14:4790, encrypted",
@@ -251,11 +251,11 @@ onRealHosts("rented networks", () => {
     test("a private network whose address the manager advertises stays plain, though a third host is outside", async () => {
       const both = { kind: "public", hasPrivateNetwork: true } as const;
       const [h1, h2, h3] = await start(both, both, { kind: "public" });
-      await formSwarm(world, world.internet.privateAddress(h1), { doors: { h3: `${h1.address}:2377` } });
+      await formSwarm(topology, topology.internet.privateAddress(h1), { doors: { h3: `${h1.address}:2377` } });
       await deploy({ web: h3, db: h2 });
       await rebootEach([h1]);
-      expect(await isReadable(world, h1, h2, h3)).toBe(false);
-      await untilPaths(world, h2, ["h1 at 10.0.0.11:4789, plain", "h3 at 203.0.113.3:4790, encrypted"]);
+      expect(await isReadable(topology, h1, h2, h3)).toBe(false);
+      await untilPaths(topology, h2, ["h1 at 10.0.0.11:4789, plain", "h3 at 203.0.113.3:4790, encrypted"]);
     });
 
     test(
@@ -266,12 +266,12 @@ onRealHosts("rented networks", () => {
           { kind: "public", delayMs: 20 },
           { kind: "public", delayMs: 75 },
         );
-        const countLost = await world.internet.losePackets(1);
-        await formSwarm(world, h1.address);
+        const countLost = await topology.internet.losePackets(1);
+        await formSwarm(topology, h1.address);
         await skep(h1, "node promote h2 h3");
         await untilThreeManagers(h1);
         await deploy({ web: h2, db: h3 });
-        expect(await isReadable(world, h1)).toBe(false);
+        expect(await isReadable(topology, h1)).toBe(false);
         await rebootEach([h1]);
         await untilThreeManagers(h1);
         await within("the round trip is shown", async () => {
@@ -285,31 +285,34 @@ onRealHosts("rented networks", () => {
 
     test("only IPv6: alone, and with a second such host and one that has both families", async () => {
       const [h1, h2, h3] = await start({ kind: "ipv6" }, { kind: "ipv6" }, { kind: "public", hasIpv6: true });
-      for (const host of world.all) await shell(host, "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter");
-      await Promise.all(world.all.map((host) => host.startDaemon()));
+      for (const host of topology.all) await shell(host, "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter");
+      await Promise.all(topology.all.map((host) => host.startDaemon()));
       const [command = ""] = /swarm join --token \S+ \S+/.exec(await skep(h1, "swarm init")) ?? [];
       await deploy({ web: h1, db: h1 });
-      await order(world, h1);
+      await order(topology, h1);
       expect(await doctorsComplaints(h1)).toEqual([]);
       for (const host of [h2, h3]) await skep(host, command);
       await deploy({ web: h2, db: h1 });
-      expect(await isReadable(world, h1, h2, h3)).toBe(false);
-      await untilPaths(world, h3, ["h1 at [2001:db8:1::1]:4790, encrypted", "h2 at [2001:db8:2::1]:4790, encrypted"]);
+      expect(await isReadable(topology, h1, h2, h3)).toBe(false);
+      await untilPaths(topology, h3, [
+        "h1 at [2001:db8:1::1]:4790, encrypted",
+        "h2 at [2001:db8:2::1]:4790, encrypted",
+      ]);
       await rebootEach([h1, h3]);
     });
 
     test("a worker with only IPv6 joins a manager that advertises IPv4, and listens on both families", async () => {
       const [h1, h2] = await start({ kind: "public", hasIpv6: true }, { kind: "ipv6" });
-      await formSwarm(world, `${h1.address} --listen-addr [::]:2377`, { doors: { h2: "[2001:db8:1::1]:2377" } });
+      await formSwarm(topology, `${h1.address} --listen-addr [::]:2377`, { doors: { h2: "[2001:db8:1::1]:2377" } });
       await deploy({ web: h2, db: h1 });
-      expect(await isReadable(world, h1, h2)).toBe(false);
+      expect(await isReadable(topology, h1, h2)).toBe(false);
       await rebootEach([h1, h2]);
-      await untilPaths(world, h2, ["h1 at [2001:db8:1::1]:4790, encrypted"]);
+      await untilPaths(topology, h2, ["h1 at [2001:db8:1::1]:4790, encrypted"]);
     });
 
     test("a swarm of one in a cloud advertises its public address", async () => {
       const [h1] = await start({ kind: "cloud" });
-      await formSwarm(world, "203.0.113.1");
+      await formSwarm(topology, "203.0.113.1");
       await deploy({ web: h1, db: h1 });
       await rebootEach([h1]);
       expect(await shell(h1, "ip -o link")).not.toContain("skw0");
@@ -317,12 +320,12 @@ onRealHosts("rented networks", () => {
 
     test("a VPN that comes late at each boot: the swarm waits for it, and sends no frame beside it", async () => {
       const [h1, h2] = await start({ kind: "public" }, { kind: "public" });
-      const { tunnel } = world.internet;
-      for (const host of [h1, h2]) await world.internet.closePort(host, "4790/udp");
+      const { tunnel } = topology.internet;
+      for (const host of [h1, h2]) await topology.internet.closePort(host, "4790/udp");
       await tunnel.up(h1, h2);
-      await formSwarm(world, tunnel.address(h1));
+      await formSwarm(topology, tunnel.address(h1));
       await deploy({ web: h2, db: h1 });
-      const capture = await world.internet.capture();
+      const capture = await topology.internet.capture();
       await rebootEach([h1], {
         async reboot(host) {
           await tunnel.down(host);
@@ -333,30 +336,30 @@ onRealHosts("rented networks", () => {
         },
       });
       expect((await capture.stop()).includes(ingressHeader)).toBe(false);
-      await untilPaths(world, h1, ["h2 at 100.64.0.2:4789, plain"]);
+      await untilPaths(topology, h1, ["h2 at 100.64.0.2:4789, plain"]);
     });
 
     test("a running swarm moves onto a VPN with smaller packets, and its site stays up", async () => {
       const [h1, h2] = await start({ kind: "public" }, { kind: "public" });
-      for (const host of [h1, h2]) await world.internet.closePort(host, "4790/udp");
-      await formSwarm(world, h1.address, { heartbeat: "10s" });
+      for (const host of [h1, h2]) await topology.internet.closePort(host, "4790/udp");
+      await formSwarm(topology, h1.address, { heartbeat: "10s" });
       await deploy({ web: h2, db: h1 });
-      await order(world, h1, h2);
+      await order(topology, h1, h2);
       const web = await taskOn(h2, "shop_web");
-      await world.internet.tunnel.up(h1, h2);
+      await topology.internet.tunnel.up(h1, h2);
       // A visitor's firewall may drop the requests for smaller packets.
       const noIcmp =
         "add table ip deaf; add chain ip deaf c { type filter hook input priority 0; }; add rule ip deaf c ip protocol icmp drop";
-      await world.internet.visit(["nft", noIcmp]);
+      await topology.internet.visit(["nft", noIcmp]);
       const visits = await startRequests(h1, "127.0.0.1:8080");
       for (const host of [h1, h2]) {
-        await restart(host, "--advertise-addr", world.internet.tunnel.address(host));
-        await order(world, h1, h2);
+        await restart(host, "--advertise-addr", topology.internet.tunnel.address(host));
+        await order(topology, h1, h2);
       }
-      await untilPaths(world, h1, ["h2 at 100.64.0.2:4789, plain"]);
+      await untilPaths(topology, h1, ["h2 at 100.64.0.2:4789, plain"]);
       await visits.next(5);
       expect(await visits.end()).toEqual([]);
-      expect(await isReadable(world, h1, h2)).toBe(false);
+      expect(await isReadable(topology, h1, h2)).toBe(false);
       expect(await taskOn(h2, "shop_web")).toBe(web);
       await within("large datagrams pass", () => docker(h2, `exec ${web} ping -c3 -W2 -s 1400 tasks.db`));
       await skep(h1, "service update -d --force shop_web");

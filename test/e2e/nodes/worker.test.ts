@@ -41,9 +41,9 @@ class Life {
       for (const { taskId, status } of tasks) if (status) this.statuses.set(taskId, status);
       reporter.acknowledge(number);
     });
-    const world = { clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
+    const environment = { clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
     const engineWatch: EngineWatch = new EngineWatch({
-      ...world,
+      ...environment,
       engine: this.#engine,
       onChange: () => {
         if (!engineWatch.isUnresponsive) this.#tasks.engineBack();
@@ -51,7 +51,14 @@ class Life {
     });
     this.#tasks = new Tasks(
       { nodeId: "node1", clusterId: "cluster1", bootId: "boot1" },
-      { ...world, engine: this.#engine, engineWatch, state, reporter, joining: () => Promise.resolve(notJoining) },
+      {
+        ...environment,
+        engine: this.#engine,
+        engineWatch,
+        state,
+        reporter,
+        joining: () => Promise.resolve(notJoining),
+      },
     );
     this.#running = [engineWatch.run(this.#abort.signal)];
   }

@@ -17,7 +17,7 @@ export interface StartHostsOptions {
    * assigned to the hosts in turn.
    */
   readonly engine?: string | readonly string[];
-  /** Builds the network between the hosts; one switch when absent. `startWorld` has others. */
+  /** Builds the network between the hosts; one switch when absent. `startTopology` has others. */
   readonly network?: (run: RunFolder) => Promise<Switch>;
   /** The root folder of another system, whose programs and settings the hosts get. */
   readonly system?: string;

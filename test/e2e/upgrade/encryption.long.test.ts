@@ -11,7 +11,7 @@ import { containerProcesses } from "../support/overlay.js";
 import { taskOn } from "../support/plain-containers.js";
 import { fifthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { replaceDaemon } from "../support/swarm.js";
-import { startWorld, type World } from "../support/worlds/index.js";
+import { startTopology, type Topology } from "../support/topologies/index.js";
 import {
   deployShop,
   formSwarm,
@@ -20,57 +20,57 @@ import {
   showLogs,
   untilPaths,
   untilProblems,
-} from "../support/worlds/shop.js";
+} from "../support/topologies/shop.js";
 
 const [title, options] = needs(["wireguard-go", "wg", "tcpdump"], "a busy swarm of 0.5 on public addresses", {
   timeout: 900_000,
 });
 
 describe.skipIf(!hasRelease(fifthRelease))(title, options, () => {
-  let world: World;
+  let topology: Topology;
 
   afterEach(async ({ task }) => {
-    if (task.result?.state === "fail") showLogs(world);
-    await world?.end();
+    if (task.result?.state === "fail") showLogs(topology);
+    await topology?.end();
   });
 
   test("ends encrypted and loses no request, and says so while a node is old or its port is closed", async () => {
-    world = await startWorld([{ kind: "public" }, { kind: "public" }, { kind: "public" }], {
+    topology = await startTopology([{ kind: "public" }, { kind: "public" }, { kind: "public" }], {
       images: [shopImage, loadImage],
     });
-    const [h1, h2, h3] = world.all as [Host, Host, Host];
-    for (const host of world.all) host.daemon.program = releasedProgram(fifthRelease);
-    await world.internet.closePort(h3, "4790/udp");
-    await formSwarm(world, h1.address, { heartbeat: "4s" });
-    await deployShop(world, { web: h2, db: h3 });
+    const [h1, h2, h3] = topology.all as [Host, Host, Host];
+    for (const host of topology.all) host.daemon.program = releasedProgram(fifthRelease);
+    await topology.internet.closePort(h3, "4790/udp");
+    await formSwarm(topology, h1.address, { heartbeat: "4s" });
+    await deployShop(topology, { web: h2, db: h3 });
     for (const { name, number } of [h2, h3]) {
       const place = `--network shop_default --constraint node.hostname==${name} -p 800${number}:80`;
       await skep(h1, `service create -d --no-resolve-image --name on-${name} ${place} ${loadImage.name}`);
     }
-    expect(await isReadable(world, h1)).toBe(true);
+    expect(await isReadable(topology, h1)).toBe(true);
     for (const host of [h2, h3]) await taskOn(host, `on-${host.name}`);
     const mesh = [`${h1.address}:8002`, `${h1.address}:8003`, `${h2.address}:8003`];
     const load = await startLoad(h1, { network: "shop_default", names: ["on-h2:80", "on-h3:80"], mesh });
-    const before = await containerProcesses(world);
+    const before = await containerProcesses(topology);
 
-    for (const host of [h2, h1]) await replaceDaemon(world, host, skepProgram, h1);
-    await untilPaths(world, h1, ["h2 at 203.0.113.2:4790, encrypted", "h3 at 203.0.113.3:4789, plain"]);
-    expect(await untilProblems(world, ["traffic-readable"])).toContain("upgrade Skep on h3");
+    for (const host of [h2, h1]) await replaceDaemon(topology, host, skepProgram, h1);
+    await untilPaths(topology, h1, ["h2 at 203.0.113.2:4790, encrypted", "h3 at 203.0.113.3:4789, plain"]);
+    expect(await untilProblems(topology, ["traffic-readable"])).toContain("upgrade Skep on h3");
     await load.reportWithoutFailures("two upgrades");
 
-    await replaceDaemon(world, h3, skepProgram, h1);
-    await untilPaths(world, h3, ["h1 at 203.0.113.1:4789, plain", "h2 at 203.0.113.2:4789, plain"]);
-    expect(await untilProblems(world, ["traffic-readable"])).toContain("WireGuard gets no response on 4790/udp");
-    expect(await isReadable(world, h1)).toBe(true);
+    await replaceDaemon(topology, h3, skepProgram, h1);
+    await untilPaths(topology, h3, ["h1 at 203.0.113.1:4789, plain", "h2 at 203.0.113.2:4789, plain"]);
+    expect(await untilProblems(topology, ["traffic-readable"])).toContain("WireGuard gets no response on 4790/udp");
+    expect(await isReadable(topology, h1)).toBe(true);
 
-    await world.internet.openPort(h3, "4790/udp");
-    await untilProblems(world, []);
+    await topology.internet.openPort(h3, "4790/udp");
+    await untilProblems(topology, []);
     expect((await load.reportWithoutFailures("the port has opened")).repeated).toBe(0);
-    expect(await isReadable(world, h1, h2, h3)).toBe(false);
-    expect(await containerProcesses(world)).toEqual(before);
+    expect(await isReadable(topology, h1, h2, h3)).toBe(false);
+    expect(await containerProcesses(topology)).toEqual(before);
 
     // A worker that goes back to 0.5 is reached again.
-    await replaceDaemon(world, h2, releasedProgram(fifthRelease), h1);
-    expect(await isReadable(world, h1)).toBe(true);
+    await replaceDaemon(topology, h2, releasedProgram(fifthRelease), h1);
+    expect(await isReadable(topology, h1)).toBe(true);
   });
 });

@@ -28,9 +28,9 @@ let ca: Ca;
 let lines: LogFields[];
 
 beforeAll(async () => {
-  const world = { clock: new VirtualClock(), pki };
-  created = await createCluster({}, { ...world, random: new SeededRandom(1) });
-  other = await createCluster({}, { ...world, random: new SeededRandom(2) });
+  const environment = { clock: new VirtualClock(), pki };
+  created = await createCluster({}, { ...environment, random: new SeededRandom(1) });
+  other = await createCluster({}, { ...environment, random: new SeededRandom(2) });
   request = await pki.createRequest();
 });
 

@@ -92,7 +92,7 @@ describe("the swarm's unlock key", () => {
 });
 
 test("a new swarm has an unlock key only when it is to be locked", async () => {
-  const world = { clock: new VirtualClock(), random: new SeededRandom(1), pki };
-  expect((await createCluster({}, world)).unlockKey).toBeUndefined();
-  expect((await createCluster({ autoLock: true }, world)).unlockKey).toHaveLength(32);
+  const environment = { clock: new VirtualClock(), random: new SeededRandom(1), pki };
+  expect((await createCluster({}, environment)).unlockKey).toBeUndefined();
+  expect((await createCluster({ autoLock: true }, environment)).unlockKey).toHaveLength(32);
 });

@@ -83,9 +83,9 @@ export function aSlowStore(): SlowStore {
   const store: Store = new Store({ freeze: true }, { clock, log, metrics: silentMetrics });
   const writer = store.lead(1);
   void writer.update((tx) => tx.put("cluster", aCluster()));
-  const world = { store, clock, writer, random: new SeededRandom(1), log: silentLog, metrics: silentMetrics };
+  const environment = { store, clock, writer, random: new SeededRandom(1), log: silentLog, metrics: silentMetrics };
   return {
-    ...world,
+    ...environment,
     volumes: { list: async () => [] },
     changeLeader: () => writer,
     hold: () => {

@@ -31,14 +31,14 @@ async function start(options: Partial<SimServiceOptions> = {}, clusterOptions: S
   const realNow = cluster.clock.now.bind(cluster.clock);
   let offsetMs = 0;
   vi.spyOn(cluster.clock, "now").mockImplementation(() => realNow() + offsetMs);
-  const world = {
+  const fixture = {
     cluster,
     skep,
     storage,
     stored: (name = "volume-data", at = url) => [
       ...(storage.repositories.get(`${at}/${name}`)?.snapshots.values() ?? []),
     ],
-    snapshots: (name = "volume-data", at = url) => world.stored(name, at).map(({ snapshot }) => snapshot),
+    snapshots: (name = "volume-data", at = url) => fixture.stored(name, at).map(({ snapshot }) => snapshot),
     record: (id = "data") => cluster.store.table("backup").get(id) ?? expect.unreachable(),
     state: async (name = "data") =>
       new RegExp(`^${name}=(.*)$`, "m").exec((await skep("backup ls --format {{.Name}}={{.State}}")).out)?.[1],
@@ -70,12 +70,12 @@ async function start(options: Partial<SimServiceOptions> = {}, clusterOptions: S
   };
   // Far from midnight, so that only a test's own jumps cross a due time.
   offsetMs = dayMs + 6 * hourMs - (realNow() % dayMs);
-  return world;
+  return fixture;
 }
 
-type World = Awaited<ReturnType<typeof start>>;
+type Fixture = Awaited<ReturnType<typeof start>>;
 
-async function expectSaved({ skep }: World, line = "backup run data"): Promise<void> {
+async function expectSaved({ skep }: Fixture, line = "backup run data"): Promise<void> {
   const { exit, out, err } = await skep(line);
   expect([exit, out], err).toEqual([0, expect.stringContaining("data: saved")]);
 }
@@ -160,7 +160,7 @@ describe("backup init", () => {
 });
 
 describe("other data under the volume's name", () => {
-  async function replaceByPrune(w: World): Promise<void> {
+  async function replaceByPrune(w: Fixture): Promise<void> {
     const home = homeHost(w.cluster) ?? expect.unreachable();
     await w.cluster.do(w.cluster.user.remove("db"));
     await w.cluster.advance(10_000);
@@ -474,7 +474,7 @@ describe("the proof of a backup", () => {
 });
 
 describe("a backup meets", () => {
-  const events: Record<string, (w: World) => unknown> = {
+  const events: Record<string, (w: Fixture) => unknown> = {
     "a drain": ({ cluster }) => cluster.user.setAvailability(homeHost(cluster)?.name ?? "", "DRAIN"),
     "an update": ({ cluster }) => cluster.user.force("db"),
     "an election": ({ cluster }) => cluster.managers.leader?.manager?.handOver(),

@@ -276,11 +276,11 @@ test("a restore lists the snapshots once", async () => {
 });
 
 describe("a restore that is cut short leaves the data and no copy", () => {
-  type World = Awaited<ReturnType<typeof start>>;
+  type Fixture = Awaited<ReturnType<typeof start>>;
   const managers = { managers: 3, hosts: 2 };
   const onWorker = { constraints: ["node.role==worker"] };
   const refuse = () => Promise.reject(new SwarmError("Unavailable", "the bucket is gone"));
-  test.each<readonly [string, (w: World) => unknown]>([
+  test.each<readonly [string, (w: Fixture) => unknown]>([
     ["by the target", (w) => (w.storage.before = (method) => (method === "restoreFolder" ? refuse() : undefined))],
     ["by an election", (w) => w.during("restoreFolder", () => w.cluster.managers.leader?.manager?.handOver())],
   ])("%s", async (_, arrange) => {

@@ -7,7 +7,7 @@ import { TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { stateOf } from "../../../src/model/index.js";
 import { SimCluster, type SimServiceOptions } from "../../../src/sim/cluster/index.js";
 import { commandLineOf, transportOf } from "../../cli/support/cluster.js";
-import { fakeWorld } from "../../cli/support/world.js";
+import { fakeIo } from "../../cli/support/io.js";
 
 const yearly = { "skep.cron": "@yearly" };
 const eachMinute = { "skep.cron": "0 * * * * *" };
@@ -34,8 +34,8 @@ async function create(options: Partial<SimServiceOptions>) {
 
 /** The leader's list, as `failure: The job …`. */
 async function problemsOf(cluster: SimCluster): Promise<string> {
-  const world = fakeWorld({ transport: transportOf(cluster, false) });
-  const client = new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, world);
+  const io = fakeIo({ transport: transportOf(cluster, false) });
+  const client = new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, io);
   const { Problems } = await cluster.do(client.get<ProblemList>("/skep/v1/problems"));
   return Problems.map(({ Severity, Message }) => `${Severity}: ${Message}`).join("\n");
 }

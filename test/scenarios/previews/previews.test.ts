@@ -8,7 +8,7 @@ import { publicProblems } from "../../../src/manager/insight/index.js";
 import { stackLabel } from "../../../src/model/index.js";
 import { specOf } from "../../../src/store/index.js";
 import { startShop } from "../../cli/releases/support.js";
-import { answer } from "../../cli/support/world.js";
+import { answer } from "../../cli/support/io.js";
 import { startServer } from "../../cli/volumes/server.js";
 import { loneCertificate } from "../../support/lone-certificate.js";
 import { dayMs, minuteMs, small, startSwarm, succeeded } from "./support.js";

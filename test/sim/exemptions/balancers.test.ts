@@ -7,13 +7,13 @@ import { BalancersCheck } from "../../../src/sim/cluster/checks/balancers.js";
 import { Checks } from "../../../src/sim/cluster/checks/checks.js";
 import { leakedAddress, NetworkCheck, stopsWithoutAddress } from "../../../src/sim/cluster/checks/network.js";
 import type { SimHost } from "../../../src/sim/cluster/host.js";
-import { aHost, at, down, drained, edges, state, stopped, type World } from "./rows.js";
+import { aHost, at, down, drained, edges, type Fixture, state, stopped } from "./rows.js";
 
 const ended = { endedAt: wallTime(1_000) };
 const vip = "ip/1/10.0.0.2";
 
 /** The service web has the address .2. The nodes n1 and n2 have .3 and .4. */
-async function network(w: World): Promise<void> {
+async function network(w: Fixture): Promise<void> {
   await w.network("net");
   await w.service("web");
   await w.address(2, "service", "web");
@@ -22,13 +22,13 @@ async function network(w: World): Promise<void> {
 }
 
 /** The task `webN` serves with the address .N. */
-async function serve(w: World, last: number, nodeId = "n1"): Promise<void> {
+async function serve(w: Fixture, last: number, nodeId = "n1"): Promise<void> {
   await w.task(`web${last}`, { networkIds: ["net"], slot: last, nodeId });
   await w.address(last, "task", `web${last}`);
 }
 
 /** n1 balances to the task web5. `empties` takes its last backend away. */
-async function balancing(w: World, facts = {}) {
+async function balancing(w: Fixture, facts = {}) {
   const [check, host, other] = [new BalancersCheck(), aHost("n1", {}, facts), aHost("n2")];
   w.onCommit = (changes) => check.committed(changes, w.store, [host, other]);
   await network(w);
@@ -142,7 +142,7 @@ edges("balancers stay filled", {
 });
 
 /** The task web5 runs on n1, and n2 balances to it. `signal` is n1's stop signal. */
-async function detaching(w: World, facts = {}) {
+async function detaching(w: Fixture, facts = {}) {
   const checks = new Checks(() => 0);
   const [host, other] = [aHost("n1", { web5: { ip: 5 } }, facts), aHost("n2")];
   const hosts: readonly SimHost[] = [host, other];
@@ -287,7 +287,7 @@ edges("addresses rest", {
 });
 
 /** The task db1 runs, and db2 is to replace it in a network without a free address. */
-async function crowded(w: World): Promise<void> {
+async function crowded(w: Fixture): Promise<void> {
   await w.network("net");
   for (const last of [2, 3, 4, 5, 6]) await w.address(last, "task", `crowd${last}`);
   await w.service("db", { networks: ["net"], volume: "data" });

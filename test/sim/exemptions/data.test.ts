@@ -11,7 +11,7 @@ import { type Folder, type Mounted, VolumeDisk } from "../../../src/sim/cluster/
 import { checkReturn, restartDatabase } from "../../../src/sim/cluster/data/settle.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
 import { Model } from "../../../src/sim/cluster/model.js";
-import { aHost, drained, edges, state, type World } from "./rows.js";
+import { aHost, drained, edges, type Fixture, state } from "./rows.js";
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -21,7 +21,7 @@ const db = { volume: "data" };
 const many = { ...db, labels: { "skep.data.writers": "many" } };
 const twoWriters = /write to data on n1/;
 
-function writers(w: World) {
+function writers(w: Fixture) {
   const check = new WritersCheck();
   w.onCommit = (changes) => check.committed(changes, w.store);
   return (containers: Parameters<typeof aHost>[1] = { db1: {}, db2: {} }) => check.check([aHost("n1", containers)]);
@@ -63,7 +63,7 @@ edges("an only copy has one writer", {
 const copy = (count: number): Folder => ({ content: { count, lastWriter: "", lastWriteMs: 0 }, mark: "" });
 
 /** The task db1 has started on the empty home. With `hasServed`, it has confirmed five writes. */
-async function database(w: World, options = {}, hasServed = true) {
+async function database(w: Fixture, options = {}, hasServed = true) {
   const check = new WritesCheck();
   const home = copy(0);
   const mounted = (taskId: string, folder: Folder, isWriter = true): Mounted => {
@@ -206,7 +206,7 @@ edges("no task starts on fewer writes than were confirmed", {
 });
 
 /** A second task starts in the first slot of pinned start-first replicas, unless `options` say otherwise. */
-async function overlap(w: World, options: object) {
+async function overlap(w: Fixture, options: object) {
   const shared = { replicas: 2, dataPolicy: "pin", order: "START_FIRST" };
   const { check, home, mounted, starts } = await database(w, { ...shared, ...options });
   await w.task("db2");
@@ -239,7 +239,7 @@ edges("a copy never has two writers", {
 });
 
 /** The task db1 writes on n1. `stop` ends its container in the given phase of a move. */
-async function copying(w: World) {
+async function copying(w: Fixture) {
   const data = new SimData({ view: () => w.store } as never);
   const mounted = vi.spyOn(VolumeDisk.prototype, "mounted", "get");
   vi.spyOn(VolumeDisk.prototype, "catchUp").mockReturnValue();
@@ -259,7 +259,7 @@ async function copying(w: World) {
 }
 
 /** Runs a last step of a plan in a swarm in which nothing happens any more, and returns its failure. */
-function atTheEnd({ store }: World, data: SimData, step: (cluster: SimCluster) => Promise<void>) {
+function atTheEnd({ store }: Fixture, data: SimData, step: (cluster: SimCluster) => Promise<void>) {
   const ignore = async (): Promise<void> => {};
   const cluster = {
     store,

@@ -6,7 +6,7 @@ import type { DeepPartial } from "../../../src/gen/skep/v1/specs.js";
 import { hastyReplacements } from "../../../src/sim/cluster/checks/pace.js";
 import type { SimServiceOptions } from "../../../src/sim/cluster/index.js";
 import type { NodeOptions } from "../../support/memory.js";
-import { down, drained, edges, state, type World } from "./rows.js";
+import { down, drained, edges, type Fixture, state } from "./rows.js";
 
 interface Story {
   readonly service?: Partial<SimServiceOptions>;
@@ -18,7 +18,7 @@ interface Story {
 }
 
 /** web1 is stranded on n1, web2 runs on n2, and web3 replaces web1. */
-async function replace(w: World, { service, node, isMassFailure = true, waitedMs = 0, other, candidate }: Story) {
+async function replace(w: Fixture, { service, node, isMassFailure = true, waitedMs = 0, other, candidate }: Story) {
   await w.service("web", { replicas: 2, ...service });
   await w.node("n1", node, { status: { state: NodeState.DOWN, isMassFailure } });
   await w.task("web2", { slot: 2, nodeId: "n2", ...other });

@@ -6,9 +6,9 @@ import { HomeCopyState, MovePhase, type Volume } from "../../../src/gen/skep/v1/
 import { brokenAffinities } from "../../../src/sim/cluster/checks/affinity.js";
 import { homeViolations } from "../../../src/sim/cluster/checks/homes.js";
 import { doublePorts, misplacements } from "../../../src/sim/cluster/checks/placement.js";
-import { down, drained, edges, state, stopped, type World } from "./rows.js";
+import { down, drained, edges, type Fixture, state, stopped } from "./rows.js";
 
-const assign = (w: World, id: string, fields: DeepPartial<Task> = {}) =>
+const assign = (w: Fixture, id: string, fields: DeepPartial<Task> = {}) =>
   w.task(id, { ...state("ASSIGNED"), ...fields });
 
 edges("placement fits", {
@@ -107,7 +107,7 @@ edges("hard affinity holds at placement", {
 });
 
 /** The scheduler moves the home of a row that has `before`. */
-async function rehome(w: World, before: DeepPartial<Volume>, part = "scheduler") {
+async function rehome(w: Fixture, before: DeepPartial<Volume>, part = "scheduler") {
   await w.volume(before);
   return homeViolations(part, await w.volume({ home: "n2" }), w.store);
 }

@@ -6,11 +6,11 @@ import type { JobSchedule } from "../../../src/gen/skep/v1/schedule.js";
 import type { DeepPartial } from "../../../src/gen/skep/v1/specs.js";
 import { foreignWrites } from "../../../src/sim/cluster/checks/ownership.js";
 import { runViolations } from "../../../src/sim/cluster/checks/runs.js";
-import { edges, state, type World } from "./rows.js";
+import { edges, type Fixture, state } from "./rows.js";
 
 type Fields = DeepPartial<Service>;
 
-async function writes(w: World, part: string, before: Fields, after: Fields): Promise<readonly string[]> {
+async function writes(w: Fixture, part: string, before: Fields, after: Fields): Promise<readonly string[]> {
   await w.service("web", {}, before);
   return (await w.patchService("web", after)).flatMap((change) => foreignWrites(part, change));
 }
@@ -62,7 +62,7 @@ type Schedule = DeepPartial<JobSchedule>;
 const second = (count: number) => wallTime(count * 1_000);
 
 /** One write handles the times from 100 s to 110 s, of which 105 s and 110 s are due. */
-async function handles(w: World, before: Schedule, after: Schedule, started = 0): Promise<readonly string[]> {
+async function handles(w: Fixture, before: Schedule, after: Schedule, started = 0): Promise<readonly string[]> {
   const schedule = { pattern: "*/5 * * * * *", handledUntil: second(100), ...before };
   await w.service("job", { mode: "replicated-job" }, { schedule, jobStatus: { iteration: 0 } });
   const next = { schedule: { ...schedule, handledUntil: second(110), ...after }, jobStatus: { iteration: started } };

@@ -3,12 +3,12 @@
 import { UpdateState } from "../../../src/gen/skep/v1/objects.js";
 import { stopsForFailedRevision } from "../../../src/sim/cluster/checks/last-good.js";
 import { releaseProblem } from "../../../src/sim/cluster/policies/releases.js";
-import { edges, stopped, type World } from "./rows.js";
+import { edges, type Fixture, stopped } from "./rows.js";
 
 const paused = { state: UpdateState.PAUSED, failed: 1 };
 
 /** web1 has the last good revision, and web2 the next revision. */
-async function updating(w: World): Promise<void> {
+async function updating(w: Fixture): Promise<void> {
   await w.service("web");
   await w.task("web1");
   await w.service("web", { image: "bad:1" }, { lastGoodRevision: 1, updateStatus: { state: UpdateState.UPDATING } });

@@ -12,13 +12,13 @@ import { aCluster, aNode, aService, aTask, memoryStore, type NodeOptions } from 
 type Found = string | undefined | readonly string[];
 
 /** Without `bug`, the story needs the exemption. With it, one fact differs, and the check must find that. */
-type Edge = readonly [found: RegExp, story: (world: World, bug: boolean) => Promise<Found>];
+type Edge = readonly [found: RegExp, story: (fixture: Fixture, bug: boolean) => Promise<Found>];
 
 /** A title names the exemption, and then the bug just outside it. */
 export function edges(rule: string, all: Readonly<Record<string, Edge>>): void {
   describe(rule, () => {
     test.each(Object.entries(all))("%s", async (_, [found, story]) => {
-      const run = async (bug: boolean) => [(await story(await World.start(), bug)) ?? []].flat().join("\n");
+      const run = async (bug: boolean) => [(await story(await Fixture.start(), bug)) ?? []].flat().join("\n");
       expect(await run(false)).toBe("");
       expect(await run(true)).toMatch(found);
     });
@@ -32,17 +32,17 @@ export const drained = { availability: NodeAvailability.DRAIN };
 export const at = (nowMs: number, gainedMs = 0) => ({ nowMs, wallMs: nowMs, gainedMs });
 
 /** A store with the nodes n1 to n3. Each method writes one transaction, and returns its changes. */
-export class World {
+export class Fixture {
   readonly #memory = memoryStore();
   readonly store = this.#memory.store;
   /** Gets the changes of each transaction. */
   onCommit: (changes: readonly RowChange[]) => void = () => {};
 
-  static async start(): Promise<World> {
-    const world = new World();
-    await world.level(newestLevel);
-    for (const id of ["n1", "n2", "n3"]) await world.node(id);
-    return world;
+  static async start(): Promise<Fixture> {
+    const fixture = new Fixture();
+    await fixture.level(newestLevel);
+    for (const id of ["n1", "n2", "n3"]) await fixture.node(id);
+    return fixture;
   }
 
   level(level: number) {

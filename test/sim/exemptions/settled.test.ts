@@ -11,12 +11,12 @@ import { toDesiredService } from "../../../src/sim/cluster/service-options.js";
 import { convergenceProblem, pausedBy, resolveCandidate, unreportedStops } from "../../../src/sim/cluster/settled.js";
 import { serviceSpec } from "../../../src/sim/cluster/spec.js";
 import type { View } from "../../../src/store/index.js";
-import { aHost, edges, state, stopped, type World } from "./rows.js";
+import { aHost, edges, type Fixture, state, stopped } from "./rows.js";
 
 type Options = Partial<SimServiceOptions>;
 
 /** A cluster with the hosts n1 and n2, which run the tasks that the store calls running. The row n3 has no host. */
-function clusterOf({ store }: World, { members = ["n1", "n2"], imageOf = (_taskId: string) => "nginx:latest" } = {}) {
+function clusterOf({ store }: Fixture, { members = ["n1", "n2"], imageOf = (_taskId: string) => "nginx:latest" } = {}) {
   const running = [...store.table("task").all()].filter(
     ({ status }) => status?.state === state("RUNNING").status.state,
   );
@@ -42,7 +42,7 @@ function clusterOf({ store }: World, { members = ["n1", "n2"], imageOf = (_taskI
 }
 
 /** What is still missing after `restMs` without a change. */
-function problem(w: World, wanted: Record<string, Options>, { restMs = 10_000, hasPolicies = false, ...more } = {}) {
+function problem(w: Fixture, wanted: Record<string, Options>, { restMs = 10_000, hasPolicies = false, ...more } = {}) {
   const { cluster, time } = clusterOf(w, more);
   const model = new Model(hasPolicies);
   for (const [name, options] of Object.entries(wanted)) model.set(name, toDesiredService({ name, ...options }));
@@ -56,7 +56,7 @@ const notOnN1 = { constraints: ["node.hostname!=n1"] };
 const short = /db runs \d of \d/;
 
 /** The task db1 waits for the volume on n1, or where `row` says. */
-async function waiting(w: World, options: Options, row = {}): Promise<Record<string, Options>> {
+async function waiting(w: Fixture, options: Options, row = {}): Promise<Record<string, Options>> {
   const db = { volume: "data", ...options };
   await w.service("db", db);
   await w.volume(row);
@@ -148,7 +148,7 @@ edges("a service may wait for its data", {
 const canary = { labels: { "skep.canary": "1" } };
 const autoscaled = { labels: { "skep.autoscale.max": "3" } };
 
-function unasked(w: World, options: Options): string | undefined {
+function unasked(w: Fixture, options: Options): string | undefined {
   try {
     resolveCandidate("web", [toDesiredService({ name: "web", ...options })], clusterOf(w).cluster);
     return undefined;
@@ -292,7 +292,7 @@ edges("packets arrive", {
 });
 
 /** The faults end while the container of web1 is dead, and that of web2 runs. Then `failed` pauses the update. */
-async function latePause(w: World, failed: string, known: keyof typeof TaskState = "RUNNING") {
+async function latePause(w: Fixture, failed: string, known: keyof typeof TaskState = "RUNNING") {
   const message = `update paused due to failure or early termination of task ${failed}`;
   await w.service("web");
   await w.task("web1", state(known));

@@ -11,13 +11,13 @@ import { unjustifiedStops } from "../../../src/sim/cluster/checks/reasons.js";
 import { RestCheck } from "../../../src/sim/cluster/checks/rest.js";
 import { SlotsCheck } from "../../../src/sim/cluster/checks/slots.js";
 import { containersOf } from "../../../src/sim/cluster/containers.js";
-import { aHost, at, down, edges, state, stopped, type World } from "./rows.js";
+import { aHost, at, down, edges, type Fixture, state, stopped } from "./rows.js";
 
 const removed = { desiredState: TaskState.REMOVE };
 const startFirst = { order: "START_FIRST" } as const;
 const unplaced = { nodeId: "", ...state("NEW") };
 
-const stopsHealthy = async (w: World, id: string, check = new HealthyCheck()) =>
+const stopsHealthy = async (w: Fixture, id: string, check = new HealthyCheck()) =>
   check.written("orchestrator", await w.task(id, stopped), w.store);
 
 edges("healthy tasks stay", {
@@ -124,7 +124,7 @@ edges("healthy tasks stay", {
 });
 
 const needless = /was told to stop/;
-const stopsUnasked = async (w: World) => unjustifiedStops(await w.task("web1", stopped), w.store);
+const stopsUnasked = async (w: Fixture) => unjustifiedStops(await w.task("web1", stopped), w.store);
 
 edges("nothing is stopped without a reason", {
   "a stopped service stops its tasks, but not those of another service": [
@@ -183,7 +183,7 @@ edges("nothing is stopped without a reason", {
 
 const premature = /no replacement runs/;
 
-async function stopsInOutage(w: World) {
+async function stopsInOutage(w: Fixture) {
   await w.node("n1", down);
   return prematureStops(await w.task("db1", stopped), w.store);
 }
@@ -227,7 +227,7 @@ edges("a short outage restarts nothing", {
   ],
 });
 
-function slots(w: World) {
+function slots(w: Fixture) {
   const check = new SlotsCheck();
   w.onCommit = (changes) => check.committed(changes, w.store, at(0));
   const containers = containersOf([aHost("n1", { web1: {}, web2: {} })]);
@@ -270,7 +270,7 @@ edges("one task per slot", {
 const led = { isLed: true, inTime: true };
 
 /** The violations after a minute, in which `leadership` held for a moment. */
-function afterAMinute(w: World, hosts: Parameters<Checks["check"]>[0], leadership = led): readonly string[] {
+function afterAMinute(w: Fixture, hosts: Parameters<Checks["check"]>[0], leadership = led): readonly string[] {
   const checks = new Checks(() => 0);
   checks.check(hosts, w.store, at(0), led);
   checks.check(hosts, w.store, at(1), leadership);
@@ -278,7 +278,7 @@ function afterAMinute(w: World, hosts: Parameters<Checks["check"]>[0], leadershi
   return checks.violations;
 }
 
-async function surplus(w: World): Promise<void> {
+async function surplus(w: Fixture): Promise<void> {
   await w.service("web");
   await w.task("web1", stopped);
 }

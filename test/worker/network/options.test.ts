@@ -20,8 +20,8 @@ describe("names", () => {
 
 describe("the report of plain containers", () => {
   function start(attached: () => Promise<readonly AttachedContainer[]>) {
-    const world = { clock: new VirtualClock(), random: new SeededRandom(1), log: silentLog };
-    const engine = Object.assign(new EmbeddedEngine({}, world), { attached });
+    const environment = { clock: new VirtualClock(), random: new SeededRandom(1), log: silentLog };
+    const engine = Object.assign(new EmbeddedEngine({}, environment), { attached });
     const unused = (): Promise<never> => Promise.reject(new Error("no address was given"));
     const networks = {
       rows: new Map(),
@@ -32,9 +32,12 @@ describe("the report of plain containers", () => {
       published: () => Promise.resolve(),
       setPublishers: () => {},
     };
-    const attachments = new Attachments({ nodeId: "w1" }, { ...world, engine, networks, reportChanged: () => {} });
+    const attachments = new Attachments(
+      { nodeId: "w1" },
+      { ...environment, engine, networks, reportChanged: () => {} },
+    );
     void attachments.run(signal);
-    return { ...world, attachments };
+    return { ...environment, attachments };
   }
 
   test("is not made while the engine is silent, so no address ends", async () => {

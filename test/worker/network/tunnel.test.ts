@@ -40,7 +40,7 @@ async function start(
 ) {
   const clock = new VirtualClock();
   const rows = new NetworkRows("net", aHead(encrypted ? { driverOptions: { encrypted: "" } } : {}));
-  const world = {
+  const fixture = {
     answersAt: "",
     probes: undefined as Answered | undefined,
     isRefused: false,
@@ -50,12 +50,14 @@ async function start(
     reported: [] as readonly string[],
   };
   const call = async ({ command }: Batch): Promise<string> => {
-    if (command[1] === "set" && world.isHeardBeforeTurns) world.received += 1;
-    if (command[1] === "set") world.endpoint = command.at(-1) ?? "";
+    if (command[1] === "set" && fixture.isHeardBeforeTurns) fixture.received += 1;
+    if (command[1] === "set") fixture.endpoint = command.at(-1) ?? "";
     const peer = paths.plan.tunnel?.peers.get(key(2));
-    world.endpoint ||= peer?.endpoint ?? "";
-    if (world.endpoint === world.answersAt) world.received += 1;
-    return peer ? `own\n${[key(2), "", world.endpoint, peer.allowed, world.received, world.received].join("\t")}` : "";
+    fixture.endpoint ||= peer?.endpoint ?? "";
+    if (fixture.endpoint === fixture.answersAt) fixture.received += 1;
+    return peer
+      ? `own\n${[key(2), "", fixture.endpoint, peer.allowed, fixture.received, fixture.received].join("\t")}`
+      : "";
   };
   const paths: Paths = new Paths({
     clock,
@@ -63,12 +65,12 @@ async function start(
     log: silentLog,
     nodeId: "n1",
     changed: () => {},
-    readableChanged: () => void (world.reported = paths.readable),
+    readableChanged: () => void (fixture.reported = paths.readable),
     networks: () => [rows],
     dataPathAddr: () => endpoints[0]?.host ?? "",
     publicKey: () => key(1),
-    healthOf: () => ({ state: world.probes }),
-    isRefused: () => world.isRefused,
+    healthOf: () => ({ state: fixture.probes }),
+    isRefused: () => fixture.isRefused,
     pairFile: { load: async () => disk.pairs, save: async (pairs) => void (disk.pairs = pairs) },
   });
   const put = (...all: readonly Partial<NetworkEndpoint>[]): void => {
@@ -84,31 +86,31 @@ async function start(
     await clock.advance(ms);
     return paths.plan.destinations?.get(endpoints[1]?.host ?? "");
   };
-  return { paths, world, put, after, disk };
+  return { paths, fixture, put, after, disk };
 }
 
 describe("a pair on the internet", () => {
   test("waits for the tunnel, then sends plain frames and says so, and changes over after a handshake", async () => {
-    const { paths, world, after } = await start([public1, public2]);
+    const { paths, fixture, after } = await start([public1, public2]);
     expect([await after(14_000), paths.readable]).toEqual(["240.0.0.2", []]);
     expect([await after(5_000), paths.readable]).toEqual(["203.0.113.2", ["203.0.113.2"]]);
-    world.answersAt = "203.0.113.2:4790";
+    fixture.answersAt = "203.0.113.2:4790";
     expect([await after(3_000), paths.readable, paths.plan.tunnel?.sealed]).toEqual(["240.0.0.2", [], new Set()]);
     await after(75_000);
     expect(paths.plan.tunnel?.sealed).toEqual(new Set(["203.0.113.2"]));
   });
 
   test.each([0, 3_000, 7_000])("is reported readable as soon as its peer is back after %i ms", async (downMs) => {
-    const { world, put, after } = await start([public1, public2]);
+    const { fixture, put, after } = await start([public1, public2]);
     await after(19_000);
     put(down2);
     await after(0);
     await after(downMs);
-    expect(world.reported).toEqual([]);
+    expect(fixture.reported).toEqual([]);
     put(public2);
     await after(0);
     await after(1);
-    expect(world.reported).toEqual(["203.0.113.2"]);
+    expect(fixture.reported).toEqual(["203.0.113.2"]);
   });
 
   test("gives a peer that comes up its whole time for a handshake", async () => {
@@ -121,27 +123,27 @@ describe("a pair on the internet", () => {
 
   test("that was encrypted stays so after a boot, without an answer and without the peer's key", async () => {
     const first = await start([public1, public2]);
-    first.world.answersAt = "203.0.113.2:4790";
+    first.fixture.answersAt = "203.0.113.2:4790";
     await first.after(2_000);
-    const { after, put, world } = await start([public1, public2], first.disk);
-    Object.assign(world, { probes: "none", isRefused: true });
+    const { after, put, fixture } = await start([public1, public2], first.disk);
+    Object.assign(fixture, { probes: "none", isRefused: true });
     expect(await after(600_000)).toBe("240.0.0.2");
     put({ ...public2, wireguardKey: undefined });
     expect(await after(600_000)).toBeUndefined();
   });
 
   test("that is upgraded stays plain until its handshake", async () => {
-    const { after, put, world } = await start([public1, node(2, "203.0.113.2", "old")]);
+    const { after, put, fixture } = await start([public1, node(2, "203.0.113.2", "old")]);
     expect(await after(1_000)).toBe("203.0.113.2");
     put(public2);
     expect(await after(0)).toBe("203.0.113.2");
-    world.answersAt = "203.0.113.2:4790";
+    fixture.answersAt = "203.0.113.2:4790";
     expect(await after(2_000)).toBe("240.0.0.2");
   });
 
   test("does without a tunnel that the kernel refuses", async () => {
-    const { after, paths, world } = await start([public1, public2]);
-    world.isRefused = true;
+    const { after, paths, fixture } = await start([public1, public2]);
+    fixture.isRefused = true;
     expect([await after(2_000), paths.plan.tunnel]).toEqual(["203.0.113.2", undefined]);
   });
 
@@ -160,14 +162,14 @@ describe("a pair with private addresses", () => {
     ["172.31.0.2:4790", "172.31.0.2"],
     ["203.0.113.2:4790", "240.0.0.2"],
   ])("behind NAT that answers at %s sends to %s", async (answersAt, destination) => {
-    const { after, world } = await start([cloud1, cloud2]);
-    world.answersAt = answersAt;
+    const { after, fixture } = await start([cloud1, cloud2]);
+    fixture.answersAt = answersAt;
     expect([await after(10_000), await after(600_000)]).toEqual([destination, destination]);
   });
 
   test("takes no packet that came just before a turn for an answer at the new address", async () => {
-    const { after, world, disk } = await start([cloud1, cloud2]);
-    Object.assign(world, { isHeardBeforeTurns: true, probes: "none" });
+    const { after, fixture, disk } = await start([cloud1, cloud2]);
+    Object.assign(fixture, { isHeardBeforeTurns: true, probes: "none" });
     await after(60_000);
     expect(disk.pairs["n2"]).toMatchObject({ state: "plain", worked: [] });
   });
@@ -179,20 +181,20 @@ describe("a pair with private addresses", () => {
   });
 
   test("stays in its network while the peer reboots", async () => {
-    const { after, world } = await start([cloud1, cloud2]);
-    world.answersAt = "172.31.0.2:4790";
+    const { after, fixture } = await start([cloud1, cloud2]);
+    fixture.answersAt = "172.31.0.2:4790";
     await after(2_000);
-    Object.assign(world, { answersAt: "203.0.113.2:4790", probes: "none" });
-    expect([await after(600_000), world.endpoint]).toEqual(["172.31.0.2", "172.31.0.2:4790"]);
+    Object.assign(fixture, { answersAt: "203.0.113.2:4790", probes: "none" });
+    expect([await after(600_000), fixture.endpoint]).toEqual(["172.31.0.2", "172.31.0.2:4790"]);
   });
 });
 
 test("the tunnel keeps an address that it has learnt, and tries it first after a boot", async () => {
-  const { after, world, disk } = await start([public1, cloud2]);
-  world.endpoint = world.answersAt = "203.0.113.2:61234";
+  const { after, fixture, disk } = await start([public1, cloud2]);
+  fixture.endpoint = fixture.answersAt = "203.0.113.2:61234";
   await after(600_000);
-  expect(world.endpoint).toBe("203.0.113.2:61234");
-  expect((await start([public1, cloud2], disk)).paths.plan.tunnel?.peers.get(key(2))?.endpoint).toBe(world.endpoint);
+  expect(fixture.endpoint).toBe("203.0.113.2:61234");
+  expect((await start([public1, cloud2], disk)).paths.plan.tunnel?.peers.get(key(2))?.endpoint).toBe(fixture.endpoint);
 });
 
 test("the tunnel has one key for each host, and takes no other text from a node", async () => {

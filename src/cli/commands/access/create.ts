@@ -34,12 +34,12 @@ export const create = verb({
       offers: { names: ["stack"] },
     }),
   },
-  async run({ flags, args: [name = ""], client, world }) {
+  async run({ flags, args: [name = ""], client, io }) {
     if (flags.role === undefined) throw new CliError("--role is required: viewer, deployer or admin");
     if (flags.env && flags.output !== undefined) throw new CliError("use either --env or --output");
     if (flags.output === "-") throw new CliError("--output requires a file name: to print the credential, use --env");
     const file = flags.env ? undefined : (flags.output ?? `${name}.dockercontext`);
-    if (file !== undefined && (await world.exists(file)))
+    if (file !== undefined && (await io.exists(file)))
       throw new CliError(`${file} already exists: remove it, or specify another file with --output`);
     const { publicKey, privateKey } = await newKey();
     const body = {
@@ -56,18 +56,18 @@ export const create = verb({
       .catch(needsNewerManagers("access create"));
     const asRoot = rootGrants(created.Grants);
     if (asRoot.length > 0)
-      world.stderr.write(
+      io.stderr.write(
         `WARNING: ${name} can gain root access to the nodes through these grants: ${asRoot.join(", ")}\n`,
       );
     const texts = { ca: created.CACertificate, cert: created.Certificate, key: privateKey };
     const archive = encodeAccessFile(name, { hosts: created.Hosts, texts });
     const summary = `Credential ${name} (${created.Role}) is valid until ${created.ExpiresAt.slice(0, 19)}Z at ${created.Hosts[0]}.\n`;
     if (file === undefined) {
-      world.stdout.write(`${archive.toString("base64")}\n`);
-      return world.stderr.write(summary);
+      io.stdout.write(`${archive.toString("base64")}\n`);
+      return io.stderr.write(summary);
     }
-    await writeOrRevoke(file, archive, created.ID, { client, world });
-    world.stdout.write(
+    await writeOrRevoke(file, archive, created.ID, { client, io });
+    io.stdout.write(
       `${summary}The only copy of its private key is in ${file}. To use it, run:\n\n` +
         `    docker context import ${name.replaceAll("@", "-")} ${file}\n\n`,
     );
@@ -89,10 +89,10 @@ async function writeOrRevoke(
   file: string,
   bytes: Uint8Array,
   id: string,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<void> {
   try {
-    await world.createSecretFile(file, bytes);
+    await io.createSecretFile(file, bytes);
   } catch (error) {
     const outcome = await client.delete(`/skep/v1/access/${id}`).then(
       () => "the new credential was revoked",

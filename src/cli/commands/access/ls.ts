@@ -14,10 +14,10 @@ export const ls = verb({
   about: "List credentials",
   args: noArguments,
   flags: { format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },
-  async run({ flags: { format, quiet = false }, client, world }) {
+  async run({ flags: { format, quiet = false }, client, io }) {
     const all = await client.get<readonly AccessCredential[]>("/skep/v1/access").catch(needsNewerManagers("access ls"));
     const sorted = all.toSorted((a, b) => compareNatural(a.Name, b.Name));
-    world.stdout.write(renderListing(listing(world.now()), sorted, { format, quiet }));
+    io.stdout.write(renderListing(listing(io.now()), sorted, { format, quiet }));
   },
 });
 

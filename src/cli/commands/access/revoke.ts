@@ -11,10 +11,10 @@ export const revoke = verb({
   args: someArguments,
   offers: { names: ["credential"] },
   flags: {},
-  async run({ args, client, world }) {
+  async run({ args, client, io }) {
     await forEach(args, async (name) => {
       await client.delete(`/skep/v1/access/${segment(name)}`).catch(needsNewerManagers("access revoke"));
-      world.stdout.write(`${name}\n`);
+      io.stdout.write(`${name}\n`);
     });
   },
 });

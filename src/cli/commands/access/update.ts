@@ -20,7 +20,7 @@ export const update = verb({
     }),
     "stack-rm": list("Revoke access to a stack", { offers: { names: ["stack"] } }),
   },
-  async run({ flags, args: [name = ""], client, world }) {
+  async run({ flags, args: [name = ""], client, io }) {
     const body: CredentialUpdate = {
       AddGrants: flags["grant-add"],
       RemoveGrants: flags["grant-rm"],
@@ -34,9 +34,9 @@ export const update = verb({
       .catch(needsNewerManagers("access update"));
     const asRoot = rootGrants(Grants);
     if (asRoot.length > 0)
-      world.stderr.write(
+      io.stderr.write(
         `WARNING: ${name} can gain root access to the nodes through these grants: ${asRoot.join(", ")}\n`,
       );
-    world.stdout.write(`${name}\n`);
+    io.stdout.write(`${name}\n`);
   },
 });

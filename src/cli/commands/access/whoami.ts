@@ -12,9 +12,9 @@ export const whoami = verb({
   about: "Show your identity, role and permissions in the swarm",
   args: noArguments,
   flags: { format: listFormat },
-  async run({ flags: { format }, client, world }) {
+  async run({ flags: { format }, client, io }) {
     const identity = await client.get<Identity>("/skep/v1/access/whoami").catch(needsNewerManagers("access whoami"));
-    world.stdout.write(renderListing(listing, [identity], { format, quiet: false }));
+    io.stdout.write(renderListing(listing, [identity], { format, quiet: false }));
   },
 });
 

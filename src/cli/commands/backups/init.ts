@@ -10,8 +10,8 @@ import { splitLines } from "../../board/lines.js";
 import { type CommandContext, noArguments, oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
+import type { Io } from "../../io.js";
 import { fileFailure } from "../../text-file.js";
-import type { World } from "../../world.js";
 import { confirm } from "../confirm.js";
 import { ByteProgress } from "../volumes/progress.js";
 import { warn } from "../volumes/words.js";
@@ -49,39 +49,39 @@ export const init = verb({
     ),
     yes,
   },
-  async run({ flags, args: [address = ""], client, world }) {
-    const { env, recoveryKey: fromEnv } = await readTargetEnv(flags["env-file"], world);
+  async run({ flags, args: [address = ""], client, io }) {
+    const { env, recoveryKey: fromEnv } = await readTargetEnv(flags["env-file"], io);
     const file = flags["recovery-key-file"];
-    const isFileMissing = file !== undefined && !(await world.exists(file));
+    const isFileMissing = file !== undefined && !(await io.exists(file));
     const source = { file: isFileMissing ? undefined : file, fromEnv };
     const base = { Target: checkedAddress(address, env), Env: env };
-    if (env["AWS_SESSION_TOKEN"]) warn([tokenWarning], world);
-    const bar = new ByteProgress(world.stderr);
+    if (env["AWS_SESSION_TOKEN"]) warn([tokenWarning], io);
+    const bar = new ByteProgress(io.stderr);
     const send = (more: Partial<BackupSetup>, dryRun: boolean) =>
-      setUp({ ...base, ...more }, dryRun, bar, { client, world });
+      setUp({ ...base, ...more }, dryRun, bar, { client, io });
 
-    let key = (source.file ?? fromEnv) === undefined ? undefined : await readRecoveryKey(source, world);
+    let key = (source.file ?? fromEnv) === undefined ? undefined : await readRecoveryKey(source, io);
     let found = await send(key === undefined ? {} : { RecoveryKey: key }, true);
     if (isFileMissing && found.Use !== "empty")
       throw new CliError(
         `${file} does not exist. The target already contains backups, so provide their existing recovery key`,
       );
     if (found.Use === "locked") {
-      world.stderr.write("The target already contains backups, so their recovery key is required.\n");
-      key = await readRecoveryKey({}, world);
+      io.stderr.write("The target already contains backups, so their recovery key is required.\n");
+      key = await readRecoveryKey({}, io);
       found = await send({ RecoveryKey: key }, true);
     }
-    if (found.Use === "taken" && !flags.yes && !(await confirm(takeOverQuestion(found), world)))
+    if (found.Use === "taken" && !flags.yes && !(await confirm(takeOverQuestion(found), io)))
       throw new CliError("nothing was changed: confirm with --yes, or use another directory in the target");
     const isNewKey = isFileMissing || (key === undefined && !found.HasKey);
-    if (isNewKey) key = await handOutKey(key, file, world);
+    if (isNewKey) key = await handOutKey(key, file, io);
 
     await send({ ...(key && { RecoveryKey: key }), TakeOver: found.Use === "taken" }, false).catch((error: unknown) => {
       throw isNewKey
         ? new CliError(`${messageOf(error)}\nKeep the recovery key: you may need it when you retry.`)
         : error;
     });
-    world.stdout.write(
+    io.stdout.write(
       `Backups go to ${base.Target}${key === undefined ? ", with the same recovery key as before" : ""}.\n` +
         "The first backup has started. " +
         "Run 'skep backup ls' to see its progress and any data that is not backed up.\n",
@@ -95,7 +95,7 @@ export const off = verb({
   about: "Disable backups and remove the target's credentials and the recovery key from the swarm",
   args: noArguments,
   flags: { yes },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     const { State } = await client
       .get<BackupList>("/skep/v1/backups", { query: { names: "-" } })
       .catch(needsNewerManagers("backup off"));
@@ -103,10 +103,10 @@ export const off = verb({
       "WARNING! This disables backups and removes the recovery key from the swarm. " +
       "Existing backups remain in the target,\n" +
       "but can only be decrypted with your own copy of that key.\nAre you sure you want to continue?";
-    if (State !== "off" && !flags.yes && !(await confirm(question, world)))
+    if (State !== "off" && !flags.yes && !(await confirm(question, io)))
       throw new CliError("cancelled: backups remain enabled");
     await client.post("/skep/v1/backups/off");
-    world.stdout.write("Backups are off.\n");
+    io.stdout.write("Backups are off.\n");
   },
 });
 
@@ -127,16 +127,16 @@ function takeOverQuestion({ LastWrite }: Partial<BackupTargetUse>): string {
   );
 }
 
-async function handOutKey(given: string | undefined, file: string | undefined, world: World): Promise<string> {
+async function handOutKey(given: string | undefined, file: string | undefined, io: Io): Promise<string> {
   const key = given ?? recoveryKeyText(crypto.getRandomValues(new Uint8Array(recoveryKeyBytes)));
   const advice = "Store it outside the swarm. Without it, the backups cannot be decrypted if the swarm is lost.";
   if (file === undefined)
-    world.stdout.write(`This is the recovery key. It is shown only once:\n\n    ${key}\n\n${advice}\n`);
+    io.stdout.write(`This is the recovery key. It is shown only once:\n\n    ${key}\n\n${advice}\n`);
   else {
-    await world.createSecretFile(file, Buffer.from(`${key}\n`)).catch(fileFailure(file));
-    world.stdout.write(`The recovery key is in ${file}.\n${advice}\n`);
+    await io.createSecretFile(file, Buffer.from(`${key}\n`)).catch(fileFailure(file));
+    io.stdout.write(`The recovery key is in ${file}.\n${advice}\n`);
   }
-  await world.stdout.drained?.();
+  await io.stdout.drained?.();
   return key;
 }
 

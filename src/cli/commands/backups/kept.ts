@@ -18,9 +18,9 @@ export const kept = verb({
   args: { min: 0, max: 1 },
   offers: { names: ["volume"] },
   flags: { format: listFormat },
-  async run({ flags: { format }, args: [volume], client, world }) {
-    const rows = await keptOf("backup kept", volume, { client, world });
-    world.stdout.write(renderListing(listing, rows, { format, quiet: false }));
+  async run({ flags: { format }, args: [volume], client, io }) {
+    const rows = await keptOf("backup kept", volume, { client, io });
+    io.stdout.write(renderListing(listing, rows, { format, quiet: false }));
   },
 });
 
@@ -34,8 +34,8 @@ export const forget = verb({
     generation: text("Delete only this generation of backups, as listed by 'skep backup kept'"),
     yes: toggle("Do not prompt for confirmation", { short: "y" }),
   },
-  async run({ flags: { generation, yes = false }, args: [volume = ""], client, world }) {
-    const [command, context] = ["backup forget", { client, world }];
+  async run({ flags: { generation, yes = false }, args: [volume = ""], client, io }) {
+    const [command, context] = ["backup forget", { client, io }];
     if (volume === "") throw new CliError("the volume name must not be empty");
     const all = await keptOf(command, volume, context);
     const named = all.filter(({ Generation }) => generation === undefined || String(Generation) === generation);
@@ -44,7 +44,7 @@ export const forget = verb({
         `'skep backup kept' lists no ${generation === undefined ? "backups" : "such --generation"} of ${volume}`,
       );
     for (const { Generation, Needed } of named)
-      if (Needed) world.stderr.write(`Generation ${Generation} cannot be deleted: ${Needed}.\n`);
+      if (Needed) io.stderr.write(`Generation ${Generation} cannot be deleted: ${Needed}.\n`);
     const rows = named.filter(({ Needed }) => !Needed);
     if (rows.length === 0) throw new CliError("Nothing was deleted.");
     const isLast = rows.length === all.length && rows.some(({ Removed }) => Removed);
@@ -52,11 +52,11 @@ export const forget = verb({
     const question =
       `${table}WARNING! This permanently deletes these ` +
       `backups.${isLast ? ` No backup of ${volume} will be left.` : ""}\nAre you sure you want to continue?`;
-    if (!yes && !(await confirm(question, world)))
+    if (!yes && !(await confirm(question, io)))
       throw new CliError("Nothing was deleted. Use --yes to skip the confirmation prompt.");
     const query = { generations: rows.map(({ Generation }) => Generation).join(",") };
     await askTarget({ command, method: "POST", path: backupPath(volume, "forget"), query, quiet: true }, context);
-    for (const { Generation } of rows) world.stdout.write(`${volume}: deleted generation ${Generation}\n`);
+    for (const { Generation } of rows) io.stdout.write(`${volume}: deleted generation ${Generation}\n`);
   },
 });
 

@@ -3,8 +3,8 @@
 import { decodeText, messageOf } from "../../../base/index.js";
 import { checkedRecoveryKey } from "../../../model/index.js";
 import { CliError } from "../../errors.js";
+import type { Io } from "../../io.js";
 import { fileErrorText, fileFailure, readText, readTextFile } from "../../text-file.js";
-import type { World } from "../../world.js";
 import { parseEnvFile } from "./env-file.js";
 
 /** @limit Backups: characters in the `--env-file` file */
@@ -16,9 +16,9 @@ export interface TargetEnv {
   readonly recoveryKey: string | undefined;
 }
 
-export async function readTargetEnv(file: string | undefined, world: World): Promise<TargetEnv> {
+export async function readTargetEnv(file: string | undefined, io: Io): Promise<TargetEnv> {
   if (file === undefined) return { env: {}, recoveryKey: undefined };
-  const text = await readTextFile(file, world, decodeText).catch(fileFailure(file));
+  const text = await readTextFile(file, io, decodeText).catch(fileFailure(file));
   if (text.length > envFileLengthMax) throw new CliError(`${file}: longer than ${envFileLengthMax} characters`);
   const { SKEP_RECOVERY_KEY: own, RESTIC_PASSWORD: password, ...env } = parseEnvFile(text, file);
   const key = own || password;
@@ -31,16 +31,16 @@ export async function readTargetEnv(file: string | undefined, world: World): Pro
 /** From the key file, the env file, the terminal or a pipe, in this order. The terminal does not show it. */
 export async function readRecoveryKey(
   { file, fromEnv }: { readonly file?: string | undefined; readonly fromEnv?: string | undefined },
-  world: World,
+  io: Io,
 ): Promise<string> {
   if (file !== undefined) {
-    const text = await readTextFile(file, world).catch((error: unknown) => {
+    const text = await readTextFile(file, io).catch((error: unknown) => {
       throw new CliError(fileErrorText(file, error), 1, error);
     });
     return keyIn(text, file);
   }
   if (fromEnv !== undefined) return fromEnv;
-  const { stdin } = world;
+  const { stdin } = io;
   const typed = stdin.isTerminal
     ? await stdin.readSecret("Enter recovery key: ")
     : await readText(stdin.bytes()).catch(fileFailure("standard input"));

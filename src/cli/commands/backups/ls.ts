@@ -17,12 +17,12 @@ export const ls = verb({
   about: "List the latest backup of each volume, and any data that is not backed up",
   args: noArguments,
   flags: { format: listFormat, quiet: toggle("Only display names", { short: "q" }) },
-  async run({ flags: { format, quiet = false }, client, world }) {
+  async run({ flags: { format, quiet = false }, client, io }) {
     const list = await client.get<BackupList>("/skep/v1/backups").catch(needsNewerManagers("backup ls"));
-    world.stdout.write(renderListing(listing(parseTimeMs(list.At)), list.Backups, { format, quiet }));
+    io.stdout.write(renderListing(listing(parseTimeMs(list.At)), list.Backups, { format, quiet }));
     // A script reads only the rows, and its user still sees the rest.
     const isForPeople = !quiet && (format === undefined || format === "table");
-    (isForPeople ? world.stdout : world.stderr).write(remarksOn(list, isForPeople));
+    (isForPeople ? io.stdout : io.stderr).write(remarksOn(list, isForPeople));
   },
 });
 

@@ -14,7 +14,7 @@ export async function restoreAll(
   { quiet, yes }: { readonly quiet: boolean; readonly yes: boolean },
   context: CommandContext,
 ): Promise<void> {
-  const { world } = context;
+  const { io } = context;
   const findLost = (wait: boolean): Promise<readonly LostVolume[]> =>
     askTarget(
       { command: "backup restore", method: "GET", path: "/skep/v1/lost-volumes", query: { wait }, quiet },
@@ -22,17 +22,17 @@ export async function restoreAll(
     );
   const lost = await findLost(true);
   const replaced = await replacedTexts(lost, context);
-  if (lost.length + replaced.length === 0) return world.stderr.write("No volume has lost its data.\n");
+  if (lost.length + replaced.length === 0) return io.stderr.write("No volume has lost its data.\n");
   const planned = lost.flatMap(({ Name, Plan }) => (Plan ? [{ name: Name, plan: Plan }] : []));
   for (const { name, plan } of planned) {
     if (!quiet)
-      world.stderr.write(`${name} is lost, and can be restored from the ${snapshotText(plan.Snapshot, world.now())}\n`);
-    warn(plan.Warnings, world);
+      io.stderr.write(`${name} is lost, and can be restored from the ${snapshotText(plan.Snapshot, io.now())}\n`);
+    warn(plan.Warnings, io);
   }
   await requireHomesOff(
     planned.map(({ plan }) => plan),
     yes,
-    world,
+    io,
   );
   const failures = new Map<string, string>();
   for (const { name, plan } of planned) {
@@ -40,7 +40,7 @@ export async function restoreAll(
     await restoreSnapshot(name, plan, { query: { ifLost: true }, quiet }, context).catch((error: unknown) => {
       if (!(error instanceof CliError)) throw error;
       failures.set(name, error.message);
-      world.stderr.write(`${name}: ${error.message}\n`);
+      io.stderr.write(`${name}: ${error.message}\n`);
     });
   }
   const left = planned.length === 0 ? lost : await findLost(failures.size > 0);

@@ -5,7 +5,7 @@ import { dataName } from "../../../model/index.js";
 import type { Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
-import type { World } from "../../world.js";
+import type { Io } from "../../io.js";
 import { confirm } from "../confirm.js";
 import { ConnectionLost } from "../volumes/archive-stream.js";
 import { warn } from "../volumes/words.js";
@@ -19,7 +19,7 @@ export async function restoreSnapshot(
   { query: given, quiet }: { readonly query: Query; readonly quiet: boolean },
   context: CommandContext,
 ): Promise<void> {
-  const { world } = context;
+  const { io } = context;
   const query = { ...given, snapshot: Snapshot.ID, homeIsOff: SilentHome !== undefined };
   const outcome = await askTarget<ArchiveOutcome>(
     { command: "backup restore", method: "POST", path: backupPath(volume, "restore"), query, quiet },
@@ -30,15 +30,15 @@ export async function restoreSnapshot(
   });
   warn(
     outcome.Warnings.filter((warning) => !Warnings.includes(warning)),
-    world,
+    io,
   );
-  world.stdout.write(`${typeof given["as"] === "string" ? given["as"] : volume}\n`);
-  if (!quiet) world.stderr.write(`restored the ${snapshotText(Snapshot, world.now())} on ${outcome.Hostname}\n`);
-  if (outcome.Previous) world.stderr.write(`The previous data is in ${dataName(outcome.Previous)}.\n`);
+  io.stdout.write(`${typeof given["as"] === "string" ? given["as"] : volume}\n`);
+  if (!quiet) io.stderr.write(`restored the ${snapshotText(Snapshot, io.now())} on ${outcome.Hostname}\n`);
+  if (outcome.Previous) io.stderr.write(`The previous data is in ${dataName(outcome.Previous)}.\n`);
 }
 
 /** Throws unless the user says that the hosts of the silent homes are off. */
-export async function requireHomesOff(plans: readonly RestorePlan[], yes: boolean, world: World): Promise<void> {
+export async function requireHomesOff(plans: readonly RestorePlan[], yes: boolean, io: Io): Promise<void> {
   const names = [...new Set(plans.flatMap(({ SilentHome }) => SilentHome ?? []))];
   if (names.length === 0 || yes) return;
   const hosts = names.join(", ");
@@ -46,6 +46,6 @@ export async function requireHomesOff(plans: readonly RestorePlan[], yes: boolea
     "WARNING! A node that is down may still be running behind a network partition. " +
     "If so, its task keeps accepting writes that will be missing from the restored volume.\n" +
     `${names.length === 1 ? "Is" : "Are"} ${hosts} powered off?`;
-  if (await confirm(question, world)) return;
+  if (await confirm(question, io)) return;
   throw new CliError(`Nothing was restored. Power off ${hosts}, then confirm with --yes.`);
 }

@@ -48,7 +48,7 @@ export const restore = verb({
       },
     ),
   },
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     const { all = false, node, overwrite, quiet = false, yes = false } = flags;
     const [volume, as] = [args[0], flags.into ?? flags.as].map((name) => name && dataIdOf(name));
     const into = flags.into === undefined ? undefined : true;
@@ -57,7 +57,7 @@ export const restore = verb({
       throw new CliError("--stdout cannot be used with --as, --into or --node");
     if (overwrite && (flags.stdout || flags.as !== undefined))
       throw new CliError("--overwrite cannot be used with --as or --stdout");
-    const context = { client, world };
+    const context = { client, io };
     if (all === (volume !== undefined))
       throw new CliError("specify one volume, or use --all to restore all lost volumes");
     if (volume === undefined) {
@@ -68,23 +68,23 @@ export const restore = verb({
       return restoreAll({ quiet, yes }, context);
     }
     if (volume === "" || as === "") throw new CliError("the volume name must not be empty");
-    const query = { ...snapshotQuery(flags, world.now()), as, into, node, overwrite, dump: flags.stdout };
+    const query = { ...snapshotQuery(flags, io.now()), as, into, node, overwrite, dump: flags.stdout };
     const plan = await askTarget<RestorePlan>(
       { command, method: "POST", path: backupPath(volume, "plan"), query, quiet },
       context,
     );
     const chosen = { snapshot: plan.Snapshot.ID };
-    warn(plan.Warnings, world);
+    warn(plan.Warnings, io);
     if (plan.Node === undefined || flags.stdout) return writeDump(volume, plan, { query: chosen, quiet }, context);
     const question =
       `WARNING! This stops the tasks of ${as ?? volume}, ` +
-      `and replaces its data on ${plan.Node.Hostname} with the ${snapshotText(plan.Snapshot, world.now())}. ` +
+      `and replaces its data on ${plan.Node.Hostname} with the ${snapshotText(plan.Snapshot, io.now())}. ` +
       `The current data is ${overwrite ? "DELETED first" : "kept as a set-aside copy"}.\n` +
       "Are you sure you want to continue?";
     // A user who expects a dump has redirected STDOUT.
-    if (plan.Replaces && !yes && !(await confirm(question, { ...world, stdout: world.stderr })))
+    if (plan.Replaces && !yes && !(await confirm(question, { ...io, stdout: io.stderr })))
       throw new CliError("Nothing was restored. Use --yes to skip the confirmation prompt.");
-    await requireHomesOff([plan], yes, world);
+    await requireHomesOff([plan], yes, io);
     const replace = yes || plan.Replaces;
     await restoreSnapshot(
       volume,
@@ -102,8 +102,8 @@ async function writeDump(
   options: { readonly query: Query; readonly quiet: boolean },
   context: CommandContext,
 ): Promise<void> {
-  const { world } = context;
-  if (world.stdout.isTerminal && Snapshot.Kind === "dump")
+  const { io } = context;
+  if (io.stdout.isTerminal && Snapshot.Kind === "dump")
     throw new CliError(
       `the backup of ${volume} is a database dump: ` +
         "redirect STDOUT to a file, or set the label skep.backup.load on its service to load it automatically",
@@ -113,8 +113,8 @@ async function writeDump(
       throw error instanceof CliError ? new CliError(`${error.message}\nThe output is incomplete.`) : error;
     },
   );
-  world.stderr.write(
-    `Wrote the dump of the ${snapshotText(Snapshot, world.now())} to STDOUT. ` +
+  io.stderr.write(
+    `Wrote the dump of the ${snapshotText(Snapshot, io.now())} to STDOUT. ` +
       `${volume} is unchanged until you load the dump. ` +
       "Load it only into an empty database, or set the label skep.backup.load to have it loaded automatically.\n",
   );

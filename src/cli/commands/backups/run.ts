@@ -47,31 +47,26 @@ export const run = verb({
     quiet: quietProgress,
     "test-restore": toggle("Verify the backups afterwards by restoring them to a temporary location"),
   },
-  async run({
-    flags: { accept, check = false, detach, quiet = false, "test-restore": isTested },
-    args,
-    client,
-    world,
-  }) {
+  async run({ flags: { accept, check = false, detach, quiet = false, "test-restore": isTested }, args, client, io }) {
     const requests = await client
       .post<BackupRequests>("/skep/v1/backups/run", {
         body: { Volumes: args.map(dataIdOf), Accept: accept, Check: check, TestRestore: isTested },
       })
       .catch(needsNewerManagers("backup run"));
-    if (detach) return world.stdout.write(requests.map(({ Name }) => `${Name}\n`).join(""));
+    if (detach) return io.stdout.write(requests.map(({ Name }) => `${Name}\n`).join(""));
     const stop = new AbortController();
-    const forget = world.onInterrupt(() =>
+    const forget = io.onInterrupt(() =>
       stop.abort(new CliError("the backups continue in the background: run 'skep backup ls' to check progress", 130)),
     );
     const failures: string[] = [];
     try {
-      for await (const status of endedRuns(requests, { quiet, signal: stop.signal }, { client, world })) {
+      for await (const status of endedRuns(requests, { quiet, signal: stop.signal }, { client, io })) {
         const { Name, Last } = status;
         const untested = isTested ? whyUntested(status) : undefined;
         const tested = isTested && !untested && !status.RestoreTestError ? ", restore tested" : "";
         if (untested && !status.Error) failures.push(`${Name}: ${skippedTestText(untested)}`);
         if (Last && !status.Error)
-          world.stdout.write(
+          io.stdout.write(
             `${Name}: saved ${savedText(Last)}${check && !status.CheckError ? ", checked" : ""}${tested}\n`,
           );
         failures.push(...faultsOf(status).map((text) => `${Name}: ${text}`));
@@ -117,11 +112,11 @@ async function* endedRuns(
   { quiet, signal }: { readonly quiet: boolean; readonly signal: AbortSignal },
   context: CommandContext,
 ): AsyncGenerator<BackupStatus, void, void> {
-  const { world } = context;
+  const { io } = context;
   const open = new Map(requests.map(({ Name, Number: number }) => [Name, number]));
-  let bar = new ByteProgress(world.stderr);
+  let bar = new ByteProgress(io.stderr);
   while (open.size > 0) {
-    await world.sleep(pollMs, signal);
+    await io.sleep(pollMs, signal);
     const names = [...open.keys()].slice(0, namesMax);
     const { State, Backups } = await statusOf(names, signal, context);
     if (State !== "on") throw new CliError(`backups are now ${State}: run 'skep backup ls' for details`);
@@ -130,7 +125,7 @@ async function* endedRuns(
     for (const status of Backups.filter(({ Name, Answered }) => Answered >= (open.get(Name) ?? 0))) {
       open.delete(status.Name);
       // The next bar must not overwrite the line of this outcome.
-      bar = new ByteProgress(world.stderr);
+      bar = new ByteProgress(io.stderr);
       yield status;
     }
     const waiting = Backups.filter(({ Name }) => open.has(Name));
@@ -146,16 +141,16 @@ async function* endedRuns(
 async function statusOf(
   names: readonly string[],
   signal: AbortSignal,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<BackupList> {
   const options = { query: { names: names.join(",") }, headers: { "Skep-Consistency": "linearizable" }, signal };
-  for (const endMs = world.monotonic() + silenceMaxMs; ; await world.sleep(5 * pollMs, signal)) {
+  for (const endMs = io.monotonic() + silenceMaxMs; ; await io.sleep(5 * pollMs, signal)) {
     try {
       return await client.get<BackupList>("/skep/v1/backups", options);
     } catch (error) {
       signal.throwIfAborted();
       if (!(error instanceof CliError)) throw error;
-      if (world.monotonic() >= endMs)
+      if (io.monotonic() >= endMs)
         throw new CliError(`${error.message}\nThe backups will continue once the swarm has a leader.`);
     }
   }

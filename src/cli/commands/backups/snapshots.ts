@@ -15,12 +15,12 @@ export const snapshots = verb({
   args: { min: 0, max: 1 },
   offers: { names: ["volume"] },
   flags: { format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },
-  async run({ flags: { format, quiet = false }, args: [id = stateId], client, world }) {
+  async run({ flags: { format, quiet = false }, args: [id = stateId], client, io }) {
     const { Snapshots, Latest } = await askTarget<SnapshotList>(
       { command: "backup snapshots", method: "GET", path: backupPath(id, "snapshots"), quiet: true },
-      { client, world },
+      { client, io },
     );
-    world.stdout.write(renderListing(listing(Latest), Snapshots, { format, quiet }));
+    io.stdout.write(renderListing(listing(Latest), Snapshots, { format, quiet }));
   },
 });
 

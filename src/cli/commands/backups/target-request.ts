@@ -16,15 +16,15 @@ export interface TargetRequest {
 }
 
 /** The bytes of a dump go to standard output. */
-export async function askTarget<Result>(request: TargetRequest, { client, world }: CommandContext): Promise<Result> {
+export async function askTarget<Result>(request: TargetRequest, { client, io }: CommandContext): Promise<Result> {
   const { command, method, path, query = {}, quiet } = request;
   const { body } = await client.stream(path, { query }, method).catch(needsNewerManagers(command));
-  const frames = followArchive<Result>(body, { world, quiet });
+  const frames = followArchive<Result>(body, { io, quiet });
   for (;;) {
     const next = await frames.next();
     if (next.done) return next.value;
-    world.stdout.write(next.value);
-    await world.stdout.drained?.();
+    io.stdout.write(next.value);
+    await io.stdout.drained?.();
   }
 }
 

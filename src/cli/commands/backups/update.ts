@@ -22,10 +22,10 @@ export const update = verb({
         '"read" (read a quarter of the data each week) or "off" (check the structure only)',
     ),
   },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     const Verify = verifyModes.find((mode) => mode === flags.verify);
     if (Verify === undefined) throw new CliError(`--verify must be one of ${verifyModes.join(", ")}`);
     await client.post("/skep/v1/backups/update", { body: { Verify } }).catch(needsNewerManagers("backup update"));
-    world.stdout.write(`${outcomes[Verify]}\n`);
+    io.stdout.write(`${outcomes[Verify]}\n`);
   },
 });

@@ -15,10 +15,10 @@ export const ls = verb({
   about: "List the stored images",
   args: noArguments,
   flags: { format: listFormat, quiet: toggle("Only display image names and digests", { short: "q" }) },
-  async run({ flags: { format, quiet = false }, client, world }) {
+  async run({ flags: { format, quiet = false }, client, io }) {
     const all = await client.get<readonly StoredImage[]>("/skep/v1/images").catch(needsNewerManagers("image ls"));
     const newestFirst = all.toSorted((a, b) => parseTimeMs(b.CreatedAt) - parseTimeMs(a.CreatedAt));
-    world.stdout.write(renderListing(listing(world.now()), newestFirst, { format, quiet }));
+    io.stdout.write(renderListing(listing(io.now()), newestFirst, { format, quiet }));
   },
 });
 

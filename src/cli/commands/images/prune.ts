@@ -17,11 +17,11 @@ export const prune = verb({
     force: toggle("Do not prompt for confirmation", { short: "f" }),
     stack: text("Only remove the images of this stack"),
   },
-  async run({ flags: { force = false, stack }, client, world }) {
-    if (!force && !(await confirm(question, world))) throw new CliError("image prune has been cancelled");
+  async run({ flags: { force = false, stack }, client, io }) {
+    if (!force && !(await confirm(question, io))) throw new CliError("image prune has been cancelled");
     const { ImagesDeleted } = await client
       .post<{ ImagesDeleted: string[] }>("/skep/v1/images/prune", { query: { stack } })
       .catch(needsNewerManagers("image prune"));
-    for (const id of ImagesDeleted) world.stdout.write(`deleted: ${id}\n`);
+    for (const id of ImagesDeleted) io.stdout.write(`deleted: ${id}\n`);
   },
 });

@@ -21,7 +21,7 @@ export const push = verb({
     flags: { stack = "", quiet: isQuiet = false, "build-host": buildHost },
     args: [given = ""],
     client,
-    world,
+    io,
   }) {
     const reference = parseImage(given);
     if (reference === undefined || given.startsWith("sha256:"))
@@ -32,20 +32,20 @@ export const push = verb({
       .post<{ Platforms: string[] }>("/skep/v1/images/platforms", { query: { stack }, body: {} })
       .catch(needsNewerManagers("image push"));
     const { DockerCli, imageInEngine, Push, withMemory } = await import("../../images/index.js");
-    const docker = await DockerCli.open({ buildHost, swarmHost: client.host }, world);
+    const docker = await DockerCli.open({ buildHost, swarmHost: client.host }, io);
     const local = await docker.inspect([given]);
     const others = Platforms.filter((each) => !`${each}/`.startsWith(`${local.platform}/`));
     if (others.length > 0)
-      world.stderr.write(
+      io.stderr.write(
         `WARNING: ${given} was built for ${escapeControls(local.platform)}, ` +
           `so ${others.length === Platforms.length ? "no node can" : "some nodes cannot"} run it. ` +
           `Build it with --platform ${others[0]}.\n`,
       );
     const [name, tag] = [reference.path.split("/").at(-1) ?? "", reference.tag ?? "latest"];
-    const pushed = await withMemory(stack, world, ({ configs }) => {
+    const pushed = await withMemory(stack, io, ({ configs }) => {
       const images = [{ name, tag, platforms: [imageInEngine(local, docker, configs)] }];
-      return new Push({ stack, images, isQuiet }, { client, world }).run();
+      return new Push({ stack, images, isQuiet }, { client, io }).run();
     });
-    for (const { ID } of pushed) world.stdout.write(`${ID.replace("@", `:${tag}@`)}\n`);
+    for (const { ID } of pushed) io.stdout.write(`${ID.replace("@", `:${tag}@`)}\n`);
   },
 });

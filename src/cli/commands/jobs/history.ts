@@ -19,15 +19,15 @@ export const history = verb({
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { attempts: toggle("List every attempt of each run"), format: listFormat },
-  async run({ flags, args: [name = ""], client, world }) {
+  async run({ flags, args: [name = ""], client, io }) {
     const { Runs, TimeZone } = await readHistory(name, client);
     const options = { format: flags.format, quiet: false };
-    if (!flags.attempts) return world.stdout.write(renderListing(listing(world.now(), TimeZone), Runs, options));
+    if (!flags.attempts) return io.stdout.write(renderListing(listing(io.now(), TimeZone), Runs, options));
     const attempts = Runs.flatMap(({ Number: Run = 0, Attempts = [] }) => Attempts.map((each) => ({ ...each, Run })));
-    world.stdout.write(renderListing(attemptListing(world.now()), attempts, options));
+    io.stdout.write(renderListing(attemptListing(io.now()), attempts, options));
     for (const { Number: number, AttemptCount = 0, Attempts = [] } of Runs) {
       if (AttemptCount > Attempts.length)
-        world.stderr.write(`Run ${number} had ${AttemptCount} attempts, of which ${Attempts.length} are listed.\n`);
+        io.stderr.write(`Run ${number} had ${AttemptCount} attempts, of which ${Attempts.length} are listed.\n`);
     }
   },
 });

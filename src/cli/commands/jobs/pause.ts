@@ -14,10 +14,10 @@ function switchVerb(name: "pause" | "resume", about: string): Verb {
     args: someArguments,
     offers: { names: ["service"] },
     flags: {},
-    async run({ args, client, world }) {
+    async run({ args, client, io }) {
       await forEach(args, async (job) => {
         await client.post(`/skep/v1/jobs/${segment(job)}/${name}`, {}).catch(needsNewerManagers(`job ${name}`));
-        world.stdout.write(`${job}\n`);
+        io.stdout.write(`${job}\n`);
       });
     },
   });

@@ -23,18 +23,18 @@ export const run = verb({
     detach: toggle("Exit immediately instead of waiting for the run to finish", { short: "d" }),
     replace: toggle("Stop the run in progress, if any, and start a new one"),
   },
-  async run({ flags, args: [name = ""], client, world }) {
+  async run({ flags, args: [name = ""], client, io }) {
     const { Number: number } = await client
       .post<{ readonly Number: number }>(`/skep/v1/jobs/${segment(name)}/run`, { query: { replace: flags.replace } })
       .catch(needsNewerManagers("job run"));
     const subject = `run ${number} of ${name}`;
-    world.stdout.write(`${subject} started\n`);
+    io.stdout.write(`${subject} started\n`);
     if (flags.detach === true) return;
-    const ended = await untilInterrupted(world, (signal) => untilEnded(name, number, signal, { client, world }));
-    if (ended === undefined) return world.stdout.write(`${subject} continues in the background\n`);
+    const ended = await untilInterrupted(io, (signal) => untilEnded(name, number, signal, { client, io }));
+    if (ended === undefined) return io.stdout.write(`${subject} continues in the background\n`);
     const details = [ended.Message, repeatsText(ended)].filter(Boolean).join("; ");
     const message = details && `: ${escapeControls(details)}`;
-    if (ended.State === "complete") return world.stdout.write(`${subject} completed${message}\n`);
+    if (ended.State === "complete") return io.stdout.write(`${subject} completed${message}\n`);
     if (ended.State === "lost")
       throw new CliError(
         `${subject} is lost${message}\n\`skep job history ${name}\` will show its result once the node reconnects.`,
@@ -45,13 +45,13 @@ export const run = verb({
 });
 
 async function untilEnded(name: string, number: number, signal: AbortSignal, context: CommandContext): Promise<JobRun> {
-  const { client, world } = context;
-  const explainer = new Explainer(segment(name), { ...context, view: new ProgressView(world.stdout) }, "");
-  for (const startMs = world.monotonic(); ; await world.sleep(pollMs, signal)) {
-    const { Runs } = await retryDuringOutage(() => readHistory(name, client), world, signal);
+  const { client, io } = context;
+  const explainer = new Explainer(segment(name), { ...context, view: new ProgressView(io.stdout) }, "");
+  for (const startMs = io.monotonic(); ; await io.sleep(pollMs, signal)) {
+    const { Runs } = await retryDuringOutage(() => readHistory(name, client), io, signal);
     const found = Runs.find((each) => each.Number === number);
     if (found === undefined) throw new CliError(`run ${number} of ${name} is no longer in the job's history`);
     if (found.State !== "running") return found;
-    await explainer.explain(world.monotonic() - startMs, signal);
+    await explainer.explain(io.monotonic() - startMs, signal);
   }
 }

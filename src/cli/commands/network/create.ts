@@ -33,7 +33,7 @@ export const create = verb({
     scope: text("Control the network's scope", { offers: { words: ["local", "swarm"] } }),
     subnet: words("Subnet in CIDR format that represents a network segment"),
   },
-  async run({ flags, args: [name = ""], client, world }) {
+  async run({ flags, args: [name = ""], client, io }) {
     const configs = ipamConfigs({
       subnets: flags.subnet ?? [],
       ranges: flags["ip-range"] ?? [],
@@ -57,7 +57,7 @@ export const create = verb({
       Name: name,
     };
     const { Id, Warning } = await client.post<{ Id: string; Warning?: string }>("/networks/create", { body: request });
-    if (Warning) world.stderr.write(`${Warning}\n`);
-    world.stdout.write(`${Id}\n`);
+    if (Warning) io.stderr.write(`${Warning}\n`);
+    io.stdout.write(`${Id}\n`);
   },
 });

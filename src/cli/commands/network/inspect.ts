@@ -14,10 +14,10 @@ export const inspect = verb({
   args: someArguments,
   offers: { names: ["network"] },
   flags: { format: inspectFormat, verbose: toggle("Verbose output for diagnostics", { short: "v" }) },
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     const query = { verbose: flags.verbose === true ? true : undefined };
     const fetch = (name: string): Promise<Network> => client.get<Network>(`/networks/${segment(name)}`, { query });
     const typed = (network: Network): GoStruct => new GoStruct("network.Inspect", { ...network });
-    await inspectEach({ names: args, format: flags.format, fetch, typed }, world.stdout);
+    await inspectEach({ names: args, format: flags.format, fetch, typed }, io.stdout);
   },
 });

@@ -21,12 +21,12 @@ export const ls = verb({
     "no-trunc": toggle("Do not truncate the output"),
     quiet: toggle("Only display network IDs", { short: "q" }),
   },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     const query = { filters: filtersParam(flags.filter ?? {}) };
     const networks = await client.get<readonly Network[]>("/networks", { query });
     const sorted = networks.toSorted((a, b) => compareNatural(a.Name, b.Name));
     const listing = networkListing(flags["no-trunc"] === true);
-    world.stdout.write(renderListing(listing, sorted, { format: flags.format, quiet: flags.quiet ?? false }));
+    io.stdout.write(renderListing(listing, sorted, { format: flags.format, quiet: flags.quiet ?? false }));
   },
 });
 

@@ -17,13 +17,13 @@ export const prune = verb({
     filter: filter('Provide filter values (e.g. "until=<timestamp>")', {}),
     force: toggle("Do not prompt for confirmation", { short: "f" }),
   },
-  async run({ flags, client, world }) {
-    if (flags.force !== true && !(await confirm(warning, world))) return;
+  async run({ flags, client, io }) {
+    if (flags.force !== true && !(await confirm(warning, io))) return;
     const query = { filters: filtersParam(flags.filter ?? {}) };
     const report = await client.post<{ readonly NetworksDeleted: readonly string[] | null }>("/networks/prune", {
       query,
     });
     const names = report.NetworksDeleted ?? [];
-    if (names.length > 0) world.stdout.write(`Deleted Networks:\n${names.map((name) => `${name}\n`).join("")}\n`);
+    if (names.length > 0) io.stdout.write(`Deleted Networks:\n${names.map((name) => `${name}\n`).join("")}\n`);
   },
 });

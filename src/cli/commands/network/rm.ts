@@ -19,10 +19,10 @@ export const rm = verb({
   args: someArguments,
   offers: { names: ["network"] },
   flags: { force: toggle("Do not error if the network does not exist", { short: "f" }) },
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     await forEach(args, async (name) => {
-      if ((await isIngress(client, name)) && !(await confirm(ingressWarning, world))) return;
-      const removal = client.delete(`/networks/${segment(name)}`).then(() => world.stdout.write(`${name}\n`));
+      if ((await isIngress(client, name)) && !(await confirm(ingressWarning, io))) return;
+      const removal = client.delete(`/networks/${segment(name)}`).then(() => io.stdout.write(`${name}\n`));
       await (flags.force === true ? unlessNotFound(removal) : removal);
     });
   },

@@ -31,11 +31,11 @@ interface Candidate {
 const readyMs = 120_000;
 
 export async function addNodes(urls: readonly string[], flags: AddFlags, context: CommandContext): Promise<void> {
-  const { client, world } = context;
-  const machines = [...new Set(urls)].map((url) => machineAt(url, world));
+  const { client, io } = context;
+  const machines = [...new Set(urls)].map((url) => machineAt(url, io));
   checkFlags(flags, machines.length);
   const swarm = await swarmWithTokens(client);
-  const releases = new Releases(flags.release, world, machineOf(client, world));
+  const releases = new Releases(flags.release, io, machineOf(client, io));
   const candidates = await onEachHost(machines, async (machine): Promise<Candidate> => {
     const plan = await planDaemon(machine, flags, releases);
     return { machine, plan, node: plan.step === "none" ? await memberOn(machine, flags, context) : undefined };
@@ -58,9 +58,7 @@ export async function addNodes(urls: readonly string[], flags: AddFlags, context
   if (flags.role !== "manager") return;
   const managers = (await client.get<readonly Node[]>("/nodes")).filter(({ ManagerStatus }) => ManagerStatus);
   if (managers.length === 2)
-    world.stderr.write(
-      "WARNING: With two managers, the swarm loses quorum if either one fails. Add a third manager.\n",
-    );
+    io.stderr.write("WARNING: With two managers, the swarm loses quorum if either one fails. Add a third manager.\n");
 }
 
 function checkFlags(flags: AddFlags, hosts: number): void {
@@ -84,13 +82,9 @@ async function addressOf(client: Client): Promise<string> {
 }
 
 /** The host's node in this swarm, or undefined if the host is in no swarm. Throws if it cannot become such a node. */
-async function memberOn(
-  machine: Machine,
-  flags: AddFlags,
-  { client, world }: CommandContext,
-): Promise<Node | undefined> {
+async function memberOn(machine: Machine, flags: AddFlags, { client, io }: CommandContext): Promise<Node | undefined> {
   // A daemon is pending while it starts or joins.
-  const pending = await waitUntilClear(world, readyMs, async (signal) => {
+  const pending = await waitUntilClear(io, readyMs, async (signal) => {
     const { Swarm } = await machine.skep().until(signal).get<Info>("/info");
     return Swarm.LocalNodeState === "pending" ? "it is still joining a swarm" : undefined;
   });
@@ -120,9 +114,9 @@ async function findFaults(
   swarm: Swarm,
   managerAddress: string,
   flags: AddFlags,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<readonly Finding[]> {
-  const own = machineOf(client, world);
+  const own = machineOf(client, io);
   const hasRoot = (await own?.run(["true"], { asRoot: true, mayFail: true }))?.code === 0;
   const { host: address = "", port: tcpPort } = splitHostPort(managerAddress, 0) ?? {};
   const advertised = splitHostPort(flags["advertise-addr"] ?? "", 0)?.host ?? "";
@@ -143,29 +137,29 @@ async function findFaults(
     joinsSites: Boolean(sites?.length),
   };
   if (!hasRoot)
-    world.stderr.write("WARNING: The manager's ports were not checked, because that requires root on the manager.\n");
+    io.stderr.write("WARNING: The manager's ports were not checked, because that requires root on the manager.\n");
   // The problems of the swarm do not hold up a new host, which may be their remedy.
-  return (await checkHosts(targets, options, world)).filter(
+  return (await checkHosts(targets, options, io)).filter(
     ({ Host, Check, Severity, Since }) =>
       Severity !== "ok" && Since === undefined && (Host !== own?.name || Check === "ports" || Check === "mtu"),
   );
 }
 
 /** Prints the findings, and throws if one is a failure. */
-function report(findings: readonly Finding[], outcome: string, { world }: CommandContext): void {
-  world.stderr.write(findingsText(findings));
+function report(findings: readonly Finding[], outcome: string, { io }: CommandContext): void {
+  io.stderr.write(findingsText(findings));
   if (hasFailure(findings))
     throw new CliError(`${outcome} Fix the failed checks above, or bypass them with --skip-checks.`);
 }
 
-async function bringUp({ machine, plan }: Candidate, { world }: CommandContext): Promise<void> {
-  if (plan.step === "install") world.stdout.write(`${machine.name}: installing ${plan.found.name}\n`);
-  if (plan.step === "start") world.stdout.write(`${machine.name}: starting the daemon\n`);
-  await startDaemon(machine, plan, world);
+async function bringUp({ machine, plan }: Candidate, { io }: CommandContext): Promise<void> {
+  if (plan.step === "install") io.stdout.write(`${machine.name}: installing ${plan.found.name}\n`);
+  if (plan.step === "start") io.stdout.write(`${machine.name}: starting the daemon\n`);
+  await startDaemon(machine, plan, io);
 }
 
 async function join(machine: Machine, managerAddress: string, flags: AddFlags, context: CommandContext): Promise<void> {
-  const { client, world } = context;
+  const { client, io } = context;
   // A daemon that has just started may have an earlier membership, and two URLs may name one host.
   const member = await memberOn(machine, flags, context);
   if (member === undefined) {
@@ -187,7 +181,7 @@ async function join(machine: Machine, managerAddress: string, flags: AddFlags, c
       });
   }
   const path = `/nodes/${segment((await machine.skep().get<Info>("/info")).Swarm.NodeID)}`;
-  const blocker = await waitUntilClear(world, readyMs, async (signal) =>
+  const blocker = await waitUntilClear(io, readyMs, async (signal) =>
     nodeBlocker(await client.until(signal).get<Node>(path)),
   );
   if (blocker !== undefined)
@@ -196,5 +190,5 @@ async function join(machine: Machine, managerAddress: string, flags: AddFlags, c
     );
   const node = await client.get<Node>(path);
   const what = member === undefined ? "joined the swarm as" : "is already in the swarm as";
-  world.stdout.write(`${machine.name}: ${nodeName(node)} ${what} a ${node.Spec.Role}\n`);
+  io.stdout.write(`${machine.name}: ${nodeName(node)} ${what} a ${node.Spec.Role}\n`);
 }

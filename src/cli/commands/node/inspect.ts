@@ -17,7 +17,7 @@ export const inspect = verb({
   args: someArguments,
   offers: { names: ["node"] },
   flags: { format: inspectFormat, pretty },
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     const format = flags.pretty === true ? "pretty" : (flags.format ?? "");
     if (flags.pretty === true && flags.format !== undefined)
       throw new CliError("--format is incompatible with human friendly format");
@@ -25,12 +25,12 @@ export const inspect = verb({
     if (format === "pretty") {
       for (const name of args) {
         const node = await fetch(name);
-        world.stdout.write(prettyNode(node, await pathsOf(node, client)));
+        io.stdout.write(prettyNode(node, await pathsOf(node, client)));
       }
       return;
     }
     const typed = (node: Node): GoStruct => new GoStruct("swarm.Node", { ...node });
-    await inspectEach({ names: args, format, fetch, typed }, world.stdout);
+    await inspectEach({ names: args, format, fetch, typed }, io.stdout);
   },
 });
 

@@ -20,15 +20,15 @@ export const ls = verb({
   ],
   args: noArguments,
   flags: { filter: filter(), format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     const quiet = flags.quiet ?? false;
     const nodes = await client.get<readonly Node[]>("/nodes", { query: { filters: filtersParam(flags.filter ?? {}) } });
     const info = nodes.length > 0 && !quiet ? await client.get<Info>("/info") : undefined;
     const sorted = nodes.toSorted((a, b) => compareNatural(a.Description.Hostname ?? "", b.Description.Hostname ?? ""));
-    world.stdout.write(renderListing(listing(info), sorted, { format: flags.format, quiet }));
+    io.stdout.write(renderListing(listing(info), sorted, { format: flags.format, quiet }));
     for (const { ID, Status, Description } of quiet ? [] : sorted) {
       const warnings = Status.State === "down" ? [] : (Description.Overlay?.Warnings ?? []);
-      if (warnings.length > 0) world.stderr.write(`${networkWarningLine(Description.Hostname ?? ID, warnings)}\n`);
+      if (warnings.length > 0) io.stderr.write(`${networkWarningLine(Description.Hostname ?? ID, warnings)}\n`);
     }
   },
 });

@@ -13,7 +13,7 @@ export const ps = verb({
   args: anyArguments,
   offers: { names: ["node"] },
   flags: taskFlags,
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     const failures: string[] = [];
     const tasks: Task[] = [];
     for (const reference of args.length === 0 ? ["self"] : args) {
@@ -27,7 +27,7 @@ export const ps = verb({
       }
     }
     if (failures.length === 0 || tasks.length > 0) {
-      await printTasks(tasks, flags, { client, world });
+      await printTasks(tasks, flags, { client, io });
     }
     if (failures.length > 0) throw new CliError(failures.join("\n"));
   },

@@ -13,12 +13,12 @@ export const rm = verb({
   args: someArguments,
   offers: { names: ["node"] },
   flags: { force: toggle("Force remove a node from the swarm", { short: "f" }) },
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     const query = { force: flags.force === true ? 1 : undefined };
     await forEach(args, async (name) => {
       await client.delete(`/nodes/${segment(name)}`, { query });
-      world.stdout.write(`${name}\n`);
-      for (const note of await removalNotes(client, name)) world.stderr.write(`${note}\n`);
+      io.stdout.write(`${name}\n`);
+      for (const note of await removalNotes(client, name)) io.stderr.write(`${note}\n`);
     });
   },
 });

@@ -24,12 +24,12 @@ function roleVerb(name: string, role: NodeRole, about: string, done: string): Ve
     args: someArguments,
     offers: { names: ["node"] },
     flags: {},
-    async run({ args, client, world }) {
+    async run({ args, client, io }) {
       for (const node of args) {
         const changed = await changeNode(client, node, (spec) =>
           spec.Role === role ? undefined : { ...spec, Role: role },
         );
-        world.stdout.write(
+        io.stdout.write(
           changed
             ? `${role === "manager" ? "Node" : "Manager"} ${node} ${done}\n`
             : `Node ${node} is already a ${role}.\n`,

@@ -13,12 +13,12 @@ export const stats = verb({
   args: anyArguments,
   offers: { names: ["node"] },
   flags: { format: listFormat },
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     const ids: string[] = [];
     for (const name of args)
       ids.push((await client.get<Node>(`/nodes/${segment(await resolveNode(name, client))}`)).ID);
-    if (ids.length > 0) world.stdout.write(renderStats(await taskRows(client, "node", ids), "Node", flags.format));
-    else world.stdout.write(renderStats(await nodeRows(client), "Tasks", flags.format));
+    if (ids.length > 0) io.stdout.write(renderStats(await taskRows(client, "node", ids), "Node", flags.format));
+    else io.stdout.write(renderStats(await nodeRows(client), "Tasks", flags.format));
   },
 });
 

@@ -46,18 +46,18 @@ export const update = verb({
   args: oneArgument,
   offers: { names: ["node"] },
   flags,
-  async run({ flags: given, args: [name = ""], client, world }) {
+  async run({ flags: given, args: [name = ""], client, io }) {
     const node = await client.get<Node>(`/nodes/${segment(name)}`);
     const spec = changedSpec(node.Spec, given);
     if (given.plan === true) {
       const plan = await fetchNodePlan(client, node, spec).catch(needsNewerManagers("node update --plan"));
-      world.stdout.write(planText(node, spec, plan));
+      io.stdout.write(planText(node, spec, plan));
       return;
     }
     const notes = await dataNotes(client, node, spec);
     await client.post(`/nodes/${node.ID}/update`, { query: { version: node.Version.Index }, body: spec });
-    for (const note of notes) world.stderr.write(`${note}\n`);
-    world.stdout.write(`${name}\n`);
+    for (const note of notes) io.stderr.write(`${note}\n`);
+    io.stdout.write(`${name}\n`);
   },
 });
 

@@ -1,19 +1,19 @@
 // Reads the content of a secret or config byte for byte: no encoding and no line end is changed.
 import { CliError } from "../../errors.js";
+import type { Io } from "../../io.js";
 import { fileErrorText } from "../../text-file.js";
-import type { World } from "../../world.js";
 
 /** More than the daemon accepts, so that its error names the exact limit. It also stops at a device that never ends. */
 const contentBytesMax = 1024 * 1024;
 
 /** Returns base64. The file `-` is standard input. */
-export async function readContent(file: string, world: World): Promise<string> {
+export async function readContent(file: string, io: Io): Promise<string> {
   const from = file === "-" ? "STDIN" : file;
-  if (file === "-" && world.stdin.isTerminal) world.stderr.write("Type the content, then press Ctrl-D.\n");
+  if (file === "-" && io.stdin.isTerminal) io.stderr.write("Type the content, then press Ctrl-D.\n");
   const chunks: Uint8Array[] = [];
   let length = 0;
   try {
-    for await (const chunk of file === "-" ? world.stdin.bytes() : await world.openFile(file)) {
+    for await (const chunk of file === "-" ? io.stdin.bytes() : await io.openFile(file)) {
       chunks.push(chunk);
       length += chunk.length;
       if (length > contentBytesMax) break;

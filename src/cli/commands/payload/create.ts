@@ -22,18 +22,18 @@ export function create(kind: PayloadKind): Verb {
       label: list(`${capitalize(kind)} labels`, { short: "l" }, checkLabel),
       "template-driver": oneOf(["golang"], "Template driver"),
     },
-    async run({ flags, args: [name, file], client, world }) {
+    async run({ flags, args: [name, file], client, io }) {
       const { driver, label = [], "template-driver": templating } = flags;
       if (file === undefined && !driver) throw new CliError("secret file is required: specify a file, or - for STDIN");
       const body = {
         Name: name,
         Labels: keyValues(label),
-        Data: file === undefined ? undefined : await readContent(file, world),
+        Data: file === undefined ? undefined : await readContent(file, io),
         Driver: driver ? { Name: driver } : undefined,
         Templating: templating ? { Name: templating } : undefined,
       };
       const { ID } = await client.post<{ readonly ID: string }>(`/${kind}s/create`, { body });
-      world.stdout.write(`${ID}\n`);
+      io.stdout.write(`${ID}\n`);
     },
   });
 }

@@ -14,11 +14,9 @@ export function history(kind: PayloadKind): Verb {
     args: oneArgument,
     offers: { names: [kind] },
     flags: { format: listFormat },
-    async run({ flags: { format }, args: [name = ""], client, world }) {
+    async run({ flags: { format }, args: [name = ""], client, io }) {
       const versions = await fetchVersions(kind, name, client);
-      world.stdout.write(
-        renderListing(versionListing(kind, versions, world.now()), versions, { format, quiet: false }),
-      );
+      io.stdout.write(renderListing(versionListing(kind, versions, io.now()), versions, { format, quiet: false }));
     },
   });
 }

@@ -16,17 +16,17 @@ export function inspect(kind: PayloadKind): Verb {
     args: someArguments,
     offers: { names: [kind] },
     flags: { format: inspectFormat, pretty },
-    async run({ flags, args, client, world }) {
+    async run({ flags, args, client, io }) {
       if (flags.pretty === true && flags.format !== undefined) {
         throw new CliError("--format is incompatible with human friendly format");
       }
       const fetch = (name: string): Promise<Payload> => client.get(`/${kind}s/${segment(name)}`);
       if (flags.pretty === true || flags.format === "pretty") {
-        await forEach(args, async (name) => world.stdout.write(prettyTexts[kind](await fetch(name))));
+        await forEach(args, async (name) => io.stdout.write(prettyTexts[kind](await fetch(name))));
         return;
       }
       const typed = (payload: Payload): GoStruct => new GoStruct(`swarm.${capitalize(kind)}`, { ...payload });
-      await inspectEach({ names: args, format: flags.format, fetch, typed }, world.stdout);
+      await inspectEach({ names: args, format: flags.format, fetch, typed }, io.stdout);
     },
   });
 }

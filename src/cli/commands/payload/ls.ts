@@ -20,10 +20,10 @@ export function ls(kind: PayloadKind): Verb {
       format: listFormat,
       quiet: toggle("Only display IDs", { short: "q" }),
     },
-    async run({ flags: { filter: filters = {}, format, quiet = false }, client, world }) {
+    async run({ flags: { filter: filters = {}, format, quiet = false }, client, io }) {
       const all = await client.get<readonly Payload[]>(`/${kind}s`, { query: { filters: filtersParam(filters) } });
       const sorted = all.toSorted((a, b) => compareNatural(a.Spec.Name ?? "", b.Spec.Name ?? ""));
-      world.stdout.write(renderListing(payloadListing(kind, world.now()), sorted, { format, quiet }));
+      io.stdout.write(renderListing(payloadListing(kind, io.now()), sorted, { format, quiet }));
     },
   });
 }

@@ -13,15 +13,15 @@ export function prune(kind: PayloadKind): Verb {
     args: someArguments,
     offers: { names: [kind] },
     flags: {},
-    async run({ args, client, world }) {
+    async run({ args, client, io }) {
       await forEach(args, async (name) => {
         const old = (await fetchVersions(kind, name, client)).slice(1);
         const path = `/skep/v1/${kind}s/${segment(name)}/prune`;
         const { VersionsDeleted } = await client.post<{ readonly VersionsDeleted: readonly string[] }>(path);
-        for (const id of VersionsDeleted) world.stdout.write(`${id}\n`);
+        for (const id of VersionsDeleted) io.stdout.write(`${id}\n`);
         for (const kept of old.filter(({ ID }) => !VersionsDeleted.includes(ID))) {
           const users = kept.Services.join(", ") || "an update in progress";
-          world.stderr.write(`version ${kept.Number} of ${name} was not removed: it is in use by ${users}\n`);
+          io.stderr.write(`version ${kept.Number} of ${name} was not removed: it is in use by ${users}\n`);
         }
       });
     },

@@ -33,9 +33,9 @@ export function rotate(kind: PayloadKind): Verb {
       const {
         args: [name = "", file = ""],
         client,
-        world,
+        io,
       } = invocation;
-      const body = { Data: await readContent(file, world) };
+      const body = { Data: await readContent(file, io) };
       const rotation = await client.post<Rotation>(`/skep/v1/${kind}s/${segment(name)}/rotate`, { body });
       const failures = await waitForServices(kind, rotation, invocation);
       if (failures.length === 0) return;
@@ -72,15 +72,15 @@ async function waitForServices(
     flags: { detach = false, quiet = false },
     args: [name],
     client,
-    world,
+    io,
   } = invocation;
-  const print = (line: string): void => (quiet ? undefined : world.stdout.write(`${line}\n`));
-  world.stdout.write(`${rotation.ID}\n`);
-  if (!rotation.Changed) world.stderr.write(`${kind} ${name} already has this content\n`);
+  const print = (line: string): void => (quiet ? undefined : io.stdout.write(`${line}\n`));
+  io.stdout.write(`${rotation.ID}\n`);
+  if (!rotation.Changed) io.stderr.write(`${kind} ${name} already has this content\n`);
   if (detach) return [];
   const failures: string[] = [];
   let isInterrupted = false;
-  const forget = world.onInterrupt(() => {
+  const forget = io.onInterrupt(() => {
     isInterrupted = true;
   });
   try {

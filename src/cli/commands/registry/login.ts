@@ -4,8 +4,8 @@ import { oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import { duration } from "../../flags/quantities.js";
+import type { Input } from "../../io.js";
 import { readText } from "../../text-file.js";
-import type { Input } from "../../world.js";
 
 export const login = verb({
   name: "login",
@@ -19,15 +19,15 @@ export const login = verb({
     refresh: duration("Interval at which the helper refreshes the credentials (default 5m)"),
     username: text("Username", { short: "u" }),
   },
-  async run({ flags, args: [Registry], client, world }) {
+  async run({ flags, args: [Registry], client, io }) {
     const { helper: Helper, username: Username, refresh: Refresh, "password-stdin": isPiped = false } = flags;
     if (Boolean(Helper) === Boolean(Username)) throw new CliError("use either --username or --helper");
     if (isPiped && !Username) throw new CliError("--password-stdin needs --username");
     if (Refresh !== undefined && !Helper) throw new CliError("--refresh needs --helper");
-    const Password = Username && (await readPassword(world.stdin, isPiped));
+    const Password = Username && (await readPassword(io.stdin, isPiped));
     const body = { Registry, Username, Password, Helper, Refresh, NoVerify: flags["no-verify"] };
     await client.post("/skep/v1/registries/login", { body }).catch(needsNewerManagers("registry login"));
-    world.stdout.write(body.NoVerify ? "Login Stored\n" : "Login Succeeded\n");
+    io.stdout.write(body.NoVerify ? "Login Stored\n" : "Login Succeeded\n");
   },
 });
 
@@ -37,11 +37,11 @@ export const logout = verb({
   about: "Remove a registry's credentials from the swarm",
   args: oneArgument,
   flags: {},
-  async run({ args: [Registry], client, world }) {
+  async run({ args: [Registry], client, io }) {
     await client
       .post("/skep/v1/registries/logout", { body: { Registry } })
       .catch(needsNewerManagers("registry logout"));
-    world.stdout.write(`Removing login credentials for ${Registry}\n`);
+    io.stdout.write(`Removing login credentials for ${Registry}\n`);
   },
 });
 

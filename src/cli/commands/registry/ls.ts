@@ -15,12 +15,12 @@ export const ls = verb({
   about: "List the registries that the swarm is logged in to",
   args: noArguments,
   flags: { format: listFormat, quiet: toggle("Only display registries", { short: "q" }) },
-  async run({ flags: { format, quiet = false }, client, world }) {
+  async run({ flags: { format, quiet = false }, client, io }) {
     const all = await client
       .get<readonly RegistryLogin[]>("/skep/v1/registries")
       .catch(needsNewerManagers("registry ls"));
     const sorted = all.toSorted((a, b) => compareNatural(a.Registry, b.Registry));
-    world.stdout.write(renderListing(listing(world.now()), sorted, { format, quiet }));
+    io.stdout.write(renderListing(listing(io.now()), sorted, { format, quiet }));
   },
 });
 

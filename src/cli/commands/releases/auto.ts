@@ -2,7 +2,7 @@
 
 import { CliError } from "../../errors.js";
 import { flag } from "../../flags/flag.js";
-import type { World } from "../../world.js";
+import type { Io } from "../../io.js";
 
 export const autoFlag = flag(
   { label: "number", parse: parseRun },
@@ -19,12 +19,12 @@ export class Skipped extends CliError {
 }
 
 /** Resolves with undefined if the work was skipped. */
-export async function unlessSkipped<T>(work: Promise<T>, world: World): Promise<T | undefined> {
+export async function unlessSkipped<T>(work: Promise<T>, io: Io): Promise<T | undefined> {
   try {
     return await work;
   } catch (error) {
     if (!(error instanceof Skipped)) throw error;
-    world.stdout.write(`${error.message}\n`);
+    io.stdout.write(`${error.message}\n`);
     return undefined;
   }
 }

@@ -12,11 +12,11 @@ export const cancel = verb({
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: {},
-  async run({ args: [stack = ""], client, world }) {
+  async run({ args: [stack = ""], client, io }) {
     checkStackName(stack);
     const { Cancelled } = await client
       .post<{ Cancelled: string }>(stackPath(stack, "cancel"))
       .catch(needsNewerManagers("skep stack cancel"));
-    world.stdout.write(`Cancelled ${Cancelled}. Service updates that it already started will continue.\n`);
+    io.stdout.write(`Cancelled ${Cancelled}. Service updates that it already started will continue.\n`);
   },
 });

@@ -48,8 +48,8 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
   phases: DeployPhases<T>,
   context: CommandContext,
 ): Promise<T> {
-  const [{ world }, { auto, expires }] = [context, options];
-  const source = { ...(await findCommit(dirname(options.file ?? "."), world)), Message: options.message ?? "" };
+  const [{ io }, { auto, expires }] = [context, options];
+  const source = { ...(await findCommit(dirname(options.file ?? "."), io)), Message: options.message ?? "" };
   const body = {
     ...source,
     ...(auto !== undefined && { Auto: auto }),
@@ -67,7 +67,7 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
       });
     await lock.announce(prepared.changes, options.prunes);
     const hasConverged = await phases
-      .apply(prepared, { client: lock.client, world }, lock.lost)
+      .apply(prepared, { client: lock.client, io }, lock.lost)
       .catch(async (error: unknown) => {
         throw error instanceof CliError ? await afterFailure(error, lock, options, context) : error;
       });
@@ -119,9 +119,9 @@ async function rollBack(
     );
   const body = { To: good.Number, Message: `release ${newest?.Number} failed` };
   const request = () => lock.client.post<StackRollback>(stackPath(stack, "rollback"), { body });
-  const started = await whenUnlocked(stack, request, undefined, context.world);
+  const started = await whenUnlocked(stack, request, undefined, context.io);
   lock.forget();
-  printRollback(stack, started, context.world);
+  printRollback(stack, started, context.io);
   if (started.Release === undefined) return [];
   await followRollback(started, { stack, isQuiet }, context);
   return [`Release ${started.Release} has rolled the stack back to release ${started.To}.`];

@@ -5,10 +5,10 @@ import type { StackRelease, StackRollback } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { untilInterrupted } from "../../interrupt.js";
+import type { Io } from "../../io.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { ProgressView } from "../../progress/render.js";
 import { retryDuringOutage } from "../../progress/wait.js";
-import type { World } from "../../world.js";
 import { readStackHistory } from "./path.js";
 import { serviceText, siteLines } from "./state.js";
 
@@ -23,12 +23,12 @@ export interface FollowOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-export function printRollback(stack: string, { To, Release, Steps, Warnings }: StackRollback, world: World): void {
+export function printRollback(stack: string, { To, Release, Steps, Warnings }: StackRollback, io: Io): void {
   const title = Release ? `Rolling ${stack} back to release ${To}:` : `A rollback of ${stack} to release ${To} would:`;
-  world.stdout.write(`${Steps.length > 0 ? title : `A rollback of ${stack} to release ${To} changes nothing`}\n`);
+  io.stdout.write(`${Steps.length > 0 ? title : `A rollback of ${stack} to release ${To} changes nothing`}\n`);
   for (const { Action, Kind, Name, Changes } of Steps)
-    world.stdout.write(`  ${Action} ${Kind} ${Name}${Changes.length > 0 ? ` (${Changes.join(", ")})` : ""}\n`);
-  for (const warning of Warnings) world.stderr.write(`WARNING: ${escapeControls(warning)}\n`);
+    io.stdout.write(`  ${Action} ${Kind} ${Name}${Changes.length > 0 ? ` (${Changes.join(", ")})` : ""}\n`);
+  for (const warning of Warnings) io.stderr.write(`WARNING: ${escapeControls(warning)}\n`);
 }
 
 /** @throws CliError unless the rollback converges */
@@ -38,7 +38,7 @@ export async function followRollback(
   context: CommandContext,
 ): Promise<void> {
   const { stack } = options;
-  const release = await untilInterrupted(context.world, (signal) => lastState(rollback, options, context, signal));
+  const release = await untilInterrupted(context.io, (signal) => lastState(rollback, options, context, signal));
   if (release?.Result === "converged") return;
   if (release === undefined || release.Result === "deploying") {
     const text = `the rollback of ${stack} continues in the background: 'skep stack history ${stack}' shows its result`;
@@ -53,13 +53,13 @@ async function lastState(
   context: CommandContext,
   signal: AbortSignal,
 ): Promise<StackRelease> {
-  const { world } = context;
+  const { io } = context;
   const client = context.client.until(signal);
-  const view = new ProgressView({ ...world.stdout, isTerminal: false, ...(isQuiet && { write: () => undefined }) });
+  const view = new ProgressView({ ...io.stdout, isTerminal: false, ...(isQuiet && { write: () => undefined }) });
   const poller = new ConvergencePoller({ stack }, context);
   const poll = async () => [await readStackHistory(stack, client), await poller.poll(signal)] as const;
-  for (const endMs = world.monotonic() + timeoutMs; ; await world.sleep(pollMs, signal)) {
-    const [{ Releases, Services }, convergences] = await retryDuringOutage(poll, world, signal);
+  for (const endMs = io.monotonic() + timeoutMs; ; await io.sleep(pollMs, signal)) {
+    const [{ Releases, Services }, convergences] = await retryDuringOutage(poll, io, signal);
     const release = Releases.find((each) => each.Number === Release);
     if (release === undefined) throw new CliError(`stack ${stack} was removed during the rollback`);
     const lines = Services.filter(({ Name }) => release.Changed.includes(Name)).map((service) => {
@@ -73,6 +73,6 @@ async function lastState(
         `Stack ${stack} ${isStopped ? "stays stopped" : "converged"}: release ${Release} is the rollback to ${To}`,
       );
     } else view.show([], [], lines);
-    if (release.Result !== "deploying" || world.monotonic() >= endMs) return release;
+    if (release.Result !== "deploying" || io.monotonic() >= endMs) return release;
   }
 }

@@ -23,15 +23,15 @@ export const history = verb({
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: { format: listFormat, "no-trunc": toggle("Do not truncate output") },
-  async run({ flags: { format, "no-trunc": isWhole = false }, args: [stack = ""], client, world }) {
+  async run({ flags: { format, "no-trunc": isWhole = false }, args: [stack = ""], client, io }) {
     checkStackName(stack);
     const found = await readStackHistory(stack, client);
     if (found.Releases.length + found.Services.length === 0 && !found.LockedBy && !found.Preview)
       throw new CliError(`nothing found in stack: ${stack}`);
-    world.stdout.write(
+    io.stdout.write(
       format === undefined
-        ? stackHistoryText(stack, found, world.now(), isWhole)
-        : renderListing(listing(stack, world.now(), true), found.Releases, { format, quiet: false }),
+        ? stackHistoryText(stack, found, io.now(), isWhole)
+        : renderListing(listing(stack, io.now(), true), found.Releases, { format, quiet: false }),
     );
   },
 });

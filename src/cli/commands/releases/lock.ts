@@ -11,9 +11,9 @@ import { lockLeaseMs, releasedServicesMax } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, hasCode, ignoreCliError } from "../../errors.js";
+import type { Io } from "../../io.js";
 import { retryDuringOutage } from "../../progress/wait.js";
 import { humanDuration } from "../../words.js";
-import type { World } from "../../world.js";
 import type { StackChanges } from "../stack/changes.js";
 import { Skipped } from "./auto.js";
 import { stackPath } from "./path.js";
@@ -31,16 +31,16 @@ export class StackLock {
   readonly client: Client;
   readonly answer: StackLockResponse;
   readonly #stack: string;
-  readonly #world: World;
+  readonly #io: Io;
   readonly #lost = new AbortController();
   readonly #released = new AbortController();
   readonly #renewing: Promise<void>;
 
-  private constructor(stack: string, answer: StackLockResponse, { client, world }: CommandContext) {
+  private constructor(stack: string, answer: StackLockResponse, { client, io }: CommandContext) {
     this.client = client.withWriteQuery({ lock: answer.Token });
     this.answer = answer;
     this.#stack = stack;
-    this.#world = world;
+    this.#io = io;
     this.#renewing = this.#keepRenewing();
   }
 
@@ -50,7 +50,7 @@ export class StackLock {
    */
   static async take(stack: string, body: StackLockRequest, waitMs: number | undefined, context: CommandContext) {
     const request = () => context.client.post<StackLockResponse>(stackPath(stack, "lock"), { body });
-    const answer = await whenUnlocked(stack, request, waitMs, context.world).catch((error: unknown) =>
+    const answer = await whenUnlocked(stack, request, waitMs, context.io).catch((error: unknown) =>
       hasCode(error, "unknown-route") ? undefined : Promise.reject(error),
     );
     if (answer?.Held) throw new CliError(answer.Held);
@@ -74,7 +74,7 @@ export class StackLock {
     const isUnchanged = services.every(({ action }) => action === "keep") && !(prunes && orphans.length > 0);
     if (isUnchanged && !this.answer.NeedsRelease) return;
     if (services.length + orphans.length > releasedServicesMax)
-      return this.#world.stderr.write(
+      return this.#io.stderr.write(
         "WARNING: " +
           `no release is recorded in the history, because the stack has more than ${releasedServicesMax} services\n`,
       );
@@ -102,12 +102,12 @@ export class StackLock {
   async freeOnSignal<T>(work: () => Promise<T>): Promise<T> {
     let ending: Promise<void> | undefined;
     const end = async (signal: string): Promise<void> => {
-      await Promise.race([this.release(), this.#world.sleep(unlockWaitMs)]);
+      await Promise.race([this.release(), this.#io.sleep(unlockWaitMs)]);
       for (const forget of listeners) forget();
-      this.#world.endBy(signal);
+      this.#io.endBy(signal);
     };
     const listeners = ["SIGINT", "SIGTERM"].map((signal) =>
-      this.#world.onInterrupt(() => void (ending ??= end(signal)), [signal]),
+      this.#io.onInterrupt(() => void (ending ??= end(signal)), [signal]),
     );
     try {
       return await work();
@@ -126,7 +126,7 @@ export class StackLock {
     const { signal } = this.#released;
     while (!signal.aborted) {
       try {
-        await this.#world.sleep(renewEveryMs, signal);
+        await this.#io.sleep(renewEveryMs, signal);
         await this.client.post(stackPath(this.#stack, "renew"), { signal });
       } catch (error) {
         // The managers may be electing a leader. The deploy's own requests report a longer outage.
@@ -146,22 +146,22 @@ export async function whenUnlocked<T>(
   stack: string,
   request: () => Promise<T>,
   waitMs: number | undefined,
-  world: World,
+  io: Io,
 ): Promise<T> {
-  const [startMs, maxMs] = [world.monotonic(), waitMs ?? lockWaitMaxMs];
-  for (let told = ""; ; await world.sleep(retryMs)) {
+  const [startMs, maxMs] = [io.monotonic(), waitMs ?? lockWaitMaxMs];
+  for (let told = ""; ; await io.sleep(retryMs)) {
     try {
-      return await (told ? retryDuringOutage(request, world) : request());
+      return await (told ? retryDuringOutage(request, io) : request());
     } catch (error) {
       const remedy = hasCode(error, "stack-locked") ? ` Run 'skep stack cancel ${stack}' to cancel it.` : "";
       if (!remedy && !hasCode(error, "stack-busy")) throw error;
       const text = `${messageOf(error).replace(daemonPrefix, "")}.${remedy}`;
-      if (world.monotonic() - startMs >= maxMs)
+      if (io.monotonic() - startMs >= maxMs)
         throw new CliError(
           `timed out after ${humanDuration(maxMs).toLowerCase()} waiting for the stack's lock, ` +
             `and changed nothing: ${text}`,
         );
-      if (text !== told) world.stderr.write(`Waiting: ${text}\n`);
+      if (text !== told) io.stderr.write(`Waiting: ${text}\n`);
       told = text;
     }
   }

@@ -44,7 +44,7 @@ export const rollback = verb({
     timeout: positiveDuration("Maximum time to wait for the rollback", { shown: "1h" }),
     to: uint("Release to roll back to, see 'skep stack history' (default the last successful release)"),
   },
-  async run({ flags, args: [stack = ""], client, world }) {
+  async run({ flags, args: [stack = ""], client, io }) {
     checkStackName(stack);
     const body: StackRollbackRequest = {
       Except: flags.except ?? [],
@@ -55,20 +55,20 @@ export const rollback = verb({
     const ask = (route: string, To: number | undefined) =>
       client.post<StackRollback>(stackPath(stack, route), { body: { ...body, To } });
     const plan = await ask("rollback-plan", flags.to).catch(needsNewerManagers("skep stack rollback"));
-    if (flags.plan) return printRollback(stack, plan, world);
+    if (flags.plan) return printRollback(stack, plan, io);
     const timeoutMs = flags.timeout ? flags.timeout / 1e6 : undefined;
     // The target is chosen before the wait. Otherwise two users who roll back together would go back by two releases.
-    const started = await whenUnlocked(stack, () => ask("rollback", plan.To), timeoutMs, world);
-    printRollback(stack, started, world);
-    if (started.Holds) world.stdout.write(`Stack ${stack} is now held. ${holdText}\n`);
+    const started = await whenUnlocked(stack, () => ask("rollback", plan.To), timeoutMs, io);
+    printRollback(stack, started, io);
+    if (started.Holds) io.stdout.write(`Stack ${stack} is now held. ${holdText}\n`);
     if (started.Release === undefined)
-      return (await stateLines(stack, { client, world })).forEach((line) => world.stdout.write(`${line}\n`));
+      return (await stateLines(stack, { client, io })).forEach((line) => io.stdout.write(`${line}\n`));
     if (flags.detach) return;
     try {
-      await followRollback(started, { stack, timeoutMs, isQuiet: flags.quiet === true }, { client, world });
+      await followRollback(started, { stack, timeoutMs, isQuiet: flags.quiet === true }, { client, io });
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
-      throw new CliError([error.message, ...(await stateLines(stack, { client, world }))].join("\n"), error.exitCode);
+      throw new CliError([error.message, ...(await stateLines(stack, { client, io }))].join("\n"), error.exitCode);
     }
   },
 });

@@ -4,7 +4,7 @@ import { truncate } from "../../../base/index.js";
 import type { ReleaseSource } from "../../../docker/index.js";
 import { releaseTextMax } from "../../../model/index.js";
 import { flag } from "../../flags/flag.js";
-import type { World } from "../../world.js";
+import type { Io } from "../../io.js";
 
 /** @limit Stacks: timeout for git to identify a release's commit */
 const gitMaxMs = 5_000;
@@ -27,17 +27,17 @@ export const messageFlag = flag(
 );
 
 /** Never fails, because a release needs no commit. */
-export async function findCommit(folder: string, world: World): Promise<ReleaseSource> {
+export async function findCommit(folder: string, io: Io): Promise<ReleaseSource> {
   const git = async (...args: readonly string[]): Promise<string> => {
     const command = ["git", "--no-optional-locks", "-c", "core.fsmonitor=false", "-C", folder, ...args];
-    const result = await world.runProgram(undefined, command, { timeoutMs: gitMaxMs }).catch(() => undefined);
+    const result = await io.runProgram(undefined, command, { timeoutMs: gitMaxMs }).catch(() => undefined);
     return result?.code === 0 ? result.stdout : "";
   };
   const [head = "", subject = ""] = (await git("log", "-1", "--no-show-signature", "--format=%H%n%s")).split("\n");
   // Untracked files do not count, because most folders have a .env or a ./data.
   if (isCommit(head))
     return { Commit: head, Subject: firstLine(subject), Dirty: (await git("status", "--porcelain", "-uno")) !== "" };
-  const valuesOf = (names: readonly string[]) => names.flatMap((name) => world.env[name] || []);
+  const valuesOf = (names: readonly string[]) => names.flatMap((name) => io.env[name] || []);
   const Commit = valuesOf(commitVariables).find(isCommit);
   return Commit === undefined ? {} : { Commit, Subject: firstLine(valuesOf(subjectVariables)[0] ?? "") };
 }

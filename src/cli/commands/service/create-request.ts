@@ -18,23 +18,23 @@ export interface CreateRequest {
 export async function createRequest(
   flags: CreateValues,
   [image = "", ...args]: readonly string[],
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<CreateRequest> {
   // Errors in the flags alone are reported before the daemon is asked anything.
   const draft = { env: [], networks: [], secrets: [], configs: [] };
   await requireKnownLabels(client, createSpec(flags, image, args, draft));
   const resolved = {
-    env: await environment(flags.env ?? [], flags["env-file"] ?? [], world),
-    hostAccess: await changedHostAccess(undefined, flags, world),
+    env: await environment(flags.env ?? [], flags["env-file"] ?? [], io),
+    hostAccess: await changedHostAccess(undefined, flags, io),
     networks: await attachments(flags.network ?? [], client),
     secrets: await secretReferences(flags.secret ?? [], client),
     configs: await configReferences(flags.config ?? [], flags["credential-spec"], client),
   };
-  const auth = flags["with-registry-auth"] === true ? await registryAuth(image, world) : undefined;
+  const auth = flags["with-registry-auth"] === true ? await registryAuth(image, io) : undefined;
   const spec = await withResolvedImage(
     createSpec(flags, image, args, resolved),
     { resolves: flags["no-resolve-image"] !== true, auth },
-    { client, world },
+    { client, io },
   );
   return { spec, auth };
 }

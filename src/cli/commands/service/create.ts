@@ -27,14 +27,14 @@ export const create = verb({
   offers: { names: ["image"] },
   stopAtArgument: true,
   flags: { ...createFlags, plan },
-  async run({ flags: { plan: onlyPlans, ...flags }, args, client, world }) {
-    const { spec, auth } = await createRequest(flags, args, { client, world });
-    if (onlyPlans === true) return showPlan({ Spec: spec }, { client, world });
+  async run({ flags: { plan: onlyPlans, ...flags }, args, client, io }) {
+    const { spec, auth } = await createRequest(flags, args, { client, io });
+    if (onlyPlans === true) return showPlan({ Spec: spec }, { client, io });
     const headers = auth === undefined ? {} : { "X-Registry-Auth": auth };
     const { ID, Warnings } = await client.post<ServiceCreateResponse>("/services/create", { body: spec, headers });
-    for (const warning of Warnings ?? []) world.stderr.write(`${warning}\n`);
-    world.stdout.write(`${ID}\n`);
+    for (const warning of Warnings ?? []) io.stderr.write(`${warning}\n`);
+    io.stdout.write(`${ID}\n`);
     if (flags.detach === true) return undefined;
-    return waitOnService({ id: ID, name: ID, quiet: flags.quiet ?? false }, { client, world });
+    return waitOnService({ id: ID, name: ID, quiet: flags.quiet ?? false }, { client, io });
   },
 });

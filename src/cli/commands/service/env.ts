@@ -1,32 +1,32 @@
 // `--env` and `--env-file`. A name without a value gets it from the environment of the command.
 import { decodeMarkingInvalid, hasInvalidBytes, invalidBytesText } from "../../../base/index.js";
 import { CliError } from "../../errors.js";
+import type { Io } from "../../io.js";
 import { fileFailure, readTextFile } from "../../text-file.js";
-import type { World } from "../../world.js";
 import { lastOfEachName } from "./container-lists.js";
 
 export async function environment(
   given: readonly string[],
   files: readonly string[],
-  world: World,
+  io: Io,
 ): Promise<readonly string[]> {
   const fromFiles: string[] = [];
-  for (const file of files) fromFiles.push(...(await readEnvFile(file, world)));
-  return lastOfEachName([...fromFiles, ...parseEnvironment(given, world)]);
+  for (const file of files) fromFiles.push(...(await readEnvFile(file, io)));
+  return lastOfEachName([...fromFiles, ...parseEnvironment(given, io)]);
 }
 
-export function parseEnvironment(given: readonly string[], world: World): readonly string[] {
-  return given.map((entry) => resolveEnvEntry(entry, world) ?? entry);
+export function parseEnvironment(given: readonly string[], io: Io): readonly string[] {
+  return given.map((entry) => resolveEnvEntry(entry, io) ?? entry);
 }
 
-function resolveEnvEntry(entry: string, world: World): string | undefined {
+function resolveEnvEntry(entry: string, io: Io): string | undefined {
   if (entry.includes("=")) return entry;
-  const value = world.env[entry];
+  const value = io.env[entry];
   return value === undefined ? undefined : `${entry}=${value}`;
 }
 
-async function readEnvFile(file: string, world: World): Promise<string[]> {
-  const text = await readTextFile(file, world, decodeMarkingInvalid).catch(fileFailure(file));
+async function readEnvFile(file: string, io: Io): Promise<string[]> {
+  const text = await readTextFile(file, io, decodeMarkingInvalid).catch(fileFailure(file));
   const entries: string[] = [];
   for (const [index, raw] of text.split("\n").entries()) {
     const line = raw.replace(/\r$/, "").replace(/^\s+/, "");
@@ -36,7 +36,7 @@ async function readEnvFile(file: string, world: World): Promise<string[]> {
     if (name === "") throw new CliError(`invalid env file (${file}): no variable name on line '${line}'`);
     if (/\s/.test(name))
       throw new CliError(`invalid env file (${file}): variable '${name}' contains whitespaces (line ${index + 1})`);
-    const entry = resolveEnvEntry(line, world);
+    const entry = resolveEnvEntry(line, io);
     if (entry !== undefined) entries.push(entry);
   }
   return entries;

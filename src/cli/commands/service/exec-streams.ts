@@ -4,7 +4,7 @@ import { execPieceBytesMax } from "../../../model/index.js";
 import { type Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, DaemonError, isNotFound } from "../../errors.js";
-import type { World } from "../../world.js";
+import type { Io } from "../../io.js";
 import { rawFrames } from "./log-frames.js";
 
 export const frameKinds = { stderr: 2, failure: 3, exitCode: 4 } as const;
@@ -36,22 +36,22 @@ export class ExecInterrupted extends CliError {
 export async function runExec(
   { hasInput, hasTty, ...exec }: CreatedExec,
   parts: CommandContext,
-  input = (signal: AbortSignal) => parts.world.stdin.bytes(signal),
+  input = (signal: AbortSignal) => parts.io.stdin.bytes(signal),
 ): Promise<number> {
-  const { client, world } = parts;
+  const { client, io } = parts;
   const path = execPath(exec);
   const over = new AbortController();
   const { signal } = over;
   // An unknown exec has ended, and its output says how.
   const fail = (error: unknown): void => (isNotFound(error) ? undefined : over.abort(error));
   const { body } = await client.stream(`${path}/start`, { isEndless: true, signal }, "POST");
-  const restore = hasTty && hasInput ? await world.terminal.makeRaw() : undefined;
+  const restore = hasTty && hasInput ? await io.terminal.makeRaw() : undefined;
   // The terminal must be restored before the same signal closes the input.
   signal.addEventListener("abort", () => restore?.(), { once: true });
   try {
     if (hasInput) sendInput(exec, input(signal), client.until(signal)).catch(fail);
     if (hasTty) sendSizes(path, parts, signal);
-    return await showOutput(body, world);
+    return await showOutput(body, io);
   } catch (error) {
     const cause: unknown = signal.aborted ? signal.reason : error;
     const reason =
@@ -62,7 +62,7 @@ export async function runExec(
   }
 }
 
-async function showOutput(body: AsyncIterable<Uint8Array>, { stdout, stderr }: World): Promise<number> {
+async function showOutput(body: AsyncIterable<Uint8Array>, { stdout, stderr }: Io): Promise<number> {
   for await (const { kind, payload } of rawFrames(body)) {
     if (kind === frameKinds.exitCode) return Number(Buffer.from(payload).toString());
     if (kind === frameKinds.failure) throw new CliError(Buffer.from(payload).toString());
@@ -109,7 +109,7 @@ function despiteStall<T>(send: () => Promise<T>, tries = 3): Promise<T> {
 }
 
 /** Sends the terminal's sizes one at a time, so that the last wins. A failure does not end the command. */
-function sendSizes(path: string, { client, world: { terminal } }: CommandContext, signal: AbortSignal): void {
+function sendSizes(path: string, { client, io: { terminal } }: CommandContext, signal: AbortSignal): void {
   let sending: Promise<unknown> = Promise.resolve();
   const send = (): Promise<unknown> => {
     const { rows: h, columns: w } = terminal.size();

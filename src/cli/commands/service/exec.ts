@@ -5,7 +5,7 @@ import { CliError, needsNewerManagers } from "../../errors.js";
 import { list, text, toggle } from "../../flags/basic.js";
 import { checkEnv } from "../../flags/checks.js";
 import { type FlagValues } from "../../flags/flag.js";
-import { type World } from "../../world.js";
+import { type Io } from "../../io.js";
 import { environment } from "./env.js";
 import { type NewExec, runExec } from "./exec-streams.js";
 
@@ -31,27 +31,27 @@ export const exec = verb({
   offers: { names: ["service"] },
   stopAtArgument: true,
   flags: commandFlags,
-  async run({ flags, args: [target = "", ...words], client, world }) {
-    const { terminal, env } = world;
-    const body = await commandBody(flags, words, world);
+  async run({ flags, args: [target = "", ...words], client, io }) {
+    const { terminal, env } = io;
+    const body = await commandBody(flags, words, io);
     const { rows: h, columns: w } = terminal.size();
     const query = { h, w, by: env["SUDO_USER"] ?? env["USER"] };
     if (target === "") throw new CliError("the service name must not be empty");
     const created = await client
       .post<NewExec>(`/skep/v1/services/${segment(target)}/exec`, { body, query })
       .catch(needsNewerManagers("service exec"));
-    return runExec({ ...created, hasInput: body.AttachStdin, hasTty: body.Tty }, { client, world });
+    return runExec({ ...created, hasInput: body.AttachStdin, hasTty: body.Tty }, { client, io });
   },
 });
 
-export async function commandBody(flags: FlagValues<typeof commandFlags>, words: readonly string[], world: World) {
-  const { stdin, stdout } = world;
+export async function commandBody(flags: FlagValues<typeof commandFlags>, words: readonly string[], io: Io) {
+  const { stdin, stdout } = io;
   const hasTty = flags["no-tty"] !== true && (flags.tty ?? (stdin.isTerminal && stdout.isTerminal));
   const hasInput = flags.interactive ?? (!hasTty || stdin.isTerminal);
   if (hasTty && hasInput && !stdin.isTerminal) throw new CliError("the input device is not a TTY");
   return {
     Cmd: execRequest(words),
-    Env: await environment(flags.env ?? [], flags["env-file"] ?? [], world),
+    Env: await environment(flags.env ?? [], flags["env-file"] ?? [], io),
     User: flags.user,
     WorkingDir: flags.workdir,
     AttachStdin: hasInput,

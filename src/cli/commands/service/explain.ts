@@ -18,14 +18,14 @@ export const explain = verb({
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { format: inspectFormat },
-  async run({ flags, args: [name = ""], client, world }) {
+  async run({ flags, args: [name = ""], client, io }) {
     const path = `/skep/v1/services/${segment(name)}/explain`;
     const answer = await withNotFoundError(name, client.get<Explanation>(path, { query: { output: true } }));
-    world.stdout.write(
-      flags.format === undefined ? explanationText(answer, paintFor(world)) : renderOne(flags.format, answer),
+    io.stdout.write(
+      flags.format === undefined ? explanationText(answer, paintFor(io)) : renderOne(flags.format, answer),
     );
     if (answer.OtherProblems && flags.format === undefined)
-      world.stderr.write(
+      io.stderr.write(
         `The swarm has ${plural(answer.OtherProblems, "problem")} elsewhere: see 'skep system status'.\n`,
       );
   },

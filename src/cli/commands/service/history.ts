@@ -13,9 +13,9 @@ export const history = verb({
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { format: listFormat },
-  async run({ flags, args: [name = ""], client, world }) {
+  async run({ flags, args: [name = ""], client, io }) {
     const { Revisions } = await client.get<ServiceHistory>(`/skep/v1/services/${segment(name)}/history`);
-    world.stdout.write(renderListing(listing(world.now()), Revisions, { format: flags.format, quiet: false }));
+    io.stdout.write(renderListing(listing(io.now()), Revisions, { format: flags.format, quiet: false }));
   },
 });
 

@@ -7,8 +7,8 @@ import { list, listOf, oneOf, toggle } from "../../flags/basic.js";
 import { type NamedDevice, parseDevice, parseGpus } from "../../flags/devices.js";
 import { type FlagValues, flag } from "../../flags/flag.js";
 import { withoutZeros } from "../../flags/zeros.js";
+import type { Io } from "../../io.js";
 import { fileErrorText, readTextFile } from "../../text-file.js";
-import type { World } from "../../world.js";
 
 const devices = (usage: string) => flag(listOf("list", parseDevice), usage, { offers: "files" });
 
@@ -46,7 +46,7 @@ type Values = FlagValues<typeof accessCreateFlags & typeof accessUpdateFlags>;
 export async function changedHostAccess(
   before: HostAccess | null | undefined,
   flags: Values,
-  world: World,
+  io: Io,
 ): Promise<HostAccess | undefined> {
   const added = flags.device ?? flags["device-add"] ?? [];
   const removed = flags["device-rm"] ?? [];
@@ -62,7 +62,7 @@ export async function changedHostAccess(
     DeviceRequests: changedCdi(changedGpus(before?.DeviceRequests ?? [], flags.gpus), added, removed),
     SecurityOpt: changedOptions(
       before?.SecurityOpt ?? [],
-      await Promise.all(options.map((option) => withProfile(option, world))),
+      await Promise.all(options.map((option) => withProfile(option, io))),
       flags["security-opt-rm"] ?? [],
     ),
     PidMode: flags.pid ?? before?.PidMode,
@@ -109,10 +109,10 @@ function changedOptions(before: readonly string[], added: readonly string[], rem
 }
 
 /** Replaces the file of `seccomp=FILE` with its content, because other nodes do not have the file. */
-async function withProfile(option: string, world: World): Promise<string> {
+async function withProfile(option: string, io: Io): Promise<string> {
   const file = /^seccomp[=:](?!(?:unconfined|builtin)$)(.+)/s.exec(option)?.[1];
   if (file === undefined) return option;
-  const profile = await readTextFile(file, world, decodeLeniently).catch((error: unknown) => {
+  const profile = await readTextFile(file, io, decodeLeniently).catch((error: unknown) => {
     throw new CliError(`opening seccomp profile failed: ${fileErrorText(file, error)}`);
   });
   try {

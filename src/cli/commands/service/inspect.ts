@@ -15,17 +15,16 @@ export const inspect = verb({
   args: someArguments,
   offers: { names: ["service"] },
   flags: { format: inspectFormat, pretty },
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     if (flags.pretty === true && flags.format !== undefined)
       throw new CliError("--format is incompatible with human friendly format");
     const fetch = (name: string): Promise<Service> => fetchService(name, client);
     if (flags.pretty === true) {
-      for (const name of args)
-        world.stdout.write(prettyService(await fetch(name), await networkNames(client), world.now()));
+      for (const name of args) io.stdout.write(prettyService(await fetch(name), await networkNames(client), io.now()));
       return;
     }
     const typed = (service: Service): GoStruct => new GoStruct("swarm.Service", { ...service });
-    await inspectEach({ names: args, format: flags.format, fetch, typed }, world.stdout);
+    await inspectEach({ names: args, format: flags.format, fetch, typed }, io.stdout);
   },
 });
 

@@ -9,7 +9,7 @@ import { CliError } from "../../errors.js";
 import { list, text, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { untilInterrupted } from "../../interrupt.js";
-import type { HttpResponse, Output, World } from "../../world.js";
+import type { HttpResponse, Io, Output } from "../../io.js";
 import { logFrames } from "./log-frames.js";
 import { LogLines } from "./log-lines.js";
 
@@ -40,16 +40,16 @@ export const logs = verb({
   args: oneArgument,
   offers: { names: ["service", "task"] },
   flags: logFlags,
-  async run({ flags: given, args: [name = ""], client, world }) {
+  async run({ flags: given, args: [name = ""], client, io }) {
     const source = await findSource(name, client);
     const isRaw = given.raw === true;
     if (source.isTty && !isRaw) throw new CliError("tty service logs only supported with --raw");
-    warnOfPatterns(given, world);
-    await untilInterrupted(world, async (signal) => {
-      const query = logQuery(given, world.now());
+    warnOfPatterns(given, io);
+    await untilInterrupted(io, async (signal) => {
+      const query = logQuery(given, io.now());
       const response = await openLogs(source.path, { query, signal }, client);
-      if (isRaw) await copyRaw(response, source.isTty, world);
-      else await printLines(response, new LogLines(lineOptions(given, source.slotDigits), client), world);
+      if (isRaw) await copyRaw(response, source.isTty, io);
+      else await printLines(response, new LogLines(lineOptions(given, source.slotDigits), client), io);
     });
   },
 });
@@ -95,7 +95,7 @@ export function isSearch({ grep, until, failed }: Query): boolean {
 }
 
 /** Warns of a text that looks like a regular expression, because an empty result would mislead its author. */
-export function warnOfPatterns({ grep = [] }: FlagValues<typeof logFlags>, { stderr }: World): void {
+export function warnOfPatterns({ grep = [] }: FlagValues<typeof logFlags>, { stderr }: Io): void {
   if (grep.some((each) => /\S\|\S|\.[*+]|\\[.bdsw]|^\^|.\$$|\[\w-\w/.test(each)))
     stderr.write("WARNING: --grep takes plain text, not a regular expression. Repeat --grep for alternatives.\n");
 }
@@ -152,12 +152,12 @@ function durationBefore(text: string, nowMs: number): number | undefined {
   }
 }
 
-async function copyRaw({ body }: HttpResponse, isTty: boolean, { stdout, stderr }: World): Promise<void> {
+async function copyRaw({ body }: HttpResponse, isTty: boolean, { stdout, stderr }: Io): Promise<void> {
   if (isTty) for await (const chunk of body) stdout.write(chunk);
   else for await (const { stream, payload } of logFrames(body)) (stream === "stderr" ? stderr : stdout).write(payload);
 }
 
-async function printLines({ body }: HttpResponse, lines: LogLines, { stdout, stderr }: World): Promise<void> {
+async function printLines({ body }: HttpResponse, lines: LogLines, { stdout, stderr }: Io): Promise<void> {
   for await (const { stream, payload } of logFrames(body)) {
     const output: Output = stream === "stderr" ? stderr : stdout;
     for (const line of Buffer.from(payload).toString("utf8").replace(/\n$/, "").split("\n")) {

@@ -21,12 +21,12 @@ export const ls = verb({
   ],
   args: noArguments,
   flags: { filter: filter(), format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     const quiet = flags.quiet ?? false;
     const query = { filters: filtersParam(flags.filter ?? {}), status: quiet ? undefined : true };
     const services = await client.get<readonly Service[]>("/services", { query });
     const sorted = services.toSorted((a, b) => compareNatural(a.Spec.Name ?? "", b.Spec.Name ?? ""));
-    world.stdout.write(renderListing(serviceListing, sorted, { format: flags.format, quiet }));
+    io.stdout.write(renderListing(serviceListing, sorted, { format: flags.format, quiet }));
   },
 });
 

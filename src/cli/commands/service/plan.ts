@@ -6,7 +6,7 @@ import type { Client } from "../../client.js";
 import { paintFor } from "../../colour.js";
 import { oneArgument, verb } from "../../command.js";
 import { inspectFormat } from "../../flags/shared.js";
-import type { World } from "../../world.js";
+import type { Io } from "../../io.js";
 import { renderOne } from "../render-one.js";
 import { withNotFoundError } from "./explain.js";
 import { planText } from "./plan-text.js";
@@ -22,32 +22,32 @@ export const plan = verb({
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { ...planFlags, format: inspectFormat },
-  async run({ flags: { format, ...flags }, args: [name = ""], client, world }) {
-    const { service, spec, isUnchecked } = await withNotFoundError(name, updateRequest(flags, name, { client, world }));
+  async run({ flags: { format, ...flags }, args: [name = ""], client, io }) {
+    const { service, spec, isUnchecked } = await withNotFoundError(name, updateRequest(flags, name, { client, io }));
     const request = {
       Service: service.ID,
       Version: service.Version.Index,
       Rollback: flags.rollback === true,
       Spec: spec,
     };
-    return showPlan(request, { client, world, format, isUnchecked });
+    return showPlan(request, { client, io, format, isUnchecked });
   },
 });
 
 interface PlanOutput {
   readonly client: Client;
-  readonly world: World;
+  readonly io: Io;
   readonly format?: string | undefined;
   readonly isUnchecked?: boolean | undefined;
 }
 
 export async function showPlan(
   request: PlanRequest,
-  { client, world, format, isUnchecked }: PlanOutput,
+  { client, io, format, isUnchecked }: PlanOutput,
 ): Promise<undefined> {
   const answer = await client.post<Plan>("/skep/v1/services/plan", { body: request });
-  world.stdout.write(
-    format === undefined ? planText({ ...answer, isUnchecked }, paintFor(world)) : renderOne(format, answer),
+  io.stdout.write(
+    format === undefined ? planText({ ...answer, isUnchecked }, paintFor(io)) : renderOne(format, answer),
   );
   return undefined;
 }

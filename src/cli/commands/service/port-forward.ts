@@ -36,13 +36,13 @@ export const portForward = verb({
   args: { min: 2, max: 21 },
   offers: { names: ["service"] },
   flags: {},
-  async run({ args: [target = "", ...ports], client, world }) {
+  async run({ args: [target = "", ...ports], client, io }) {
     if (target === "") throw new CliError("the service name must not be empty");
     const forwards = ports.map((text) => ({ target, ...parsePorts(text) }));
-    await untilInterrupted(world, async (signal) => {
+    await untilInterrupted(io, async (signal) => {
       // Each connection listens to the signal.
       setMaxListeners(Number.POSITIVE_INFINITY, signal);
-      const context = { client: client.until(signal), world };
+      const context = { client: client.until(signal), io };
       for (const forward of forwards) await open(forward, context.client);
       for (const forward of forwards) await listen(forward, context, signal);
       await untilAborted(signal);
@@ -63,10 +63,10 @@ function open({ target, port }: Forward, client: Client): Promise<unknown> {
     .catch(needsNewerManagers("service port-forward"));
 }
 
-async function listen(forward: Forward, { client, world }: CommandContext, signal: AbortSignal): Promise<void> {
+async function listen(forward: Forward, { client, io }: CommandContext, signal: AbortSignal): Promise<void> {
   const { target, local, port } = forward;
   const warn = (error: unknown): void =>
-    world.stderr.write(`A connection to ${target}:${port} failed: ${escapeControls(messageOf(error))}\n`);
+    io.stderr.write(`A connection to ${target}:${port} failed: ${escapeControls(messageOf(error))}\n`);
   const server = createServer({ allowHalfOpen: true, noDelay: true, highWaterMark }, (socket) => {
     const over = new AbortController();
     const fail = (error: unknown): void => {
@@ -91,7 +91,7 @@ async function listen(forward: Forward, { client, world }: CommandContext, signa
     },
   );
   server.on("error", warn);
-  world.stdout.write(`Forwarding ${loopback}:${(server.address() as AddressInfo).port} to ${target}:${port}\n`);
+  io.stdout.write(`Forwarding ${loopback}:${(server.address() as AddressInfo).port} to ${target}:${port}\n`);
 }
 
 /** Carries one connection. Each connection finds its own task, so the forward outlives tasks and leaders. */

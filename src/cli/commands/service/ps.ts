@@ -5,8 +5,8 @@ import { filtersParam } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import type { FilterSet } from "../../flags/filter.js";
+import type { Io } from "../../io.js";
 import { parseTimeMs } from "../../words.js";
-import type { World } from "../../world.js";
 import { resolveNode } from "../node/self.js";
 import { printTasks, taskFlags } from "../tasks.js";
 
@@ -20,14 +20,14 @@ export const ps = verb({
   args: someArguments,
   offers: { names: ["service"] },
   flags: taskFlags,
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     const { ids, unknown } = await findServices(args, client);
     const errorText = unknown.map((name) => `no such service: ${name}`).join("\n");
     if (ids.length === 0) throw new CliError(errorText);
     const filters = await withNodes({ ...flags.filter, service: ids }, client);
     const tasks = await client.get<readonly Task[]>("/tasks", { query: { filters: filtersParam(filters) } });
-    await printTasks(tasks, flags, { client, world });
-    if (flags.quiet !== true && flags.format === undefined) suggestExplain(tasks, args, world);
+    await printTasks(tasks, flags, { client, io });
+    if (flags.quiet !== true && flags.format === undefined) suggestExplain(tasks, args, io);
     if (errorText !== "") throw new CliError(errorText);
   },
 });
@@ -36,10 +36,10 @@ export const ps = verb({
 const longWaitMs = 5_000;
 
 /** At a terminal: if a task has waited for long, names the command that explains more than a column can. */
-function suggestExplain(tasks: readonly Task[], [name = "SERVICE", ...others]: readonly string[], world: World): void {
-  const waits = tasks.some(({ Wait }) => Wait !== undefined && world.now() - parseTimeMs(Wait.Since) > longWaitMs);
-  if (!world.stdout.isTerminal || !waits) return;
-  world.stderr.write(
+function suggestExplain(tasks: readonly Task[], [name = "SERVICE", ...others]: readonly string[], io: Io): void {
+  const waits = tasks.some(({ Wait }) => Wait !== undefined && io.now() - parseTimeMs(Wait.Since) > longWaitMs);
+  if (!io.stdout.isTerminal || !waits) return;
+  io.stderr.write(
     `\n'skep service explain ${others.length === 0 ? name : "SERVICE"}' shows why tasks are waiting, and suggests fixes.\n`,
   );
 }

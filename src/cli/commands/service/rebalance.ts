@@ -26,17 +26,17 @@ export const rebalance = verb({
   offers: { names: ["service"] },
   flags,
   async run(invocation) {
-    const { args, client, world } = invocation;
+    const { args, client, io } = invocation;
     const { plan: isPlan, detach, quiet } = invocation.flags;
     const planned = await client
       .post<PlannedRebalance>(isPlan ? `${path}/plan` : path, { body: { Services: args } })
       .catch(needsNewerManagers("service rebalance"));
-    if (isPlan || !quiet) world.stdout.write(planText(planned, args.length > 0));
+    if (isPlan || !quiet) io.stdout.write(planText(planned, args.length > 0));
     if (isPlan) return;
     const errors = args.length === 0 ? [] : planned.Staying.filter(({ Reason }) => tryLater.includes(Reason));
-    const failures = detach ? [] : await untilInterrupted(world, (signal) => follow(planned, invocation, signal));
+    const failures = detach ? [] : await untilInterrupted(io, (signal) => follow(planned, invocation, signal));
     if (failures === undefined) {
-      world.stderr.write("Operation continuing in background.\nUse `skep service explain` to check progress.\n");
+      io.stderr.write("Operation continuing in background.\nUse `skep service explain` to check progress.\n");
       return;
     }
     const lines = [
@@ -78,22 +78,22 @@ const listing: Listing<PlannedTaskMove> = {
 /** Prints each action until all requests are over. Returns their errors. */
 async function follow(
   { Moves }: PlannedRebalance,
-  { client, world, flags: { quiet } }: Invocation<typeof flags>,
+  { client, io, flags: { quiet } }: Invocation<typeof flags>,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const ids = new Set(Moves.map(({ ServiceID }) => ServiceID));
   const shown = new Map<string, string>();
   while (ids.size > 0) {
-    const all = await retryDuringOutage(() => client.get<RebalanceStatus[]>(path, { signal }), world, signal);
+    const all = await retryDuringOutage(() => client.get<RebalanceStatus[]>(path, { signal }), io, signal);
     const statuses = all.filter(({ ServiceID }) => ids.has(ServiceID));
     for (const { ServiceID, Service, Message, Error: error } of statuses) {
       if (quiet || Message === (shown.get(ServiceID) ?? "") || Message === error) continue;
       shown.set(ServiceID, Message);
-      world.stdout.write(`${Service}: ${Message}\n`);
+      io.stdout.write(`${Service}: ${Message}\n`);
     }
     if (!statuses.some(({ Requested }) => Requested))
       return statuses.flatMap(({ Service, Error: error }) => (error === "" ? [] : `${Service}: ${error}`));
-    await world.sleep(pollMs, signal);
+    await io.sleep(pollMs, signal);
   }
   return [];
 }

@@ -3,8 +3,8 @@
 import { authConfigOf, decodeLeniently, encodeAuthConfig, messageOf, registryServer } from "../../../base/index.js";
 import type { AuthConfig } from "../../../docker/index.js";
 import { dockerConfigFolder } from "../../context.js";
+import type { Io } from "../../io.js";
 import { fileErrorText, readTextFile } from "../../text-file.js";
-import type { World } from "../../world.js";
 
 interface DockerConfig {
   readonly auths?: Readonly<Record<string, AuthConfig | null>> | null;
@@ -13,44 +13,44 @@ interface DockerConfig {
 }
 
 /** The value of X-Registry-Auth for the image's registry. It holds `{}` if there is no login. */
-export async function registryAuth(image: string, world: World): Promise<string> {
+export async function registryAuth(image: string, io: Io): Promise<string> {
   const [first = "", ...rest] = image.split("/");
   const registry = registryServer(rest.length > 0 && /[.:A-Z]|^localhost$/.test(first) ? first : "docker.io");
-  return encodeAuthConfig(findLogin(configInEnv(world), registry) ?? (await storedLogin(registry, world)) ?? {});
+  return encodeAuthConfig(findLogin(configInEnv(io), registry) ?? (await storedLogin(registry, io)) ?? {});
 }
 
-async function storedLogin(registry: string, world: World): Promise<AuthConfig | undefined> {
-  const folder = dockerConfigFolder(world.env);
-  const config = await readConfig(`${folder}/config.json`, world);
+async function storedLogin(registry: string, io: Io): Promise<AuthConfig | undefined> {
+  const folder = dockerConfigFolder(io.env);
+  const config = await readConfig(`${folder}/config.json`, io);
   const helper = config.credHelpers?.[registry] ?? config.credsStore;
   if (!helper) return findLogin(config, registry);
   try {
-    const credentials = await world.askCredentialHelper(helper, registry);
+    const credentials = await io.askCredentialHelper(helper, registry);
     return credentials && authConfigOf(credentials, registry);
   } catch (error) {
-    world.stderr.write(`WARNING: ${messageOf(error)}; no credentials are sent for ${registry}\n`);
+    io.stderr.write(`WARNING: ${messageOf(error)}; no credentials are sent for ${registry}\n`);
     return undefined;
   }
 }
 
-function configInEnv(world: World): DockerConfig {
+function configInEnv(io: Io): DockerConfig {
   try {
-    return parseConfig(world.env["DOCKER_AUTH_CONFIG"] || "{}");
+    return parseConfig(io.env["DOCKER_AUTH_CONFIG"] || "{}");
   } catch {
-    world.stderr.write("WARNING: DOCKER_AUTH_CONFIG is not valid JSON; its credentials are not sent\n");
+    io.stderr.write("WARNING: DOCKER_AUTH_CONFIG is not valid JSON; its credentials are not sent\n");
     return {};
   }
 }
 
 /** Reads Docker's config file. A missing file has no login. An unreadable one also gives a warning. */
-async function readConfig(file: string, world: World): Promise<DockerConfig> {
+async function readConfig(file: string, io: Io): Promise<DockerConfig> {
   try {
-    return parseConfig((await readTextFile(file, world, decodeLeniently)).trim() || "{}");
+    return parseConfig((await readTextFile(file, io, decodeLeniently)).trim() || "{}");
   } catch (error) {
     const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
     // The parser's error quotes the text, which contains passwords.
     const why = error instanceof SyntaxError ? `${file} is not valid JSON` : fileErrorText(file, error);
-    if (!isAbsent) world.stderr.write(`WARNING: Error loading config file: ${why}; no credentials are sent\n`);
+    if (!isAbsent) io.stderr.write(`WARNING: Error loading config file: ${why}; no credentials are sent\n`);
     return {};
   }
 }

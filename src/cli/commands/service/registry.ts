@@ -22,7 +22,7 @@ export interface RegistryOptions {
 export async function withResolvedImage(
   spec: ServiceSpec,
   { resolves, auth, onFailure }: RegistryOptions,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<ServiceSpec> {
   const given = spec.TaskTemplate.ContainerSpec?.Image ?? "";
   const image = taggedImage(given) ?? given;
@@ -31,7 +31,7 @@ export async function withResolvedImage(
   const answer = await queryRegistry(image, auth, client);
   if (answer instanceof CliError) {
     onFailure?.(answer.message);
-    world.stderr.write(`${unpinnedWarning(image)}\n`);
+    io.stderr.write(`${unpinnedWarning(image)}\n`);
     return tagged;
   }
   return pinToDigest(tagged, image, answer);

@@ -13,11 +13,11 @@ export const restart = verb({
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { detach, quiet: quietProgress },
-  async run({ flags, args: [name = ""], client, world }) {
+  async run({ flags, args: [name = ""], client, io }) {
     const { ID } = await client.get<Service>(`/services/${segment(name)}`);
     await client.post(`/skep/v1/services/${ID}/restart`).catch(needsNewerManagers("service restart"));
-    world.stdout.write(`${name}\n`);
+    io.stdout.write(`${name}\n`);
     if (flags.detach === true) return undefined;
-    return waitOnService({ id: ID, name, quiet: flags.quiet ?? false, onRollback: "fail" }, { client, world });
+    return waitOnService({ id: ID, name, quiet: flags.quiet ?? false, onRollback: "fail" }, { client, io });
   },
 });

@@ -15,13 +15,13 @@ export const rollback = verb({
   args: oneArgument,
   offers: { names: ["service"] },
   flags: { detach, quiet: quietProgress, to },
-  async run({ flags, args: [name = ""], client, world }) {
+  async run({ flags, args: [name = ""], client, io }) {
     const service = await client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } });
     const answer = await (flags.to === undefined ? toPrevious(client, service) : toRevision(client, service, flags.to));
-    for (const warning of answer.Warnings ?? []) world.stderr.write(`${warning}\n`);
-    world.stdout.write(`${name}\n`);
+    for (const warning of answer.Warnings ?? []) io.stderr.write(`${warning}\n`);
+    io.stdout.write(`${name}\n`);
     if (flags.detach === true) return undefined;
-    return waitOnService({ id: service.ID, name, quiet: flags.quiet ?? false }, { client, world });
+    return waitOnService({ id: service.ID, name, quiet: flags.quiet ?? false }, { client, io });
   },
 });
 

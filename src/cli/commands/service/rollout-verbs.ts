@@ -19,8 +19,8 @@ export const pause = verb({
   args: oneArgument,
   offers: { names: ["service"] },
   flags: {},
-  async run({ args: [name = ""], client, world }) {
-    await send("pause", name, { client, world });
+  async run({ args: [name = ""], client, io }) {
+    await send("pause", name, { client, io });
     return undefined;
   },
 });
@@ -33,21 +33,21 @@ function continuing(action: "promote" | "resume", about: string) {
     args: oneArgument,
     offers: { names: ["service"] },
     flags: { detach, quiet: quietProgress, ...rollbackFlags },
-    async run({ flags, args: [name = ""], client, world }) {
+    async run({ flags, args: [name = ""], client, io }) {
       const asked = onRollbackOf(flags);
-      const { ID: id, Spec, UpdateStatus } = await send(action, name, { client, world });
+      const { ID: id, Spec, UpdateStatus } = await send(action, name, { client, io });
       if (flags.detach === true) return undefined;
       const isUpdate = !UpdateStatus?.State?.startsWith("rollback");
       const onRollback = isUpdate && rollsBackUnasked(Spec) ? "fail" : asked;
-      return waitOnService({ id, name, quiet: flags.quiet ?? false, onRollback }, { client, world });
+      return waitOnService({ id, name, quiet: flags.quiet ?? false, onRollback }, { client, io });
     },
   });
 }
 
 /** Returns the service as it was before. */
-async function send(action: string, name: string, { client, world }: CommandContext): Promise<Service> {
+async function send(action: string, name: string, { client, io }: CommandContext): Promise<Service> {
   const service = await client.get<Service>(`/services/${segment(name)}`);
   await client.post(`/skep/v1/services/${service.ID}/${action}`);
-  world.stdout.write(`${name}\n`);
+  io.stdout.write(`${name}\n`);
   return service;
 }

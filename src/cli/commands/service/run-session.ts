@@ -42,7 +42,7 @@ export class RunSession {
 
   /** Resolves with the exit code. After Ctrl-C, the output continues while the command stops. */
   async run(): Promise<number> {
-    const forget = this.#context.world.onInterrupt(() => {
+    const forget = this.#context.io.onInterrupt(() => {
       forget();
       this.#over.abort();
       void this.#remove();
@@ -69,28 +69,28 @@ export class RunSession {
   }
 
   #renew(): Promise<RunStatus> {
-    const [{ client, world }, { signal }] = [this.#context, this.#over];
-    return retryDuringOutage(() => client.post(`${this.#run.path}/renew`, { signal }), world, signal);
+    const [{ client, io }, { signal }] = [this.#context, this.#over];
+    return retryDuringOutage(() => client.post(`${this.#run.path}/renew`, { signal }), io, signal);
   }
 
   async #untilReady(): Promise<void> {
-    const { world } = this.#context;
-    const startMs = world.monotonic();
-    for (let [toldMs, told, unblockedMs] = [startMs, "", startMs]; ; await world.sleep(pollMs, this.#over.signal)) {
-      const [{ State, Message = "" }, nowMs] = [await this.#renew(), world.monotonic()];
+    const { io } = this.#context;
+    const startMs = io.monotonic();
+    for (let [toldMs, told, unblockedMs] = [startMs, "", startMs]; ; await io.sleep(pollMs, this.#over.signal)) {
+      const [{ State, Message = "" }, nowMs] = [await this.#renew(), io.monotonic()];
       if (State === "ready") return;
       if (State !== "blocked") unblockedMs = nowMs;
       if (State === "failed" || nowMs - unblockedMs >= blockedMaxMs || nowMs - startMs >= startWaitMaxMs)
         throw notStarted(Message);
       if (Message === told || nowMs - toldMs < noticeEveryMs) continue;
-      world.stderr.write(`Waiting: ${escapeControls(Message)}\n`);
+      io.stderr.write(`Waiting: ${escapeControls(Message)}\n`);
       [toldMs, told] = [nowMs, Message];
     }
   }
 
   async #attach(hasInput: boolean): Promise<number> {
-    const { client, world } = this.#context;
-    const { rows: h, columns: w } = world.terminal.size();
+    const { client, io } = this.#context;
+    const { rows: h, columns: w } = io.terminal.size();
     const query = { h, w, stdin: hasInput };
     const created = await client.post<NewExec>(`${this.#run.path}/attach`, { query });
     return runExec({ ...created, hasInput, hasTty: this.#run.hasTty }, this.#context, (signal) => this.#read(signal));
@@ -98,7 +98,7 @@ export class RunSession {
 
   /** Yields the input until this attachment ends, and leaves it open for the next attachment. */
   async *#read(signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
-    this.#input ??= this.#context.world.stdin.bytes(this.#over.signal)[Symbol.asyncIterator]();
+    this.#input ??= this.#context.io.stdin.bytes(this.#over.signal)[Symbol.asyncIterator]();
     for (;;) {
       // Ctrl-C closes the input. That is not its end, and no reason to leave the output.
       this.#reading ??= this.#input
@@ -119,7 +119,7 @@ export class RunSession {
     const lost = (text: string) => new CliError(`the run was interrupted: ${reason}\n${text}`, connectionLostCode);
     this.#over.signal.throwIfAborted();
     if (this.#isInputPartial && !hasTty) throw lost("The command was killed, because part of its input was lost.");
-    this.#context.world.stderr.write(`\nReconnecting: ${reason}\n`);
+    this.#context.io.stderr.write(`\nReconnecting: ${reason}\n`);
     const code = await this.#reattach().catch((error: unknown) => {
       throw lost(
         `${escapeControls(messageOf(error))}\nThe one-off task is removed ` +
@@ -131,16 +131,16 @@ export class RunSession {
   }
 
   async #reattach(): Promise<number> {
-    const [{ world }, { hasInput, hasTty }] = [this.#context, this.#run];
-    for (let sinceMs = world.monotonic(); ; await world.sleep(retryMs, this.#over.signal)) {
+    const [{ io }, { hasInput, hasTty }] = [this.#context, this.#run];
+    for (let sinceMs = io.monotonic(); ; await io.sleep(retryMs, this.#over.signal)) {
       const { State, Message = "", ExitCode } = await this.#renew();
       if (ExitCode !== undefined) return ExitCode;
       if (State === "failed") throw new CliError(Message);
       try {
         return await this.#attach(hasInput && hasTty);
       } catch (error) {
-        if (error instanceof ExecInterrupted) sinceMs = world.monotonic();
-        else if (world.monotonic() - sinceMs >= reattachMaxMs) throw error;
+        if (error instanceof ExecInterrupted) sinceMs = io.monotonic();
+        else if (io.monotonic() - sinceMs >= reattachMaxMs) throw error;
       }
     }
   }

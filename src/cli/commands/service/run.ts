@@ -26,9 +26,9 @@ export const run = verb({
     "share-data": toggle("Allow the command to write to volumes and bind mounts that running tasks also write to"),
     ...commandFlags,
   },
-  async run({ flags, args: [service = "", ...words], client, world }) {
+  async run({ flags, args: [service = "", ...words], client, io }) {
     if (service === "") throw new CliError("the service name must not be empty");
-    const command = await commandBody(flags, words, world);
+    const command = await commandBody(flags, words, io);
     const { entrypoint } = flags;
     const replaced =
       entrypoint === "" ? { Entrypoint: command.Cmd, Cmd: [] } : { Entrypoint: entrypoint && [entrypoint] };
@@ -39,10 +39,10 @@ export const run = verb({
         { body },
       )
       .catch(needsNewerManagers("service run"));
-    if (command.Tty) world.stderr.write(readOnlyNotice(ReadOnly));
+    if (command.Tty) io.stderr.write(readOnlyNotice(ReadOnly));
     const created = { path: `/skep/v1/runs/${ID}`, hasInput: command.AttachStdin, hasTty: command.Tty };
-    const code = await new RunSession(created, { client, world }).run();
-    if (code !== 0 && !command.Tty) world.stderr.write(readOnlyNotice(ReadOnly));
+    const code = await new RunSession(created, { client, io }).run();
+    if (code !== 0 && !command.Tty) io.stderr.write(readOnlyNotice(ReadOnly));
     return code;
   },
 });

@@ -5,8 +5,8 @@ import { someArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { parseUint } from "../../flags/basic.js";
 import { detach } from "../../flags/shared.js";
+import type { Io } from "../../io.js";
 import { waitOnService } from "../../progress/wait.js";
-import type { World } from "../../world.js";
 
 interface Target {
   readonly name: string;
@@ -21,13 +21,13 @@ export const scale = verb({
   args: someArguments,
   offers: { names: ["service"], after: "=" },
   flags: { detach },
-  async run({ flags, args, client, world, help }) {
+  async run({ flags, args, client, io, help }) {
     const targets = args.map((arg) => parseTarget(arg, help.usage));
     const failures: string[] = [];
     const scaled: { id: string; name: string }[] = [];
     for (const target of targets) {
       try {
-        scaled.push({ id: await scaleOne(target, client, world), name: target.name });
+        scaled.push({ id: await scaleOne(target, client, io), name: target.name });
       } catch (error) {
         if (!(error instanceof CliError)) throw error;
         failures.push(`${target.name}: ${error.message}`);
@@ -35,7 +35,7 @@ export const scale = verb({
     }
     for (const { id, name } of flags.detach === true ? [] : scaled) {
       try {
-        const code = await waitOnService({ id, name, quiet: false }, { client, world });
+        const code = await waitOnService({ id, name, quiet: false }, { client, io });
         if (code !== 0) return code;
       } catch (error) {
         if (!(error instanceof CliError)) throw error;
@@ -55,14 +55,14 @@ function parseTarget(arg: string, usage: string): Target {
   );
 }
 
-async function scaleOne({ name, count }: Target, client: Client, world: World): Promise<string> {
+async function scaleOne({ name, count }: Target, client: Client, io: Io): Promise<string> {
   const replicas = parseReplicas(count);
   const service = await client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } });
   const body = { ...service.Spec, Mode: scaledMode(service.Spec.Mode, replicas) };
   const query = { version: service.Version.Index };
   const answer = await client.post<ServiceUpdateResponse>(`/services/${service.ID}/update`, { query, body });
-  for (const warning of answer.Warnings ?? []) world.stderr.write(`${warning}\n`);
-  world.stdout.write(`${name} scaled to ${replicas}\n`);
+  for (const warning of answer.Warnings ?? []) io.stderr.write(`${warning}\n`);
+  io.stdout.write(`${name} scaled to ${replicas}\n`);
   return service.ID;
 }
 

@@ -12,11 +12,11 @@ export const stats = verb({
   args: anyArguments,
   offers: { names: ["service"] },
   flags: { format: listFormat },
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     const ids: string[] = [];
     for (const name of args) ids.push((await client.get<Service>(`/services/${segment(name)}`)).ID);
-    if (ids.length > 0) world.stdout.write(renderStats(await taskRows(client, "service", ids), "Node", flags.format));
-    else world.stdout.write(renderStats(await serviceRows(client), "Tasks", flags.format));
+    if (ids.length > 0) io.stdout.write(renderStats(await taskRows(client, "service", ids), "Node", flags.format));
+    else io.stdout.write(renderStats(await serviceRows(client), "Tasks", flags.format));
   },
 });
 

@@ -36,22 +36,22 @@ export interface UpdateRequest {
 export async function updateRequest(
   given: UpdateValues,
   name: string,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<UpdateRequest> {
   const service = await client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } });
   if (given.rollback === true) refuseOtherFlags(given);
   const flags =
-    given["env-add"] === undefined ? given : { ...given, "env-add": parseEnvironment(given["env-add"], world) };
-  const hostAccess = await changedHostAccess(service.Spec.TaskTemplate.ContainerSpec?.HostAccess, flags, world);
+    given["env-add"] === undefined ? given : { ...given, "env-add": parseEnvironment(given["env-add"], io) };
+  const hostAccess = await changedHostAccess(service.Spec.TaskTemplate.ContainerSpec?.HostAccess, flags, io);
   const spec = updatedSpec(service.Spec, flags, { ...(await resolve(service.Spec, flags, client)), hostAccess });
   await requireKnownLabels(client, spec, service.Spec);
   const image = spec.TaskTemplate.ContainerSpec?.Image ?? "";
-  const auth = flags["with-registry-auth"] === true ? await registryAuth(image, world) : undefined;
+  const auth = flags["with-registry-auth"] === true ? await registryAuth(image, io) : undefined;
   if (flags.image === undefined) return { service, spec, auth };
   const resolves = flags["no-resolve-image"] !== true;
   const reasons: string[] = [];
   const onFailure = (reason: string): number => reasons.push(reason);
-  const resolved = await withResolvedImage(spec, { resolves, auth, onFailure }, { client, world });
+  const resolved = await withResolvedImage(spec, { resolves, auth, onFailure }, { client, io });
   for (const reason of reasons) await refuseUncheckedImage(service.Spec, resolved, reason, client);
   return { service, spec: resolved, auth, isUnchecked: reasons.length > 0 };
 }

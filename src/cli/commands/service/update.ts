@@ -21,17 +21,17 @@ export const update = verb({
   args: oneArgument,
   offers: { names: ["service"] },
   flags: updateFlags,
-  async run({ flags, args: [name = ""], client, world }) {
+  async run({ flags, args: [name = ""], client, io }) {
     const asked = onRollbackOf(flags);
-    const request = await updateRequest(flags, name, { client, world });
+    const request = await updateRequest(flags, name, { client, io });
     const answer = await sendUpdate(client, request, flags.rollback === true);
-    for (const warning of answer.Warnings ?? []) world.stderr.write(`${warning}\n`);
-    world.stdout.write(`${name}\n`);
+    for (const warning of answer.Warnings ?? []) io.stderr.write(`${warning}\n`);
+    io.stdout.write(`${name}\n`);
     if (flags.detach === true) return undefined;
     // The label of canaries asks for a rollback.
     const hasCanaries = request.spec.Labels?.[canaryCount.name] !== undefined;
     const onRollback = !hasCanaries && rollsBackUnasked(request.spec) ? "fail" : asked;
     const wait = { id: request.service.ID, name, quiet: flags.quiet ?? false };
-    return waitOnService(flags.rollback === true ? wait : { ...wait, onRollback }, { client, world });
+    return waitOnService(flags.rollback === true ? wait : { ...wait, onRollback }, { client, io });
   },
 });

@@ -33,15 +33,15 @@ export const logs = verb({
     format: oneOf(["json"], "Format each request as 'json', or with a Go template"),
     tail: uint("Number of requests to show from the end of the log", { short: "n", shown: "100" }),
   },
-  async run({ args: [site], flags: { follow, format = line, tail }, client, world }) {
-    await untilInterrupted(world, async (signal) => {
-      for (let last: SiteLog | undefined; ; await world.sleep(pollMs, signal)) {
+  async run({ args: [site], flags: { follow, format = line, tail }, client, io }) {
+    await untilInterrupted(io, async (signal) => {
+      for (let last: SiteLog | undefined; ; await io.sleep(pollMs, signal)) {
         const query = { site, cursor: last?.Cursor, tail: last ? siteLogLinesMax : tail };
         const log: SiteLog = await client
           .get<SiteLog>("/skep/v1/sites/logs", { query, signal })
           .catch(needsNewerManagers("site logs"));
-        for (const gap of gapsOf(log, last)) world.stderr.write(`${escapeControls(gap)}\n`);
-        world.stdout.write(renderListing(listing, log.Entries, { format, quiet: false }));
+        for (const gap of gapsOf(log, last)) io.stderr.write(`${escapeControls(gap)}\n`);
+        io.stdout.write(renderListing(listing, log.Entries, { format, quiet: false }));
         if (!follow) return;
         last = log;
       }

@@ -16,11 +16,11 @@ export const ls = verb({
   examples: [{ about: "Check the routes and TLS certificates of all sites", command: "skep site ls" }],
   args: noArguments,
   flags: { format: listFormat, quiet: toggle("Only display URLs", { short: "q" }) },
-  async run({ flags: { format, quiet = false }, client, world }) {
+  async run({ flags: { format, quiet = false }, client, io }) {
     const all = await client.get<readonly SiteRoute[]>("/skep/v1/sites").catch(needsNewerManagers("site ls"));
     const sorted = all.toSorted((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Path, b.Path));
     const hasGuards = all.some((route) => guardsText(route) !== "");
-    world.stdout.write(renderListing(listing(world.now(), hasGuards), sorted, { format, quiet }));
+    io.stdout.write(renderListing(listing(io.now(), hasGuards), sorted, { format, quiet }));
   },
 });
 

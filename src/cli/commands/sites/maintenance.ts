@@ -17,25 +17,25 @@ export const maintenance = verb({
   offers: { words: ["on", "off"] },
   laterOffers: { names: ["site"] },
   flags: { detach: toggle("Exit immediately instead of waiting for the nodes", { short: "d" }) },
-  async run({ args: [word, ...names], flags, client, world }) {
+  async run({ args: [word, ...names], flags, client, io }) {
     if (word !== "on" && word !== "off") throw new CliError("the first argument must be on or off");
     await forEach(names, async (name) => {
       const path = `/skep/v1/sites/${segment(name)}/maintenance`;
       const sent = word === "on" ? client.post<{ Name: string }>(path) : client.delete<{ Name: string }>(path);
       const { Name } = await sent.catch(needsNewerManagers("site maintenance"));
-      if (!flags.detach) await untilConfirmed(Name, { client, world });
-      world.stdout.write(`${Name} ${word === "on" ? "shows" : "no longer shows"} the maintenance page\n`);
+      if (!flags.detach) await untilConfirmed(Name, { client, io });
+      io.stdout.write(`${Name} ${word === "on" ? "shows" : "no longer shows"} the maintenance page\n`);
     });
   },
 });
 
 /** Waits for every node, because a script may go on to work that no visitor must disturb. */
-async function untilConfirmed(name: string, { client, world }: Pick<CommandContext, "client" | "world">) {
-  for (const startMs = world.monotonic(); ; await world.sleep(pollMs)) {
+async function untilConfirmed(name: string, { client, io }: Pick<CommandContext, "client" | "io">) {
+  for (const startMs = io.monotonic(); ; await io.sleep(pollMs)) {
     const routes = await client.get<readonly SiteRoute[]>("/skep/v1/sites");
     const nodes = routes.find(({ Name, Nodes }) => Name === name && Nodes.Serving < Nodes.Wanted)?.Nodes;
     if (nodes === undefined) return;
-    if (world.monotonic() - startMs < confirmMs) continue;
+    if (io.monotonic() - startMs < confirmMs) continue;
     throw new CliError(
       `the change was saved, but only ${nodes.Serving} of ${nodes.Wanted} nodes have applied it to ${name}: ` +
         "see 'skep site ls'",

@@ -15,11 +15,11 @@ export const retry = verb({
     ),
     renew: toggle("Renew a certificate early, for example after it was revoked"),
   },
-  async run({ args, flags, client, world }) {
+  async run({ args, flags, client, io }) {
     const query = { force: flags.force ?? false, renew: flags.renew ?? false };
     await forEach(args, async (name) => {
       await client.post(`/skep/v1/sites/${segment(name)}/retry`, { query }).catch(needsNewerManagers("site retry"));
-      world.stdout.write(`${name}\n`);
+      io.stdout.write(`${name}\n`);
     });
   },
 });

@@ -42,13 +42,13 @@ export interface PlannedBuild {
 export async function withoutMissingSources(
   stack: ReadStack,
   flags: BuildValues,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<ReadStack> {
   if (flags.build || flags["no-build"]) return stack;
   const skipped = new Set<StackBuild>();
   for (const build of stack.builds) {
     const { isWanted, context, service } = build;
-    if (!isWanted || !isAbsolute(context) || (await world.exists(context))) continue;
+    if (!isWanted || !isAbsolute(context) || (await io.exists(context))) continue;
     const present = (await listStackObjects(stack.name, "services", client)).find(
       (each) => objectName(each) === service,
     );
@@ -62,7 +62,7 @@ export async function withoutMissingSources(
       throw new CliError(
         `cannot build ${service}, because ${cause}. Use --no-build to keep the service's current image.`,
       );
-    world.stderr.write(
+    io.stderr.write(
       `WARNING: nothing was built for ${service}, because ${cause}. Its image must already exist on the nodes.\n`,
     );
     skipped.add(build);
@@ -109,10 +109,7 @@ export async function withBuiltImages(
   const planned = await planBuilds(stack, flags, context);
   if (planned.length === 0) return withPresentImages(stack, flags, context);
   const { buildImages, DockerCli } = await import("../../images/index.js");
-  const docker = await DockerCli.open(
-    { buildHost: flags["build-host"], swarmHost: context.client.host },
-    context.world,
-  );
+  const docker = await DockerCli.open({ buildHost: flags["build-host"], swarmHost: context.client.host }, context.io);
   const targets = new Map<string, StackBuild[]>();
   for (const { build, platforms } of planned)
     for (const platform of new Set(platforms)) append(targets, platform, build);
@@ -128,7 +125,7 @@ export async function withBuiltImages(
 export async function withPresentImages(
   stack: ReadStack,
   flags: BuildValues,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<ReadStack> {
   const isPlan = flags["no-build"] !== true;
   const builds = stack.builds.filter(({ isWanted }) => isWanted || !isPlan);
@@ -148,7 +145,7 @@ export async function withPresentImages(
     const own = spec ?? (isPlan ? stack.services.find(({ name }) => name === service)?.spec : undefined);
     if (last?.Ready && last.Stack === stack.name && !isPlan) kept.set(service, builtFrom(last));
     else if (own) kept.set(service, { image: imageOf(own), platforms: own.TaskTemplate.Placement?.Platforms });
-    else world.stderr.write(`WARNING: ${service} was never built, so its image must already exist on the nodes\n`);
+    else io.stderr.write(`WARNING: ${service} was never built, so its image must already exist on the nodes\n`);
   }
   return withImages(stack, kept);
 }

@@ -137,7 +137,7 @@ export async function stackChanges(
     present && !hasClientLabel(present.Spec) ? withNetworkNames(present.Spec, resources.networkNames) : [],
   );
   const takeover = await stack.takeover(present);
-  for (const warning of takeover.warnings) parts.world.stderr.write(`WARNING: ${warning}\n`);
+  for (const warning of takeover.warnings) parts.io.stderr.write(`WARNING: ${warning}\n`);
   const losses = services.flatMap(({ action, plan }) => (action === "keep" ? [] : (plan.Losses ?? [])));
   return {
     resources,

@@ -17,14 +17,14 @@ export const config = verb({
     quiet: toggle("Only validate the files, and exit with status 1 if they cannot be deployed", { short: "q" }),
     "skip-interpolation": toggle("Skip interpolation and output only merged config"),
   },
-  async run({ flags, args: [name], world }) {
+  async run({ flags, args: [name], io }) {
     const { format = "yaml" } = flags;
     if (format !== "yaml" && format !== "json") throw new CliError(`invalid format "${format}": use yaml or json`);
     const onlyChecks = flags.quiet === true;
     if (onlyChecks && flags["skip-interpolation"] === true)
       throw new CliError("--quiet checks the values of variables, so it cannot be used with --skip-interpolation");
-    await withProject(name, flags, world, async (project, { printProject, convertStack, checkStack, ComposeError }) => {
-      if (!onlyChecks) world.stdout.write(printProject(project, format));
+    await withProject(name, flags, io, async (project, { printProject, convertStack, checkStack, ComposeError }) => {
+      if (!onlyChecks) io.stdout.write(printProject(project, format));
       if (flags["skip-interpolation"] === true) return;
       if (onlyChecks && project.name !== undefined) checkStackName(project.name);
       try {
@@ -32,7 +32,7 @@ export const config = verb({
       } catch (error) {
         // A file that is only a part of a stack can be printed.
         if (onlyChecks || !(error instanceof ComposeError)) throw error;
-        world.stderr.write(`WARNING: cannot be deployed as it is: ${error.message}\n`);
+        io.stderr.write(`WARNING: cannot be deployed as it is: ${error.message}\n`);
       }
     });
   },

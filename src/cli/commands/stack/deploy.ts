@@ -50,25 +50,25 @@ export const deploy = verb({
     quiet: quietProgress,
     timeout: positiveDuration("Fail if the stack has not converged within this time", { shown: "5m without progress" }),
   },
-  async run({ flags, args: [name], client, world }) {
+  async run({ flags, args: [name], client, io }) {
     const { detach: detaches = false, prune: prunes = false, "rollback-on-failure": rollsBack = false } = flags;
     if (detaches && rollsBack)
       throw new CliError(
         "conflicting options: --rollback-on-failure must wait for the result, so it cannot be used with --detach",
         125,
       );
-    const read = asPreview(await readStack(name, flags, world), flags.expires);
+    const read = asPreview(await readStack(name, flags, io), flags.expires);
     const timeoutMs = flags.timeout ? flags.timeout / 1e6 : undefined;
     const options = { stack: read.name, detaches, prunes, timeoutMs, isQuiet: flags.quiet === true };
     const prepare = async (parts: CommandContext): Promise<Prepared> => {
       const stack = await withBuiltImages(await withFallbackBuilds(read, flags, parts), flags, parts);
       const changes = await stackChanges(stack, flags, parts);
-      warn(changes.warnings, world);
+      warn(changes.warnings, io);
       const missing = detaches ? undefined : missingImagesError(changes.services);
       if (missing !== undefined) throw new FailedRelease(missing);
       const refusal = flags.force === true ? undefined : capacityLossError(changes, prunes);
       if (refusal !== undefined) throw new CliError(refusal);
-      warn([...missingImageLines(changes.services), ...newDigestWarnings(changes.services)], world);
+      warn([...missingImageLines(changes.services), ...newDigestWarnings(changes.services)], io);
       return { stack, changes, options };
     };
     const release = {
@@ -79,9 +79,9 @@ export const deploy = verb({
       expires: flags.expires,
       file: flags["compose-file"]?.[0],
     };
-    const done = await unlessSkipped(deployAsRelease(release, { prepare, apply }, { client, world }), world);
+    const done = await unlessSkipped(deployAsRelease(release, { prepare, apply }, { client, io }), io);
     if (done && flags.expires)
-      world.stdout.write(
+      io.stdout.write(
         `Preview ${read.name} expires in ${humanDuration(flags.expires / 1e6).toLowerCase()}, ` +
           "and will then be deleted with its volumes\n",
       );
@@ -102,19 +102,17 @@ async function apply(
   parts: CommandContext,
   lost?: AbortSignal,
 ): Promise<boolean> {
-  const [{ client, world }, { prunes }] = [parts, options];
+  const [{ client, io }, { prunes }] = [parts, options];
   const { resources, services, orphans } = changes;
   const ids = await applyResources(resources, stack, parts);
   for (const orphan of prunes ? orphans : []) {
-    world.stdout.write(`Removing service ${objectName(orphan)}\n`);
+    io.stdout.write(`Removing service ${objectName(orphan)}\n`);
     await client.delete(`/services/${orphan.ID}`);
   }
   const [first, ...others] = prunes ? [] : orphans.map(objectName);
   const likewise = others.length === 0 ? "" : `. Likewise: ${others.join(", ")}`;
   if (first)
-    world.stderr.write(
-      `WARNING: the service ${first} is not in the Compose file: use --prune to remove it${likewise}\n`,
-    );
+    io.stderr.write(`WARNING: the service ${first} is not in the Compose file: use --prune to remove it${likewise}\n`);
   const sent = services.map((change) => ({ ...change, spec: withPayloadIds(change.spec, ids) }));
   const send = (change: ServiceChange, context: CommandContext) => sendService(change, context, changes.warnings);
   return new Deployment({ ...options, changes: sent, verb: "deploy", send }, parts).run(lost);

@@ -61,7 +61,7 @@ export class Deployment<Change extends DeployedChange> {
     this.#context = parts;
     this.#members = new Map(options.changes.map((change) => [change.name, { change }]));
     this.#successors = routeSuccessors(options.detaches ? [] : options.changes);
-    this.#lines = new ServiceLines(parts.world, options.isQuiet);
+    this.#lines = new ServiceLines(parts.io, options.isQuiet);
     this.#view = this.#lines.view;
     this.#hints = new EarlyHints(this.#view, parts);
   }
@@ -72,7 +72,7 @@ export class Deployment<Change extends DeployedChange> {
    */
   async run(cancelled?: AbortSignal): Promise<boolean> {
     cancelled?.addEventListener("abort", () => this.#stop.abort(), { once: true });
-    const forget = this.#context.world.onInterrupt(() => this.#stop.abort());
+    const forget = this.#context.io.onInterrupt(() => this.#stop.abort());
     try {
       await this.#converge();
       return this.#allMembers.every(({ convergence }) => convergence?.State === "converged");
@@ -85,14 +85,14 @@ export class Deployment<Change extends DeployedChange> {
   }
 
   async #converge(): Promise<void> {
-    const { world } = this.#context;
+    const { io } = this.#context;
     const { signal } = this.#stop;
-    const startMs = world.monotonic();
+    const startMs = io.monotonic();
     const poller = new ConvergencePoller({ stack: this.#options.stack }, this.#context);
-    const warn = warningPrinter(this.#view, world);
+    const warn = warningPrinter(this.#view, io);
     await this.#sendReady();
     while (!(this.#options.detaches && this.#allMembers.every(({ sent }) => sent))) {
-      this.#record(await retryDuringOutage(() => poller.poll(signal), world, signal));
+      this.#record(await retryDuringOutage(() => poller.poll(signal), io, signal));
       for (const { convergence } of this.#allMembers) if (convergence) warn(convergence);
       await this.#sendReady();
       if (this.#allMembers.every(({ convergence }) => isDeployed(convergence))) {
@@ -101,7 +101,7 @@ export class Deployment<Change extends DeployedChange> {
         await this.#awaitSites(poller, startMs);
         return this.#view.note(this.#successText());
       }
-      const reason = this.#abortReason(startMs, world.monotonic());
+      const reason = this.#abortReason(startMs, io.monotonic());
       if (reason !== undefined) {
         this.#view.erase();
         this.#printHints();
@@ -110,24 +110,24 @@ export class Deployment<Change extends DeployedChange> {
       this.#show();
       for (const { change, convergence } of this.#allMembers)
         if (convergence) await this.#hints.consider(change.name, convergence, signal);
-      await world.sleep(pollMs, signal);
+      await io.sleep(pollMs, signal);
     }
   }
 
   async #awaitSites(poller: ConvergencePoller, startMs: number): Promise<void> {
-    const [{ world }, { signal }, { timeoutMs }] = [this.#context, this.#stop, this.#options];
+    const [{ io }, { signal }, { timeoutMs }] = [this.#context, this.#stop, this.#options];
     const poll = async (): Promise<readonly Convergence[]> => {
-      const convergences = await retryDuringOutage(() => poller.poll(signal), world, signal);
+      const convergences = await retryDuringOutage(() => poller.poll(signal), io, signal);
       return this.#allMembers.flatMap(({ sent }) => convergences.get(sent?.id ?? "") ?? []);
     };
     const convergences = this.#allMembers.flatMap(({ convergence }) => convergence ?? []);
-    const withinMs = timeoutMs && startMs + timeoutMs - world.monotonic();
-    await waitForSites({ convergences, poll, withinMs, printed: this.#printedUrls, view: this.#view, world, signal });
+    const withinMs = timeoutMs && startMs + timeoutMs - io.monotonic();
+    await waitForSites({ convergences, poll, withinMs, printed: this.#printedUrls, view: this.#view, io, signal });
   }
 
   #printHints(): void {
     for (const { convergence } of this.#allMembers)
-      if (convergence) printHints(convergence, this.#view, this.#context.world);
+      if (convergence) printHints(convergence, this.#view, this.#context.io);
   }
 
   #successText(): string {
@@ -144,14 +144,14 @@ export class Deployment<Change extends DeployedChange> {
   }
 
   async #sendReady(): Promise<void> {
-    const { world } = this.#context;
+    const { io } = this.#context;
     const isReady = ({ sent, change }: Member): boolean => !sent && this.#awaitedBy(change).length === 0;
     for (let member = this.#allMembers.find(isReady); member !== undefined; member = this.#allMembers.find(isReady)) {
       this.#stop.signal.throwIfAborted();
       this.#view.erase();
       const late = this.#dependenciesAt(member.change, "waived");
       const subject = `${late.join(", ")} ${late.length === 1 ? "is" : "are"}`;
-      if (late.length > 0) world.stderr.write(`WARNING: ${member.change.name} starts although ${subject} not ready\n`);
+      if (late.length > 0) io.stderr.write(`WARNING: ${member.change.name} starts although ${subject} not ready\n`);
       const id = await this.#options.send(member.change, this.#context);
       member.sent = { id };
     }

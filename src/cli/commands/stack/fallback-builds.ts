@@ -23,7 +23,7 @@ export async function withFallbackBuilds(
   const decide = async (build: StackBuild): Promise<StackBuild> => {
     const service = build.isWanted ? undefined : serviceOf(build);
     if (!service || !isRun(build, stack)) return build;
-    if (isAbsolute(build.context) && !(await context.world.exists(build.context))) return build;
+    if (isAbsolute(build.context) && !(await context.io.exists(build.context))) return build;
     const present = members.find((each) => objectName(each) === service.name);
     return { ...build, isWanted: await lacksImage(service, present, flags["resolve-image"], sources) };
   };

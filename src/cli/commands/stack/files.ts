@@ -6,8 +6,8 @@ import { CliError } from "../../errors.js";
 import { list } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { words } from "../../flags/words.js";
+import type { Io } from "../../io.js";
 import { fileErrorText, readBytes } from "../../text-file.js";
-import type { World } from "../../world.js";
 
 export const fileFlags = {
   "compose-file": words('Path to a Compose file, or "-" to read from stdin', {
@@ -31,8 +31,8 @@ export interface ReadStack extends Compose.Stack {
   readonly takeover: (present: readonly ServiceSpec[]) => Promise<Compose.Takeover>;
 }
 
-export function readStack(given: string | undefined, flags: FileValues, world: World): Promise<ReadStack> {
-  return withProject(given, flags, world, async (project, { convertStack, checkRoutes, analyzeTakeover }) => {
+export function readStack(given: string | undefined, flags: FileValues, io: Io): Promise<ReadStack> {
+  return withProject(given, flags, io, async (project, { convertStack, checkRoutes, analyzeTakeover }) => {
     const { name } = project;
     if (name === undefined)
       throw new CliError('the stack needs a name: pass it as an argument, or set "name" in the Compose file');
@@ -51,7 +51,7 @@ export function checkStackName(name: string): void {
 export async function withProject<T>(
   name: string | undefined,
   flags: FileValues,
-  world: World,
+  io: Io,
   use: (project: Compose.Project, compose: typeof Compose) => Promise<T>,
 ): Promise<T> {
   const compose = await import("../../../compose/index.js");
@@ -63,20 +63,20 @@ export async function withProject<T>(
     profiles: flags.profile,
     skipsInterpolation: flags["skip-interpolation"],
     workingFolder: resolve(),
-    env: world.env,
+    env: io.env,
   };
   try {
-    return await use(await compose.loadProject(options, { read: (path) => read(path, world), warnings }), compose);
+    return await use(await compose.loadProject(options, { read: (path) => read(path, io), warnings }), compose);
   } catch (error) {
     throw error instanceof compose.ComposeError ? new CliError(error.message) : error;
   } finally {
-    for (const warning of warnings.all) world.stderr.write(`WARNING: ${warning}\n`);
+    for (const warning of warnings.all) io.stderr.write(`WARNING: ${warning}\n`);
   }
 }
 
-async function read(path: string, world: World): Promise<Uint8Array | undefined> {
+async function read(path: string, io: Io): Promise<Uint8Array | undefined> {
   try {
-    return await readBytes(path === "-" ? world.stdin.bytes() : await world.openFile(path));
+    return await readBytes(path === "-" ? io.stdin.bytes() : await io.openFile(path));
   } catch (error) {
     const code = error instanceof Error && "code" in error ? error.code : "";
     // A virtual environment of Python is often a folder named .env.

@@ -45,7 +45,7 @@ export async function validateData<S extends Stack>(
   stack: S,
   members: readonly Service[],
   prunes: boolean,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<ValidatedStack<S>> {
   const specs = [...members.map(({ Spec }) => Spec), ...stack.services.map(({ spec }) => spec)];
   // Only the leader knows the volumes of an image.
@@ -83,7 +83,7 @@ export async function validateData<S extends Stack>(
     .map((each) => `${originOf(each.Service)}: ${each.Message}`);
   const newFolders = new Map(findings.map((each: Finding) => [each.Message, each.NewFolder]));
   if (refusals.length === 0) return { stack: validated, warnings, newFolders };
-  warn(warnings, world);
+  warn(warnings, io);
   throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
 }
 

@@ -61,7 +61,7 @@ export class Images {
     const missingImage = hasTasks && !kept ? await this.#whyMissing(image, policy, found) : undefined;
     if (found?.fault && missingImage === undefined) this.#warn(image, found);
     return {
-      spec: withPullLabel(pinned, policy, present, this.#context.world.now()),
+      spec: withPullLabel(pinned, policy, present, this.#context.io.now()),
       unchecked: found?.fault && (await this.#unchecked(image, found.reason, present)),
       missingImage,
     };
@@ -73,7 +73,7 @@ export class Images {
     if (policy?.kind !== "missing") return true;
     if (policy.refreshMs === undefined) return !same && (await this.#sources.presence(image)) !== "present";
     const sinceMs = Date.parse(same?.Labels?.[pullLabel]?.split(" ")[1] ?? "");
-    return Number.isNaN(sinceMs) || Math.abs(this.#context.world.now() - sinceMs) >= policy.refreshMs;
+    return Number.isNaN(sinceMs) || Math.abs(this.#context.io.now() - sinceMs) >= policy.refreshMs;
   }
 
   async #whyMissing(image: string, policy: PullPolicy | undefined, found: LookUp | undefined) {
@@ -94,9 +94,7 @@ export class Images {
       silent: `did not respond for ${image}`,
     }[fault];
     const remedy = fault === "login" ? `${loginRemedy}\n` : "";
-    this.#context.world.stderr.write(
-      `${unpinnedWarning(image)}The registry ${cause}: ${reasonText(reason)}\n${remedy}\n`,
-    );
+    this.#context.io.stderr.write(`${unpinnedWarning(image)}The registry ${cause}: ${reasonText(reason)}\n${remedy}\n`);
   }
 
   async #unchecked(

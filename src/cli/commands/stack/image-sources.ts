@@ -39,18 +39,18 @@ export class ImageSources {
   /** The X-Registry-Auth header. Secret. */
   async auth(image: string): Promise<string | undefined> {
     if (!this.#sendsAuth) return undefined;
-    return getOrInsert(this.#logins, image, () => registryAuth(image, this.#context.world));
+    return getOrInsert(this.#logins, image, () => registryAuth(image, this.#context.io));
   }
 
   lookUp(image: string): Promise<LookUp> {
-    const { client, world } = this.#context;
+    const { client, io } = this.#context;
     const ask = async (): Promise<LookUp> => {
       const answer = await queryRegistry(image, await this.auth(image), client);
       return answer instanceof CliError
         ? { fault: registryFaultOf(image, answer.message), reason: answer.message }
         : { answer };
     };
-    return getOrInsert(this.#lookUps, image, () => withSlowNotice(`the registry of ${image}`, ask(), world));
+    return getOrInsert(this.#lookUps, image, () => withSlowNotice(`the registry of ${image}`, ask(), io));
   }
 
   /** An older manager cannot tell. */

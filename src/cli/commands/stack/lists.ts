@@ -27,7 +27,7 @@ export const ls = verb({
   ],
   args: noArguments,
   flags: { format: listFormat },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     const query = { filters: filtersParam({ label: [stackLabel] }) };
     const all = (await client.get<readonly Service[]>("/services", { query })).filter(({ OneOffOf }) => !OneOffOf);
     const members = groupBy(all, ({ Spec }) => Spec.Labels?.[stackLabel] ?? "");
@@ -35,11 +35,11 @@ export const ls = verb({
       .get<readonly NamedStackState[]>("/skep/v1/stacks")
       // @compat 0.5
       .catch((error: unknown) => (isNotFound(error) ? [] : Promise.reject(error)));
-    const notes = new Map(states.map((state) => [state.Name, stateText(state, world.now())]));
+    const notes = new Map(states.map((state) => [state.Name, stateText(state, io.now())]));
     const rows = [...new Set([...members.keys(), ...notes.keys()])]
       .sort(compareNatural)
       .map((name) => [name, countText(members.get(name) ?? [], notes.get(name))] as const);
-    world.stdout.write(renderListing(listing, rows, { format: flags.format, quiet: false }));
+    io.stdout.write(renderListing(listing, rows, { format: flags.format, quiet: false }));
   },
 });
 
@@ -70,12 +70,12 @@ export const ps = verb({
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: taskFlags,
-  async run({ flags, args: [stack = ""], client, world }) {
+  async run({ flags, args: [stack = ""], client, io }) {
     const tasks = await listStackObjects(stack, "tasks", client, {
       filters: await withNodes(flags.filter ?? {}, client),
     });
     if (tasks.length === 0) throw new CliError(`nothing found in stack: ${stack}`);
-    await printTasks(tasks, flags, { client, world });
+    await printTasks(tasks, flags, { client, io });
   },
 });
 
@@ -86,9 +86,9 @@ export const services = verb({
   args: oneArgument,
   offers: { names: ["stack"] },
   flags: { filter: filter(), format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },
-  async run({ flags: { filter: filters, format, quiet = false }, args: [stack = ""], client, world }) {
+  async run({ flags: { filter: filters, format, quiet = false }, args: [stack = ""], client, io }) {
     const found = await listStackObjects(stack, "services", client, { filters, status: !quiet });
-    if (found.length === 0) world.stderr.write(`Nothing found in stack: ${stack}\n`);
-    else world.stdout.write(renderListing(serviceListing, byName(found), { format, quiet }));
+    if (found.length === 0) io.stderr.write(`Nothing found in stack: ${stack}\n`);
+    else io.stdout.write(renderListing(serviceListing, byName(found), { format, quiet }));
   },
 });

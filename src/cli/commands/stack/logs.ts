@@ -6,7 +6,7 @@ import type { CallOptions, Client } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { untilInterrupted } from "../../interrupt.js";
-import type { World } from "../../world.js";
+import type { Io } from "../../io.js";
 import { type LogFrame, logFrames } from "../service/log-frames.js";
 import { LogLines } from "../service/log-lines.js";
 import { isSearch, lineOptions, logFlags, logQuery, openLogs, warnOfPatterns } from "../service/logs.js";
@@ -38,23 +38,23 @@ export const logs = verb({
   args: someArguments,
   offers: { names: ["stack", "service"] },
   flags: logFlags,
-  async run({ flags, args: [stack = "", ...names], client, world }) {
+  async run({ flags, args: [stack = "", ...names], client, io }) {
     const services = await chosenServices(stack, names, client);
-    warnOfPatterns(flags, world);
-    const query = logQuery({ ...flags, timestamps: true }, world.now());
+    warnOfPatterns(flags, io);
+    const query = logQuery({ ...flags, timestamps: true }, io.now());
     const windowMs = flags.follow ? followWindowMs : isSearch(query) ? searchWindowMs : historyWindowMs;
     const merged = new MergedStream<Line>(
       { windowMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf: ({ text }) => text.length },
-      worldClock(world),
+      ioClock(io),
     );
     let exitCode = 0;
-    await untilInterrupted(world, async (signal) => {
+    await untilInterrupted(io, async (signal) => {
       // The logs of a large stack would take all shared connections, and leave none to look up names.
       const call = { query, signal, headers: { Connection: "close" } };
       const readings = services.map((service) =>
         merged.attach(service.ID, serviceLogLines(service, call, client)).catch(({ message }: Error) => {
           if (signal.aborted) return;
-          world.stderr.write(`${objectName(service)}: ${message}\n`);
+          io.stderr.write(`${objectName(service)}: ${message}\n`);
           exitCode = 1;
         }),
       );
@@ -63,7 +63,7 @@ export const logs = verb({
       for await (const batch of merged.read(signal)) {
         for (const { stream, timestamp, text } of batch) {
           const line = flags.timestamps === true ? `${timestamp} ${text}` : text;
-          world[stream].write(`${flags.raw === true ? line : await lines.format(line)}\n`);
+          io[stream].write(`${flags.raw === true ? line : await lines.format(line)}\n`);
         }
       }
       await Promise.all(readings);
@@ -113,13 +113,13 @@ async function* wholeLines(body: AsyncIterable<Uint8Array>): AsyncGenerator<LogF
   yield { stream: "stdout", payload: rest };
 }
 
-function worldClock(world: World): Clock {
+function ioClock(io: Io): Clock {
   return {
-    now: () => world.now(),
-    monotonic: () => world.monotonic(),
+    now: () => io.now(),
+    monotonic: () => io.monotonic(),
     after: (delayMs, fn) => {
       const cancelled = new AbortController();
-      world.sleep(delayMs, cancelled.signal).then(fn, () => undefined);
+      io.sleep(delayMs, cancelled.signal).then(fn, () => undefined);
       return { cancel: () => cancelled.abort() };
     },
   };

@@ -28,19 +28,19 @@ export const plan = verb({
   args: { min: 0, max: 1 },
   offers: { names: ["stack"] },
   flags: { ...fileFlags, ...changeFlags, ...buildFlags, expires: expiresFlag, format: inspectFormat },
-  async run({ flags, args: [name], client, world }) {
-    const read = await withFallbackBuilds(asPreview(await readStack(name, flags, world), flags.expires), flags, {
+  async run({ flags, args: [name], client, io }) {
+    const read = await withFallbackBuilds(asPreview(await readStack(name, flags, io), flags.expires), flags, {
       client,
-      world,
+      io,
     });
-    const buildable = await withoutMissingSources(read, flags, { client, world });
-    const builds = await planBuilds(buildable, flags, { client, world });
-    const stack = await withPresentImages(buildable, flags, { client, world });
-    const changes = await stackChanges(stack, { ...flags, isPlan: true }, { client, world });
+    const buildable = await withoutMissingSources(read, flags, { client, io });
+    const builds = await planBuilds(buildable, flags, { client, io });
+    const stack = await withPresentImages(buildable, flags, { client, io });
+    const changes = await stackChanges(stack, { ...flags, isPlan: true }, { client, io });
     const planned = changes.services.flatMap(({ action, plan }) => (action === "keep" ? [] : plan.Warnings));
     warn(
       changes.warnings.filter((text) => !planned.includes(text)),
-      world,
+      io,
     );
     const exists = changes.orphans.length > 0 || changes.services.some(({ present }) => present);
     const records = exists ? await fetchVolumeRecords(client) : [];
@@ -48,7 +48,7 @@ export const plan = verb({
     const Refusal =
       missingImagesError(changes.services) ??
       (flags.force === true ? undefined : capacityLossError(changes, flags.prune === true));
-    for (const text of newDigestWarnings(changes.services)) world.stderr.write(`WARNING: ${text}\n`);
+    for (const text of newDigestWarnings(changes.services)) io.stderr.write(`WARNING: ${text}\n`);
     const answer = {
       Name: stack.name,
       Changed: Steps.some(({ Action }) => Action !== "keep"),
@@ -60,10 +60,10 @@ export const plan = verb({
       : "Nothing would change.";
     const built = new Set(builds.map(({ build }) => build.service));
     const lines = [
-      ...Steps.flatMap((step) => stepLines(step, built.has(step.Name), paintFor(world))),
+      ...Steps.flatMap((step) => stepLines(step, built.has(step.Name), paintFor(io))),
       Refusal ? `The deploy would be refused:\n${Refusal}` : end,
     ];
-    world.stdout.write(flags.format === undefined ? `${lines.join("\n")}\n` : renderOne(flags.format, answer));
+    io.stdout.write(flags.format === undefined ? `${lines.join("\n")}\n` : renderOne(flags.format, answer));
     const doubt = uncheckedImagesError(changes.services);
     if (doubt !== undefined) throw new CliError(doubt);
   },

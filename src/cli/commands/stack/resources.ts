@@ -46,7 +46,7 @@ export async function resourceChanges(stack: Stack, parts: CommandContext): Prom
 function missingNetworks(
   { networks }: Stack,
   all: readonly Network[],
-  { world }: CommandContext,
+  { io }: CommandContext,
 ): readonly StackNetwork[] {
   const known = new Map(all.filter(({ Scope }) => Scope === "swarm").map((network) => [network.Name, network]));
   const kept: { readonly name: string; readonly origin: string; readonly differing: string }[] = [];
@@ -66,7 +66,7 @@ function missingNetworks(
   const [first, ...others] = kept;
   if (first) {
     const listed = others.map(({ name, differing }) => `${name} (${differing})`).join(", ");
-    world.stderr.write(
+    io.stderr.write(
       `WARNING: ${first.origin}: ` +
         `the network ${first.name} already exists, so changes to its ${first.differing} are ignored. ` +
         `Rename it to create a new network.${listed && ` Likewise: ${listed}`}\n`,
@@ -138,12 +138,12 @@ function rotate(payload: StackPayload, stack: Stack, client: Client, query: Quer
 export async function applyResources(
   changes: ResourceChanges,
   stack: Stack,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<ReadonlyMap<string, string>> {
   const ids = new Map(changes.ids);
   const created: { readonly title: string; readonly path: string }[] = [];
   const create = async (kind: string, object: StackNetwork | StackPayload, body: unknown): Promise<string> => {
-    world.stdout.write(`Creating ${kind} ${object.name}\n`);
+    io.stdout.write(`Creating ${kind} ${object.name}\n`);
     const { Id = "", ID = Id } = await withErrorOrigin(
       object,
       client.post<{ Id?: string; ID?: string }>(`/${kind}s/create`, { body }),
@@ -158,13 +158,13 @@ export async function applyResources(
     }
   } catch (error) {
     for (const { title, path } of created) {
-      world.stdout.write(`Removing ${title}\n`);
-      await client.delete(path).catch(({ message }: Error) => world.stderr.write(`${message}\n`));
+      io.stdout.write(`Removing ${title}\n`);
+      await client.delete(path).catch(({ message }: Error) => io.stderr.write(`${message}\n`));
     }
     throw error;
   }
   for (const each of changes.payloads.filter(({ action }) => action !== "create")) {
-    world.stdout.write(`${each.action === "rotate" ? "Rotating" : "Updating"} ${each.kind} ${each.name}\n`);
+    io.stdout.write(`${each.action === "rotate" ? "Rotating" : "Updating"} ${each.kind} ${each.name}\n`);
     ids.set(payloadKey(each.kind, each.name), (await rotate(each, stack, client)).ID);
   }
   return ids;

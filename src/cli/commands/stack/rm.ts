@@ -32,22 +32,22 @@ export const rm = verb({
     detach: toggle("Do not wait for the tasks to stop", { short: "d" }),
     volumes: toggle("Also remove the volumes that the stack created, on all nodes", { short: "v" }),
   },
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     const { detach = false, volumes = false } = flags;
     if (detach && volumes)
       throw new CliError(
         "conflicting options: --volumes must wait for the tasks to stop, so it cannot be used with --detach",
       );
     const remove = async (stack: string, lock: StackLock | undefined): Promise<void> => {
-      if (lock?.answer.Preview) return removePreview(stack, lock, detach, { client, world });
-      const objects = await removeStack(stack, detach, { client, world });
-      const count = objects + (volumes ? await removeVolumes(stack, { client, world }) : 0);
-      if (count === 0) world.stderr.write(`Nothing found in stack: ${stack}\n`);
+      if (lock?.answer.Preview) return removePreview(stack, lock, detach, { client, io });
+      const objects = await removeStack(stack, detach, { client, io });
+      const count = objects + (volumes ? await removeVolumes(stack, { client, io }) : 0);
+      if (count === 0) io.stderr.write(`Nothing found in stack: ${stack}\n`);
     };
     await forEach(args, (stack) =>
       unlessSkipped(
-        whileLocked(stack, flags.auto, (lock) => remove(stack, lock), { client, world }),
-        world,
+        whileLocked(stack, flags.auto, (lock) => remove(stack, lock), { client, io }),
+        io,
       ),
     );
   },
@@ -74,14 +74,14 @@ async function whileLocked(
 
 /** Returns the number of removed objects. */
 async function removeStack(stack: string, detaches: boolean, parts: CommandContext): Promise<number> {
-  const { client, world } = parts;
+  const { client, io } = parts;
   const services = await objectPaths(stack, ["service"], parts);
   const others = await objectPaths(stack, ["secret", "config"], parts);
   for (const { Name, Id } of await listStackObjects(stack, "networks", client))
     others.set(`network ${Name}`, `/networks/${Id}`);
   await removeAll(services, parts);
   try {
-    if (!detaches) await withSlowNotice(`the tasks of ${stack} to stop`, untilStopped(stack, parts), world);
+    if (!detaches) await withSlowNotice(`the tasks of ${stack} to stop`, untilStopped(stack, parts), io);
   } finally {
     await removeAll(others, parts);
   }
@@ -89,15 +89,15 @@ async function removeStack(stack: string, detaches: boolean, parts: CommandConte
 }
 
 /** Returns the number of removed volumes. */
-async function removeVolumes(stack: string, { client, world }: CommandContext): Promise<number> {
+async function removeVolumes(stack: string, { client, io }: CommandContext): Promise<number> {
   const request = client.post<NodeVolumesReport[]>(`/skep/v1/stacks/${segment(stack)}/volumes/prune`);
-  const nodes = await withSlowNotice(`the nodes to remove the volumes of ${stack}`, request, world);
+  const nodes = await withSlowNotice(`the nodes to remove the volumes of ${stack}`, request, io);
   nodes.sort((a, b) => compareNatural(a.Hostname, b.Hostname));
   const removed = nodes.flatMap(({ Hostname, VolumesDeleted }) =>
     VolumesDeleted.map((name) => `${name} on ${Hostname}`),
   );
-  for (const volume of removed) world.stdout.write(`Removing volume ${volume}\n`);
-  for (const text of nodes.flatMap(({ Warnings = [] }) => Warnings)) world.stderr.write(`WARNING: ${text}\n`);
+  for (const volume of removed) io.stdout.write(`Removing volume ${volume}\n`);
+  for (const text of nodes.flatMap(({ Warnings = [] }) => Warnings)) io.stderr.write(`WARNING: ${text}\n`);
   const errors = nodes.flatMap(({ Hostname, Errors }) =>
     Errors.map((text) => `Failed to remove volumes on ${Hostname}: ${text}\n`),
   );
@@ -119,9 +119,9 @@ async function objectPaths(
   return paths;
 }
 
-function removeAll(paths: ReadonlyMap<string, string>, { client, world }: CommandContext): Promise<void> {
+function removeAll(paths: ReadonlyMap<string, string>, { client, io }: CommandContext): Promise<void> {
   return forEach([...paths.keys()], async (title) => {
-    world.stdout.write(`Removing ${title}\n`);
+    io.stdout.write(`Removing ${title}\n`);
     await client.delete(paths.get(title) ?? "").catch((error: Error) => {
       if (!isNotFound(error)) throw new CliError(`Failed to remove ${title}: ${error.message}`);
     });
@@ -131,29 +131,29 @@ function removeAll(paths: ReadonlyMap<string, string>, { client, world }: Comman
 /** Waits until the stack has no awaited task on a node that is up. */
 export async function untilStopped(
   stack: string,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
   isAwaited = (_task: Task): boolean => true,
 ): Promise<void> {
   let [fewest, movedAtMs] = [Number.POSITIVE_INFINITY, 0];
   const poll = () => Promise.all([listStackObjects(stack, "tasks", client), client.get<readonly Node[]>("/nodes")]);
   for (;;) {
-    const [all, nodes] = await retryDuringOutage(poll, world);
+    const [all, nodes] = await retryDuringOutage(poll, io);
     const tasks = all.filter(isAwaited);
     const down = new Set(nodes.filter(({ Status }) => Status.State === "down").map(({ ID }) => ID));
     const left = tasks.filter(({ NodeID = "" }) => !down.has(NodeID));
     if (left.length === 0) {
       if (tasks.length > 0)
-        world.stderr.write(
+        io.stderr.write(
           "WARNING: " +
             `${plural(tasks.length, "task")} on nodes that are down cannot be stopped until those nodes reconnect\n`,
         );
       return;
     }
-    if (left.length < fewest) [fewest, movedAtMs] = [left.length, world.monotonic()];
-    if (world.monotonic() - movedAtMs > stopWaitMs + longestGraceMs(left)) {
+    if (left.length < fewest) [fewest, movedAtMs] = [left.length, io.monotonic()];
+    if (io.monotonic() - movedAtMs > stopWaitMs + longestGraceMs(left)) {
       throw new CliError(`${plural(left.length, "task")} of ${stack} did not stop. See 'skep stack ps ${stack}'.`);
     }
-    await world.sleep(pollMs);
+    await io.sleep(pollMs);
   }
 }
 

@@ -17,35 +17,35 @@ import { wholeSpecPrefix, withClientLabel } from "./specs.js";
 /** Returns the id of the service. `said`: the warnings that the deploy has printed. */
 export async function sendService(
   change: ServiceChange,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
   said: readonly string[],
 ): Promise<string> {
   const { action, name, present, spec, auth } = change;
   const request = { body: withClientLabel(spec), headers: auth === undefined ? {} : { "X-Registry-Auth": auth } };
   const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
-    Warnings?.filter((text) => !said.includes(text)).forEach((text) => world.stderr.write(`${text}\n`));
+    Warnings?.filter((text) => !said.includes(text)).forEach((text) => io.stderr.write(`${text}\n`));
   if (present?.Stopped && action === "keep") {
     // An update would run a completed job again.
-    world.stdout.write(`Starting service ${name}\n`);
+    io.stdout.write(`Starting service ${name}\n`);
     await client.post(stackPath(present.Spec.Labels?.[stackLabel] ?? "", "start"), { body: { Services: [name] } });
     return present.ID;
   }
   if (present && action === "keep") {
     const state = change.unchecked ? "is unchanged, and its image was not checked" : "is up to date";
-    world.stdout.write(`Service ${name} ${state}\n`);
+    io.stdout.write(`Service ${name} ${state}\n`);
     await acceptRollback(present, client);
     return present.ID;
   }
   if (present && action === "update") {
-    world.stdout.write(`Updating service ${name} (id: ${present.ID})\n`);
+    io.stdout.write(`Updating service ${name} (id: ${present.ID})\n`);
     warn(await withErrorOrigin(change, update(present.ID, request, client)));
     return present.ID;
   }
   if (present) {
-    world.stdout.write(`Removing service ${name}\n`);
+    io.stdout.write(`Removing service ${name}\n`);
     await client.delete(`/services/${present.ID}`);
   }
-  world.stdout.write(`Creating service ${name}\n`);
+  io.stdout.write(`Creating service ${name}\n`);
   const answer = await withErrorOrigin(
     change,
     client.post<ServiceCreateResponse>(`${wholeSpecPrefix}/services/create`, request),

@@ -30,8 +30,8 @@ export const stop = verb({
   name: "stop",
   about: "Stop all tasks and scheduled jobs of a stack, keeping its data and configuration",
   flags: { detach },
-  async run({ flags, args: [stack = ""], client, world }) {
-    const context = { client, world };
+  async run({ flags, args: [stack = ""], client, io }) {
+    const context = { client, io };
     if (flags.detach) return send("stop", stack, [], context);
     const waves = inWaves(await membersOf("stop", stack, context), (member, other) => dependsOn(other, member));
     for (const wave of waves) {
@@ -39,11 +39,11 @@ export const stop = verb({
       // The last request covers the whole stack, because a deploy may have come between.
       const isLast = wave === waves.at(-1);
       await send("stop", stack, isLast ? [] : names, context);
-      for (const name of names) world.stdout.write(`Stopping service ${name}\n`);
+      for (const name of names) io.stdout.write(`Stopping service ${name}\n`);
       const isAwaited = (task: Task): boolean => mayRun(task) && (isLast || ids.has(task.ServiceID ?? ""));
-      await withSlowNotice(`the tasks of ${stack} to stop`, untilStopped(stack, context, isAwaited), world);
+      await withSlowNotice(`the tasks of ${stack} to stop`, untilStopped(stack, context, isAwaited), io);
     }
-    world.stdout.write(`Stack ${stack} stopped\n`);
+    io.stdout.write(`Stack ${stack} stopped\n`);
   },
 });
 
@@ -52,11 +52,11 @@ export const start = verb({
   name: "start",
   about: "Start a stopped stack",
   flags: { detach, quiet: quietProgress },
-  async run({ flags, args: [stack = ""], client, world }) {
-    if (flags.detach) return send("start", stack, [], { client, world });
+  async run({ flags, args: [stack = ""], client, io }) {
+    if (flags.detach) return send("start", stack, [], { client, io });
     // A service that stayed stopped after a failure would raise no alarm.
-    await bringUp("start", stack, flags.quiet === true, { client, world }).catch(async (error: unknown) => {
-      if (!(error instanceof StoppedMeanwhile)) await send("start", stack, [], { client, world });
+    await bringUp("start", stack, flags.quiet === true, { client, io }).catch(async (error: unknown) => {
+      if (!(error instanceof StoppedMeanwhile)) await send("start", stack, [], { client, io });
       throw error;
     });
   },
@@ -67,10 +67,10 @@ export const restart = verb({
   name: "restart",
   about: "Restart all services of a stack, without rerunning its jobs",
   flags: { detach, quiet: quietProgress },
-  run: ({ flags, args: [stack = ""], client, world }) =>
+  run: ({ flags, args: [stack = ""], client, io }) =>
     flags.detach
-      ? send("restart", stack, [], { client, world })
-      : bringUp("restart", stack, flags.quiet === true, { client, world }),
+      ? send("restart", stack, [], { client, io })
+      : bringUp("restart", stack, flags.quiet === true, { client, io }),
 });
 
 /** Starts or restarts wave after wave, and waits as a deploy does. Only a restart ends at a service that fails. */
@@ -88,16 +88,16 @@ async function bringUp(action: "start" | "restart", stack: string, isQuiet: bool
   const sendOne = async ({ name, present }: DeployedChange & { readonly present: Service }): Promise<string> => {
     if (!isRestart && !present.Stopped) return present.ID;
     await send(action, stack, [name], context);
-    context.world.stdout.write(`${isRestart ? "Restarting" : "Starting"} service ${name}\n`);
+    context.io.stdout.write(`${isRestart ? "Restarting" : "Starting"} service ${name}\n`);
     return present.ID;
   };
   const options = { stack, changes, isQuiet, detaches: false, timeoutMs: undefined, verb: action, send: sendOne };
   await new Deployment(options, context).run();
 }
 
-async function send(action: Action, stack: string, Services: readonly string[], { client, world }: CommandContext) {
+async function send(action: Action, stack: string, Services: readonly string[], { client, io }: CommandContext) {
   const request = () => client.post(stackPath(stack, action), { body: { Services } });
-  await whenUnlocked(stack, request, undefined, world).catch(needsNewerManagers(`stack ${action}`));
+  await whenUnlocked(stack, request, undefined, io).catch(needsNewerManagers(`stack ${action}`));
 }
 
 async function membersOf(action: Action, stack: string, { client }: CommandContext): Promise<readonly Member[]> {

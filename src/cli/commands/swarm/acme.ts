@@ -5,8 +5,8 @@ import { certificatesIn } from "../../../model/index.js";
 import { CliError } from "../../errors.js";
 import { text } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
+import type { Io } from "../../io.js";
 import { fileErrorText, readTextFile } from "../../text-file.js";
-import type { World } from "../../world.js";
 
 export const acmeFlags = {
   "acme-cacert": text("File with the root certificate of a private ACME server (default: the public roots)"),
@@ -23,7 +23,7 @@ export const bindingFlags = {
 export async function editedAcme(
   { ACME }: SwarmSpec,
   flags: FlagValues<typeof acmeFlags>,
-  world: World,
+  io: Io,
 ): Promise<Pick<SwarmSpec, "ACME">> {
   const { "acme-directory": directory, "acme-email": email, "acme-cacert": file } = flags;
   if (directory === undefined && email === undefined && file === undefined) return {};
@@ -32,18 +32,16 @@ export async function editedAcme(
       ...ACME,
       ...(directory !== undefined && { Directory: directory }),
       ...(email !== undefined && { Email: email }),
-      ...(file !== undefined && { CACert: file && (await readRoots(file, world)) }),
+      ...(file !== undefined && { CACert: file && (await readRoots(file, io)) }),
     },
   };
 }
 
 /** Takes only the certificates, so a key in the same file stays on this machine. */
-async function readRoots(file: string, world: World): Promise<string> {
-  const pem = await readTextFile(file, world, (bytes) => decodePemWith("certificate", bytes)).catch(
-    (error: unknown) => {
-      throw new CliError(`--acme-cacert: ${fileErrorText(file, error)}`);
-    },
-  );
+async function readRoots(file: string, io: Io): Promise<string> {
+  const pem = await readTextFile(file, io, (bytes) => decodePemWith("certificate", bytes)).catch((error: unknown) => {
+    throw new CliError(`--acme-cacert: ${fileErrorText(file, error)}`);
+  });
   return certificatesIn(pem.replaceAll("\r", ""))
     .map((each) => `${each.trimEnd()}\n`)
     .join("");

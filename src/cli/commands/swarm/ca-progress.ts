@@ -17,15 +17,15 @@ const backgroundNotice =
 
 /** The swarm with its new root; undefined after Ctrl-C. */
 export async function waitForRotation(isQuiet: boolean, parts: CommandContext): Promise<Swarm | undefined> {
-  const swarm = await untilInterrupted(parts.world, (signal) => watch(isQuiet, parts, signal));
-  if (swarm === undefined) parts.world.stderr.write(`${backgroundNotice}\n`);
+  const swarm = await untilInterrupted(parts.io, (signal) => watch(isQuiet, parts, signal));
+  if (swarm === undefined) parts.io.stderr.write(`${backgroundNotice}\n`);
   return swarm;
 }
 
-async function watch(isQuiet: boolean, { client, world }: CommandContext, signal: AbortSignal): Promise<Swarm> {
-  const untilMs = world.monotonic() + rotationMaxMs;
+async function watch(isQuiet: boolean, { client, io }: CommandContext, signal: AbortSignal): Promise<Swarm> {
+  const untilMs = io.monotonic() + rotationMaxMs;
   let shown = "";
-  while (world.monotonic() <= untilMs) {
+  while (io.monotonic() <= untilMs) {
     let line: string | undefined;
     try {
       const swarm = await client.get<Swarm>("/swarm", { signal });
@@ -35,9 +35,9 @@ async function watch(isQuiet: boolean, { client, world }: CommandContext, signal
       if (!isTemporary(error)) throw error;
       line = `waiting: ${(error as Error).message}`;
     }
-    if (!isQuiet && line !== shown) world.stderr.write(`${line}\n`);
+    if (!isQuiet && line !== shown) io.stderr.write(`${line}\n`);
     shown = line;
-    await world.sleep(pollMs, signal);
+    await io.sleep(pollMs, signal);
   }
   throw new CliError(`the root rotation has not converged within 10 minutes.\n${shown}\n${backgroundNotice}`);
 }

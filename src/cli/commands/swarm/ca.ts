@@ -5,8 +5,8 @@ import { noArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { type FlagValues, flag } from "../../flags/flag.js";
+import type { Io } from "../../io.js";
 import { fileFailure, readTextFile } from "../../text-file.js";
-import type { World } from "../../world.js";
 import { waitForRotation } from "./ca-progress.js";
 import { rotateQuery } from "./rotate.js";
 import { editedSpec, specFlags } from "./spec.js";
@@ -30,29 +30,29 @@ export const ca = verb({
   about: "Display and rotate the root CA",
   args: noArguments,
   flags,
-  async run({ flags: given, client, world }) {
+  async run({ flags: given, client, io }) {
     const swarm = await client.get<Swarm>("/swarm");
     if (given.rotate !== true) {
       for (const name of ["ca-cert", "ca-key", "cert-expiry", "external-ca"] as const) {
         if (given[name] !== undefined)
           throw new CliError(`\`--${name}\` flag requires the \`--rotate\` flag to update the CA`);
       }
-      world.stdout.write(rootText(swarm));
+      io.stdout.write(rootText(swarm));
       return;
     }
     refuseIncomplete(given);
-    const certificate = given["ca-cert"] === undefined ? undefined : await readPem(given["ca-cert"], world);
-    const spec = await editedSpec(swarm.Spec, given, world, certificate);
+    const certificate = given["ca-cert"] === undefined ? undefined : await readPem(given["ca-cert"], io);
+    const spec = await editedSpec(swarm.Spec, given, io, certificate);
     const keyFile = given["ca-key"];
     const root =
       certificate === undefined
         ? { ForceRotate: (spec.CAConfig.ForceRotate ?? 0) + 1 }
-        : { SigningCACert: certificate, ...(keyFile !== undefined && { SigningCAKey: await readPem(keyFile, world) }) };
+        : { SigningCACert: certificate, ...(keyFile !== undefined && { SigningCAKey: await readPem(keyFile, io) }) };
     const body = { ...spec, CAConfig: { ...spec.CAConfig, ...root } };
     await client.post("/swarm/update", { query: rotateQuery(swarm.Version.Index), body });
     if (given.detach === true) return;
-    const rotated = await waitForRotation(given.quiet === true, { client, world });
-    if (rotated && given.quiet !== true) world.stdout.write(rootText(rotated));
+    const rotated = await waitForRotation(given.quiet === true, { client, io });
+    if (rotated && given.quiet !== true) io.stdout.write(rootText(rotated));
   },
 });
 
@@ -85,8 +85,8 @@ function rootText({ TLSInfo }: Swarm): string {
   return `${TLSInfo.TrustRoot.trimEnd()}\n`;
 }
 
-async function readPem(file: string, world: World): Promise<string> {
-  const text = await readTextFile(file, world, decodeLeniently).catch(fileFailure(file, 125));
+async function readPem(file: string, io: Io): Promise<string> {
+  const text = await readTextFile(file, io, decodeLeniently).catch(fileFailure(file, 125));
   // The daemon would take an empty text for a missing option.
   if (text.trim() === "") throw new CliError(`${file} is empty: file contents must be in PEM format`, 125);
   return text;

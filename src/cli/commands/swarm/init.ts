@@ -46,7 +46,7 @@ export const init = verb({
   ],
   args: noArguments,
   flags,
-  async run({ flags: given, client, world }) {
+  async run({ flags: given, client, io }) {
     // With `--force-new-cluster` a manager keeps its addresses, unless others are given.
     const listenDefault = given["force-new-cluster"] === true ? await knownListenAddr(client) : defaultListenAddr;
     const body: InitRequest = {
@@ -55,24 +55,24 @@ export const init = verb({
       DataPathAddr: given["data-path-addr"] ?? "",
       DataPathPort: given["data-path-port"] ?? 0,
       ForceNewCluster: given["force-new-cluster"] ?? false,
-      Spec: await editedSpec(emptySpec, given, world),
+      Spec: await editedSpec(emptySpec, given, io),
       AutoLockManagers: given.autolock ?? false,
       Availability: parseAvailability(given.availability),
       DefaultAddrPool: given["default-addr-pool"] ?? [],
       SubnetSize: given["default-addr-pool-mask-length"] ?? defaultSubnetSize,
     };
     const request = client.post<string>("/swarm/init", { body }).catch(suggestAdvertiseAddr);
-    const nodeId = await withSlowNotice("the first manager to start", request, world);
-    world.stdout.write(`Swarm initialized: current node (${nodeId}) is now a manager.\n\n`);
+    const nodeId = await withSlowNotice("the first manager to start", request, io);
+    io.stdout.write(`Swarm initialized: current node (${nodeId}) is now a manager.\n\n`);
     const command = await joinCommand(client, nodeId, "worker");
     if (command !== undefined) {
-      world.stdout.write(command);
-      world.stdout.write(
+      io.stdout.write(command);
+      io.stdout.write(
         "To add a manager to this swarm, run 'skep swarm join-token manager' and follow the instructions.\n",
       );
-      world.stdout.write(portsText(command, body.DataPathPort || defaultDataPathPort));
+      io.stdout.write(portsText(command, body.DataPathPort || defaultDataPathPort));
     }
-    if (given.autolock === true) world.stdout.write(await unlockText(client));
+    if (given.autolock === true) io.stdout.write(await unlockText(client));
   },
 });
 

@@ -25,7 +25,7 @@ export const join = verb({
   ],
   args: oneArgument,
   flags,
-  async run({ flags: given, args: [remote = ""], client, world }) {
+  async run({ flags: given, args: [remote = ""], client, io }) {
     const body: JoinRequest = {
       ListenAddr: given["listen-addr"] ?? defaultListenAddr,
       AdvertiseAddr: given["advertise-addr"] ?? "",
@@ -34,8 +34,8 @@ export const join = verb({
       JoinToken: given.token ?? "",
       Availability: parseAvailability(given.availability),
     };
-    await withSlowNotice(`the manager at ${remote}`, client.post("/swarm/join", { body }), world);
+    await withSlowNotice(`the manager at ${remote}`, client.post("/swarm/join", { body }), io);
     const { Swarm } = await client.get<Info>("/info");
-    world.stdout.write(`This node joined a swarm as a ${Swarm.ControlAvailable ? "manager" : "worker"}.\n`);
+    io.stdout.write(`This node joined a swarm as a ${Swarm.ControlAvailable ? "manager" : "worker"}.\n`);
   },
 });

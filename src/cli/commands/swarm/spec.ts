@@ -6,8 +6,8 @@ import { int, list, oneOf, uint } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { duration } from "../../flags/quantities.js";
 import { type ExternalCaFlag, externalCas } from "../../flags/swarm.js";
+import type { Io } from "../../io.js";
 import { fileErrorText, readTextFile } from "../../text-file.js";
-import type { World } from "../../world.js";
 import { acmeFlags, editedAcme } from "./acme.js";
 
 export const specFlags = {
@@ -49,19 +49,14 @@ export const emptySpec: SwarmSpec = {
 };
 
 /** `fallbackCert`: the root for an external CA that names none of its own. */
-export async function editedSpec(
-  spec: SwarmSpec,
-  flags: SpecValues,
-  world: World,
-  fallbackCert = "",
-): Promise<SwarmSpec> {
+export async function editedSpec(spec: SwarmSpec, flags: SpecValues, io: Io, fallbackCert = ""): Promise<SwarmSpec> {
   if (flags["data-policy"] === "") throw new CliError("--data-policy must be follow, pin or prefer");
   if (flags.rebalance === "") throw new CliError("--rebalance must be auto or manual");
   const { "snapshot-interval": interval, "max-snapshots": kept, "external-ca": cas } = flags;
   const { SnapshotInterval, KeepOldSnapshots, ...raft } = spec.Raft;
   const snapshotInterval = interval ?? SnapshotInterval;
   const keepOldSnapshots = kept ?? KeepOldSnapshots;
-  const external = cas === undefined ? spec.CAConfig.ExternalCAs : await readExternalCas(cas, world, fallbackCert);
+  const external = cas === undefined ? spec.CAConfig.ExternalCAs : await readExternalCas(cas, io, fallbackCert);
   const { NodeCertExpiry, ExternalCAs: _, ...ca } = spec.CAConfig;
   const expiry = flags["cert-expiry"] ?? NodeCertExpiry;
   const heartbeat = flags["dispatcher-heartbeat"] ?? spec.Dispatcher.HeartbeatPeriod;
@@ -82,7 +77,7 @@ export async function editedSpec(
       ...ca,
     },
     EncryptionConfig: { AutoLockManagers: flags.autolock ?? spec.EncryptionConfig.AutoLockManagers },
-    ...(await editedAcme(spec, flags, world)),
+    ...(await editedAcme(spec, flags, io)),
     ...(flags["data-policy"] !== undefined && { DataPolicy: flags["data-policy"] }),
     ...(proxies && { TrustedProxies: proxies }),
     ...(balancers && { ProxyProtocol: balancers }),
@@ -90,22 +85,18 @@ export async function editedSpec(
   };
 }
 
-async function readExternalCas(
-  flags: readonly ExternalCaFlag[],
-  world: World,
-  fallbackCert: string,
-): Promise<ExternalCA[]> {
+async function readExternalCas(flags: readonly ExternalCaFlag[], io: Io, fallbackCert: string): Promise<ExternalCA[]> {
   const cas: ExternalCA[] = [];
   for (const { protocol, url, options, certFile } of flags) {
-    const CACert = certFile === undefined ? fallbackCert : await readCert(certFile, world);
+    const CACert = certFile === undefined ? fallbackCert : await readCert(certFile, io);
     const extra = Object.keys(options).length === 0 ? {} : { Options: { ...options } };
     cas.push({ Protocol: protocol, URL: url, ...extra, CACert });
   }
   return cas;
 }
 
-async function readCert(file: string, world: World): Promise<string> {
-  return readTextFile(file, world, decodeLeniently).catch((error: unknown) => {
+async function readCert(file: string, io: Io): Promise<string> {
+  return readTextFile(file, io, decodeLeniently).catch((error: unknown) => {
     throw new CliError(`unable to read CA cert for external CA: ${fileErrorText(file, error)}`, 125);
   });
 }

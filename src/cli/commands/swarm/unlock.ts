@@ -3,8 +3,8 @@ import type { Info, Swarm, UnlockKey } from "../../../docker/index.js";
 import { noArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
+import type { Io } from "../../io.js";
 import { fileFailure, readText } from "../../text-file.js";
-import type { World } from "../../world.js";
 import { rotateQuery } from "./rotate.js";
 import { unlockKeyText } from "./words.js";
 
@@ -14,16 +14,16 @@ export const unlock = verb({
   about: "Unlock swarm",
   args: noArguments,
   flags: {},
-  async run({ client, world }) {
+  async run({ client, io }) {
     const { Swarm: local } = await client.get<Info>("/info");
     if (local.LocalNodeState === "inactive") throw new CliError("Error: This node is not part of a swarm");
     if (local.LocalNodeState !== "locked") throw new CliError("Error: swarm is not locked");
-    await client.post("/swarm/unlock", { body: { UnlockKey: await readKey(world) } });
+    await client.post("/swarm/unlock", { body: { UnlockKey: await readKey(io) } });
   },
 });
 
 /** Reads the key from the terminal without showing it, or the first line of a pipe. */
-export async function readKey({ stdin }: World): Promise<string> {
+export async function readKey({ stdin }: Io): Promise<string> {
   const typed = stdin.isTerminal
     ? await stdin.readSecret("Enter unlock key: ")
     : await readText(stdin.bytes()).catch(fileFailure("standard input"));
@@ -36,16 +36,16 @@ export const unlockKey = verb({
   about: "Manage the unlock key",
   args: noArguments,
   flags: { quiet: toggle("Only display token", { short: "q" }), rotate: toggle("Rotate unlock key") },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     if (flags.rotate === true) {
       const { Version, Spec } = await client.get<Swarm>("/swarm");
       if (!Spec.EncryptionConfig.AutoLockManagers)
         throw new CliError("cannot rotate because autolock is not turned on");
       await client.post("/swarm/update", { query: rotateQuery(Version.Index, "ManagerUnlockKey"), body: Spec });
-      if (flags.quiet !== true) world.stdout.write("Successfully rotated manager unlock key.\n\n");
+      if (flags.quiet !== true) io.stdout.write("Successfully rotated manager unlock key.\n\n");
     }
     const { UnlockKey: key } = await client.get<UnlockKey>("/swarm/unlockkey");
     if (key === "") throw new CliError("no unlock key is set");
-    world.stdout.write(flags.quiet === true ? `${key}\n` : unlockKeyText(key));
+    io.stdout.write(flags.quiet === true ? `${key}\n` : unlockKeyText(key));
   },
 });

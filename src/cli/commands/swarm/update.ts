@@ -27,9 +27,9 @@ export const update = verb({
   about: "Update the swarm",
   args: noArguments,
   flags: { ...specFlags, ...operationFlags, autolock: toggle("Change manager autolocking setting (true|false)") },
-  async run({ flags, client, world, help }) {
+  async run({ flags, client, io, help }) {
     if (Object.keys(flags).length === 0) {
-      world.stdout.write(help.page);
+      io.stdout.write(help.page);
       return;
     }
     if (flags["disk-limit"] === "") throw new CliError("--disk-limit must be a percentage such as 80%, or off");
@@ -41,15 +41,15 @@ export const update = verb({
       NotifySecret: flags["notify-secret"],
       MonitorSecret: flags["monitor-secret"],
     });
-    const edited = await editedSpec(swarm.Spec, flags, world, swarm.TLSInfo.TrustRoot ?? "");
+    const edited = await editedSpec(swarm.Spec, flags, io, swarm.TLSInfo.TrustRoot ?? "");
     const EABSecret = flags["acme-eab-secret"];
     const body = { ...edited, ...own, ...(EABSecret !== undefined && { ACME: { ...edited.ACME, EABSecret } }) };
     await client.post("/swarm/update", { query: rotateQuery(swarm.Version.Index), body });
     if (Object.keys(own).length > 0) requireStored(own, (await client.get<Swarm>("/swarm")).Spec);
     if (EABSecret) requireStored({ EABSecret }, (await client.get<Swarm>("/swarm")).Spec.ACME ?? {});
-    world.stdout.write("Swarm updated.\n");
+    io.stdout.write("Swarm updated.\n");
     const locksNow = body.EncryptionConfig.AutoLockManagers && !swarm.Spec.EncryptionConfig.AutoLockManagers;
-    if (locksNow) world.stdout.write(await unlockText(client));
+    if (locksNow) io.stdout.write(await unlockText(client));
   },
 });
 

@@ -7,9 +7,9 @@ import { CliError, hasCode, ignoreCliError } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import { showBytes } from "../../flags/quantities.js";
 import { listenAddress } from "../../flags/swarm.js";
+import type { Io } from "../../io.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { fileErrorText, fileFailure, readTextFile } from "../../text-file.js";
-import type { World } from "../../world.js";
 import { backupComparison } from "../backups/comparison.js";
 import { snapshotFlags, snapshotQuery } from "../backups/snapshot-flags.js";
 import { readKey } from "../swarm/unlock.js";
@@ -37,21 +37,21 @@ export const backup = verb({
       offers: "files",
     }),
   },
-  async run({ flags: { "key-file": keyFile }, args: [file = ""], client, world }) {
+  async run({ flags: { "key-file": keyFile }, args: [file = ""], client, io }) {
     if (keyFile !== undefined && resolve(keyFile) === resolve(file))
       throw new CliError("the backup would overwrite its --key-file: use two different files");
-    const sent = keyFile === undefined ? {} : { [keyHeader]: await readOrMakeKeyFile(keyFile, world) };
+    const sent = keyFile === undefined ? {} : { [keyHeader]: await readOrMakeKeyFile(keyFile, io) };
     const { body, headers } = await client.stream("/skep/v1/backup", { headers: sent });
     if (keyFile !== undefined && headers["skep-key-used"] === undefined) {
       for await (const _ of body) break;
       throw new CliError("--key-file needs a newer Skep on this manager: nothing was written");
     }
-    const written = world.writeSecretFile(file, whole(body)).catch((error: unknown) => {
+    const written = io.writeSecretFile(file, whole(body)).catch((error: unknown) => {
       throw error instanceof CliError ? error : new CliError(fileErrorText(file, error));
     });
-    const bytes = await withSlowNotice("the manager to send its state", written, world);
-    world.stdout.write(`Swarm state written to ${file} (${showBytes(bytes)}).\n`);
-    world.stderr.write(
+    const bytes = await withSlowNotice("the manager to send its state", written, io);
+    io.stdout.write(`Swarm state written to ${file} (${showBytes(bytes)}).\n`);
+    io.stderr.write(
       keyFile !== undefined
         ? `It can only be decrypted with the key in ${keyFile}. Store a copy of the key separately.\n`
         : "It contains the swarm's keys: anyone who can read it can become a manager.\n" +
@@ -104,11 +104,11 @@ export const restore = verb({
   args: oneArgument,
   offers: "files",
   flags: restoreFlags,
-  async run({ flags, args: [file = ""], client, world }) {
+  async run({ flags, args: [file = ""], client, io }) {
     const isDrill = flags.drill === true;
     if (isDrill) {
-      await requireDrills({ client, world });
-      await confirmDrill({ client, world });
+      await requireDrills({ client, io });
+      await confirmDrill({ client, io });
     }
     const query = {
       drill: isDrill ? "true" : undefined,
@@ -118,35 +118,35 @@ export const restore = verb({
     };
     const { "key-file": keyFile, "env-file": envFile, "recovery-key-file": recoveryKeyFile } = flags;
     if (
-      (await isBackupTarget(file, world)) ||
-      (targetFlagNames.some((name) => flags[name] !== undefined) && !(await world.exists(file)))
+      (await isBackupTarget(file, io)) ||
+      (targetFlagNames.some((name) => flags[name] !== undefined) && !(await io.exists(file)))
     ) {
       const options = {
         isDrill,
         target: file,
         envFile,
         recoveryKeyFile,
-        query: { ...query, ...snapshotQuery(flags, world.now()) },
+        query: { ...query, ...snapshotQuery(flags, io.now()) },
       };
       // `backup init` reads the recovery key from --key-file.
-      const isRecoveryKey = keyFile !== undefined && (await holdsRecoveryKey(keyFile, world));
+      const isRecoveryKey = keyFile !== undefined && (await holdsRecoveryKey(keyFile, io));
       const keys = isRecoveryKey ? { recoveryKeyFile: recoveryKeyFile ?? keyFile } : {};
-      const send = await prepareRestoreFromTarget({ ...options, ...keys }, { client, world });
-      const restored = await withUnlockKey(send, isRecoveryKey ? undefined : keyFile, world);
-      world.stdout.write(nextStepsText(restored, options, world.now()));
-      world.stderr.write(drillNotice(isDrill));
-      return warnOfCredentials({ client, world });
+      const send = await prepareRestoreFromTarget({ ...options, ...keys }, { client, io });
+      const restored = await withUnlockKey(send, isRecoveryKey ? undefined : keyFile, io);
+      io.stdout.write(nextStepsText(restored, options, io.now()));
+      io.stderr.write(drillNotice(isDrill));
+      return warnOfCredentials({ client, io });
     }
     const given = targetFlagNames.find((name) => flags[name] !== undefined);
     if (given) throw new CliError(`--${given} only applies when restoring from a backup target, but ${file} is a file`);
-    const nodeId = await withUnlockKey((headers) => upload({ file, client, world, query, headers }), keyFile, world);
-    world.stdout.write(
+    const nodeId = await withUnlockKey((headers) => upload({ file, client, io, query, headers }), keyFile, io);
+    io.stdout.write(
       `Swarm restored: current node (${nodeId}) is now its only manager.\n\n` +
         "Workers reconnect if this node has the address of a former manager. Otherwise they must join again.\n" +
         "To add a manager, run 'skep swarm join-token manager' and follow the instructions.\n",
     );
-    world.stderr.write(drillNotice(isDrill));
-    await warnOfCredentials({ client, world });
+    io.stderr.write(drillNotice(isDrill));
+    await warnOfCredentials({ client, io });
   },
 });
 
@@ -154,27 +154,27 @@ export const restore = verb({
 async function withUnlockKey<T>(
   send: (headers: Readonly<Record<string, string>>) => Promise<T>,
   keyFile: string | undefined,
-  world: World,
+  io: Io,
 ): Promise<T> {
-  const known = keyFile === undefined ? {} : { [keyHeader]: await readKeyFile(keyFile, world) };
+  const known = keyFile === undefined ? {} : { [keyHeader]: await readKeyFile(keyFile, io) };
   return send(known).catch(async (error: unknown) => {
     if (!hasCode(error, "needs-unlock-key")) throw error;
-    const key = await readKey(world);
+    const key = await readKey(io);
     if (key === "") throw error;
     return send({ [keyHeader]: key });
   });
 }
 
-async function holdsRecoveryKey(file: string, world: World): Promise<boolean> {
-  return (await readTextFile(file, world).catch(fileFailure(file))).includes("SKEPKEY-");
+async function holdsRecoveryKey(file: string, io: Io): Promise<boolean> {
+  return (await readTextFile(file, io).catch(fileFailure(file))).includes("SKEPKEY-");
 }
 
 /** Warns that restored credentials are valid again. A backup knows no later revocation. */
-async function warnOfCredentials({ client, world }: CommandContext): Promise<void> {
+async function warnOfCredentials({ client, io }: CommandContext): Promise<void> {
   const all = await client.get<readonly AccessCredential[]>("/skep/v1/access").catch(ignoreCliError);
   const names = (all ?? []).filter(({ Expired }) => !Expired).map(({ Name }) => Name);
   if (names.length === 0) return;
-  world.stderr.write(
+  io.stderr.write(
     "WARNING: the credentials in the backup are valid again, even if they were revoked since: " +
       `${names.join(", ")}\nCheck them with 'skep access ls', and use 'skep access revoke'.\n` +
       "Their clients still connect to the old managers' addresses. " +
@@ -188,8 +188,8 @@ interface Upload extends CommandContext {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-async function upload({ file, client, world, query, headers }: Upload): Promise<string> {
-  const chunks = await world.openFile(file).catch(fileFailure(file));
+async function upload({ file, client, io, query, headers }: Upload): Promise<string> {
+  const chunks = await io.openFile(file).catch(fileFailure(file));
   const restored = client.post<string>("/skep/v1/restore", { upload: chunks, query, headers });
-  return withSlowNotice("the swarm to come up", restored, world);
+  return withSlowNotice("the swarm to come up", restored, io);
 }

@@ -10,9 +10,9 @@ export const endDrill = verb({
   about: "Turn a swarm restored with --drill into the production swarm, replacing the original",
   args: noArguments,
   flags: {},
-  async run({ client, world }) {
+  async run({ client, io }) {
     await client.delete("/skep/v1/drill").catch(needsNewerManagers("system end-drill"));
-    world.stdout.write(
+    io.stdout.write(
       "The drill has ended. Schedules, webhooks and certificate orders are active.\n" +
         "Run 'skep backup init TARGET' to resume backups.\n",
     );
@@ -28,12 +28,12 @@ export async function requireDrills({ client }: CommandContext): Promise<void> {
 }
 
 /** Says what a drill still does for real, before any task starts. A user at a terminal must agree. */
-export async function confirmDrill({ world }: CommandContext): Promise<void> {
-  world.stderr.write(
+export async function confirmDrill({ io }: CommandContext): Promise<void> {
+  io.stderr.write(
     "WARNING: a drill starts all services with their real secrets, so they can send mail, " +
       "charge cards and write to external databases. Block this host's access to such systems first.\n",
   );
-  if (world.stdin.isTerminal && !(await confirm("Start the drill?", world))) throw new CliError("nothing was restored");
+  if (io.stdin.isTerminal && !(await confirm("Start the drill?", io))) throw new CliError("nothing was restored");
 }
 
 export function drillNotice(isDrill: boolean): string {

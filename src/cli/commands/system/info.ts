@@ -17,15 +17,15 @@ export const info = verb({
   args: noArguments,
   anyEngine: true,
   flags: { format: inspectFormat },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     const answer = await client.get<Info>("/info");
     if (flags.format !== undefined) {
       const data = { ...answer, ClientInfo: { Version: cliVersion } };
-      world.stdout.write(renderOne(flags.format, new GoStruct("system.dockerInfo", data), data));
+      io.stdout.write(renderOne(flags.format, new GoStruct("system.dockerInfo", data), data));
       return;
     }
-    world.stdout.write(page(answer));
-    for (const warning of answer.Warnings ?? []) world.stderr.write(`${warning}\n`);
+    io.stdout.write(page(answer));
+    for (const warning of answer.Warnings ?? []) io.stderr.write(`${warning}\n`);
   },
 });
 

@@ -5,8 +5,8 @@ import type { RestoredSwarm, UnmetConstraint } from "../../../docker/index.js";
 import type { Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, hasCode } from "../../errors.js";
+import type { Io } from "../../io.js";
 import { withSlowNotice } from "../../slow-notice.js";
-import type { World } from "../../world.js";
 import { readRecoveryKey, readTargetEnv } from "../backups/keys.js";
 import { snapshotText } from "../backups/snapshot-flags.js";
 
@@ -29,25 +29,25 @@ export interface TargetOptions {
 }
 
 /** A file of that name wins, as it did before there were targets. */
-export async function isBackupTarget(text: string, world: World): Promise<boolean> {
-  if (!(await world.exists(text))) return /^(s3|sftp|rest|local):/.test(text);
-  return world.exists(`${text}/.`);
+export async function isBackupTarget(text: string, io: Io): Promise<boolean> {
+  if (!(await io.exists(text))) return /^(s3|sftp|rest|local):/.test(text);
+  return io.exists(`${text}/.`);
 }
 
 /** Reads the keys once. The result sends the request with the given headers. */
 export async function prepareRestoreFromTarget(
   { target, envFile, recoveryKeyFile, query }: TargetOptions,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<(headers: Readonly<Record<string, string>>) => Promise<RestoredSwarm>> {
-  const { env, recoveryKey } = await readTargetEnv(envFile, world);
-  const fromEnv = recoveryKey ?? (world.env["SKEP_RECOVERY_KEY"]?.trim() || undefined);
-  const RecoveryKey = await readRecoveryKey({ file: recoveryKeyFile, fromEnv }, world).catch((error: unknown) => {
+  const { env, recoveryKey } = await readTargetEnv(envFile, io);
+  const fromEnv = recoveryKey ?? (io.env["SKEP_RECOVERY_KEY"]?.trim() || undefined);
+  const RecoveryKey = await readRecoveryKey({ file: recoveryKeyFile, fromEnv }, io).catch((error: unknown) => {
     throw error instanceof CliError ? new CliError(error.message.replace("--key-file", "--recovery-key-file")) : error;
   });
   const body = { Target: target, Env: env, RecoveryKey };
   return (headers) => {
     const restored = client.post<RestoredSwarm>("/skep/v1/restore-from-target", { body, query, headers });
-    return withSlowNotice("the state to download and the swarm to start", restored, world).catch((error: unknown) => {
+    return withSlowNotice("the state to download and the swarm to start", restored, io).catch((error: unknown) => {
       throw hasCode(error, "unknown-route")
         ? new CliError("restoring from a backup target needs a newer Skep on this node")
         : error;

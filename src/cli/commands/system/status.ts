@@ -25,10 +25,10 @@ export const status = verb({
   ],
   args: noArguments,
   flags: { format: inspectFormat },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     const answer = await client.get<SystemStatus>("/skep/v1/status");
-    const text = flags.format === undefined ? statusText(answer, world.now()) : renderOne(flags.format, answer);
-    world.stdout.write(text);
+    const text = flags.format === undefined ? statusText(answer, io.now()) : renderOne(flags.format, answer);
+    io.stdout.write(text);
   },
 });
 

@@ -24,7 +24,7 @@ export const version = verb({
   args: noArguments,
   anyEngine: true,
   flags: { format: inspectFormat },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     let failure: CliError | undefined;
     const server = await client.get<VersionResponse>("/version").catch((error: unknown) => {
       if (!(error instanceof CliError)) throw error;
@@ -33,7 +33,7 @@ export const version = verb({
     });
     const ours = clientVersion(failure === undefined ? (await client.negotiate()).apiVersion : apiVersionMax);
     const data = { Client: ours, Server: server ?? null };
-    world.stdout.write(flags.format === undefined ? page(ours, server) : renderOne(flags.format, data));
+    io.stdout.write(flags.format === undefined ? page(ours, server) : renderOne(flags.format, data));
     if (failure !== undefined) throw failure;
     return undefined;
   },

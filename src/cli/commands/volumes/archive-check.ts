@@ -1,7 +1,7 @@
 // Looks at the start of an archive before a restore begins, so that a wrong file replaces no data.
 import { type ArchiveHead, archiveDoubt, archiveRefusal, readArchiveHead } from "../../../model/index.js";
 import { CliError } from "../../errors.js";
-import type { World } from "../../world.js";
+import type { Io } from "../../io.js";
 import { confirm } from "../confirm.js";
 import { warn } from "./words.js";
 
@@ -11,16 +11,16 @@ type Bytes = AsyncIterable<Uint8Array>;
 export type Consent = "given" | "ask" | "none";
 
 /** Returns the whole archive. An empty archive needs consent, and at a terminal so does another volume's backup. */
-export async function checkArchive(archive: Bytes, volume: string, consent: Consent, world: World): Promise<Bytes> {
+export async function checkArchive(archive: Bytes, volume: string, consent: Consent, io: Io): Promise<Bytes> {
   const { head, whole } = await peek(archive);
   const refusal = head && archiveRefusal(head);
   if (refusal) throw new CliError(refusal);
   const doubt = head && archiveDoubt(head, volume);
   if (doubt === undefined) return whole;
   // A script may fill one volume from another volume's backup, because the previous data is set aside.
-  const hasTerminal = consent === "ask" ? world.stdin.isTerminal : world.stderr.isTerminal;
-  if (consent === "given" || (!hasTerminal && head?.content === "files")) warn([doubt], world);
-  else if (consent === "none" || !(await confirm(`WARNING: ${doubt}.\nReplace the data of ${volume} with it?`, world)))
+  const hasTerminal = consent === "ask" ? io.stdin.isTerminal : io.stderr.isTerminal;
+  if (consent === "given" || (!hasTerminal && head?.content === "files")) warn([doubt], io);
+  else if (consent === "none" || !(await confirm(`WARNING: ${doubt}.\nReplace the data of ${volume} with it?`, io)))
     throw new CliError(`nothing was restored, because ${doubt}. To restore it anyway, add --yes`);
   return whole;
 }

@@ -2,7 +2,7 @@
 import { messageOf } from "../../../base/index.js";
 import { type ArchiveOutcome, type ArchiveStatus, archiveFrames } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
-import type { World } from "../../world.js";
+import type { Io } from "../../io.js";
 import { rawFrames } from "../service/log-frames.js";
 import { ByteProgress } from "./progress.js";
 
@@ -21,7 +21,7 @@ const stepTexts: Readonly<Record<ArchiveStatus["Step"], string | undefined>> = {
 export class ConnectionLost extends CliError {}
 
 export interface FollowOptions {
-  readonly world: World;
+  readonly io: Io;
   readonly quiet: boolean;
   readonly onStatus?: (status: ArchiveStatus) => void;
 }
@@ -29,9 +29,9 @@ export interface FollowOptions {
 /** Yields the bytes of a backup, and returns the outcome. */
 export async function* followArchive<Outcome = ArchiveOutcome>(
   body: AsyncIterable<Uint8Array>,
-  { world, quiet, onStatus }: FollowOptions,
+  { io, quiet, onStatus }: FollowOptions,
 ): AsyncGenerator<Uint8Array, Outcome, void> {
-  const bar = quiet ? undefined : new ByteProgress(world.stderr);
+  const bar = quiet ? undefined : new ByteProgress(io.stderr);
   try {
     for await (const { kind, payload } of rawFrames(body)) {
       if (kind === archiveFrames.bytes) {

@@ -6,8 +6,8 @@ import { oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { oneOf, text } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
+import type { Io } from "../../io.js";
 import { fileErrorText } from "../../text-file.js";
-import type { World } from "../../world.js";
 import { backupComparison } from "../backups/comparison.js";
 import { followArchive } from "./archive-stream.js";
 import { dataIdOf } from "./data-id.js";
@@ -38,9 +38,9 @@ export const backup = verb({
     output: text("Write to a file, instead of STDOUT", { short: "o", offers: "files" }),
     quiet: quietProgress,
   },
-  async run({ flags: { mode, node, output: path = "-", quiet = false }, args: [name = ""], client, world }) {
+  async run({ flags: { mode, node, output: path = "-", quiet = false }, args: [name = ""], client, io }) {
     const output = path === "/dev/stdout" ? "-" : path;
-    if (output === "-" && world.stdout.isTerminal) {
+    if (output === "-" && io.stdout.isTerminal) {
       throw new CliError("cowardly refusing to save to a terminal. Use the -o flag or redirect");
     }
     const stop = new AbortController();
@@ -54,11 +54,11 @@ export const backup = verb({
           "POST",
         )
         .catch(needsNewerManagers("volume backup"));
-      outcome = yield* followArchive(body, { world, quiet });
+      outcome = yield* followArchive(body, { io, quiet });
     }
-    const forget = world.onInterrupt(() => stop.abort(new CliError("the backup was interrupted")));
+    const forget = io.onInterrupt(() => stop.abort(new CliError("the backup was interrupted")));
     try {
-      await (output === "-" ? print(archive(), world) : world.writeSecretFile(output, archive()));
+      await (output === "-" ? print(archive(), io) : io.writeSecretFile(output, archive()));
     } catch (error) {
       if (stop.signal.aborted) throw stop.signal.reason;
       throw error instanceof CliError ? error : new CliError(fileErrorText(output, error));
@@ -66,16 +66,16 @@ export const backup = verb({
       forget();
       stop.abort();
     }
-    warn(outcome?.Warnings ?? [], world);
+    warn(outcome?.Warnings ?? [], io);
     const quiesced = outcome?.Quiesced;
     if (!quiet && quiesced)
-      world.stderr.write(`the tasks were ${quiesced.How} for ${(quiesced.Duration / 1e9).toFixed(2)} s\n`);
-    if (!quiet) world.stderr.write(`backed up ${name} from ${outcome?.Hostname}\n`);
+      io.stderr.write(`the tasks were ${quiesced.How} for ${(quiesced.Duration / 1e9).toFixed(2)} s\n`);
+    if (!quiet) io.stderr.write(`backed up ${name} from ${outcome?.Hostname}\n`);
     if (outcome?.WriterDown) throw new CliError(`the archive is complete, but a task that uses volume ${name} is down`);
   },
 });
 
-async function print(archive: AsyncIterable<Uint8Array>, { stdout }: World): Promise<void> {
+async function print(archive: AsyncIterable<Uint8Array>, { stdout }: Io): Promise<void> {
   for await (const bytes of archive) {
     stdout.write(bytes);
     await stdout.drained?.();

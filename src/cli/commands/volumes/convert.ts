@@ -15,13 +15,13 @@ export const convert = verb({
   args: { min: 1, max: 2 },
   offers: "files",
   flags: { quiet: quietProgress },
-  async run({ flags: { quiet = false }, args: [given = "", name], client, world }) {
+  async run({ flags: { quiet = false }, args: [given = "", name], client, io }) {
     if (given === "" || name === "") throw new CliError("the directory and the volume name must not be empty");
     const folder = dataIdOf(given.startsWith("/") ? given : `./${given}`);
     const { body } = await client
       .stream(`/skep/v1/volumes/${segment(folder)}/convert`, { query: { name } }, "POST")
       .catch(needsNewerManagers("volume convert"));
-    const last = await followArchive<FolderConversion>(body, { world, quiet })
+    const last = await followArchive<FolderConversion>(body, { io, quiet })
       .next()
       .catch((error: unknown) => {
         if (!(error instanceof ConnectionLost)) throw error;
@@ -34,7 +34,7 @@ export const convert = verb({
         "The original directory is kept until you delete it.",
       ...(Compose.length > 0 ? ["Replace its mount in the Compose file:", "", ...Compose] : []),
     ];
-    world.stdout.write(`${lines.join("\n")}\n`);
-    for (const { ID, Name } of Services) await waitOnService({ id: ID, name: Name, quiet: true }, { client, world });
+    io.stdout.write(`${lines.join("\n")}\n`);
+    for (const { ID, Name } of Services) await waitOnService({ id: ID, name: Name, quiet: true }, { client, io });
   },
 });

@@ -11,12 +11,12 @@ export const dismiss = verb({
   args: someArguments,
   offers: { names: ["volume"] },
   flags: {},
-  async run({ args, client, world }) {
+  async run({ args, client, io }) {
     await forEach(args, async (name) => {
       await client
         .post(`/skep/v1/volumes/${segment(dataIdOf(name))}/dismiss`)
         .catch(needsNewerManagers("volume dismiss"));
-      world.stdout.write(`${name}\n`);
+      io.stdout.write(`${name}\n`);
     });
   },
 });

@@ -17,7 +17,7 @@ export const forget = verb({
     force: toggle("Abandon the data even if its node is Ready"),
     yes: toggle("Do not prompt for confirmation", { short: "y" }),
   },
-  async run({ flags: { force, yes = false }, args, client, world }) {
+  async run({ flags: { force, yes = false }, args, client, io }) {
     await forEach(args, async (name) => {
       const path = `/skep/v1/volumes/${segment(dataIdOf(name))}/forget`;
       const { Home, Loss, Services } = await client
@@ -33,11 +33,11 @@ export const forget = verb({
             : [`The copy on ${Home.Hostname} is not deleted. It becomes a stale copy.`]),
           "Are you sure you want to continue?",
         ].join("\n");
-        if (!yes && !(await confirm(question, world)))
+        if (!yes && !(await confirm(question, io)))
           throw new CliError(`cancelled: ${name} remains assigned to its node`);
         await client.post(path, { query: { force, home: Home.ID } });
       }
-      world.stdout.write(`${name}\n`);
+      io.stdout.write(`${name}\n`);
     });
   },
 });

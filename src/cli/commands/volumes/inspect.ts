@@ -16,14 +16,14 @@ export const inspect = verb({
   args: someArguments,
   offers: { names: ["volume"] },
   flags: { format: inspectFormat },
-  async run({ flags, args, client, world }) {
+  async run({ flags, args, client, io }) {
     const fetch = (name: string): Promise<SwarmVolume> => {
       const request = client.get<SwarmVolume>(`/skep/v1/volumes/${segment(dataIdOf(name))}`);
-      return withSlowNotice(`the nodes to measure ${name}`, request.catch(needsNewerManagers("volume inspect")), world);
+      return withSlowNotice(`the nodes to measure ${name}`, request.catch(needsNewerManagers("volume inspect")), io);
     };
     // A template may ask for a part that is absent.
     const typed = (volume: SwarmVolume) =>
       new GoStruct("SwarmVolume", { Home: null, Move: null, Failure: null, Warning: null, ...volume });
-    await inspectEach({ names: args, format: flags.format, fetch, typed }, world.stdout);
+    await inspectEach({ names: args, format: flags.format, fetch, typed }, io.stdout);
   },
 });

@@ -33,17 +33,17 @@ export const ls = verb({
     node: nodeFlag("Only list the copies on this node"),
     quiet: toggle("Only display volume names", { short: "q" }),
   },
-  async run({ flags: { filter, format, node, quiet = false }, client, world }) {
+  async run({ flags: { filter, format, node, quiet = false }, client, io }) {
     const filters = filtersParam(withNode(filter, node));
     const showsSize = format === undefined || format === "table" ? !quiet : /Size|LastWrite|json|^raw$/.test(format);
     const request = client
       .get<SwarmVolumeList>("/skep/v1/volumes", { query: { filters, size: showsSize } })
       .catch(needsNewerManagers("volume ls"));
-    const { Volumes, Warnings } = await withSlowNotice("the nodes to list their volumes", request, world);
+    const { Volumes, Warnings } = await withSlowNotice("the nodes to list their volumes", request, io);
     const lines = Volumes.toSorted((a, b) => compareNatural(a.Name, b.Name)).flatMap(volumeRows);
     const shown = quiet ? [...new Map(lines.map((line) => [line.copy.Name, line])).values()] : lines;
-    world.stdout.write(renderListing(listing(world.now()), shown, { format, quiet }));
-    warn(Warnings, world);
+    io.stdout.write(renderListing(listing(io.now()), shown, { format, quiet }));
+    warn(Warnings, io);
   },
 });
 

@@ -30,18 +30,18 @@ export const move = verb({
   laterOffers: { names: ["node"] },
   flags,
   async run(invocation) {
-    const { args, client, world } = invocation;
+    const { args, client, io } = invocation;
     const [name = "", node] = args;
     const path = `/skep/v1/volumes/${segment(name)}/move`;
     if (invocation.flags.cancel) {
       await client.post(`${path}/cancel`);
-      world.stdout.write(`${name}\n`);
+      io.stdout.write(`${name}\n`);
       return;
     }
     if (node === undefined) throw new CliError(`specify the destination node: skep volume move ${name} NODE`);
     const begun = await client.post<MoveStarted>(path, { query: { node } }).catch(needsNewerManagers("volume move"));
-    world.stdout.write(`${begun.Volumes.join("\n")}\n`);
-    if (begun.ID === "") world.stderr.write(`volume ${name} is already on ${begun.Hostname}\n`);
+    io.stdout.write(`${begun.Volumes.join("\n")}\n`);
+    if (begun.ID === "") io.stderr.write(`volume ${name} is already on ${begun.Hostname}\n`);
     else if (!invocation.flags.detach) await follow(path, begun, invocation);
   },
 });
@@ -50,11 +50,11 @@ async function follow(path: string, begun: MoveStarted, parts: MoveInvocation): 
   const {
     args,
     flags: { quiet = false },
-    world,
+    io,
   } = parts;
-  const ended = await untilInterrupted(world, (signal) => untilEnded(path, begun, parts, signal));
+  const ended = await untilInterrupted(io, (signal) => untilEnded(path, begun, parts, signal));
   if (ended === undefined) {
-    world.stderr.write(`Operation continuing in background.\nUse \`skep volume ls\` to check progress.\n`);
+    io.stderr.write(`Operation continuing in background.\nUse \`skep volume ls\` to check progress.\n`);
     return;
   }
   if (ended.NodeID !== begun.NodeID) {
@@ -63,7 +63,7 @@ async function follow(path: string, begun: MoveStarted, parts: MoveInvocation): 
   }
   if (ended.Failure?.ID === begun.ID)
     throw new CliError(`volume ${args[0]} is on ${begun.Hostname}, but ${ended.Failure.Message}`);
-  if (!quiet) world.stdout.write(`moved to ${begun.Hostname}\n`);
+  if (!quiet) io.stdout.write(`moved to ${begun.Hostname}\n`);
   for (const { ID, Name } of ended.Services) await waitOnService({ id: ID, name: Name, quiet }, parts);
 }
 
@@ -73,10 +73,10 @@ async function untilEnded(
   parts: MoveInvocation,
   signal: AbortSignal,
 ): Promise<MoveStatus> {
-  const { client, world } = parts;
-  const bar = parts.flags.quiet ? undefined : new ByteProgress(world.stdout);
+  const { client, io } = parts;
+  const bar = parts.flags.quiet ? undefined : new ByteProgress(io.stdout);
   for (;;) {
-    const status = await retryDuringOutage(() => client.get<MoveStatus>(path, { signal }), world, signal);
+    const status = await retryDuringOutage(() => client.get<MoveStatus>(path, { signal }), io, signal);
     const { Move } = status;
     if (Move?.ID !== begun.ID) return status;
     const step = {
@@ -86,6 +86,6 @@ async function untilEnded(
       returning: "moving the data back to the original node",
     }[Move.Phase];
     bar?.show(step, Move.DoneBytes, Move.TotalBytes);
-    await world.sleep(pollMs, signal);
+    await io.sleep(pollMs, signal);
   }
 }

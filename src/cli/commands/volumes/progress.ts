@@ -1,7 +1,8 @@
 // Shows how far a copy is: a bar that is redrawn on a terminal, or else a line for each step.
+
+import type { Output } from "../../io.js";
 import { bar } from "../../progress/render.js";
 import { ellipsis } from "../../words.js";
-import type { Output } from "../../world.js";
 import { humanSize } from "./words.js";
 
 export class ByteProgress {

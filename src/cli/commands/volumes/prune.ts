@@ -24,35 +24,35 @@ export const prune = verb({
     force: toggle("Do not prompt for confirmation", { short: "f" }),
     node: nodeFlag("Only remove copies on this node"),
   },
-  async run({ flags, client, world }) {
+  async run({ flags, client, io }) {
     const query = { all: flags.all, filters: filtersParam(withNode(flags.filter, flags.node)) };
     const ask = (what: string, options: Parameters<typeof client.post>[1]): Promise<VolumeRemoval> => {
       const request = client.post<VolumeRemoval>("/skep/v1/volumes/prune", options);
-      return withSlowNotice(`the nodes to ${what}`, request.catch(needsNewerManagers("volume prune")), world);
+      return withSlowNotice(`the nodes to ${what}`, request.catch(needsNewerManagers("volume prune")), io);
     };
     const planned = await ask("list their volumes", { query: { ...query, dryRun: true } });
-    warn(planned.Warnings, world);
+    warn(planned.Warnings, io);
     if (planned.Removed.length === 0) {
-      world.stdout.write("Nothing to remove.\n");
+      io.stdout.write("Nothing to remove.\n");
       return undefined;
     }
-    const table = copiesTable(planned.Removed, world.now());
+    const table = copiesTable(planned.Removed, io.now());
     if (flags["dry-run"] === true) {
-      world.stdout.write(`${table}Nothing was removed.\n`);
+      io.stdout.write(`${table}Nothing was removed.\n`);
       return undefined;
     }
     const question = `WARNING! This will permanently delete these volume copies:\n${table}Are you sure you want to continue?`;
-    if (flags.force !== true && !(await confirm(question, world))) return undefined;
+    if (flags.force !== true && !(await confirm(question, io))) return undefined;
     const Copies = planned.Removed.map(({ Name, Node }) => ({ Name, NodeID: Node.ID }));
     const { Removed, Warnings, Errors } = await ask("remove the copies", { query, body: { Copies } });
     warn(
       Warnings.filter((warning) => !planned.Warnings.includes(warning)),
-      world,
+      io,
     );
     const names = sorted(Removed).map(({ Name, Node }) => `${Name} on ${Node.Hostname}\n`);
-    if (names.length > 0) world.stdout.write(`Deleted Volumes:\n${names.join("")}\n`);
+    if (names.length > 0) io.stdout.write(`Deleted Volumes:\n${names.join("")}\n`);
     const bytes = Removed.reduce((sum, { Usage }) => sum + (Usage?.Size ?? 0), 0);
-    world.stdout.write(`Total reclaimed space: ${humanSize(bytes)}\n`);
+    io.stdout.write(`Total reclaimed space: ${humanSize(bytes)}\n`);
     if (Errors.length > 0) throw new CliError(Errors.join("\n"));
     return undefined;
   },

@@ -6,9 +6,9 @@ import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { CliError, isNotFound, needsNewerManagers } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
+import type { Io } from "../../io.js";
 import { fileErrorText } from "../../text-file.js";
 import { Uploader } from "../../upload.js";
-import type { World } from "../../world.js";
 import { confirm } from "../confirm.js";
 import { checkArchive } from "./archive-check.js";
 import { ConnectionLost, followArchive } from "./archive-stream.js";
@@ -39,22 +39,22 @@ export const restore = verb({
       { short: "y" },
     ),
   },
-  async run({ flags: { input = "-", node, quiet = false, yes = false }, args: [name = ""], client, world }) {
-    if (input === "-" && world.stdin.isTerminal) throw new CliError("specify the archive with -i, or redirect STDIN");
-    const homeIsOff = yes || (node !== undefined && (await askWhetherHomeIsOff(name, input !== "-", client, world)));
+  async run({ flags: { input = "-", node, quiet = false, yes = false }, args: [name = ""], client, io }) {
+    if (input === "-" && io.stdin.isTerminal) throw new CliError("specify the archive with -i, or redirect STDIN");
+    const homeIsOff = yes || (node !== undefined && (await askWhetherHomeIsOff(name, input !== "-", client, io)));
     const over = new AbortController();
     const { signal } = over;
     const fault = (error: unknown): CliError =>
       error instanceof CliError ? error : new CliError(fileErrorText(input, error));
     const file =
-      input === "-" ? undefined : await world.openFile(input).catch((error: unknown) => Promise.reject(fault(error)));
+      input === "-" ? undefined : await io.openFile(input).catch((error: unknown) => Promise.reject(fault(error)));
     const consent = yes ? "given" : file ? "ask" : "none";
     const fail = (error: unknown): never => {
       over.abort();
       throw error;
     };
-    const archive = await checkArchive(file ?? world.stdin.bytes(signal), name, consent, world).catch(
-      (error: unknown) => fail(fault(error)),
+    const archive = await checkArchive(file ?? io.stdin.bytes(signal), name, consent, io).catch((error: unknown) =>
+      fail(fault(error)),
     );
     const { body } = await client
       .stream(
@@ -67,7 +67,7 @@ export const restore = verb({
     let sending: Promise<void> | undefined;
     let isSent = false;
     const onStatus = ({ ID = "" }: ArchiveStatus): void => {
-      sending ??= send(`/skep/v1/restores/${ID}`, archive, { client, world }, signal).then(
+      sending ??= send(`/skep/v1/restores/${ID}`, archive, { client, io }, signal).then(
         () => void (isSent = true),
         // An unknown restore has ended, and its answer says why.
         (error: unknown) => (isNotFound(error) ? undefined : over.abort(fault(error))),
@@ -75,7 +75,7 @@ export const restore = verb({
     };
     let outcome: ArchiveOutcome;
     try {
-      const last = await followArchive(body, { world, quiet, onStatus }).next();
+      const last = await followArchive(body, { io, quiet, onStatus }).next();
       if (!last.done) throw new CliError("unexpected response from the daemon to the restore request");
       outcome = last.value;
     } catch (error) {
@@ -85,16 +85,16 @@ export const restore = verb({
     } finally {
       over.abort();
     }
-    warn(outcome.Warnings, world);
-    world.stdout.write(`${name}\n`);
-    if (!quiet) world.stderr.write(`restored on ${outcome.Hostname}\n`);
-    if (outcome.Previous) world.stderr.write(`The previous data is in ${dataName(outcome.Previous)}.\n`);
-    await waitForRestoredTasks([dataIdOf(name)], { client, world });
+    warn(outcome.Warnings, io);
+    io.stdout.write(`${name}\n`);
+    if (!quiet) io.stderr.write(`restored on ${outcome.Hostname}\n`);
+    if (outcome.Previous) io.stderr.write(`The previous data is in ${dataName(outcome.Previous)}.\n`);
+    await waitForRestoredTasks([dataIdOf(name)], { client, io });
   },
 });
 
 /** False: the home is up, or there is none. The leader checks again. */
-async function askWhetherHomeIsOff(name: string, mayAsk: boolean, client: Client, world: World): Promise<boolean> {
+async function askWhetherHomeIsOff(name: string, mayAsk: boolean, client: Client, io: Io): Promise<boolean> {
   const records = await client
     .get<readonly VolumeRecord[]>("/skep/v1/volume-records")
     .catch(needsNewerManagers("volume restore"));
@@ -104,16 +104,16 @@ async function askWhetherHomeIsOff(name: string, mayAsk: boolean, client: Client
   const risk =
     `${host} stores ${name} and is down, but may still be running behind a network partition. ` +
     "If so, its task keeps accepting writes that will be missing from the restored volume.";
-  if (mayAsk && (await confirm(`WARNING! ${risk}\nIs ${host} powered off?`, world))) return true;
+  if (mayAsk && (await confirm(`WARNING! ${risk}\nIs ${host} powered off?`, io))) return true;
   throw new CliError(`${mayAsk ? "Nothing was restored." : risk} Power off ${host}, then confirm with --yes.`);
 }
 
 async function send(
   path: string,
   archive: AsyncIterable<Uint8Array>,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
   signal: AbortSignal,
 ): Promise<void> {
-  const offset = await new Uploader(client, world).send(archive, { path: `${path}/input`, signal });
+  const offset = await new Uploader(client, io).send(archive, { path: `${path}/input`, signal });
   await client.post(`${path}/close`, { query: { offset }, signal });
 }

@@ -17,21 +17,18 @@ const idleMaxMs = 20_000;
 
 /** Warns of each service that does not run. It never fails, because a script must not repeat a restore that is done. */
 export async function waitForRestoredTasks(volumes: readonly string[], context: CommandContext): Promise<void> {
-  const { client, world } = context;
-  await untilInterrupted(world, async (signal) => {
+  const { client, io } = context;
+  await untilInterrupted(io, async (signal) => {
     const records = (await fetchVolumeRecords(client)).filter(({ Name }) => volumes.includes(Name));
     for (const name of new Set(records.flatMap(({ Services }) => Services))) {
       const convergence = await waitForService(name, context, signal);
       if (convergence === undefined) continue;
       const cause = convergence.Error ? `: ${escapeControls(convergence.Error)}` : "";
-      warn(
-        [`the data is restored, but ${name} is not running yet${cause}. See 'skep service explain ${name}'.`],
-        world,
-      );
+      warn([`the data is restored, but ${name} is not running yet${cause}. See 'skep service explain ${name}'.`], io);
     }
   }).catch((error: unknown) => {
     if (!(error instanceof CliError)) throw error;
-    warn([`the data is restored, but the state of its tasks is unknown: ${error.message}`], world);
+    warn([`the data is restored, but the state of its tasks is unknown: ${error.message}`], io);
   });
 }
 
@@ -41,12 +38,12 @@ async function waitForService(
   context: CommandContext,
   signal: AbortSignal,
 ): Promise<Convergence | undefined> {
-  const { world } = context;
+  const { io } = context;
   const poller = new ConvergencePoller({ service }, context);
-  for (const endMs = world.monotonic() + startMaxMs; ; await world.sleep(pollMs, signal)) {
-    const [convergence] = (await retryDuringOutage(() => poller.poll(signal), world, signal)).values();
+  for (const endMs = io.monotonic() + startMaxMs; ; await io.sleep(pollMs, signal)) {
+    const [convergence] = (await retryDuringOutage(() => poller.poll(signal), io, signal)).values();
     if (convergence === undefined || !lacksTask(convergence)) return undefined;
-    if (convergence.IdleMs >= idleMaxMs || world.monotonic() >= endMs) return convergence;
+    if (convergence.IdleMs >= idleMaxMs || io.monotonic() >= endMs) return convergence;
   }
 }
 

@@ -23,15 +23,15 @@ export const rm = verb({
     ),
     node: nodeFlag("Only remove the copy on this node"),
   },
-  async run({ flags: { force, node }, args, client, world }) {
+  async run({ flags: { force, node }, args, client, io }) {
     await forEach(args, async (name) => {
       const request = client
         .delete<VolumeRemoval>(`/skep/v1/volumes/${segment(dataIdOf(name))}`, { query: { force, node } })
         .catch(needsNewerManagers("volume rm"));
-      const { Warnings, Errors } = await withSlowNotice(`the nodes to remove ${name}`, request, world);
-      warn(Warnings, world);
+      const { Warnings, Errors } = await withSlowNotice(`the nodes to remove ${name}`, request, io);
+      warn(Warnings, io);
       if (Errors.length > 0) throw new CliError(Errors.join("\n"));
-      world.stdout.write(`${name}\n`);
+      io.stdout.write(`${name}\n`);
     });
   },
 });

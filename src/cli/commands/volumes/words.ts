@@ -1,7 +1,7 @@
 // The words that the `volume` commands share.
 import type { SwarmVolumeCopy } from "../../../docker/index.js";
+import type { Io } from "../../io.js";
 import { humanDuration, parseTimeMs } from "../../words.js";
-import type { World } from "../../world.js";
 
 /** Decimal units with three digits, as in `docker system df`. */
 export function humanSize(bytes: number): string {
@@ -19,6 +19,6 @@ export function lastWriteText({ Usage }: SwarmVolumeCopy, nowMs: number): string
   return Usage?.LastWrite === undefined ? "" : `${humanDuration(nowMs - parseTimeMs(Usage.LastWrite))} ago`;
 }
 
-export function warn(warnings: readonly string[], { stderr }: World): void {
+export function warn(warnings: readonly string[], { stderr }: Io): void {
   for (const warning of warnings) stderr.write(`WARNING: ${warning}\n`);
 }

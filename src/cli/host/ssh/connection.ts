@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConnectionError } from "../../errors.js";
-import type { ProgramOptions, ProgramResult } from "../../world.js";
+import type { ProgramOptions, ProgramResult } from "../../io.js";
 import { runProcess } from "../process.js";
 import { shellLine } from "./quote.js";
 import type { Route } from "./routes.js";

@@ -1,6 +1,6 @@
 // Chooses the arguments of `ssh` for a host. The user's own configuration comes first, and Skep only fills its gaps.
 import { ConnectionError } from "../../errors.js";
-import type { SshTarget } from "../../world.js";
+import type { SshTarget } from "../../io.js";
 import { notFoundCode, runProcess } from "../process.js";
 
 /** One way to a host. */

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { ConnectionError } from "../../errors.js";
-import type { SshAddress } from "../../world.js";
+import type { SshAddress } from "../../io.js";
 import type { Connection } from "./connection.js";
 
 /** A daemon that is silent for this long has accepted the connection. The request then has its own bound. */

@@ -1,7 +1,7 @@
 // Delays the order to stop a task until no node sends the task new connections (DP7). None of this is stored: a new
 // leader asks the nodes again.
 
-import type { Counter, Timer, World } from "../../../base/index.js";
+import type { Counter, Environment, Timer } from "../../../base/index.js";
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { isWanted, nodeName, overlayUnsupportedReason, stateOf } from "../../../model/index.js";
 import type { RowChange, View } from "../../../store/index.js";
@@ -12,7 +12,7 @@ const detachMs = 2_000;
 /** The maximum number of silent nodes that one line of the log names. */
 const namedMax = 5;
 
-export interface DetachModules extends Omit<World, "random"> {
+export interface DetachModules extends Omit<Environment, "random"> {
   readonly store: View;
   readonly feeds: NetworkFeeds;
   /** Asks a node to answer once its kernel has all rows that the feeds have now. */

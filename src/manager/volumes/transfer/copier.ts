@@ -7,7 +7,7 @@
 // A new leader repeats the pass with the same id, and continues the same staging copy. If the copy was installed and
 // the source has not changed, the final pass does nothing.
 
-import { isKind, messageOf, newId, SwarmError, type World } from "../../../base/index.js";
+import { type Environment, isKind, messageOf, newId, SwarmError } from "../../../base/index.js";
 import { type TransferResult, TransferStep, type TreeSize } from "../../../gen/skep/v1/transfer.js";
 import {
   type CopyOrder,
@@ -24,7 +24,7 @@ import { type PipeEnd, Pipes } from "./pipes.js";
 /** A running task can spoil a pass, for example by shortening a file while it is read. */
 const triesMax = 3;
 
-export interface CopierModules extends Omit<World, "metrics"> {
+export interface CopierModules extends Omit<Environment, "metrics"> {
   readonly jobs: TransferJobs;
   /** Rejects unless a quorum confirms that this manager still leads. */
   readonly readIndex: () => Promise<unknown>;

@@ -6,8 +6,8 @@ import { verb } from "../../../cli/command.js";
 import { confirm } from "../../../cli/commands/confirm.js";
 import { CliError } from "../../../cli/errors.js";
 import { toggle } from "../../../cli/flags/basic.js";
+import type { Io } from "../../../cli/io.js";
 import { withRepeatedNotice } from "../../../cli/slow-notice.js";
-import type { World } from "../../../cli/world.js";
 import { type Service } from "../../../docker/index.js";
 import { isParked, type JournalEntry, type MigrationStatus } from "../../docker/index.js";
 import { connect, hostFlags, swarmInfo } from "../connect.js";
@@ -39,9 +39,9 @@ export const finish = verb({
     ...hostFlags,
   },
   async run(invocation) {
-    const { args, flags, world } = invocation;
+    const { args, flags, io } = invocation;
     const say = (line: string): void => {
-      world.stdout.write(`${escapeControls(line)}\n`);
+      io.stdout.write(`${escapeControls(line)}\n`);
     };
     const { first } = await connect(args[0], flags, invocation);
     const { skep } = first;
@@ -52,8 +52,8 @@ export const finish = verb({
     if (journal !== undefined) {
       const hosts = await withRepeatedNotice(
         "connecting to the hosts",
-        reachNodes(journal.swarm, first, flags, world),
-        world,
+        reachNodes(journal.swarm, first, flags, io),
+        io,
       );
       const entries = await skep.get<JournalEntry[]>(`${migrationPath}/journal`);
       const isCopied = entries.some(({ Key }) => Key === copiedKey);
@@ -61,7 +61,7 @@ export const finish = verb({
       const question =
         `${plural(hosts.length, "engine")} will leave the Docker swarm. ` +
         "This deletes its stopped tasks and their logs, and 'skep move back' will no longer work. Continue?";
-      if (!isCopied && !flags.yes && !(await confirm(question, world))) throw new CliError("Nothing was changed.");
+      if (!isCopied && !flags.yes && !(await confirm(question, io))) throw new CliError("Nothing was changed.");
       const writer = await JournalWriter.takeOver(skep, "finish");
       if (!isCopied) {
         // The answer may have taken long.
@@ -72,16 +72,16 @@ export const finish = verb({
         await withRepeatedNotice(
           "backing up the Docker Swarm state",
           mapAtMost(hosts, hostsAtOnce, (host) => copySwarmFolder(host, saved)),
-          world,
+          io,
         );
         await writer.check();
         await skep.post(`${migrationPath}/journal/${copiedKey}`, { body: true });
       }
-      await withRepeatedNotice("leaving the Docker swarm", dissolve(hosts, skep, say), world);
+      await withRepeatedNotice("leaving the Docker swarm", dissolve(hosts, skep, say), io);
       await withRepeatedNotice(
         "waiting for the nodes to detect that they have left the Docker swarm",
-        untilNoticed(skep, world),
-        world,
+        untilNoticed(skep, io),
+        io,
       );
       const folders = new Set(await mapAtMost(hosts, hostsAtOnce, ({ engine }) => copyFolderOf(engine)));
       say(`Each node has a copy of its Docker Swarm state in ${[...folders].join(" or ")}, for 'skep move reopen'.`);
@@ -92,7 +92,7 @@ export const finish = verb({
     }
     // The end of the migration erases the conflicts, also those that came after the checks.
     for (const text of conflictsOf(await skep.get<MigrationStatus>(migrationPath)))
-      world.stderr.write(`WARNING: ${text}\n`);
+      io.stderr.write(`WARNING: ${text}\n`);
     await skep.post(`${migrationPath}/end`, { body: {} });
     say("The move is finished.");
   },
@@ -171,10 +171,10 @@ async function dissolve(hosts: readonly NodeHost[], skep: Client, say: (line: st
 }
 
 /** After the wait, the end of the migration names the nodes that have not noticed. */
-async function untilNoticed(skep: Client, world: World): Promise<void> {
+async function untilNoticed(skep: Client, io: Io): Promise<void> {
   const hasNoticed = ({ Nodes }: MigrationStatus): boolean => !Nodes.some((node) => node.InDockerSwarm);
   await pollUntil(() => skep.get<MigrationStatus>(migrationPath), hasNoticed, {
-    world,
+    io,
     timeoutMs: noticeMs,
     everyMs: pollMs,
   });

@@ -2,9 +2,9 @@
 import { escapeControls, mapAtMost } from "../../../base/index.js";
 import type { Client } from "../../../cli/client.js";
 import { CliError } from "../../../cli/errors.js";
+import type { Io } from "../../../cli/io.js";
 import type { Machine } from "../../../cli/machines/machine.js";
 import { machineOfNode, type SshFlags } from "../../../cli/machines/nodes.js";
-import type { World } from "../../../cli/world.js";
 import type { Node, SwarmInfo } from "../../../docker/index.js";
 import { swarmInfo } from "../connect.js";
 import type { MigrationHost } from "../hosts.js";
@@ -26,7 +26,7 @@ export async function reachNodes(
   { nodes: records }: SwarmRecord,
   first: MigrationHost,
   flags: SshFlags,
-  world: World,
+  io: Io,
 ): Promise<readonly NodeHost[]> {
   const nodes = new Map((await first.skep.get<readonly Node[]>("/nodes")).map((node) => [node.ID, node]));
   const firstId = (await swarmInfo(first.skep)).NodeID;
@@ -37,7 +37,7 @@ export async function reachNodes(
   return mapAtMost(known, hostsAtOnce, async ({ node, dockerId, hostname }) => {
     // --ssh may name the node by its id in either swarm.
     const ssh = (flags.ssh ?? []).map((login) => (login.node === dockerId ? { ...login, node: node.ID } : login));
-    const machine = node.ID === firstId ? first.machine : machineOfNode(node, first.machine, { ssh }, world);
+    const machine = node.ID === firstId ? first.machine : machineOfNode(node, first.machine, { ssh }, io);
     const { engine, skep } = node.ID === firstId ? first : { engine: machine.engine(), skep: machine.skep() };
     const name = escapeControls(hostname);
     if ((await swarmInfo(skep)).NodeID !== node.ID)

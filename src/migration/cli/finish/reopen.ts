@@ -38,9 +38,9 @@ export const reopen = verb({
       }
     }
     const journal = await readJournal(skep);
-    const hosts = journal ? await reachNodes(journal.swarm, first, invocation.flags, invocation.world) : [];
+    const hosts = journal ? await reachNodes(journal.swarm, first, invocation.flags, invocation.io) : [];
     await mapAtMost(hosts, writesAtOnce, ({ engine }) => removeStandIns(engine));
-    invocation.world.stdout.write(instructions(await copyFolderOf(first.engine)));
+    invocation.io.stdout.write(instructions(await copyFolderOf(first.engine)));
   },
 });
 

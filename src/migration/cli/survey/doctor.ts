@@ -1,7 +1,7 @@
 // Runs the checks of `skep doctor` on the nodes, with the ports and the pool of the migration.
 import { groupBy, listSome } from "../../../base/index.js";
 import { checkHosts, type Target } from "../../../cli/doctor/index.js";
-import type { World } from "../../../cli/world.js";
+import type { Io } from "../../../cli/io.js";
 import type { MigrationHosts } from "../hosts.js";
 import { type Finding, type MigrationPlan, migrationPorts, type PlannedNode } from "../plan.js";
 
@@ -9,11 +9,11 @@ export async function doctorFindings(
   nodes: readonly PlannedNode[],
   { cluster }: MigrationPlan,
   hosts: MigrationHosts,
-  world: World,
+  io: Io,
 ): Promise<readonly Finding[]> {
   const targets = await Promise.all(nodes.map((node) => targetOf(node, hosts)));
   const options = { tcpPort: migrationPorts.manager, udpPort: migrationPorts.dataPath, pools: cluster.DefaultAddrPool };
-  const found = await checkHosts(targets, { ...options, besideDockerSwarm: true }, world);
+  const found = await checkHosts(targets, { ...options, besideDockerSwarm: true }, io);
   // The checks named "swarm" describe a Skep swarm, which does not exist yet.
   const problems = found.filter(({ Severity, Check }) => Severity !== "ok" && Check !== "swarm");
   const same = groupBy(problems, ({ Message, Remedy }) => `${Message}. ${Remedy}`);

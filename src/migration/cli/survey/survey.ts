@@ -1,8 +1,8 @@
 // Reads a Docker swarm, its hosts and its registries, and makes the plan with all findings. It changes nothing.
 
 import type { Client } from "../../../cli/client.js";
+import type { Io } from "../../../cli/io.js";
 import { withRepeatedNotice } from "../../../cli/slow-notice.js";
-import type { World } from "../../../cli/world.js";
 import type { MigrationHosts } from "../hosts.js";
 import { findLogins, type Logins } from "../logins.js";
 import type { MigrationPlan } from "../plan.js";
@@ -22,24 +22,20 @@ export interface SurveyOptions extends PlanOptions {
 export async function surveySwarm(
   hosts: MigrationHosts,
   options: SurveyOptions,
-  world: World,
+  io: Io,
 ): Promise<{ readonly plan: MigrationPlan; readonly logins: Logins }> {
   const { engine } = hosts.first;
-  const swarm = await withRepeatedNotice("reading the Docker swarm", readSwarm(engine), world);
+  const swarm = await withRepeatedNotice("reading the Docker swarm", readSwarm(engine), io);
   const ready = planNodes(swarm.nodes).filter(({ isReady }) => isReady);
   const attachable = new Set(swarm.networks.filter(({ Attachable }) => Attachable).map(({ Id }) => Id));
-  const facts = await withRepeatedNotice("inspecting the hosts", readHosts(ready, attachable, hosts), world);
+  const facts = await withRepeatedNotice("inspecting the hosts", readHosts(ready, attachable, hosts), io);
   const plan = makePlan(swarm, facts, options);
   const reached = ready.filter((_, at) => facts[at]?.failure === undefined);
   const without = options.choices["no-login"] ?? [];
   // A cluster that runs already reports its own problems.
   const ofHosts = options.skep
     ? []
-    : await withRepeatedNotice(
-        "checking the hosts and their network",
-        doctorFindings(reached, plan, hosts, world),
-        world,
-      );
-  const { logins, findings } = await findLogins(plan, { ...options, engine, without }, world);
+    : await withRepeatedNotice("checking the hosts and their network", doctorFindings(reached, plan, hosts, io), io);
+  const { logins, findings } = await findLogins(plan, { ...options, engine, without }, io);
   return { plan: { ...plan, findings: [...plan.findings, ...ofHosts, ...findings] }, logins };
 }

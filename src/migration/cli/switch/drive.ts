@@ -72,7 +72,7 @@ export class Driver {
       await this.back(group, downtime);
       return false;
     }
-    await retryDuringOutage(() => this.#recordSkepSpecs(group), this.#migration.world);
+    await retryDuringOutage(() => this.#recordSkepSpecs(group), this.#migration.io);
     await this.#record(group, "skep");
     progress.done(group.name, `moved${downtime.text()}`);
     return true;
@@ -85,7 +85,7 @@ export class Driver {
     const group =
       given.state === "returning"
         ? given
-        : await retryDuringOutage(() => recordSkepHomes(this.#migration, given), this.#migration.world);
+        : await retryDuringOutage(() => recordSkepHomes(this.#migration, given), this.#migration.io);
     await this.#record(group, "returning");
     const downtime = new Downtime("back", earlier);
     // A short limit makes a migration give up early. It must not cut short the way back from there.
@@ -106,7 +106,7 @@ export class Driver {
   }
 
   #record(group: GroupRecord, state: GroupState): Promise<void> {
-    return retryDuringOutage(() => this.#migration.journal.putGroup({ ...group, state }), this.#migration.world);
+    return retryDuringOutage(() => this.#migration.journal.putGroup({ ...group, state }), this.#migration.io);
   }
 
   /** Returns why the group did not arrive. */
@@ -117,12 +117,12 @@ export class Driver {
     timeoutMs: number,
     onWatch?: () => void,
   ): Promise<string | undefined> {
-    const { world } = this.#migration;
+    const { io } = this.#migration;
     const { progress, importer } = this.#parts;
     const done = new Set<string>();
     const firstSeenMs = new Map<string, number>();
     const facts = { stopsFirst: group.stopsFirst, hasContainers: group.containers.length > 0, done };
-    let [last, sinceMs] = ["", world.monotonic()];
+    let [last, sinceMs] = ["", io.monotonic()];
     for (let failingSinceMs: number | undefined; ; ) {
       try {
         const view = {
@@ -131,7 +131,7 @@ export class Driver {
           needsActiveNodes: this.#migration.needsActiveNodes,
         };
         const step = direction === "forward" ? nextStepForward(view) : nextStepBack(view);
-        const nowMs = world.monotonic();
+        const nowMs = io.monotonic();
         const isRepeated = last === nameOf(step);
         if (!isRepeated) [last, sinceMs] = [nameOf(step), nowMs];
         downtime.see(view, step, nowMs);
@@ -153,16 +153,16 @@ export class Driver {
         } else {
           if (step.key === watchKey) onWatch?.();
           progress.step(group.name, step.text);
-          await world.sleep(pollMs);
+          await io.sleep(pollMs);
         }
         failingSinceMs = undefined;
       } catch (error) {
         if (error instanceof TakenOver || !(error instanceof CliError)) throw error;
-        failingSinceMs ??= world.monotonic();
-        const isOver = world.monotonic() - failingSinceMs > Math.max(timeoutMs, outageMinMs);
+        failingSinceMs ??= io.monotonic();
+        const isOver = io.monotonic() - failingSinceMs > Math.max(timeoutMs, outageMinMs);
         if (!isTemporary(error) || isOver) return messageOf(error).replaceAll("\n", " ");
         progress.activity(group.name, `retrying: ${messageOf(error).replaceAll("\n", " ")}`);
-        await world.sleep(pollMs);
+        await io.sleep(pollMs);
       }
     }
   }

@@ -3,7 +3,7 @@
 import { mapAtMost } from "../../../base/index.js";
 import { type Client, filtersParam, segment } from "../../../cli/client.js";
 import { CliError } from "../../../cli/errors.js";
-import type { World } from "../../../cli/world.js";
+import type { Io } from "../../../cli/io.js";
 import type { Node, NodeAvailability, Service, Task } from "../../../docker/index.js";
 import type { MigrationHost, MigrationHosts } from "../hosts.js";
 import type { JournalWriter, SwarmRecord } from "../journal.js";
@@ -23,17 +23,17 @@ export class Migration {
   /** A manager of Skep's swarm. */
   readonly skep: Client;
   readonly journal: JournalWriter;
-  readonly world: World;
+  readonly io: Io;
   #swarm: SwarmRecord;
   #activeNodesUsers = 0;
   #lastTurn: Promise<unknown> = Promise.resolve();
 
-  constructor(swarm: SwarmRecord, parts: Pick<Migration, "hosts" | "skep" | "journal" | "world">) {
+  constructor(swarm: SwarmRecord, parts: Pick<Migration, "hosts" | "skep" | "journal" | "io">) {
     this.#swarm = swarm;
     this.hosts = parts.hosts;
     this.skep = parts.skep;
     this.journal = parts.journal;
-    this.world = parts.world;
+    this.io = parts.io;
   }
 
   get swarm(): SwarmRecord {
@@ -105,7 +105,7 @@ export class Migration {
       const slot = (await waiting())?.Slot;
       if (slot === undefined) continue;
       await overwriteService(engine, ID, scaledSpec(Spec, slot - 1));
-      if (await pollUntil(waiting, (task) => !task, { world: this.world, timeoutMs: withdrawMaxMs }))
+      if (await pollUntil(waiting, (task) => !task, { io: this.io, timeoutMs: withdrawMaxMs }))
         throw new CliError(`Docker has not scaled ${Spec.Name} down, so the Docker Swarm nodes stay paused`);
     }
   }

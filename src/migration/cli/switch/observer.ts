@@ -39,16 +39,16 @@ export class Observer {
   }
 
   #schedule() {
-    const { world } = this.#migration;
+    const { io } = this.#migration;
     const groups: GroupRecord[] = [];
     let startMs = 0;
     const views = this.#isRested.then(() => {
       this.#next = undefined;
-      startMs = world.monotonic();
+      startMs = io.monotonic();
       return this.#read(groups);
     });
     // A swarm that answers slowly is busy with the migration, so it gets half as long to itself.
-    const rest = () => world.sleep(Math.min(1000, Math.max(pauseMinMs, (world.monotonic() - startMs) / 2)));
+    const rest = () => io.sleep(Math.min(1000, Math.max(pauseMinMs, (io.monotonic() - startMs) / 2)));
     this.#isRested = views.then(rest, rest);
     return { groups, views };
   }

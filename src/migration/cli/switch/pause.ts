@@ -46,7 +46,7 @@ export async function settleNodes(migration: Migration, flags: RunFlags): Promis
   if (groups.some(({ state }) => state === "returning")) return;
   if (flags["keep-active"] || !needsPause(groups)) return activateNodes(migration);
   await pauseNodes(migration);
-  migration.world.stdout.write(`${pausedText}\n`);
+  migration.io.stdout.write(`${pausedText}\n`);
 }
 
 export function activateNodes(migration: Migration): Promise<void> {
@@ -65,7 +65,7 @@ export function activateNodes(migration: Migration): Promise<void> {
     await parkAgain(revived, migration);
     await migration.restoreNodes();
   };
-  return migration.inTurn(() => retryDuringOutage(activate, migration.world));
+  return migration.inTurn(() => retryDuringOutage(activate, migration.io));
 }
 
 export function needsPause(groups: readonly GroupRecord[]): boolean {
@@ -78,14 +78,14 @@ export const pausedText =
   "To allow that, pass --keep-active to 'skep move start' or 'skep move back'.";
 
 /** Returns when Docker has given up the tasks, because a waiting task would start on the next active node. */
-export async function parkAgain(revived: readonly ServiceRecord[], { hosts, world }: Migration): Promise<void> {
+export async function parkAgain(revived: readonly ServiceRecord[], { hosts, io }: Migration): Promise<void> {
   const { engine } = hosts.first;
   await mapAtMost(revived, callsAtOnce, async ({ id, name, spec }) => {
     for (const round of [1, 2] as const) await overwriteService(engine, id, parkedSpec(spec, round));
-    world.stderr.write(`WARNING: ${shown(revivedText(name))}.\n`);
+    io.stderr.write(`WARNING: ${shown(revivedText(name))}.\n`);
     const query = { filters: filtersParam({ service: [id] }) };
     const hasGivenUp = async () => !(await engine.get<Task[]>("/tasks", { query })).some(isWanted);
-    if (!(await pollUntil(hasGivenUp, Boolean, { world, timeoutMs: giveUpMaxMs })))
+    if (!(await pollUntil(hasGivenUp, Boolean, { io, timeoutMs: giveUpMaxMs })))
       throw new CliError(shown(`timed out waiting for Docker to shut down the tasks of ${name}`));
   });
 }

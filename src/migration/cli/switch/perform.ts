@@ -83,7 +83,7 @@ async function removeSkepNetwork(migration: Migration, dockerId: string): Promis
 }
 
 async function untilBridgesAreGone(migration: Migration, { networkIds }: GroupRecord, nodeId: string): Promise<void> {
-  const { hosts, world } = migration;
+  const { hosts, io } = migration;
   const networks = await Promise.all(networkIds.map((id) => hosts.first.engine.get<Network>(`/networks/${id}`)));
   const subnetsOf = ({ IPAM }: Network) => (IPAM.Config ?? []).map(({ Subnet }) => Subnet);
   const subnets = new Set(networks.flatMap(subnetsOf));
@@ -92,7 +92,7 @@ async function untilBridgesAreGone(migration: Migration, { networkIds }: GroupRe
     (await engine.get<Network[]>("/networks")).find(
       (each) => each.Driver === "bridge" && each.Scope === "local" && subnetsOf(each).some((one) => subnets.has(one)),
     );
-  const bridge = await pollUntil(findBridge, (found) => !found, { world, timeoutMs: bridgeMaxMs });
+  const bridge = await pollUntil(findBridge, (found) => !found, { io, timeoutMs: bridgeMaxMs });
   if (bridge) throw new CliError(`the network ${bridge.Name} on ${machine.name} is still in use`);
 }
 

@@ -2,9 +2,9 @@
 // and again while nothing changes.
 
 import { plural } from "../../../base/index.js";
+import type { Io } from "../../../cli/io.js";
 import { ProgressView } from "../../../cli/progress/render.js";
 import { repeat, silenceMaxMs } from "../../../cli/slow-notice.js";
-import type { World } from "../../../cli/world.js";
 import { shown } from "../plan-text.js";
 
 /** More lines would not fit a small terminal, and could not be redrawn. */
@@ -12,7 +12,7 @@ const liveLinesMax = 12;
 const nameWidthMax = 30;
 
 export class MigrationProgress {
-  readonly #world: World;
+  readonly #io: Io;
   readonly #view: ProgressView;
   readonly #steps = new Map<string, { readonly text: string; readonly sinceMs: number }>();
   readonly #nameWidth: number;
@@ -22,27 +22,25 @@ export class MigrationProgress {
   readonly #stopTicks: () => void;
   #done = 0;
 
-  constructor(groups: readonly { readonly name: string }[], world: World) {
-    this.#world = world;
-    this.#view = new ProgressView(world.stdout);
+  constructor(groups: readonly { readonly name: string }[], io: Io) {
+    this.#io = io;
+    this.#view = new ProgressView(io.stdout);
     this.#nameWidth = Math.min(nameWidthMax, Math.max(0, ...groups.map(({ name }) => shown(name).length)));
     this.#total = groups.length;
-    const { isTerminal } = world.stdout;
-    this.#stopTicks = repeat(isTerminal ? 1000 : silenceMaxMs, world, () =>
-      isTerminal ? this.#draw() : this.#remind(),
-    );
+    const { isTerminal } = io.stdout;
+    this.#stopTicks = repeat(isTerminal ? 1000 : silenceMaxMs, io, () => (isTerminal ? this.#draw() : this.#remind()));
   }
 
   step(group: string, text: string): void {
     this.activity(group, text);
-    if (this.#world.stdout.isTerminal) this.#draw();
+    if (this.#io.stdout.isTerminal) this.#draw();
     else if (this.#noted.get(group) !== text) this.#view.note(this.#line(group, text));
     this.#noted.set(group, text);
   }
 
   /** A step that is usually over at once. It is shown only if it lasts. */
   activity(group: string, text: string): void {
-    if (this.#steps.get(group)?.text !== text) this.#steps.set(group, { text, sinceMs: this.#world.monotonic() });
+    if (this.#steps.get(group)?.text !== text) this.#steps.set(group, { text, sinceMs: this.#io.monotonic() });
   }
 
   done(group: string, text: string): void {
@@ -61,7 +59,7 @@ export class MigrationProgress {
 
   warn(line: string): void {
     this.#view.erase();
-    this.#world.stderr.write(`${line}\n`);
+    this.#io.stderr.write(`${line}\n`);
     this.#draw();
   }
 
@@ -73,7 +71,7 @@ export class MigrationProgress {
   }
 
   #draw(): void {
-    if (!this.#world.stdout.isTerminal || this.#steps.size === 0) return;
+    if (!this.#io.stdout.isTerminal || this.#steps.size === 0) return;
     this.#view.show(
       [...this.#timedLines(), `overall progress: ${this.#done} out of ${plural(this.#total, "group")}`],
       [],
@@ -86,7 +84,7 @@ export class MigrationProgress {
   }
 
   #timedLines(): readonly string[] {
-    const nowMs = this.#world.monotonic();
+    const nowMs = this.#io.monotonic();
     return [...this.#steps]
       .slice(0, liveLinesMax)
       .map(([group, { text, sinceMs }]) => `${this.#line(group, text)} (${Math.floor((nowMs - sinceMs) / 1000)} s)`);

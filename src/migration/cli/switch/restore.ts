@@ -39,14 +39,14 @@ export function restore(migration: Migration, { record, docker }: ServiceView): 
 
 /** Restores global tasks. A paused node had kept its task of a global service, but would not get a new one. */
 async function restoreOnPausedNodes(migration: Migration, record: ServiceRecord): Promise<void> {
-  const { hosts, world } = migration;
+  const { hosts, io } = migration;
   await migration.changeNodes((_, original) => (original === "pause" ? "active" : original));
   try {
     await overwriteService(hosts.first.engine, record.id, record.spec);
     const isPlaced = (task: Task) => task.NodeID && task.Status.State !== "new" && task.Status.State !== "pending";
     const arePlaced = (tasks: readonly Task[]) => tasks.filter(isPlaced).length >= record.running;
     await pollUntil(() => wantedTasks(migration, record), arePlaced, {
-      world,
+      io,
       timeoutMs: placeMaxMs,
       everyMs: pollMs / 2,
     });
@@ -62,14 +62,14 @@ async function wantedTasks({ hosts }: Migration, { id }: ServiceRecord): Promise
 
 /** A constraint holds for all slots of a service. So the other nodes are paused, and the service grows by one slot. */
 async function placeSlot(migration: Migration, record: ServiceRecord, slot: number, nodeId: string): Promise<void> {
-  const { hosts, world } = migration;
+  const { hosts, io } = migration;
   const { engine } = hosts.first;
   await migration.journal.check();
   await migration.changeNodes((id, original) => (id === nodeId ? "active" : original === "drain" ? original : "pause"));
   await overwriteService(engine, record.id, scaledSpec(record.spec, slot));
   const findTask = async () => (await wantedTasks(migration, record)).find((each) => each.Slot === slot);
   const task = await pollUntil(findTask, (found) => !!found?.NodeID, {
-    world,
+    io,
     timeoutMs: placeMaxMs,
     everyMs: pollMs / 2,
   });

@@ -1,7 +1,7 @@
 // Keeps the fast path's tables current. It runs beside the reconciler, and nothing waits for it: the bridges carry all
 // frames that the fast path does not take.
 
-import { type Gauge, messageOf, ProblemLog, sleep, Wake, type World } from "../../../base/index.js";
+import { type Environment, type Gauge, messageOf, ProblemLog, sleep, Wake } from "../../../base/index.js";
 import { type Batch, nft } from "../batch.js";
 import { CheckPeriod } from "../check-period.js";
 import { isSameSet } from "../collections.js";
@@ -20,7 +20,7 @@ const gatherMs = 500;
 /** A container may end between the read and the change, and older kernels then refuse the whole change. */
 const triesMax = 3;
 
-export interface FastPathModules extends Omit<World, "random"> {
+export interface FastPathModules extends Omit<Environment, "random"> {
   /** Returns the output of a program. Rejects if the program fails. */
   readonly call: (batch: Batch) => Promise<string | undefined>;
 }

@@ -7,7 +7,7 @@ import { AccessRole } from "../../../../src/gen/skep/v1/access.js";
 import { Login } from "../../../../src/gen/skep/v1/login.js";
 import { specOf } from "../../../../src/store/index.js";
 import { apiTransport } from "../../../cli/support/cluster.js";
-import { fakeWorld } from "../../../cli/support/world.js";
+import { fakeIo } from "../../../cli/support/io.js";
 import { refused, twoStacks } from "./swarm.js";
 
 const image = "registry.test/shop/app:latest";
@@ -32,13 +32,13 @@ async function start() {
   const transport = apiTransport(api, { kind: "remote", address: "10.0.0.9", credentialId });
   const skep = async (line: string, fields = `image: ${image}`) => {
     const files = { [resolve("compose.yaml")]: `services: {app: {${fields}}}` };
-    const world = fakeWorld({
+    const io = fakeIo({
       transport,
       files,
       sleepsInRealTime: true,
       env: { SKEP_HOST: "unix:///skep.sock", DOCKER_AUTH_CONFIG: ownLogin },
     });
-    return { exit: await runCli(line.split(" "), world), out: world.out(), err: world.err() };
+    return { exit: await runCli(line.split(" "), io), out: io.out(), err: io.err() };
   };
   const stored = () => [...store.table("service").by("name", "shop_app")].map((row) => specOf(store, row))[0]?.task;
   return { ...swarm, registry, skep, stored };

@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { expect, test } from "vitest";
 import { runCli } from "../../../../src/cli/index.js";
 import { apiTransport } from "../../../cli/support/cluster.js";
-import { fakeWorld } from "../../../cli/support/world.js";
+import { fakeIo } from "../../../cli/support/io.js";
 import { privileged, service, twoStacks } from "./swarm.js";
 
 async function start(stack = "shop") {
@@ -15,17 +15,17 @@ async function start(stack = "shop") {
   const deploy = async (services: string, rest = "", ...flags: readonly string[]) => {
     const first = "first: {image: a, secrets: [new]}";
     const file = `services: {${first}, ${services}}\nsecrets: {new: {content: a}}\n${rest}`;
-    const world = fakeWorld({ transport, sleepsInRealTime: true, files: { [resolve("compose.yaml")]: file } });
-    const exit = await runCli(["stack", "deploy", "-d", "--resolve-image=never", ...flags, stack], world);
-    return { exit, err: world.err() };
+    const io = fakeIo({ transport, sleepsInRealTime: true, files: { [resolve("compose.yaml")]: file } });
+    const exit = await runCli(["stack", "deploy", "-d", "--resolve-image=never", ...flags, stack], io);
+    return { exit, err: io.err() };
   };
   const objects = () => [
     ...(["service", "secret", "config"] as const).flatMap((kind) => [...store.table(kind).all()]),
     ...[...store.table("network").all()].filter(({ removedAt }) => !removedAt),
   ];
   const rollBack = async (...flags: readonly string[]) => {
-    const world = fakeWorld({ transport });
-    return { exit: await runCli(["stack", "rollback", "-d", ...flags, "shop"], world), err: world.err() };
+    const io = fakeIo({ transport });
+    return { exit: await runCli(["stack", "rollback", "-d", ...flags, "shop"], io), err: io.err() };
   };
   return { ...swarm, deploy, rollBack, objects };
 }

@@ -32,8 +32,8 @@ async function runTask({ writer }: Swarm, serviceId: string, revision = 1): Prom
 async function serveExecs({ node, store, writer }: Swarm): Promise<void> {
   const row = store.table("node").get(workerId);
   await writer.update((tx) => tx.put("node", Node.fromPartial({ ...row, description: { level: 3 } })));
-  const world = { clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
-  const broker = new ExecBroker({ ...world, store, offer: () => false });
+  const environment = { clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
+  const broker = new ExecBroker({ ...environment, store, offer: () => false });
   node.parts.execs = broker;
 }
 

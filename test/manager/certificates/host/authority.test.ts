@@ -81,8 +81,12 @@ async function start(names: readonly string[], binding = `kid-1:${hmacKey}\n`) {
     leading.abort();
     memory.changeLeader();
     const { signal } = (leading = new AbortController());
-    const world = { clock: systemClock, acme: { ...hostAcme(process.env), resolve: async () => undefined } };
-    const issuer = new CertificateIssuer({ ...memory, ...world, confirmations: () => ({ serving: 1, waiting: 0 }) });
+    const environment = { clock: systemClock, acme: { ...hostAcme(process.env), resolve: async () => undefined } };
+    const issuer = new CertificateIssuer({
+      ...memory,
+      ...environment,
+      confirmations: () => ({ serving: 1, waiting: 0 }),
+    });
     issuer.run(signal).catch((error: unknown) => signal.aborted || expect.fail(String(error)));
   };
   const state = (name = shop) => certificateStateOf(memory.store, { name }, Date.now());

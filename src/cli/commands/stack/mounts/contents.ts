@@ -43,7 +43,7 @@ export class ContentsReader {
   constructor(untrackedPaths: readonly string[], context: CommandContext) {
     this.#untrackedPaths = untrackedPaths;
     this.#context = context;
-    this.#git = new Git(context.world);
+    this.#git = new Git(context.io);
   }
 
   async read(state: PathState, plan: MountPlan): Promise<PathContents> {
@@ -108,7 +108,7 @@ export class ContentsReader {
       {
         path: path.path,
         isReadOnly,
-        isCi: isAuto || Boolean(this.#context.world.env["CI"]),
+        isCi: isAuto || Boolean(this.#context.io.env["CI"]),
         untrackedPaths: sendsAll ? [path.path] : this.#untrackedPaths,
         mountPoints: new Map(
           inner.map(([name, { Type, Source = "" }]) => [name, (Type === "bind" && localKindOf(Source)) || "directory"]),

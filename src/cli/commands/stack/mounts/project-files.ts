@@ -173,16 +173,16 @@ export class ProjectFiles {
 
   #report(): void {
     const { isPlan, isQuiet } = this.#options;
-    const { world } = this.#context;
+    const { io } = this.#context;
     const notes = this.#all.flatMap(
       ({ state, contents }) => contents?.notes?.map((text) => `Files ${state.path.shown}: ${text}`) ?? [],
     );
     const changes = [...this.mounts].flatMap(([service, mounts]) =>
       mounts.flatMap((mount) => (mount.Previous && !isPlan ? `Service ${service}, ${mountLine(mount)}` : [])),
     );
-    if (!isQuiet) for (const line of [...notes, ...changes]) world.stderr.write(`${escapeControls(line)}\n`);
+    if (!isQuiet) for (const line of [...notes, ...changes]) io.stderr.write(`${escapeControls(line)}\n`);
     const own = this.#all.flatMap(({ contents }) => contents?.warnings ?? []);
-    warn([...own, ...pinnedWarning(this.#all), ...leftBehindWarning(this.#all)].map(escapeControls), world);
+    warn([...own, ...pinnedWarning(this.#all), ...leftBehindWarning(this.#all)].map(escapeControls), io);
   }
 }
 

@@ -15,10 +15,10 @@ export function comeBack(
   target: Target,
   key: UnlockKey,
   timeoutMs: number,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<string | undefined> {
   let steady: { readonly pid: number; readonly sinceMs: number } | undefined;
-  return waitUntilClear(world, timeoutMs + steadyMs, async (signal) => {
+  return waitUntilClear(io, timeoutMs + steadyMs, async (signal) => {
     const before = steady;
     steady = undefined;
     const blocker = await blockerOf(target, key, client.until(signal), signal);
@@ -26,8 +26,8 @@ export function comeBack(
     const installation = await readInstallation(target.machine);
     if (!runsBuild(installation, target.build))
       return "skep.service is not running the newly installed binary: see 'systemctl cat skep'";
-    steady = before?.pid === installation.pid ? before : { pid: installation.pid, sinceMs: world.monotonic() };
-    return world.monotonic() - steady.sinceMs >= steadyMs ? undefined : "its daemon does not stay running";
+    steady = before?.pid === installation.pid ? before : { pid: installation.pid, sinceMs: io.monotonic() };
+    return io.monotonic() - steady.sinceMs >= steadyMs ? undefined : "its daemon does not stay running";
   });
 }
 

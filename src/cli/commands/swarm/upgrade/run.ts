@@ -27,24 +27,24 @@ const defaultTimeoutMs = 120_000;
 const nanosecondsPerMs = 1_000_000;
 const namesShownMax = 10;
 
-export async function upgradeSwarm(flags: UpgradeFlags, { client, world }: CommandContext): Promise<void> {
+export async function upgradeSwarm(flags: UpgradeFlags, { client, io }: CommandContext): Promise<void> {
   const timeoutMs = flags.timeout === undefined ? defaultTimeoutMs : flags.timeout / nanosecondsPerMs;
   if (timeoutMs < 1000) throw new CliError("--timeout: must be at least 1s");
   const nodes = await client.get<readonly Node[]>("/nodes");
-  const targets = await surveyNodes(nodes, flags, { client, world });
+  const targets = await surveyNodes(nodes, flags, { client, io });
   const due = targets.filter(({ installation, build }) => !runsBuild(installation, build));
   const skipped = nodes.length === targets.length ? "" : ` Skipped ${plural(nodes.length - targets.length, "node")}.`;
-  world.stdout.write(planText(targets));
-  if (due.length === 0) return world.stdout.write(`Nothing to upgrade.${skipped}\n`);
+  io.stdout.write(planText(targets));
+  if (due.length === 0) return io.stdout.write(`Nothing to upgrade.${skipped}\n`);
 
   const pausing = due.filter(({ node }) => losesQuorum(node, nodes));
   const warnings = warningsOf(due, pausing);
-  for (const warning of warnings) world.stdout.write(`WARNING: ${warning}\n`);
+  for (const warning of warnings) io.stdout.write(`WARNING: ${warning}\n`);
   if (flags.plan === true) return;
-  if (warnings.length > 0 && flags.yes !== true && !(await confirm("Upgrade anyway?", world)))
+  if (warnings.length > 0 && flags.yes !== true && !(await confirm("Upgrade anyway?", io)))
     throw new CliError("Nothing was changed. Add --yes to accept the warnings.");
 
-  const run: Run = { client, world, timeoutMs, watched: idsOf(targets), mayLoseQuorum: idsOf(pausing) };
+  const run: Run = { client, io, timeoutMs, watched: idsOf(targets), mayLoseQuorum: idsOf(pausing) };
   const left = new Map(due.map((target) => [target.node.ID, target]));
   try {
     while (left.size > 0) {
@@ -59,7 +59,7 @@ export async function upgradeSwarm(flags: UpgradeFlags, { client, world }: Comma
       `${error.message}\nThe upgrade has stopped.${rest} Fix the problem, then run the same command again.`,
     );
   }
-  world.stdout.write(`Upgraded ${plural(due.length, "node")}.${skipped}\n`);
+  io.stdout.write(`Upgraded ${plural(due.length, "node")}.${skipped}\n`);
 }
 
 function idsOf(targets: readonly Target[]): ReadonlySet<string> {
@@ -100,7 +100,7 @@ function warningsOf(due: readonly Target[], pausing: readonly Target[]): readonl
 /** Asks again before each node, because the leader may have changed and another node may have failed. */
 async function nextTarget(left: ReadonlyMap<string, Target>, run: Run): Promise<Target> {
   let next: Target | undefined;
-  const blocker = await waitUntilClear(run.world, run.timeoutMs, async (signal) => {
+  const blocker = await waitUntilClear(run.io, run.timeoutMs, async (signal) => {
     const nodes = await run.client.until(signal).get<readonly Node[]>("/nodes");
     const failed = nodes.find((node) => run.watched.has(node.ID) && nodeBlocker(node) !== undefined);
     if (failed !== undefined) return `${nodeName(failed)}: ${nodeBlocker(failed)}`;
@@ -117,12 +117,12 @@ async function nextTarget(left: ReadonlyMap<string, Target>, run: Run): Promise<
 }
 
 async function upgradeNode(target: Target, run: Run): Promise<void> {
-  const { client, world } = run;
+  const { client, io } = run;
   const { node, machine, found } = target;
   const name = nodeName(node);
   const key = node.ManagerStatus ? await client.get<UnlockKey>("/swarm/unlockkey") : { UnlockKey: "" };
   const before = await runningTasks(node, client);
-  world.stdout.write(`${name}: installing ${found.name}\n`);
+  io.stdout.write(`${name}: installing ${found.name}\n`);
   await installPackage(machine, found).catch((error: unknown) => {
     throw error instanceof CliError ? new CliError(`${name}: ${error.message}`) : error;
   });
@@ -133,7 +133,7 @@ async function upgradeNode(target: Target, run: Run): Promise<void> {
     );
   const after = new Set(await runningTasks(node, client));
   const kept = before.filter((id) => after.has(id)).length;
-  world.stdout.write(`${name}: back, ${kept} of ${plural(before.length, "task")} kept running\n`);
+  io.stdout.write(`${name}: back, ${kept} of ${plural(before.length, "task")} kept running\n`);
 }
 
 async function runningTasks({ ID }: Node, client: Client): Promise<readonly string[]> {

@@ -27,7 +27,7 @@ export interface Target {
 export async function surveyNodes(
   nodes: readonly Node[],
   flags: UpgradeFlags,
-  { client, world }: CommandContext,
+  { client, io }: CommandContext,
 ): Promise<readonly Target[]> {
   refuseUnknownNodes(nodes, flags);
   const chosen = inUpgradeOrder(withoutSkipped(nodes, flags.skip ?? []));
@@ -35,14 +35,14 @@ export async function surveyNodes(
     const [name, blocker] = [nodeName(node), nodeBlocker(node)];
     if (blocker !== undefined) throw new CliError(`${name}: ${blocker}. Fix the node, or add --skip ${name}`);
   });
-  const first = machineOf(client, world);
+  const first = machineOf(client, io);
   const { NodeID: firstId } = (await client.get<Info>("/info")).Swarm;
-  const releases = new Releases(flags.release, world);
+  const releases = new Releases(flags.release, io);
   const builds = new Map<Package, Promise<Build>>();
 
   const targets = await onEachHost(chosen, async (node): Promise<Target> => {
     const isFirst = node.ID === firstId && givenUrl(node, flags) === undefined;
-    const machine = (isFirst ? first : undefined) ?? machineOfNode(node, first, flags, world);
+    const machine = (isFirst ? first : undefined) ?? machineOfNode(node, first, flags, io);
     const name = nodeName(node);
     const version = await versionOn(machine, node);
     const installation = await readInstallation(machine);

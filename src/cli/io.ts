@@ -114,7 +114,7 @@ export type Address =
 /** Rejects with the operating system's error (its `code`) when nobody answers. */
 export type HttpTransport = (address: Address, request: HttpRequest) => Promise<HttpResponse>;
 
-export interface World {
+export interface Io {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly stdin: Input;
   readonly stdout: Output;

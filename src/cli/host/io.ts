@@ -1,10 +1,10 @@
-// The real world: the streams, clock and files of this process, and the sockets of daemons.
+// The real I/O: the streams, clock and files of this process, and the sockets of daemons.
 
 import { createInterface, type Interface } from "node:readline";
 import { addAbortSignal, Writable } from "node:stream";
 import { credentialHelpers, systemClock } from "../../base/host/index.js";
 import { sleep } from "../../base/index.js";
-import type { Input, Output, World } from "../world.js";
+import type { Input, Io, Output } from "../io.js";
 import { createSecretFile, exists, openFile, writeSecretFile } from "./files.js";
 import { type MachinesOptions, realMachines } from "./machines.js";
 import { realTerminal } from "./terminal.js";
@@ -12,7 +12,7 @@ import { httpTransport } from "./transport.js";
 
 const defaultColumns = 80;
 
-export function realWorld(loadDaemon: World["loadDaemon"], options: MachinesOptions): World {
+export function realIo(loadDaemon: Io["loadDaemon"], options: MachinesOptions): Io {
   const { runProgram, tunnel } = realMachines(options);
   return {
     env: process.env,

@@ -1,4 +1,4 @@
-// The router between the places of a world: it wires the hosts, closes their ports, and visits them.
+// The router between the places of a topology: it wires the hosts, closes their ports, and visits them.
 
 import { isIPv6 } from "node:net";
 import type { Host } from "../host.js";
@@ -133,7 +133,7 @@ export class Internet extends Switch {
   }
 
   override delay(): Promise<void> {
-    return Promise.reject(new Error("in a world, the host's place has the delay"));
+    return Promise.reject(new Error("in a topology, the host's place has the delay"));
   }
 
   #endsOf(number: number): readonly { readonly router: Namespaces; readonly bridge: string }[] {

@@ -1,10 +1,10 @@
 // A terminal, a clock and a daemon that a test controls.
 
 import { setTimeout } from "node:timers/promises";
-import type { HttpRequest, HttpResponse, HttpTransport, World } from "../../../src/cli/index.js";
+import type { HttpRequest, HttpResponse, HttpTransport, Io } from "../../../src/cli/index.js";
 import { daemonFlags } from "../../../src/daemon/flags.js";
 
-export interface FakeWorldOptions {
+export interface FakeIoOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly stdin?: string | Uint8Array;
   readonly nowMs?: number;
@@ -16,12 +16,12 @@ export interface FakeWorldOptions {
   /** Takes the written files instead of a disk. */
   readonly written?: Map<string, string>;
   readonly transport: HttpTransport;
-  readonly runProgram?: World["runProgram"];
+  readonly runProgram?: Io["runProgram"];
   /** For a command that sleeps beside its work, as a deploy does between the renewals of its lock. */
   readonly sleepsInRealTime?: boolean;
 }
 
-export interface FakeWorld extends World {
+export interface FakeIo extends Io {
   readonly out: () => string;
   readonly err: () => string;
   /** Acts as if Ctrl-C were pressed. */
@@ -37,7 +37,7 @@ function bytesOf(text: string | Uint8Array): Uint8Array {
 }
 
 /** Sleeping takes no time and moves the clock. */
-export function fakeWorld(options: FakeWorldOptions): FakeWorld {
+export function fakeIo(options: FakeIoOptions): FakeIo {
   const texts = { out: "", err: "" };
   let clockMs = 0;
   const startMs = options.nowMs ?? Date.UTC(2026, 10, 20, 12);

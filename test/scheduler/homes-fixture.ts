@@ -44,7 +44,7 @@ afterEach(async () => {
   for (const stop of running.splice(0)) await stop();
 });
 
-export async function homesWorld({ level = 5, keepsData = false } = {}) {
+export async function homesFixture({ level = 5, keepsData = false } = {}) {
   const m = memoryStore();
   /** By "node volume". */
   const copies = new Map<string, VolumeCopy>();
@@ -83,7 +83,7 @@ export async function homesWorld({ level = 5, keepsData = false } = {}) {
       status: { ...status, since },
     } as never);
   };
-  const world = {
+  const fixture = {
     ...m,
     warnings,
     counted,
@@ -144,7 +144,7 @@ export async function homesWorld({ level = 5, keepsData = false } = {}) {
         const status = { ...(row.status as TaskStatus), state: TaskState[state], timestamp: wallTime(m.clock.now()) };
         tx.put("task", { ...row, desiredState, status: { ...status, ...more } });
       }),
-    end: (id: string) => world.setState(id, "SHUTDOWN", "SHUTDOWN"),
+    end: (id: string) => fixture.setState(id, "SHUTDOWN", "SHUTDOWN"),
     node: (id: string, options = {}) => write((tx) => tx.put("node", nodeRow(id, options))),
     home: (home: string, more = {}) =>
       write((tx) => tx.put("volume", Volume.fromPartial({ id: "data", home, service: "db", slot: 1, ...more }))),
@@ -154,7 +154,7 @@ export async function homesWorld({ level = 5, keepsData = false } = {}) {
     tx.put("cluster", { ...cluster, level, spec: cluster.spec && { ...cluster.spec, dataPolicy: "follow" } });
     for (const id of ["n1", "n2", "n3"]) tx.put("node", nodeRow(id));
   });
-  return world;
+  return fixture;
 }
 
 export const down = { state: "DOWN" };

@@ -1,4 +1,4 @@
-// A shop in a world: a site and a published port on one node, and the data on another.
+// A shop in a topology: a site and a published port on one node, and the data on another.
 
 import { randomUUID } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { eventually } from "../eventually.js";
 import type { Host } from "../host.js";
 import { type Image, layBusybox } from "../images.js";
 import { skep } from "../network-health.js";
-import type { World } from "./index.js";
+import type { Topology } from "./index.js";
 
 const bodyBytes = 300_000;
 
@@ -58,12 +58,12 @@ export interface SwarmOptions {
 
 /** Runs `init` with `address` on h1, and the printed command on all others. */
 export async function formSwarm(
-  world: World,
+  topology: Topology,
   address: string,
   { doors = {}, heartbeat }: SwarmOptions = {},
 ): Promise<string> {
-  const [first, ...others] = world.all as [Host, ...Host[]];
-  await Promise.all(world.all.map((host) => host.startDaemon()));
+  const [first, ...others] = topology.all as [Host, ...Host[]];
+  await Promise.all(topology.all.map((host) => host.startDaemon()));
   const printed = await skep(first, `swarm init${address && ` --advertise-addr ${address}`}`);
   if (heartbeat) await skep(first, `swarm update --dispatcher-heartbeat ${heartbeat}`);
   const [, command = "", door = ""] = /skep (swarm join --token \S+) (\S+)/.exec(printed) ?? [];
@@ -73,7 +73,7 @@ export async function formSwarm(
 
 /** The hosts must have the shop's images. */
 export async function deployShop(
-  world: World,
+  topology: Topology,
   on: { readonly web: Host; readonly db: Host },
   shop = fileShop,
 ): Promise<void> {
@@ -86,28 +86,28 @@ export async function deployShop(
     web: { ...service("web", { "skep.http": "http://shop.test:80" }), ports: ["8080:80"] },
     db: { ...service("db"), volumes: ["data:/data"] },
   };
-  const file = join(world.host(1).folder, "shop.json");
+  const file = join(topology.host(1).folder, "shop.json");
   writeFileSync(file, JSON.stringify({ services, volumes: { data: {} } }));
-  await skep(world.host(1), `stack deploy -d --resolve-image never -c ${file} shop`);
+  await skep(topology.host(1), `stack deploy -d --resolve-image never -c ${file} shop`);
 }
 
 /**
  * Sends a large order through the site and through the published port of each host, from the internet. Each order
  * passes the overlay network to the database, and comes back whole. Returns the marker that filled the orders.
  */
-export async function order(world: World, ...doors: readonly Host[]): Promise<string> {
+export async function order(topology: Topology, ...doors: readonly Host[]): Promise<string> {
   const marker = `marker-${randomUUID()}`;
   const input = marker.repeat(bodyBytes / marker.length);
   for (const door of doors) {
     for (const port of [80, 8080]) {
-      const url = `http://${joinAddress(world.internet.publicAddress(door), port)}/cgi-bin/order?${marker}`;
+      const url = `http://${joinAddress(topology.internet.publicAddress(door), port)}/cgi-bin/order?${marker}`;
       const curl = [
         "curl",
         "-fsS",
         "--noproxy",
         "*",
         "-m",
-        world.internet.isSlow ? "40" : "10",
+        topology.internet.isSlow ? "40" : "10",
         "-H",
         "Host: shop.test",
         "-H",
@@ -117,7 +117,7 @@ export async function order(world: World, ...doors: readonly Host[]): Promise<st
         url,
       ];
       await within(`an order at ${url}`, async () => {
-        expect((await world.internet.visit(curl, { input })).stdout.length).toBe(input.length);
+        expect((await topology.internet.visit(curl, { input })).stdout.length).toBe(input.length);
       });
     }
   }
@@ -125,21 +125,21 @@ export async function order(world: World, ...doors: readonly Host[]): Promise<st
 }
 
 /** The markers that the database has stored. */
-export async function rowsOf(world: World, shop = fileShop): Promise<string> {
-  return await skep(world.host(1), `service exec ${shop.listRows}`);
+export async function rowsOf(topology: Topology, shop = fileShop): Promise<string> {
+  return await skep(topology.host(1), `service exec ${shop.listRows}`);
 }
 
 /** Whether somebody on the internet can read the orders at these hosts. */
-export async function isReadable(world: World, ...doors: readonly Host[]): Promise<boolean> {
-  const capture = await world.internet.capture();
-  const marker = await order(world, ...doors);
+export async function isReadable(topology: Topology, ...doors: readonly Host[]): Promise<boolean> {
+  const capture = await topology.internet.capture();
+  const marker = await order(topology, ...doors);
   return (await capture.stop()).includes(marker);
 }
 
 /** Waits until `node inspect` shows these paths of the host, each with a round trip. */
-export async function untilPaths(world: World, host: Host, paths: readonly (string | RegExp)[]): Promise<void> {
+export async function untilPaths(topology: Topology, host: Host, paths: readonly (string | RegExp)[]): Promise<void> {
   await within(`the paths of ${host.name}`, async () => {
-    const shown = await skep(world.host(1), `node inspect --pretty ${host.name}`);
+    const shown = await skep(topology.host(1), `node inspect --pretty ${host.name}`);
     const lines = [...shown.matchAll(/^ Path:\s+(.*?)(, [\d.]+ ms)?$/gm)].map(([, path, time]) =>
       time ? path : `${path}!`,
     );
@@ -148,10 +148,10 @@ export async function untilPaths(world: World, host: Host, paths: readonly (stri
 }
 
 /** Waits until the problems of the nodes are these, and returns their text. */
-export async function untilProblems(world: World, kinds: readonly string[]): Promise<string> {
+export async function untilProblems(topology: Topology, kinds: readonly string[]): Promise<string> {
   let text = "";
   await within(`the problems are [${kinds.join(", ")}]`, async () => {
-    const { json } = await world.host(1).daemon.http.ok("GET", "/skep/v1/problems");
+    const { json } = await topology.host(1).daemon.http.ok("GET", "/skep/v1/problems");
     const found = (json as ProblemList).Problems.filter(({ Object: { Type } }) => Type === "node");
     text = JSON.stringify(found);
     expect(
@@ -162,6 +162,6 @@ export async function untilProblems(world: World, kinds: readonly string[]): Pro
   return text;
 }
 
-export function showLogs(world: World): void {
-  for (const { name, daemon } of world.all) console.error(name, daemon.log(25));
+export function showLogs(topology: Topology): void {
+  for (const { name, daemon } of topology.all) console.error(name, daemon.log(25));
 }

@@ -1,22 +1,22 @@
-// Tests that each place of a world behaves as test/e2e/support/worlds/places.ts says.
+// Tests that each place of a topology behaves as test/e2e/support/topologies/places.ts says.
 
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { eventually, type Host } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { startWorld, type World } from "../support/worlds/index.js";
+import { startTopology, type Topology } from "../support/topologies/index.js";
 
 const port = 7000;
 const nobody = "no answer";
 
-onRealHosts("worlds", () => {
+onRealHosts("topologies", () => {
   describe(...needs(["socat", "tcpdump", "wg", "wireguard-go"], "seven hosts", { timeout: 300_000 }), () => {
-    let world: World;
-    const h = (number: number): Host => world.host(number);
+    let topology: Topology;
+    const h = (number: number): Host => topology.host(number);
 
     beforeAll(async () => {
-      world = await startWorld(
+      topology = await startTopology(
         [
           { kind: "public", hasPrivateNetwork: true, hasIpv6: true },
           { kind: "public", hasPrivateNetwork: true },
@@ -28,30 +28,30 @@ onRealHosts("worlds", () => {
         ],
         { images: [] },
       );
-      await Promise.all(world.all.map(listen));
+      await Promise.all(topology.all.map(listen));
     }, 300_000);
 
     afterAll(async () => {
-      await world.end();
-      expect(world.leftovers()).toEqual([]);
+      await topology.end();
+      expect(topology.leftovers()).toEqual([]);
     });
 
     test("public hosts see each other's addresses, and their private network has MTU 1450", async () => {
       expect(await seenAs(h(1), "203.0.113.2")).toBe("h2 203.0.113.1");
-      expect(await seenAs(h(1), world.internet.privateAddress(h(2)))).toBe("h2 10.0.0.11");
+      expect(await seenAs(h(1), topology.internet.privateAddress(h(2)))).toBe("h2 10.0.0.11");
       expect([await fits(h(1), "10.0.0.12", 1450), await fits(h(1), "10.0.0.12", 1451)]).toEqual([true, false]);
       expect(await seenAs(h(3), "10.0.0.12")).toBe(nobody);
     });
 
     test("a cloud translates in both directions, has no hairpin, and drops foreign sources", async () => {
-      expect([h(4).address, world.internet.publicAddress(h(4))]).toEqual(["172.31.0.14", "203.0.113.4"]);
+      expect([h(4).address, topology.internet.publicAddress(h(4))]).toEqual(["172.31.0.14", "203.0.113.4"]);
       expect(await seenAs(h(4), "203.0.113.1")).toBe("h1 203.0.113.4");
       expect(await seenAs(h(1), "203.0.113.3")).toBe("h3 203.0.113.1");
       expect(await seenAs(h(3), h(4).address)).toBe("h4 172.31.0.13");
       expect(await seenAs(h(3), "203.0.113.4")).toBe(nobody);
       expect(await seenAs(h(1), h(4).address)).toBe(nobody);
       await h(3).exec(["ip", "addr", "add", "203.0.113.3/32", "dev", "lo"]);
-      const capture = await world.internet.capture();
+      const capture = await topology.internet.capture();
       await send(h(3), "own-source", "203.0.113.1:9");
       await send(h(3), "foreign-source", "203.0.113.1:9,bind=203.0.113.3");
       const seen = await capture.stop();
@@ -73,15 +73,15 @@ onRealHosts("worlds", () => {
 
     test("a closed port is closed to hosts and visitors, and a capture holds only what hosts send outside", async () => {
       const visit = (text: string) =>
-        world.internet.visit(["socat", "-", `TCP:203.0.113.2:${port},connect-timeout=2`], {
+        topology.internet.visit(["socat", "-", `TCP:203.0.113.2:${port},connect-timeout=2`], {
           input: text,
           mayFail: true,
         });
-      await world.internet.closePort(h(2), `${port}/tcp`);
+      await topology.internet.closePort(h(2), `${port}/tcp`);
       expect([await seenAs(h(1), "203.0.113.2"), (await visit("")).code]).toEqual([nobody, 1]);
       expect(await seenAs(h(1), "10.0.0.12")).toBe("h2 10.0.0.11");
-      await world.internet.openPort(h(2), `${port}/tcp`);
-      const capture = await world.internet.capture();
+      await topology.internet.openPort(h(2), `${port}/tcp`);
+      const capture = await topology.internet.capture();
       expect((await visit("by-a-visitor")).stdout).toContain("h2");
       await send(h(1), "in-private", "10.0.0.12:9");
       await send(h(1), "in-public", "203.0.113.2:9");
@@ -90,15 +90,15 @@ onRealHosts("worlds", () => {
     });
 
     test("a port that allows replies is closed only to strangers", async () => {
-      await world.internet.closePort(h(2), `${port}/tcp`, { allowsReplies: true });
-      await world.internet.closePort(h(2), "7001/tcp", { allowsReplies: true });
+      await topology.internet.closePort(h(2), `${port}/tcp`, { allowsReplies: true });
+      await topology.internet.closePort(h(2), "7001/tcp", { allowsReplies: true });
       expect(await seenAs(h(1), "203.0.113.2")).toBe(nobody);
       expect(await seenAs(h(2), "203.0.113.1", ",sourceport=7001")).toBe("h1 203.0.113.2");
-      await world.internet.openPort(h(2), `${port}/tcp`);
+      await topology.internet.openPort(h(2), `${port}/tcp`);
     });
 
     test("a later tunnel has MTU 1280, and a host keeps its place and its tunnel through a reboot", async () => {
-      const { tunnel } = world.internet;
+      const { tunnel } = topology.internet;
       await tunnel.up(h(1), h(3), h(5));
       for (const host of [h(1), h(3), h(5)]) {
         await host.shutDown("power cut");

@@ -4,7 +4,7 @@ import type { Metrics } from "./metrics.js";
 import type { Random } from "./random.js";
 
 /** The injected services that most parts need. */
-export interface World {
+export interface Environment {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

@@ -31,7 +31,7 @@ export type Place =
   /** 2001:db8:N::1 is on eth0, and the host has no IPv4 address or route. */
   | { readonly kind: "ipv6" };
 
-/** A host's connection to its world. */
+/** A host's connection to its topology. */
 export interface Access {
   /** On eth0. */
   readonly address: string;
