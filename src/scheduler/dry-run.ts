@@ -95,7 +95,7 @@ export function dataWaitOf(view: View, task: Task, nodes: NodeSet, nowMs: number
     nodes,
     group,
     task,
-    findings: nothingFound,
+    locations: nothingFound,
     nowMs,
   });
   return decision.kind === "wait" ? decision.wait : undefined;
@@ -174,7 +174,7 @@ function placeRun(view: View, run: readonly PlannedTask[], nodes: NodeSet, nowMs
     const group = replacingOn(shared, beside ? [beside] : []);
     if (slot === undefined || !hasLocalMounts(spec)) return placeIgnoringData([task], group, nodes, nowMs);
     const user = dataUserForSpec(view, { serviceId, slot }, spec);
-    const decision = decideDataPlacement(user, { view, nodes, group, findings: nothingFound, nowMs });
+    const decision = decideDataPlacement(user, { view, nodes, group, locations: nothingFound, nowMs });
     if (decision.kind === "wait")
       return [{ taskId, nodeId: undefined, reason: decision.wait.reason, refused: [], data: decision.wait }];
     const placed =

@@ -8,7 +8,7 @@ import { besideOwnSlot } from "./affinity/slot.js";
 import type { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/filters.js";
 import { type Group, type Placement, place, placeBesideReplaced, reserveOnNode } from "./decide/place.js";
-import { decideDataPlacement, type Findings } from "./homes/placement.js";
+import { type DataLocations, decideDataPlacement } from "./homes/placement.js";
 import type { PendingGroup } from "./pending.js";
 import type { Refused } from "./preassigned.js";
 import type { Reasons, ReasonUpdate } from "./reasons.js";
@@ -50,11 +50,11 @@ export class Round {
   }
 
   /** Sends a task with local mounts to its data, lets it wait, or leaves it to its group. */
-  decideLocalDataTask(task: Task, findings: Findings, nowMs: number): void {
+  decideLocalDataTask(task: Task, locations: DataLocations, nowMs: number): void {
     const { nodes, localDataQueue } = this.#cluster;
     const view = this.#view;
     const group = besideOwnSlot(view, this.#cluster.groupOf(task), task);
-    const decision = decideDataPlacement(dataUserOf(view, task), { view, nodes, group, task, findings, nowMs });
+    const decision = decideDataPlacement(dataUserOf(view, task), { view, nodes, group, task, locations, nowMs });
     localDataQueue.decided(task.id, decision, nowMs);
     if (decision.kind === "anywhere") return this.#cluster.enqueue(task);
     this.#cluster.dequeue(task.id);

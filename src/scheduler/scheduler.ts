@@ -15,7 +15,7 @@ import { Recheck } from "./affinity/recheck.js";
 import { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/filters.js";
 import { Locator } from "./homes/locator.js";
-import type { Findings } from "./homes/placement.js";
+import type { DataLocations } from "./homes/placement.js";
 import type { DataWarning } from "./homes/record.js";
 import { Verifier } from "./homes/verifier.js";
 import { Reasons, type ReasonUpdate } from "./reasons.js";
@@ -173,12 +173,12 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
     while (localDataQueue.hasQueued && !round.isFull && !this.#isSliceOver) {
       const task = store.table("task").get(localDataQueue.nextQueued());
       if (task === undefined || !isSchedulable(task)) continue;
-      const findings: Findings = {
+      const locations: DataLocations = {
         of: (data) => this.#locator.find(data, task),
         inFolder: (path, id) => this.#locator.findFolder(path, id),
         isCurrent: (row) => this.#verifier.isCurrent(row),
       };
-      this.#cluster.reservations.without(task, () => round.decideLocalDataTask(task, findings, clock.now()));
+      this.#cluster.reservations.without(task, () => round.decideLocalDataTask(task, locations, clock.now()));
     }
     this.#locator.ask();
   }
@@ -197,7 +197,7 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
     const assignments = writersFirst(this.modules.store, decided);
     const now = this.#now();
     const warnings: DataWarning[] = [];
-    for (const { inputs, info } of assignments) inputs?.findings.forEach((_, id) => this.#locator.expect(id, info.id));
+    for (const { inputs, info } of assignments) inputs?.locations.forEach((_, id) => this.#locator.expect(id, info.id));
     try {
       await Promise.all([
         this.#assign(assignments, now, warnings),

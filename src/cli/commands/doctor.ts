@@ -2,7 +2,7 @@
 import { parseCidr } from "../../base/index.js";
 import type { Info, Node } from "../../docker/index.js";
 import { anyArguments, type Invocation, verb } from "../command.js";
-import { type Finding, findingsText, hasFailure, summaryText } from "../doctor/finding.js";
+import { type Diagnostic, findingsText, hasFailure, summaryText } from "../doctor/diagnostic.js";
 import type { Target } from "../doctor/gather.js";
 import { CliError } from "../errors.js";
 import { listOf, text, toggle, uint } from "../flags/basic.js";
@@ -38,7 +38,7 @@ export const doctor = verb({
   flags,
   async run(invocation) {
     const { flags: given, io } = invocation;
-    const show = (findings: readonly Finding[]): string =>
+    const show = (findings: readonly Diagnostic[]): string =>
       renderListing(listing, findings, { format: given.format, quiet: false });
     // A wrong template fails before the checks run.
     show([]);
@@ -50,7 +50,7 @@ export const doctor = verb({
   },
 });
 
-async function check(invocation: Invocation<typeof flags>): Promise<readonly Finding[]> {
+async function check(invocation: Invocation<typeof flags>): Promise<readonly Diagnostic[]> {
   const { flags: given, args, client, io } = invocation;
   const dataDir = given["data-dir"];
   if (dataDir?.startsWith("/") === false) throw new CliError("--data-dir must be an absolute path");
@@ -95,7 +95,7 @@ function subnet(value: string): string {
 
 const fields = ["Host", "Check", "Severity", "Code", "Message", "Remedy"] as const;
 
-const listing: Listing<Finding> = {
+const listing: Listing<Diagnostic> = {
   typeName: "*doctor.finding",
   headers: Object.fromEntries(fields.map((field) => [field, field.toUpperCase()])),
   table: fields.map((field) => `{{.${field}}}`).join("\t"),

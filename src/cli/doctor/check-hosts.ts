@@ -5,8 +5,8 @@ import type { Client } from "../client.js";
 import { CliError } from "../errors.js";
 import type { Io } from "../io.js";
 import { hostsAtOnce } from "../parallel.js";
+import { type Diagnostic, failure, warning } from "./diagnostic.js";
 import { type Context, type HostFacts, skepOf } from "./facts.js";
-import { type Finding, failure, warning } from "./finding.js";
 import { gather, skepFacts, type Target } from "./gather.js";
 import { atOuterAddresses, withoutOpenPaths } from "./nat.js";
 import { probePorts } from "./port-probe.js";
@@ -30,10 +30,10 @@ export async function checkHosts(
   targets: readonly Target[],
   options: CheckOptions,
   io: Io,
-): Promise<readonly Finding[]> {
+): Promise<readonly Diagnostic[]> {
   if (targets.length > hostsMax)
     throw new CliError(`at most ${hostsMax} hosts can be checked at once: specify fewer hosts`);
-  const unreachable: Finding[] = [];
+  const unreachable: Diagnostic[] = [];
   const answers = await mapAtMost(targets, hostsAtOnce, async (target): Promise<Reached[]> => {
     try {
       const facts = await gather(target, options.dataDir ?? "/var/lib/skep", io);
@@ -68,7 +68,7 @@ async function probe(reached: readonly Reached[], options: CheckOptions): Promis
 }
 
 /** For a daemon behind TCP, whose host runs no command for the caller. */
-export async function checkThroughApi(client: Client): Promise<readonly Finding[]> {
+export async function checkThroughApi(client: Client): Promise<readonly Diagnostic[]> {
   const skep = await skepFacts(client);
   const Host = skep.status.Node.Hostname;
   const message = "Host checks were skipped: over TCP, only the status that the daemon reports is available";

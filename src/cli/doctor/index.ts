@@ -7,5 +7,5 @@
  * Start at check-hosts.ts. gather.ts and port-probe.ts collect the facts, and rules/ evaluates them (pure).
  */
 export { type CheckOptions, checkHosts, checkThroughApi } from "./check-hosts.js";
-export { type Finding, findingsText, hasFailure } from "./finding.js";
+export { type Diagnostic, findingsText, hasFailure } from "./diagnostic.js";
 export type { Target } from "./gather.js";

@@ -15,7 +15,7 @@ import {
   socketRole,
 } from "../../model/index.js";
 import { nodeNameById, releasesOf, specOf, taskSpecOf, type View } from "../../store/index.js";
-import type { Finding, ProblemKinds } from "./problems/kind.js";
+import type { ProblemKinds, ProblemReport } from "./problems/kind.js";
 
 const taskNamesMax = 5;
 
@@ -78,7 +78,7 @@ export const credentialKinds = {
     about:
       "The credential that deployed the latest release of a stack expires soon, or has expired. Or a credential expires too late because of clock skew.",
     find: (_, { view, nowMs }) =>
-      [...view.table("credential").all()].flatMap(({ id, name, meta, expiresAt }): Finding | readonly [] => {
+      [...view.table("credential").all()].flatMap(({ id, name, meta, expiresAt }): ProblemReport | readonly [] => {
         const endMs = millis(expiresAt);
         const aheadMs = millis(meta?.createdAt) - nowMs;
         if (aheadMs >= clockSkewMinMs) return lateExpiryFinding(id, name, aheadMs);
@@ -98,7 +98,7 @@ export const credentialKinds = {
 } satisfies ProblemKinds<Cluster>;
 
 /** Skep cannot tell whether the clock was wrong then or is wrong now, so it does not change the expiry. */
-function lateExpiryFinding(key: string, name: string, aheadMs: number): Finding {
+function lateExpiryFinding(key: string, name: string, aheadMs: number): ProblemReport {
   return {
     severity: "warning",
     message: `The credential ${name} stays valid too long: the clock that issued it was at least ${humanDuration(aheadMs).toLowerCase()} ahead of the leader's.`,

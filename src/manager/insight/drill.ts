@@ -1,9 +1,9 @@
 // Shows a drill as a problem, so that nobody takes a quiet swarm for a healthy one.
 
 import type { Cluster } from "../../gen/skep/v1/objects.js";
-import type { Finding, ProblemKinds } from "./problems/kind.js";
+import type { ProblemKinds, ProblemReport } from "./problems/kind.js";
 
-const finding: Finding = {
+const finding: ProblemReport = {
   severity: "warning",
   message: "This swarm is a recovery drill. Scheduled jobs, webhooks, certificate orders and backups are disabled.",
   remedies: ["'skep system end-drill' if it must replace the original swarm"],

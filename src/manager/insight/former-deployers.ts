@@ -7,14 +7,14 @@ import type { Revision } from "../../gen/skep/v1/objects.js";
 import { mountsToCheck } from "../../model/index.js";
 import { serviceConfinement } from "../../store/index.js";
 import { recordsAfter } from "../control/index.js";
-import type { Finding, SwarmFacts } from "./problems/kind.js";
+import type { ProblemReport, SwarmFacts } from "./problems/kind.js";
 import type { ServiceFacts } from "./problems/service-facts.js";
 
 /** Reading the trail is slow, and a revision keeps its author. */
 const convergences = new WeakMap<Revision, boolean>();
 const creationsByScan = new WeakMap<SwarmFacts, readonly AuditRecord[]>();
 
-export function uncheckedMountFindings({ service, spec }: ServiceFacts, swarm: SwarmFacts): readonly Finding[] {
+export function uncheckedMountFindings({ service, spec }: ServiceFacts, swarm: SwarmFacts): readonly ProblemReport[] {
   const revisions = [...swarm.view.table("revision").by("service", service.id)];
   const own = service.confinement ? [] : revisions.filter((each) => isByDeployer(each, swarm));
   if (own.length === 0 || serviceConfinement(swarm.view, service.id)) return [];

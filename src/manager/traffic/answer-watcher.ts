@@ -12,7 +12,7 @@ import {
   statusAtMs,
 } from "../../model/index.js";
 import { LeaderLoop, type RowChange, specOf, type View, type WriterModules } from "../../store/index.js";
-import { blocksPromotion, type Finding } from "./decide.js";
+import { blocksPromotion, type TrafficObservation } from "./decide.js";
 import { canaryRequestsMin, type ErrorRateAssessment, evaluateAnswers, shareOf } from "./error-test.js";
 import type { TrafficAssessment } from "./evaluate.js";
 import { changed, servingTasks, youngestCanary } from "./rows.js";
@@ -90,8 +90,13 @@ export class AnswerWatcher extends LeaderLoop<AnswerWatcherModules> {
     if (watch.blocked?.is !== blocksPromotion(assessment))
       watch.blocked = { is: blocksPromotion(assessment), sinceMs: nowMs };
     const ageMs = this.#ages.of(id, statusAtMs(youngest));
-    const finding: Finding = { assessment, ageMs, forMs: nowMs - watch.blocked.sinceMs, wasBlocked: false };
-    await this.#write((view) => changed(view, youngest, finding, clock.now()));
+    const observation: TrafficObservation = {
+      assessment,
+      ageMs,
+      forMs: nowMs - watch.blocked.sinceMs,
+      wasBlocked: false,
+    };
+    await this.#write((view) => changed(view, youngest, observation, clock.now()));
   }
 
   async #write(rowIn: (view: View) => Service | undefined): Promise<void> {

@@ -21,7 +21,7 @@ const noteAfterMs = 20_000;
 /** @limit Services: time without traffic before a canary that is due for promotion is reported as a problem */
 const warnAfterMs = 60_000;
 
-export interface Finding {
+export interface TrafficObservation {
   readonly assessment: TrafficAssessment;
   /** For how long the youngest canary has run. */
   readonly ageMs: number;
@@ -36,8 +36,8 @@ export function blocksPromotion({ kind }: TrafficAssessment): boolean {
 }
 
 /** The same object if the row needs no change. */
-export function decided(service: Service, spec: ServiceSpec, finding: Finding, nowMs: number): Service {
-  const { assessment, ageMs, forMs, wasBlocked } = finding;
+export function decided(service: Service, spec: ServiceSpec, observation: TrafficObservation, nowMs: number): Service {
+  const { assessment, ageMs, forMs, wasBlocked } = observation;
   if (assessment.kind === "counting") return service;
   const [afterMs, promoteAt] = [canaryPromoteAfter.of(spec), service.updateStatus?.canary?.promoteAt];
   const isDue =

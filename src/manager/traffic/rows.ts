@@ -3,7 +3,7 @@
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import { canaryTraffic, isRunning, isWanted, roleOf, statusAtMs } from "../../model/index.js";
 import { specOf, type View } from "../../store/index.js";
-import { decided, type Finding } from "./decide.js";
+import { decided, type TrafficObservation } from "./decide.js";
 
 /** Whether all canaries run, and their traffic decides about their promotion. */
 export function isWatched(view: View, service: Service | undefined): service is Service {
@@ -14,14 +14,19 @@ export function isWatched(view: View, service: Service | undefined): service is 
 }
 
 /** The row to write. Undefined also if the canaries have changed since they were counted. */
-export function changed(view: View, youngest: Task, finding: Finding, nowMs: number): Service | undefined {
+export function changed(
+  view: View,
+  youngest: Task,
+  observation: TrafficObservation,
+  nowMs: number,
+): Service | undefined {
   const service = view.table("service").get(youngest.serviceId);
   if (!isWatched(view, service)) return undefined;
   const canaries = servingTasks(view, service.id).filter((task) => roleOf(task) === "canary");
   const areSound =
     canaries.length === service.updateStatus?.canary?.wanted && canaries.every((each) => !each.status?.err);
   if (!areSound || youngestCanary(canaries)?.id !== youngest.id) return undefined;
-  const next = decided(service, specOf(view, service), finding, nowMs);
+  const next = decided(service, specOf(view, service), observation, nowMs);
   return next === service ? undefined : next;
 }
 

@@ -105,10 +105,10 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
     const ageMs = this.#ages.of(id, statusAtMs(youngest));
     const dueInMs = (canaryPromoteAfter.of(specOf(store, service)) ?? 0) - ageMs;
     watch.nextMs = clock.monotonic() + (dueInMs > 0 ? Math.min(dueInMs, periodMs) : periodMs);
-    const finding = { ...count, ageMs, forMs: clock.monotonic() - count.sinceMs };
-    if (changed(store, youngest, finding, clock.now()) === undefined) return;
+    const observation = { ...count, ageMs, forMs: clock.monotonic() - count.sinceMs };
+    if (changed(store, youngest, observation, clock.now()) === undefined) return;
     await writer.update((tx) => {
-      const next = changed(tx, youngest, finding, clock.now());
+      const next = changed(tx, youngest, observation, clock.now());
       if (next) tx.put("service", next);
     });
   }

@@ -2,7 +2,7 @@
 import { listSome } from "../../base/index.js";
 import { differences, type Network, type Service, type ServiceSpec, stackLabel } from "../../docker/index.js";
 import type { GroupRecord, Journal, ServiceRecord } from "./journal.js";
-import type { Finding } from "./plan.js";
+import type { MigrationIssue } from "./plan.js";
 import { dataOf, networkTargets } from "./survey/services.js";
 
 export interface Sides {
@@ -17,7 +17,11 @@ interface Gain {
   readonly source: string;
 }
 
-export function backFindings(groups: readonly GroupRecord[], journal: Journal, sides: Sides): readonly Finding[] {
+export function backFindings(
+  groups: readonly GroupRecord[],
+  journal: Journal,
+  sides: Sides,
+): readonly MigrationIssue[] {
   const dockerIds = new Set(sides.inDocker.map(({ ID }) => ID));
   const skepSpecs = new Map(sides.inSkep.map(({ Spec }) => [Spec.Name, Spec]));
   const networkNames = new Map(sides.networks.map(({ Id, Name }) => [Id, Name]));
@@ -25,7 +29,7 @@ export function backFindings(groups: readonly GroupRecord[], journal: Journal, s
   const added = sides.inSkep.map(({ Spec }) => Spec).filter(({ Name = "" }) => !migrated.has(Name));
   const gains = gainedData(journal, skepSpecs);
   return groups.flatMap((group) => [
-    ...group.services.flatMap(({ id, name, skepSpec }): Finding[] => {
+    ...group.services.flatMap(({ id, name, skepSpec }): MigrationIssue[] => {
       const now = skepSpecs.get(name);
       if (!dockerIds.has(id) && now && group.state === "skep")
         return [blocks(`${name} was removed in Docker, so it cannot be rolled back: remove it in Skep too`)];
@@ -42,7 +46,11 @@ export function backFindings(groups: readonly GroupRecord[], journal: Journal, s
   ]);
 }
 
-function addedFindings(spec: ServiceSpec, group: GroupRecord, networkNames: ReadonlyMap<string, string>): Finding[] {
+function addedFindings(
+  spec: ServiceSpec,
+  group: GroupRecord,
+  networkNames: ReadonlyMap<string, string>,
+): MigrationIssue[] {
   const data = new Set(group.services.flatMap((service) => dataOf(service.spec)));
   const shared = dataOf(spec).find((source) => data.has(source));
   if (shared !== undefined)
@@ -86,7 +94,7 @@ function gainedData({ groups }: Journal, skepSpecs: ReadonlyMap<string | undefin
 }
 
 /** Only the group's own exclusive services are sure to stop in Skep before Docker starts its writers. */
-function gainedFindings(gains: readonly Gain[], group: GroupRecord): Finding[] {
+function gainedFindings(gains: readonly Gain[], group: GroupRecord): MigrationIssue[] {
   const data = new Set(group.services.flatMap((service) => dataOf(service.spec)));
   return gains
     .filter(({ source }) => data.has(source))
@@ -99,10 +107,10 @@ function gainedFindings(gains: readonly Gain[], group: GroupRecord): Finding[] {
     );
 }
 
-function blocks(text: string): Finding {
+function blocks(text: string): MigrationIssue {
   return { level: "blocks", text };
 }
 
-function differs(text: string): Finding {
+function differs(text: string): MigrationIssue {
   return { level: "differs", text };
 }

@@ -8,7 +8,7 @@ import { Releases } from "../../cli/machines/releases.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import type { Task } from "../../docker/index.js";
 import type { MigrationHosts } from "./hosts.js";
-import type { Finding, MigrationPlan } from "./plan.js";
+import type { MigrationIssue, MigrationPlan } from "./plan.js";
 import { blocking, planText, summaryOf } from "./plan-text.js";
 import { recordsOf, startFindings } from "./records.js";
 import { findMigration } from "./session.js";
@@ -39,7 +39,7 @@ export async function installFindings(
   hosts: MigrationHosts,
   flags: InstallFlags,
   io: Io,
-): Promise<readonly Finding[]> {
+): Promise<readonly MigrationIssue[]> {
   const releases = new Releases(flags.release, io);
   const asking = mapAtMost(
     nodes.filter(({ isReady }) => isReady),

@@ -2,7 +2,7 @@
 import { groupBy } from "../../base/index.js";
 import { CliError } from "../../cli/errors.js";
 import type { Node, Service, Task } from "../../docker/index.js";
-import type { Finding, MigrationPlan, PlannedNode } from "./plan.js";
+import type { MigrationIssue, MigrationPlan, PlannedNode } from "./plan.js";
 import { shown } from "./plan-text.js";
 import { blocks, differs } from "./survey/findings.js";
 import { isBind, isDockerSocket, mountsOf } from "./survey/services.js";
@@ -43,7 +43,11 @@ function onlyOne<T>([node, other]: readonly T[], name: string, side: string): T 
 }
 
 /** `present`: the services that the new swarm had before. */
-export function copyFindings(plan: MigrationPlan, pairs: NodePairs, present: readonly Service[]): readonly Finding[] {
+export function copyFindings(
+  plan: MigrationPlan,
+  pairs: NodePairs,
+  present: readonly Service[],
+): readonly MigrationIssue[] {
   const taken = new Set(present.map(({ Spec }) => Spec.Name?.toLowerCase()));
   const unpaired = new Map(plan.nodes.filter(({ id }) => !pairs.has(id)).map((node) => [node.id, node]));
   const remedy = ({ hostname }: PlannedNode) => `specify its replacement with --node ${hostname}=NEW`;
@@ -107,7 +111,7 @@ export function dataRows(
 }
 
 /** One finding for each service with a task that fits no node. */
-export function unplaced(serviceIds: ReadonlyMap<string, string>, tasks: readonly Task[]): readonly Finding[] {
+export function unplaced(serviceIds: ReadonlyMap<string, string>, tasks: readonly Task[]): readonly MigrationIssue[] {
   const waiting = groupBy(
     tasks.filter(({ NodeID }) => !NodeID),
     ({ ServiceID }) => ServiceID,

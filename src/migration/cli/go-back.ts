@@ -11,7 +11,7 @@ import { swarmInfo } from "./connect.js";
 import { copiedKey } from "./finish/copies.js";
 import type { MigrationHosts } from "./hosts.js";
 import { type GroupRecord, type Journal, JournalWriter, readJournal, type ServiceRecord } from "./journal.js";
-import type { Finding } from "./plan.js";
+import type { MigrationIssue } from "./plan.js";
 import { findingLines } from "./plan-text.js";
 import type { RunFlags } from "./run-flags.js";
 import { removeReader } from "./secret-reader.js";
@@ -113,7 +113,7 @@ async function downFindings(
   services: readonly ServiceRecord[],
   { swarm }: Journal,
   hosts: MigrationHosts,
-): Promise<readonly Finding[]> {
+): Promise<readonly MigrationIssue[]> {
   const { engine, skep } = hosts.first;
   const nodes = (await Promise.all([engine.get<Node[]>("/nodes"), skep.get<Node[]>("/nodes")])).flat();
   const down = new Set(nodes.filter(({ Status }) => Status.State !== "ready").map(({ ID }) => ID));
@@ -123,7 +123,7 @@ async function downFindings(
       services
         .filter((service) => dataNodes(service).includes(dockerId))
         .map(
-          ({ name }): Finding => ({
+          ({ name }): MigrationIssue => ({
             level: "blocks",
             text: `${name} has data on ${hostname}, which is down in ${down.has(dockerId) ? "Docker" : "Skep"}: bring the node back`,
           }),
@@ -135,7 +135,7 @@ async function findingsFor(
   groups: readonly GroupRecord[],
   journal: Journal,
   hosts: MigrationHosts,
-): Promise<readonly Finding[]> {
+): Promise<readonly MigrationIssue[]> {
   if (groups.length === 0) return [];
   const { engine, skep } = hosts.first;
   const [inDocker, inSkep, networks] = await Promise.all([
@@ -166,7 +166,7 @@ async function findingsFor(
         running.some(({ Labels }) => Labels[serviceNameLabel] === name && Labels[serviceIdLabel] !== id),
       )
       .map(
-        ({ name }): Finding => ({
+        ({ name }): MigrationIssue => ({
           level: "blocks",
           text: `${name} is still stopping on ${node.hostname}: wait for it`,
         }),

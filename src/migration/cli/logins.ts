@@ -16,7 +16,7 @@ import type { Io } from "../../cli/io.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import type { AuthConfig, RegistryLogin } from "../../docker/index.js";
 import { explain } from "./objects.js";
-import type { Finding, MigrationPlan } from "./plan.js";
+import type { MigrationIssue, MigrationPlan } from "./plan.js";
 import { shown } from "./plan-text.js";
 
 /** By registry. Secret: they stay in memory until `storeLogins`. */
@@ -53,7 +53,7 @@ export async function findLogins(
   plan: MigrationPlan,
   options: LoginOptions,
   io: Io,
-): Promise<{ readonly logins: Logins; readonly findings: readonly Finding[] }> {
+): Promise<{ readonly logins: Logins; readonly findings: readonly MigrationIssue[] }> {
   const stored = (await options.skep?.get<readonly RegistryLogin[]>("/skep/v1/registries")) ?? [];
   const open = repositoriesOf(plan).filter(
     ({ name, domain }) =>
@@ -65,7 +65,7 @@ export async function findLogins(
   }));
   const registries = await withRepeatedNotice("checking access to the images in their registries", asking, io);
   const logins = new Map<string, AuthConfig>();
-  const findings: Finding[] = [];
+  const findings: MigrationIssue[] = [];
   for (const { domain, answers } of registries) {
     const having = (...kinds: readonly Access[]) =>
       answers.flatMap(({ access, repository }) => (kinds.includes(access) ? repository : []));
@@ -185,7 +185,7 @@ function findingsFor(
   domain: string,
   denied: readonly Repository[],
   missing: readonly Repository[],
-): readonly Finding[] {
+): readonly MigrationIssue[] {
   const blocked = denied.filter(needsLogin);
   const local = [...missing, ...denied.filter((repository) => !needsLogin(repository))];
   const names = (repositories: readonly Repository[]) =>

@@ -1,7 +1,7 @@
 // Prints a plan. Names and messages of the old swarm can hold any character, so all of them pass through `shown`.
 import { escapeControls, listSome, plural, truncate } from "../../base/index.js";
 import { alignTable } from "../../cli/table.js";
-import type { Finding, Group, MigrationPlan, PlannedService } from "./plan.js";
+import type { Group, MigrationIssue, MigrationPlan, PlannedService } from "./plan.js";
 import { isBind, isDockerSocket, writtenMounts } from "./survey/services.js";
 
 const textLengthMax = 1_000;
@@ -36,14 +36,14 @@ export function planText(plan: MigrationPlan): string {
 }
 
 /** The findings that block come last, where the reader looks first. */
-export function findingLines(findings: readonly Finding[]): string {
-  const lines = (level: Finding["level"], title: string) =>
+export function findingLines(findings: readonly MigrationIssue[]): string {
+  const lines = (level: MigrationIssue["level"], title: string) =>
     findings.filter((finding) => finding.level === level).map(({ text }) => `${title}  ${shown(text)}\n`);
   return [...lines("differs", "Differs"), ...lines("warns", "Warning"), ...lines("blocks", "Blocks ")].join("");
 }
 
 /** The findings that block these groups, or any group. */
-export function blocking({ findings }: MigrationPlan, groups?: readonly string[]): readonly Finding[] {
+export function blocking({ findings }: MigrationPlan, groups?: readonly string[]): readonly MigrationIssue[] {
   return findings.filter(({ level, group }) => level === "blocks" && (!group || !groups || groups.includes(group)));
 }
 

@@ -21,7 +21,7 @@ export interface MigrationPlan {
   readonly services: readonly PlannedService[];
   /** Each service is in exactly one group. Groups without an interruption come first. */
   readonly groups: readonly Group[];
-  readonly findings: readonly Finding[];
+  readonly findings: readonly MigrationIssue[];
 }
 
 /** The fields of `POST /swarm/init`, besides the addresses. */
@@ -95,7 +95,7 @@ export interface PlainContainer {
   readonly aliases: readonly string[];
 }
 
-export interface Finding {
+export interface MigrationIssue {
   readonly level: "blocks" | "warns" | "differs";
   /** One line. It may hold any text of the old swarm, so print it only with `findingLines`. */
   readonly text: string;

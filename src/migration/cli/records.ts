@@ -4,7 +4,7 @@ import { listSome } from "../../base/index.js";
 import type { Task } from "../../docker/index.js";
 import { type MigrationService } from "../docker/index.js";
 import type { GroupRecord, ServiceRecord } from "./journal.js";
-import type { Finding, Group, MigrationPlan } from "./plan.js";
+import type { Group, MigrationIssue, MigrationPlan } from "./plan.js";
 import { runningIn } from "./switch/steps.js";
 
 /** `tasks`: Docker's tasks by service. */
@@ -32,11 +32,11 @@ export function startFindings(
   chosen: readonly GroupRecord[],
   migrated: readonly GroupRecord[],
   inSkep: readonly MigrationService[],
-): readonly Finding[] {
+): readonly MigrationIssue[] {
   const free = new Set(inSkep.flatMap(({ Name, Held }) => (Held ? [] : Name)));
   const migratedNetworks = new Map(migrated.flatMap(({ name, networkIds }) => networkIds.map((id) => [id, name])));
   return chosen.flatMap(({ name: group, services, networkIds }) => {
-    const blocks = (text: string): Finding => ({ level: "blocks", group, text });
+    const blocks = (text: string): MigrationIssue => ({ level: "blocks", group, text });
     const parent =
       networkIds.map((id) => migratedNetworks.get(id)).find(Boolean) ??
       migrated.find(({ name }) => name === group)?.name;
@@ -57,7 +57,7 @@ export function startFindings(
       ...services
         .filter(({ name }) => free.has(name))
         .map(({ name }) => blocks(`Skep already runs a service named ${name}: remove it from one of the swarms`)),
-      ...services.flatMap(({ name, job, running, spec }): Finding[] => {
+      ...services.flatMap(({ name, job, running, spec }): MigrationIssue[] => {
         const replicas = spec.Mode.Replicated?.Replicas ?? 0;
         const text =
           `${name} runs only ${running} of ${replicas} tasks in Docker: ` +

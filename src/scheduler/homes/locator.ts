@@ -15,7 +15,7 @@ import {
 import { dataUserOf, type RowChange, specOf, type Transaction, type Writer } from "../../store/index.js";
 import type { FolderAnswers } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
-import type { Finding } from "./placement.js";
+import type { DataLocation } from "./placement.js";
 import { type DataWarning, putRow, recordStart } from "./record.js";
 import { type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
 import { rowsSplitBy } from "./split.js";
@@ -78,7 +78,7 @@ export class Locator {
   }
 
   /** What the nodes said about a waiting task's data. Undefined: it is too early to tell. */
-  find(data: LocalData, task: Task): Finding | undefined {
+  find(data: LocalData, task: Task): DataLocation | undefined {
     if (data.folder !== undefined && data.folder !== data.id) {
       // The volume need not exist yet, so the nodes are asked for the folder that it binds.
       const answers = this.findFolder(data.folder, data.id);
@@ -86,14 +86,14 @@ export class Locator {
       if ([...answers.values()].some((copy) => copy?.isShared)) return sharedFinding;
     }
     const query = this.#buildQuery(data.id, task);
-    const { finding, next } = resolveHome(this.#modules.store, query);
+    const { location, next } = resolveHome(this.#modules.store, query);
     if (next !== undefined) this.#reopen(data.id, task.id);
-    else if (finding.isFinal) this.#survey.conclude(data.id);
+    else if (location.isFinal) this.#survey.conclude(data.id);
     else this.#survey.prolong(data.id);
     // A reason is a write, and most answers take a few milliseconds.
-    if (next !== undefined || (!finding.isFinal && query.answers.waitedMs < reasonAfterMs)) return undefined;
+    if (next !== undefined || (!location.isFinal && query.answers.waitedMs < reasonAfterMs)) return undefined;
     const expected = isBindFolder(data.id) ? undefined : query.answers.expectedOn;
-    return finding.holders.length === 0 && expected !== undefined ? { ...finding, holders: [expected] } : finding;
+    return location.holders.length === 0 && expected !== undefined ? { ...location, holders: [expected] } : location;
   }
 
   /** What the nodes said about a folder that the data `id` needs. Undefined: it is too early to tell. */
@@ -194,8 +194,8 @@ export class Locator {
       return undefined;
     }
     const query = this.#buildQuery(id, store.table("task").get(this.#unresolved.get(id) ?? ""));
-    const { finding, next } = resolveHome(store, query);
-    if (!finding.isFinal) {
+    const { location, next } = resolveHome(store, query);
+    if (!location.isFinal) {
       this.#survey.prolong(id);
       return undefined;
     }
@@ -222,7 +222,7 @@ export class Locator {
 const reasonAfterMs = 900;
 /** @limit Volumes: time that a task waits for the nodes to inspect its bind mounts */
 const folderWaitMs = 3_000;
-const sharedFinding: Finding = { isShared: true, holders: [], silent: [], isFinal: true };
+const sharedFinding: DataLocation = { isShared: true, holders: [], silent: [], isFinal: true };
 
 function writeResolution(tx: Transaction, query: HomeQuery, nowMs: number): readonly DataWarning[] {
   const task = query.task && tx.table("task").get(query.task.id);

@@ -66,12 +66,12 @@ export interface PlacementContext {
   readonly group: Group;
   /** Absent: the task is only planned. */
   readonly task?: Task | undefined;
-  readonly findings: Findings;
+  readonly locations: DataLocations;
   readonly nowMs: number;
 }
 
 /** What the nodes said about data that has no home. */
-export interface Finding {
+export interface DataLocation {
   /** The volume is on a network file system, or belongs to another driver. */
   readonly isShared: boolean;
   /** The nodes that have it, the best first. */
@@ -83,15 +83,15 @@ export interface Finding {
 }
 
 /** What the nodes say. While they are being asked, the results are undefined or false. */
-export interface Findings {
-  of(data: LocalData): Finding | undefined;
+export interface DataLocations {
+  of(data: LocalData): DataLocation | undefined;
   /** `id`: the data that needs the folder. */
   inFolder(path: string, id: string): FolderAnswers | undefined;
   /** Whether the home has just confirmed the row. */
   isCurrent(row: Volume): boolean;
 }
 
-export const nothingFound: Findings = {
+export const nothingFound: DataLocations = {
   of: () => ({ isShared: false, holders: [], silent: [], isFinal: true }),
   inFolder: () => new Map(),
   isCurrent: () => true,
@@ -115,7 +115,7 @@ export const anyNode = "*";
 export interface DecisionInputs {
   /** The rows that the decision read, as text. */
   signature: string;
-  readonly findings: Map<string, Finding>;
+  readonly locations: Map<string, DataLocation>;
   /** What the nodes said about the folders that the engine would create, by path. */
   readonly folders: Map<string, FolderAnswers>;
   /** Why the task may leave its home. */
@@ -175,7 +175,7 @@ class Decision {
       slot: user.slot,
     });
     this.watched = [user.serviceId, ...user.data.map(({ id }) => id)];
-    this.inputs = { signature: signatureOf(context.view, user), findings: new Map(), folders: new Map() };
+    this.inputs = { signature: signatureOf(context.view, user), locations: new Map(), folders: new Map() };
   }
 
   choose(): Choice {
@@ -208,8 +208,8 @@ class Decision {
 
   /** Waits until the homes have answered. A home that lacks its data would start the task empty. */
   #awaitHomes(homed: readonly Volume[]): Choice | undefined {
-    const { view, findings } = this.#context;
-    const [unsure] = homed.filter((row) => !findings.isCurrent(row));
+    const { view, locations } = this.#context;
+    const [unsure] = homed.filter((row) => !locations.isCurrent(row));
     if (unsure) return waiting("asking", unsure.id, `checking its home node for ${dataName(unsure.id)}`);
     const lost = homed.find(isCopyLost);
     if (lost === undefined || hasChosenPrefer(this.#user.spec, view.cluster)) return undefined;
@@ -218,13 +218,13 @@ class Decision {
 
   /** Notes what a folder without a home asks of a node. The result is a wait, or undefined. */
   #lookInFolder(data: LocalData, row: Volume | undefined): Choice | undefined {
-    const { view, findings, task } = this.#context;
+    const { view, locations, task } = this.#context;
     // A folder that the engine never creates asks nothing of a node. The answers only show whether replicas split it.
     const path = data.folder ?? writtenFolderOf(data);
     const user = this.#user;
     if (path === undefined || row !== undefined || task === undefined) return undefined;
     if (hasChosenPrefer(user.spec, view.cluster)) return undefined;
-    const answers = findings.inFolder(path, data.id);
+    const answers = locations.inFolder(path, data.id);
     if (answers === undefined) return waiting("asking", data.id, `checking the nodes for ${dataName(path)}`);
     if (path === data.id) this.inputs.folders.set(path, answers);
     const last = lastPlacedTask(view, task, ({ status }) => !!status?.container?.containerId);
@@ -293,21 +293,21 @@ class Decision {
 
   /** Notes what the nodes said about data without a sure home. The result is a wait, or undefined. */
   #lookUp(data: LocalData, row: Volume | undefined): Choice | undefined {
-    const { view, findings } = this.#context;
+    const { view, locations } = this.#context;
     const needsLookup = data.isOnlyCopy || (data.isOwn && !isBindFolder(data.id));
     const isUnsure = row === undefined ? needsLookup : row.isUnverified || row.home === "";
     if (!isUnsure) return undefined;
-    const finding = findings.of(data);
+    const location = locations.of(data);
     // While no node at all has answered, the question is only slow.
-    const isSlow = finding?.isFinal === false && finding.silent.length === view.table("node").size;
-    if (finding?.isFinal === false && !isSlow) {
-      const names = finding.silent.slice(0, listedNodesMax).map((id) => nodeNameById(view, id));
+    const isSlow = location?.isFinal === false && location.silent.length === view.table("node").size;
+    if (location?.isFinal === false && !isSlow) {
+      const names = location.silent.slice(0, listedNodesMax).map((id) => nodeNameById(view, id));
       const text = `${dataName(data.id)} may be on a node that has not responded: ${names.join(", ")}`;
       return waiting("unanswered", data.id, text);
     }
-    if (finding === undefined || isSlow || row?.isUnverified)
+    if (location === undefined || isSlow || row?.isUnverified)
       return waiting("asking", data.id, `checking the nodes for ${dataName(data.id)}`);
-    this.inputs.findings.set(data.id, finding);
+    this.inputs.locations.set(data.id, location);
     return undefined;
   }
 
@@ -423,7 +423,7 @@ class Decision {
   #choosePreferred(): Choice | undefined {
     if (targetNodeOf(this.#context.task) !== undefined) return undefined;
     const { nodes, group, nowMs } = this.#context;
-    const holders = [...this.inputs.findings.values()].filter(({ isShared }) => !isShared).map((each) => each.holders);
+    const holders = [...this.inputs.locations.values()].filter(({ isShared }) => !isShared).map((each) => each.holders);
     const ownerTask = ownerTaskOf(this.#context.view, this.#user.serviceId);
     const lastId = ownerTask?.nodeId ?? (this.#isRebalanced() ? undefined : this.#last?.nodeId);
     const last = lastId === undefined ? undefined : nodes.get(lastId);

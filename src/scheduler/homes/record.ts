@@ -128,9 +128,9 @@ interface Start {
 
 /** The row for new data. A folder gets a home if the node has said that it lacks it, as Skep then creates it. */
 function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInputs): RowUpdate | undefined {
-  const finding = inputs.findings.get(data.id);
-  if (!data.isOnlyCopy || finding === undefined || finding.isShared) return undefined;
-  const { holders, silent } = finding;
+  const location = inputs.locations.get(data.id);
+  if (!data.isOnlyCopy || location === undefined || location.isShared) return undefined;
+  const { holders, silent } = location;
   const isFolder = isBindFolder(data.id);
   // Only folders have homes. The task still stays with its file, as with a file that the node has.
   if (isFolder && syncsOneFile(view, user.spec, data.id)) return undefined;

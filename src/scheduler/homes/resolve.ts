@@ -21,7 +21,7 @@ import {
 import { boundVolumesOf, dataUserOf, nodeLevel, nodeNameById, type View } from "../../store/index.js";
 import { adoptsFolder } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
-import type { Finding } from "./placement.js";
+import type { DataLocation } from "./placement.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
 import { isNewerNamesake, rejoinedNodes } from "./rejoin.js";
 import { withSplitCopies } from "./split.js";
@@ -53,7 +53,7 @@ export interface HomeQuery {
 }
 
 export interface HomeResolution {
-  readonly finding: Finding;
+  readonly location: DataLocation;
   /** Present: the row must be written first. */
   readonly next?: RowUpdate | undefined;
 }
@@ -107,12 +107,12 @@ function evidenceOf(view: View, { answers, nowMs }: HomeQuery): Evidence {
 
 function resolution({ nodeCopies, silent }: Evidence, isFinal: boolean, next?: RowUpdate): HomeResolution {
   const isShared = nodeCopies.some(({ copy }) => copy.isShared || !isLocalVolume(copy.driver, copy.options));
-  return { finding: { isShared, holders: nodeIdsOf(nodeCopies), silent: silent.map(({ id }) => id), isFinal }, next };
+  return { location: { isShared, holders: nodeIdsOf(nodeCopies), silent: silent.map(({ id }) => id), isFinal }, next };
 }
 
 function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidence): HomeResolution {
   const found = resolution(evidence, true);
-  if (task === undefined || found.finding.isShared) return found;
+  if (task === undefined || found.location.isShared) return found;
   const user = dataUserOf(view, task);
   const isOnlyCopy = user.data.some((data) => data.id === id && data.isOnlyCopy);
   const { nodeCopies, silent, waitedMs } = evidence;

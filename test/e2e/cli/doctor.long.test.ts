@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Finding } from "../../../src/cli/doctor/index.js";
+import type { Diagnostic } from "../../../src/cli/doctor/index.js";
 import { needs, programPath } from "../../support/programs.js";
 import { documentedPorts, sh, startUfw } from "../support/firewalls.js";
 import { type Host, type Hosts, startHosts } from "../support/index.js";
@@ -32,7 +32,7 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "s
   function report({ code, stdout, stderr }: { code: number; stdout: string; stderr: string }) {
     expect(stderr).toBe("");
     const lines = stdout.trim().split("\n");
-    const all = lines.map((line) => JSON.parse(line) as Finding).filter(({ Code }) => Code !== "disk-low");
+    const all = lines.map((line) => JSON.parse(line) as Diagnostic).filter(({ Code }) => Code !== "disk-low");
     const faults = all.flatMap(({ Host, Severity, Code }) => (Code === "ok" ? [] : `${Host} ${Severity} ${Code}`));
     const text = (host: string, name: string): string =>
       all

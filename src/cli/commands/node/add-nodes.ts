@@ -5,7 +5,7 @@ import { escapeControls, parseIpv4, splitHostPort } from "../../../base/index.js
 import type { Info, JoinRequest, Node, SiteRoute, Swarm } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { checkHosts, type Finding, findingsText, hasFailure } from "../../doctor/index.js";
+import { checkHosts, type Diagnostic, findingsText, hasFailure } from "../../doctor/index.js";
 import { CliError, ignoreCliError } from "../../errors.js";
 import { parseAvailability } from "../../flags/swarm.js";
 import { onEachHost } from "../../machines/each-host.js";
@@ -115,7 +115,7 @@ async function findFaults(
   managerAddress: string,
   flags: AddFlags,
   { client, io }: CommandContext,
-): Promise<readonly Finding[]> {
+): Promise<readonly Diagnostic[]> {
   const own = machineOf(client, io);
   const hasRoot = (await own?.run(["true"], { asRoot: true, mayFail: true }))?.code === 0;
   const { host: address = "", port: tcpPort } = splitHostPort(managerAddress, 0) ?? {};
@@ -146,7 +146,7 @@ async function findFaults(
 }
 
 /** Prints the findings, and throws if one is a failure. */
-function report(findings: readonly Finding[], outcome: string, { io }: CommandContext): void {
+function report(findings: readonly Diagnostic[], outcome: string, { io }: CommandContext): void {
   io.stderr.write(findingsText(findings));
   if (hasFailure(findings))
     throw new CliError(`${outcome} Fix the failed checks above, or bypass them with --skip-checks.`);

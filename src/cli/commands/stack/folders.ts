@@ -28,7 +28,7 @@ import { stackPath } from "../releases/path.js";
 import { warn } from "../volumes/words.js";
 import { withContainer } from "./specs.js";
 
-type Finding = DataPlan["Findings"][number];
+type DataPlanFinding = DataPlan["Findings"][number];
 
 export interface ValidatedStack<S> {
   /** Its services keep the folders that hold their data. */
@@ -81,7 +81,7 @@ export async function validateData<S extends Stack>(
   const refusals = findings
     .filter(({ Refuses }) => Refuses)
     .map((each) => `${originOf(each.Service)}: ${each.Message}`);
-  const newFolders = new Map(findings.map((each: Finding) => [each.Message, each.NewFolder]));
+  const newFolders = new Map(findings.map((each: DataPlanFinding) => [each.Message, each.NewFolder]));
   if (refusals.length === 0) return { stack: validated, warnings, newFolders };
   warn(warnings, io);
   throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
@@ -92,7 +92,7 @@ async function requestValidation(
   members: readonly Service[],
   Prune: boolean,
   client: Client,
-): Promise<readonly Finding[]> {
+): Promise<readonly DataPlanFinding[]> {
   const body = { Services: stack.services.map(({ spec }) => spec), Prune, Folders: Object.fromEntries(stack.folders) };
   try {
     return (await client.post<DataPlan>(stackPath(stack.name, "data-plan"), { body })).Findings;
@@ -107,7 +107,7 @@ async function validateForOlderLeader(
   stack: Stack,
   members: readonly Service[],
   client: Client,
-): Promise<readonly Finding[]> {
+): Promise<readonly DataPlanFinding[]> {
   const decode = (spec: ServiceSpec) => decodeService(Reader.of(parseJson(toJson(spec)), "Spec"));
   const [before, after] = [members.map(({ Spec }) => decode(Spec)), stack.services.map(({ spec }) => decode(spec))];
   const ids = [...before, ...after].flatMap((spec) => writtenDataOf(spec).map(({ id }) => id));
@@ -134,7 +134,7 @@ async function validateForOlderLeader(
 }
 
 /** Readers follow the writer, also those that mount only a part of its folder. */
-function withSources(spec: ServiceSpec, kept: readonly NonNullable<Finding["Keeps"]>[]): ServiceSpec {
+function withSources(spec: ServiceSpec, kept: readonly NonNullable<DataPlanFinding["Keeps"]>[]): ServiceSpec {
   const Mounts = spec.TaskTemplate.ContainerSpec?.Mounts?.map((mount) => {
     const { Source = "" } = mount;
     const folder = kept.find(({ To }) => To === Source) ?? kept.find(({ To }) => isWithin(Source, To));

@@ -1,6 +1,6 @@
 // Names the tasks that hold an admin socket.
 import type { AdminSocket } from "../../../docker/index.js";
-import { type CheckResult, ok, warning } from "../finding.js";
+import { type CheckResult, ok, warning } from "../diagnostic.js";
 
 /** Evaluates an admin socket. A socket that the label `skep.socket=admin` asks for is named, but is no fault. */
 export function checkAdminSocket({ Tasks, TaskCount, Sources, IsIntended, Remedy }: AdminSocket): CheckResult {

@@ -1,7 +1,7 @@
 // The rules for a host's firewall. The probes show whether it lets the ports in.
 import { closedNftChains, plural } from "../../../base/index.js";
+import { type CheckResult, failure, orOk, warning } from "../diagnostic.js";
 import type { Context, Host } from "../facts.js";
-import { type CheckResult, failure, orOk, warning } from "../finding.js";
 import { iptablesRules, isUsersTable, nftRules } from "./firewall-listings.js";
 import { overlayRules } from "./overlay-rules.js";
 

@@ -3,8 +3,8 @@
 import { compareVersions, formatBytes, humanDuration } from "../../../base/index.js";
 import { resticVersionMin } from "../../../model/index.js";
 import { isPublic } from "../addresses.js";
+import { type CheckResult, failure, ok, orOk, warning } from "../diagnostic.js";
 import { type Context, type Host, hasFailed, skepOf } from "../facts.js";
-import { type CheckResult, failure, ok, orOk, warning } from "../finding.js";
 
 const engineVersionMin = "20.10";
 

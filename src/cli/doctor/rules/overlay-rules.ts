@@ -1,8 +1,8 @@
 // Finds firewall rules that name the addresses of overlay networks. The host never sees these addresses, so such a rule
 // matches no task. See "Bridges of earlier releases" in CHANGELOG.md.
 import { contains, isSkepDevice, overlaps, prefixOf } from "../addresses.js";
+import { type CheckResult, failure, warning } from "../diagnostic.js";
 import type { Context, Host } from "../facts.js";
-import { type CheckResult, failure, warning } from "../finding.js";
 import type { FirewallRule } from "./firewall-listings.js";
 
 export const uplinkSubnet = "169.254.202.0/30";

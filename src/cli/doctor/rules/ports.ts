@@ -2,8 +2,8 @@
 import { plural } from "../../../base/index.js";
 import { isPrivateAddress } from "../../../model/index.js";
 import { isPublic, mtuOf } from "../addresses.js";
+import { type CheckResult, failure, ok, orOk, someOf, warning } from "../diagnostic.js";
 import { type Context, type Host, isMember, noIpv4Text, type Path } from "../facts.js";
-import { type CheckResult, failure, ok, orOk, someOf, warning } from "../finding.js";
 import { openPortText } from "./firewall.js";
 import { installText } from "./host.js";
 

@@ -2,10 +2,10 @@
 import { plural } from "../../../base/index.js";
 import type { Problem, SystemStatus } from "../../../docker/index.js";
 import { remedyText } from "../../problems.js";
-import { type Finding, failure, warning } from "../finding.js";
+import { type Diagnostic, failure, warning } from "../diagnostic.js";
 
 /** Converts the problems. A node's problem has that node as its host. The others have the manager that was asked. */
-export function problemFindings({ Node, Problems = [], ProblemsLeftOut = 0 }: SystemStatus): readonly Finding[] {
+export function problemFindings({ Node, Problems = [], ProblemsLeftOut = 0 }: SystemStatus): readonly Diagnostic[] {
   const more = warning(
     "more-problems",
     `The swarm has ${plural(ProblemsLeftOut, "more problem")}`,
@@ -18,7 +18,7 @@ export function problemFindings({ Node, Problems = [], ProblemsLeftOut = 0 }: Sy
 }
 
 /** Converts a problem. A broken service or volume is only a warning, as the exit code reflects the hosts. */
-function findingOf(problem: Problem, manager: string): Finding {
+function findingOf(problem: Problem, manager: string): Diagnostic {
   const { Kind, Severity, Object: object, Message, Since } = problem;
   const isOfNode = object.Type === "node";
   const result = isOfNode && Severity === "failure" ? failure : warning;

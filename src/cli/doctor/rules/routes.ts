@@ -1,7 +1,7 @@
 // The rules for routes of a host that clash with the swarm's addresses.
 import { contains, isEngineBridge, isSkepDevice, overlaps, prefixOf, routeTo } from "../addresses.js";
+import { type CheckResult, failure, orOk, someOf, warning } from "../diagnostic.js";
 import { type Context, type Host, skepOf } from "../facts.js";
-import { type CheckResult, failure, orOk, someOf, warning } from "../finding.js";
 import { hostPortSubnet, uplinkSubnet } from "./overlay-rules.js";
 
 /** Many hosts have a route to all link-local addresses, and VPNs often cover the internet with a few wide routes. */

@@ -1,6 +1,7 @@
 // Applies all rules to all hosts. Pure, as is everything in this folder.
+
+import { type CheckResult, type Diagnostic, failure, warning } from "../diagnostic.js";
 import { type Context, type Host, type SkepFacts, skepOf } from "../facts.js";
-import { type CheckResult, type Finding, failure, warning } from "../finding.js";
 import { firewall } from "./firewall.js";
 import { clock, disk, engine, kernel, programs } from "./host.js";
 import { mtu, ports } from "./ports.js";
@@ -23,11 +24,11 @@ const rules = {
   disk,
   routes,
   swarm: (host, context) => daemon(host, daemonsOf(context)),
-} satisfies Record<Finding["Check"], Rule>;
+} satisfies Record<Diagnostic["Check"], Rule>;
 
-export function runChecks(context: Context): readonly Finding[] {
+export function runChecks(context: Context): readonly Diagnostic[] {
   const ofHosts = context.hosts.flatMap((host) =>
-    (Object.entries(host.system === "Linux" ? rules : { kernel: notLinux }) as [Finding["Check"], Rule][]).flatMap(
+    (Object.entries(host.system === "Linux" ? rules : { kernel: notLinux }) as [Diagnostic["Check"], Rule][]).flatMap(
       ([Check, rule]) => rule(host, context).map((result) => ({ Host: host.name, Check, ...result })),
     ),
   );

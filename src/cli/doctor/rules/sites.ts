@@ -1,7 +1,7 @@
 // The rules for what sites need from a host. Without sites, a gap is only named, because the swarm may never get one.
 import { proxyPorts } from "../../../model/index.js";
+import { type CheckResult, failure, ok, orOk, warning } from "../diagnostic.js";
 import type { Context, Host } from "../facts.js";
-import { type CheckResult, failure, ok, orOk, warning } from "../finding.js";
 import { openPortText } from "./firewall.js";
 import { installAllText } from "./host.js";
 import { chainsThatDrop } from "./inbound.js";

@@ -2,8 +2,8 @@
 import { plural } from "../../../base/index.js";
 import { managerErrorOf, type Node, type Problem, type SystemStatus } from "../../../docker/index.js";
 import { repeatsProblem } from "../../problems.js";
+import { type CheckResult, type Diagnostic, failure, ok, orOk, warning } from "../diagnostic.js";
 import { type Host, hasFailed, type SkepFacts } from "../facts.js";
-import { type CheckResult, type Finding, failure, ok, orOk, warning } from "../finding.js";
 import { checkAdminSocket } from "./admin-sockets.js";
 import { problemFindings } from "./problems.js";
 
@@ -87,7 +87,7 @@ function networkFault(text: string): CheckResult {
 }
 
 /** The leader's problems, and a line for each node that has none and was not asked. */
-export function swarmFindings(daemons: readonly SkepFacts[]): readonly Finding[] {
+export function swarmFindings(daemons: readonly SkepFacts[]): readonly Diagnostic[] {
   const status = listAmong(daemons);
   if (status?.Problems === undefined) return nodeFindings(daemons);
   const named = new Set([
@@ -95,7 +95,7 @@ export function swarmFindings(daemons: readonly SkepFacts[]): readonly Finding[]
     ...daemons.map((each) => each.status.Node.NodeID),
   ]);
   const nodes = status.ProblemsLeftOut ? [] : (daemons.find((each) => each.status === status)?.nodes ?? []);
-  const on = (Host: string, result: CheckResult): Finding => ({ Host, Check: "swarm", ...result });
+  const on = (Host: string, result: CheckResult): Diagnostic => ({ Host, Check: "swarm", ...result });
   return [
     ...nodes
       .filter(({ ID, Status }) => !named.has(ID) && Status.State === "ready")
@@ -108,7 +108,7 @@ export function swarmFindings(daemons: readonly SkepFacts[]): readonly Finding[]
 }
 
 /** Without the leader's list: what the first manager among `daemons` knows of each node. */
-function nodeFindings(daemons: readonly SkepFacts[]): readonly Finding[] {
+function nodeFindings(daemons: readonly SkepFacts[]): readonly Diagnostic[] {
   const asked = new Map(daemons.map((each) => [each.status.Node.NodeID, each]));
   const nodes = daemons.find((each) => each.nodes.length > 0)?.nodes ?? [];
   const ofNodes = nodes.flatMap((node) => {

@@ -7,7 +7,7 @@ import type { Cluster } from "../../../gen/skep/v1/objects.js";
 import { lateSinceMs, stateId } from "../../../model/index.js";
 import { type BackupPlan, backupPlansOf, hasUnconfirmedData } from "../../../store/index.js";
 import { timeText } from "../names.js";
-import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
+import type { ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.js";
 import { areBackupsOn, suddenLossText } from "./backups.js";
 
 const seeError = "'skep backup ls' to see the error";
@@ -123,7 +123,7 @@ function plansOf(swarm: SwarmFacts): ReadonlyMap<string, BackupPlan> {
   return getOrInsert(plansByScan, swarm, read);
 }
 
-function failed(plan: BackupPlan | undefined): Finding | undefined {
+function failed(plan: BackupPlan | undefined): ProblemReport | undefined {
   if (plan?.pattern === undefined || plan.record.failure === undefined) return undefined;
   return {
     severity: "warning",
@@ -133,7 +133,7 @@ function failed(plan: BackupPlan | undefined): Finding | undefined {
   };
 }
 
-function late(plan: BackupPlan | undefined, { nowMs }: SwarmFacts): Finding | undefined {
+function late(plan: BackupPlan | undefined, { nowMs }: SwarmFacts): ProblemReport | undefined {
   const sinceMs = plan && lateSinceMs(plan.record, plan.pattern, nowMs);
   if (plan === undefined || sinceMs === undefined) return undefined;
   const cause = plan.blocker ? `, because ${plan.blocker.text}` : "";

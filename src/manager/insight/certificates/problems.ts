@@ -3,7 +3,7 @@
 import { getOrInsert, groupBy, humanDuration } from "../../../base/index.js";
 import { type CertificateFault, type CertificateState, certificateRemedy } from "../../../model/index.js";
 import { certificateFor, certificateStateOf, type Site, sitesOf, type View } from "../../../store/index.js";
-import type { Finding, ProblemKind, ProblemKinds, SwarmFacts } from "../problems/kind.js";
+import type { ProblemKind, ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
 
 export const certificateKinds = {
@@ -25,7 +25,7 @@ export const certificateKinds = {
   ),
 } satisfies ProblemKinds<ServiceFacts>;
 
-type Find = (site: Site, state: CertificateState, nowMs: number, view: View) => Finding | undefined;
+type Find = (site: Site, state: CertificateState, nowMs: number, view: View) => ProblemReport | undefined;
 
 function failureKind(about: string, faults: readonly CertificateFault[]): ProblemKind<ServiceFacts> {
   return kindOf(about, ({ name }, { status, failure }, nowMs) => {
@@ -40,7 +40,7 @@ function failureKind(about: string, faults: readonly CertificateFault[]): Proble
   });
 }
 
-function expiryFinding({ name, secret }: Site, state: CertificateState, nowMs: number): Finding | undefined {
+function expiryFinding({ name, secret }: Site, state: CertificateState, nowMs: number): ProblemReport | undefined {
   const { status, notAfterMs = 0, failure } = state;
   if (status !== "expiring" && status !== "expired") return undefined;
   const span = humanDuration(Math.abs(notAfterMs - nowMs)).toLowerCase();
@@ -52,7 +52,7 @@ function expiryFinding({ name, secret }: Site, state: CertificateState, nowMs: n
   };
 }
 
-function chainFinding(site: Site, _state: CertificateState, _nowMs: number, view: View): Finding | undefined {
+function chainFinding(site: Site, _state: CertificateState, _nowMs: number, view: View): ProblemReport | undefined {
   if (!certificateFor(view, site)?.lacksIssuer) return undefined;
   return {
     severity: "warning",

@@ -16,7 +16,7 @@ import {
 } from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
-import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
+import type { ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.js";
 
 /** @limit Networks: timeout for a node to list its paths */
 const withinMs = 3_000;
@@ -72,7 +72,7 @@ export function isLostBehindNat(node: Node, { lostPeer, isProxyBlocked }: Networ
   );
 }
 
-function readableFinding(node: Node, peers: readonly Node[], view: View): Finding {
+function readableFinding(node: Node, peers: readonly Node[], view: View): ProblemReport {
   const [name, port, blocker] = [nodeName(node), tunnelPortOf(view), blockerOf(node)];
   const cause = blocker?.cause ?? `WireGuard gets no response on ${port}/udp`;
   return {

@@ -3,7 +3,7 @@
 import { humanDuration, millis } from "../../../base/index.js";
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
 import { clockSkewMinMs, nodeName } from "../../../model/index.js";
-import type { Finding, SwarmFacts } from "./kind.js";
+import type { ProblemReport, SwarmFacts } from "./kind.js";
 
 interface Vote {
   /** The time of the majority minus the leader's. Undefined: there is no majority. */
@@ -15,7 +15,7 @@ interface Vote {
 /** All nodes of one scan share the vote. */
 const votes = new WeakMap<SwarmFacts, Vote>();
 
-export function clockSkewFinding(node: Node, swarm: SwarmFacts): Finding | undefined {
+export function clockSkewFinding(node: Node, swarm: SwarmFacts): ProblemReport | undefined {
   const vote = votes.get(swarm) ?? voteOf(swarm);
   votes.set(swarm, vote);
   const skew = node.status?.clockSkew;

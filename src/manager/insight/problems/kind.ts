@@ -10,7 +10,7 @@ export interface ProblemKind<Subject> {
   /** One sentence for the reference. */
   readonly about: string;
   /** Pure. It runs for every object in every scan, so it must be cheap for a healthy object. */
-  find(subject: Subject, swarm: SwarmFacts): Finding | readonly Finding[] | undefined;
+  find(subject: Subject, swarm: SwarmFacts): ProblemReport | readonly ProblemReport[] | undefined;
 }
 
 /** The keys are the names of the kinds. Scripts and alerts match them, so a name never changes. */
@@ -27,7 +27,7 @@ export interface SwarmFacts {
 }
 
 /** Viewers read every finding. It may quote the errors of its own service, but no spec and no other secret. */
-export interface Finding {
+export interface ProblemReport {
   readonly severity: ProblemSeverity;
   /** Whole sentences, which name the object. */
   readonly message: string;

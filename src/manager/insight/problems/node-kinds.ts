@@ -13,7 +13,7 @@ import {
 import { isLostBehindNat, pathKinds } from "../networks/paths.js";
 import { proxyKinds } from "../sites/problems.js";
 import { clockSkewFinding } from "./clock-skew.js";
-import { type Finding, type ProblemKinds, startGraceMs } from "./kind.js";
+import { type ProblemKinds, type ProblemReport, startGraceMs } from "./kind.js";
 import { portConflicts } from "./port-conflict.js";
 
 /** A node renews its certificate before the last fifth of its life. So this share is left only if the renewal fails. */
@@ -182,7 +182,7 @@ export const nodeKinds = {
   ...proxyKinds,
 } satisfies ProblemKinds<Node>;
 
-function overlayRemedies(node: Node, missing: string): Finding["remedies"] {
+function overlayRemedies(node: Node, missing: string): ProblemReport["remedies"] {
   const [name, lost] = [nodeName(node), lostAddressOf(node)];
   // @compat 0.5: it needs its IPv4 address on a device.
   const upgrade = node.description?.overlay?.own

@@ -12,7 +12,7 @@ import { massFailureKinds } from "../mass-failure.js";
 import { previewKinds } from "../previews.js";
 import { unchosenRiskText } from "../volumes/data.js";
 import { splitVolumeKinds } from "../volumes/problems.js";
-import type { Finding, ProblemKinds } from "./kind.js";
+import type { ProblemKinds, ProblemReport } from "./kind.js";
 import { webhookProblemKinds } from "./webhook-kinds.js";
 
 export const volumeKinds = {
@@ -106,7 +106,7 @@ function volumeFinding(
   kind: VolumeProblem["Kind"],
   severity: ProblemSeverity,
   sinceMs: number | undefined,
-): Finding | undefined {
+): ProblemReport | undefined {
   const found = Problems.filter(({ Kind }) => Kind === kind);
   if (found.length === 0) return undefined;
   const [first = `'skep volume inspect ${Name}'`, ...others] = new Set(found.flatMap(({ WouldHelp }) => WouldHelp));

@@ -4,9 +4,9 @@ import type { Node } from "../../../gen/skep/v1/objects.js";
 import { PortProtocol } from "../../../gen/skep/v1/specs.js";
 import { networkFaults, nodeName } from "../../../model/index.js";
 import { publisherOfPort, type View } from "../../../store/index.js";
-import type { Finding } from "./kind.js";
+import type { ProblemReport } from "./kind.js";
 
-export function portConflicts(node: Node, view: View): readonly Finding[] {
+export function portConflicts(node: Node, view: View): readonly ProblemReport[] {
   const ports = new Set(networkFaults(node).flatMap(({ conflictingPort }) => conflictingPort ?? []));
   return [...ports].map((port) => {
     const [number = "", protocol] = port.split("/");

@@ -5,13 +5,13 @@ import type { Node, Service } from "../../../gen/skep/v1/objects.js";
 import { activityOf, lostAddressOf, nodeName } from "../../../model/index.js";
 import { proxyKinds } from "../sites/problems.js";
 import { volumeRecords } from "../volumes/data.js";
-import type { Finding, ProblemKinds, SwarmFacts } from "./kind.js";
+import type { ProblemKinds, ProblemReport, SwarmFacts } from "./kind.js";
 import { nodeKinds } from "./node-kinds.js";
 import { registryKinds, swarmKinds, volumeKinds } from "./other-kinds.js";
 import { ServiceFacts } from "./service-facts.js";
 import { serviceKinds, stoppedServiceKinds } from "./service-kinds.js";
 
-export interface Found extends Finding {
+export interface Found extends ProblemReport {
   readonly id: string;
   readonly kind: string;
   readonly object: ProblemObject;

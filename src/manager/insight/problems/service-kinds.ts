@@ -51,7 +51,7 @@ import { siteKinds } from "../sites/problems.js";
 import { dataStartOf } from "../slow-starts.js";
 import { dataWaitIn } from "../volumes/help.js";
 import { serviceDataKinds } from "../volumes/problems.js";
-import { type Finding, type ProblemKinds, type SwarmFacts, startGraceMs } from "./kind.js";
+import { type ProblemKinds, type ProblemReport, type SwarmFacts, startGraceMs } from "./kind.js";
 import type { ServiceFacts } from "./service-facts.js";
 
 /** The orchestrator fills an empty slot, or starts a delayed task, within this time. */
@@ -263,7 +263,7 @@ export const serviceKinds = {
       const notes = warnings
         .filter((note) => !isAboutFailedRun(note) && note.Reason !== trafficNoteOf(service)?.reason)
         .map(
-          ({ Feature, Reason, Message, At }): Finding => ({
+          ({ Feature, Reason, Message, At }): ProblemReport => ({
             key: `${Feature}.${Reason}`,
             severity: "warning",
             message: `${service.name}: ${Message}`,
@@ -443,7 +443,11 @@ function graceMsOf(view: View, task: Task, reason: string): number {
   return reason === "preparing" || pullProgressIn(reason) !== undefined ? stallLimitMs : startGraceMs;
 }
 
-function waitFinding(facts: ServiceFacts, swarm: SwarmFacts, isMeant: (task: Task) => boolean): Finding | undefined {
+function waitFinding(
+  facts: ServiceFacts,
+  swarm: SwarmFacts,
+  isMeant: (task: Task) => boolean,
+): ProblemReport | undefined {
   const { service, waiting } = facts;
   const waits = (activityOf(service).startsTasks ? waiting.filter(isMeant) : []).map((task) => ({
     task,
@@ -460,7 +464,7 @@ function waitFinding(facts: ServiceFacts, swarm: SwarmFacts, isMeant: (task: Tas
   };
 }
 
-function helpFor({ service }: ServiceFacts, { view, nowMs }: SwarmFacts): Pick<Finding, "remedies" | "hints"> {
+function helpFor({ service }: ServiceFacts, { view, nowMs }: SwarmFacts): Pick<ProblemReport, "remedies" | "hints"> {
   return {
     remedies: [`'skep service explain ${service.name}' for details`],
     hints: () => explain(view, service.id, nowMs).WouldHelp,

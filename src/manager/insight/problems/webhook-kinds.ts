@@ -4,7 +4,7 @@ import { millis } from "../../../base/index.js";
 import type { Cluster } from "../../../gen/skep/v1/objects.js";
 import { outboxId, type WebhookKind, webhookSecretOf } from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
-import type { Finding, ProblemKinds } from "./kind.js";
+import type { ProblemKinds, ProblemReport } from "./kind.js";
 
 export const webhookProblemKinds = {
   "notify-failing": {
@@ -17,7 +17,7 @@ export const webhookProblemKinds = {
   },
 } satisfies ProblemKinds<Cluster>;
 
-function webhookFinding(view: View, kind: WebhookKind, what: string): Finding | undefined {
+function webhookFinding(view: View, kind: WebhookKind, what: string): ProblemReport | undefined {
   const secret = webhookSecretOf(view.cluster?.spec, kind);
   const failure = view.table("outbox").get(outboxId)?.[`${kind}Failure`];
   if (secret === undefined || failure === undefined) return undefined;

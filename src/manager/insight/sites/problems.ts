@@ -4,7 +4,7 @@ import { getOrInsert } from "../../../base/index.js";
 import type { SiteFault } from "../../../docker/index.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
 import { nodeName } from "../../../model/index.js";
-import type { Finding, ProblemKinds, SwarmFacts } from "../problems/kind.js";
+import type { ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
 import { dataStartOf } from "../slow-starts.js";
 import { closedRouteOf } from "./notes.js";
@@ -78,10 +78,10 @@ function siteFindings(
   { service }: ServiceFacts,
   swarm: SwarmFacts,
   kinds: readonly SiteFault["Kind"][],
-): readonly Finding[] {
+): readonly ProblemReport[] {
   return evaluatorOf(swarm)
     .routesOf(service)
-    .flatMap(({ URL, State, Fault }): Finding | [] => {
+    .flatMap(({ URL, State, Fault }): ProblemReport | [] => {
       if (Fault === undefined || !kinds.includes(Fault.Kind)) return [];
       return {
         severity: State === "failed" ? "failure" : "warning",

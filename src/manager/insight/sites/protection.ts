@@ -21,7 +21,7 @@ import {
   specOf,
   type View,
 } from "../../../store/index.js";
-import type { Finding } from "../problems/kind.js";
+import type { ProblemReport } from "../problems/kind.js";
 
 type Part = SitePart<ServiceClaim & { readonly serviceId: string }>;
 
@@ -67,8 +67,8 @@ export class ProtectionEvaluator {
   }
 
   /** Returns the paths that the service does not get, and the published ports that stay closed. */
-  findingsOf(service: Service): readonly Finding[] {
-    const paths = (this.#parts.get(service.id) ?? []).flatMap((part): Finding | [] => {
+  findingsOf(service: Service): readonly ProblemReport[] {
+    const paths = (this.#parts.get(service.id) ?? []).flatMap((part): ProblemReport | [] => {
       const [key, [first]] = [routeKey(part), part.lacking];
       if (first === undefined) return [];
       const isWhole = key === routeKey(part.route);
@@ -92,7 +92,7 @@ export class ProtectionEvaluator {
     const ports = published
       .filter((port) => !open.includes(port))
       .map(
-        ({ targetPort }): Finding => ({
+        ({ targetPort }): ProblemReport => ({
           severity: "warning",
           message: `The published port ${targetPort} of ${service.name} is blocked, because it would bypass the access rule of a route.`,
           remedies: [

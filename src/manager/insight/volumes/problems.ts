@@ -31,7 +31,7 @@ import { nodesWriting } from "../../control/index.js";
 import { areBackupsOn } from "../backups/backups.js";
 import { isAccepted, seemsSettings, unsavedOfService } from "../backups/unsaved-data.js";
 import { compareNatural } from "../names.js";
-import { type Finding, type ProblemKinds, type SwarmFacts } from "../problems/kind.js";
+import { type ProblemKinds, type ProblemReport, type SwarmFacts } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
 
 const namesMax = 5;
@@ -47,7 +47,7 @@ export const serviceDataKinds = {
     find({ service, spec }: Subject, { view }: Rows) {
       const shared = sharedDataOf(spec, service.id);
       if (shared.length === 0 || hasChosenPrefer(spec, view.cluster)) return undefined;
-      return shared.flatMap((data): Finding | readonly [] => {
+      return shared.flatMap((data): ProblemReport | readonly [] => {
         const names = nodesWithCopies(view, service, data).map((id) => nodeNameById(view, id));
         if (names.length < 2) return [];
         const nodes = listSome(names.sort(compareNatural), namesMax);
@@ -81,7 +81,7 @@ export const serviceDataKinds = {
         isNew && running > 0 && mayHoldSettings(target) && view.table("mountedFolder").get(name) !== undefined;
       return unsavedOfService(view, service)
         .filter((each) => !isAccepted(view, spec, each) && !isUnsearched(each.name, each.target))
-        .map(({ name, target, reason, remedies }): Finding => {
+        .map(({ name, target, reason, remedies }): ProblemReport => {
           const accept = `the label ${backupUnsaved.name}=${target} to accept that`;
           if (seemsSettings({ name, target })) {
             const message = `No backup covers ${name}, which ${service.name} may write. It has changed on its node.`;
@@ -124,7 +124,8 @@ export function countWriterProblems(view: View, records: readonly VolumeRecord[]
   const kinds = [serviceDataKinds["data-split"], serviceDataKinds["data-shared"]];
   const ofServices = [...view.table("service").all()].flatMap((service) =>
     kinds.flatMap(
-      (kind): Finding | readonly Finding[] => kind.find({ service, spec: specOf(view, service) }, { view }) ?? [],
+      (kind): ProblemReport | readonly ProblemReport[] =>
+        kind.find({ service, spec: specOf(view, service) }, { view }) ?? [],
     ),
   );
   return ofServices.length + records.filter((record) => splitVolumeKinds["volume-split"].find(record, { view })).length;
@@ -141,7 +142,7 @@ function nodesWithCopies(view: View, service: Service, data: LocalData): readonl
   return [...new Set(tasks.flatMap((task) => (isWanted(task) && task.localFolders.includes(id) ? task.nodeId : [])))];
 }
 
-function splitRemedies(spec: ServiceSpec, { id, folder }: LocalData): Finding["remedies"] {
+function splitRemedies(spec: ServiceSpec, { id, folder }: LocalData): ProblemReport["remedies"] {
   const canHaveHome = !isBindFolder(id) || folder !== undefined;
   if (canHaveHome && keepsReplicasTogether(spec))
     return [`'skep service update --force ${spec.annotations?.name}' to bring all replicas to the home`];

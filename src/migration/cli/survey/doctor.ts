@@ -3,14 +3,14 @@ import { groupBy, listSome } from "../../../base/index.js";
 import { checkHosts, type Target } from "../../../cli/doctor/index.js";
 import type { Io } from "../../../cli/io.js";
 import type { MigrationHosts } from "../hosts.js";
-import { type Finding, type MigrationPlan, migrationPorts, type PlannedNode } from "../plan.js";
+import { type MigrationIssue, type MigrationPlan, migrationPorts, type PlannedNode } from "../plan.js";
 
 export async function doctorFindings(
   nodes: readonly PlannedNode[],
   { cluster }: MigrationPlan,
   hosts: MigrationHosts,
   io: Io,
-): Promise<readonly Finding[]> {
+): Promise<readonly MigrationIssue[]> {
   const targets = await Promise.all(nodes.map((node) => targetOf(node, hosts)));
   const options = { tcpPort: migrationPorts.manager, udpPort: migrationPorts.dataPath, pools: cluster.DefaultAddrPool };
   const found = await checkHosts(targets, { ...options, besideDockerSwarm: true }, io);

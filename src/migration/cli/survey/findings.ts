@@ -3,7 +3,13 @@
 import { groupBy, isAddress, listSome, plural } from "../../../base/index.js";
 import { type Task } from "../../../docker/index.js";
 import { isParked } from "../../docker/index.js";
-import { type Finding, type MigrationPlan, migrationPorts, type PlannedNetwork, type PlannedService } from "../plan.js";
+import {
+  type MigrationIssue,
+  type MigrationPlan,
+  migrationPorts,
+  type PlannedNetwork,
+  type PlannedService,
+} from "../plan.js";
 import { constrainedNodeIds } from "../translate.js";
 import type { PlanOptions } from "./choices.js";
 import type { HostFacts } from "./hosts.js";
@@ -19,15 +25,15 @@ interface Survey {
   readonly options: PlanOptions;
 }
 
-export const blocks = (text: string): Finding => ({ level: "blocks", text });
-export const differs = (text: string): Finding => ({ level: "differs", text });
+export const blocks = (text: string): MigrationIssue => ({ level: "blocks", text });
+export const differs = (text: string): MigrationIssue => ({ level: "differs", text });
 
-export function findingsOf(survey: Survey): readonly Finding[] {
+export function findingsOf(survey: Survey): readonly MigrationIssue[] {
   const { plan, swarm, hosts, options } = survey;
   const groupOf = new Map(
     plan.groups.flatMap((group) => [...group.serviceIds, ...group.networkIds].map((id) => [id, group.name])),
   );
-  const about = (kind: string, { id, name }: PlannedService | PlannedNetwork, findings: Iterable<Finding>) => {
+  const about = (kind: string, { id, name }: PlannedService | PlannedNetwork, findings: Iterable<MigrationIssue>) => {
     const group = groupOf.get(id);
     return [...findings].map(({ level, text }) => ({
       level,
@@ -66,12 +72,12 @@ export function findingsOf(survey: Survey): readonly Finding[] {
   ];
 }
 
-function refused(refusal: string | undefined): readonly Finding[] {
+function refused(refusal: string | undefined): readonly MigrationIssue[] {
   return refusal === undefined ? [] : [blocks(`Skep rejects it: ${refusal}`)];
 }
 
 /** Reports parked services that the journal does not know. */
-function* parkedFindings({ plan }: Survey): Generator<Finding> {
+function* parkedFindings({ plan }: Survey): Generator<MigrationIssue> {
   // The plan leaves out the services that the journal knows as migrated. Without the journal, Docker's state is misleading.
   const parked = plan.services.filter(({ spec }) => isParked(spec));
   if (parked.length > 0)
@@ -81,7 +87,7 @@ function* parkedFindings({ plan }: Survey): Generator<Finding> {
     );
 }
 
-function* settingsFindings({ plan, swarm, options }: Survey): Generator<Finding> {
+function* settingsFindings({ plan, swarm, options }: Survey): Generator<MigrationIssue> {
   const { CAConfig, EncryptionConfig } = swarm.cluster.Spec;
   const refusal = options.isCopy ? undefined : settingsRefusal(plan.cluster);
   if (refusal) yield blocks(`Skep rejects a setting of the swarm: ${refusal}`);
@@ -99,7 +105,7 @@ function* settingsFindings({ plan, swarm, options }: Survey): Generator<Finding>
     yield differs(`docker.sock in ${names(clients)} will connect to Skep, and list only the services that run in Skep`);
 }
 
-function* nodeFindings({ plan, swarm, hosts }: Survey): Generator<Finding> {
+function* nodeFindings({ plan, swarm, hosts }: Survey): Generator<MigrationIssue> {
   const failures = new Map(hosts.map(({ nodeId, failure }) => [nodeId, failure]));
   const systems = new Map(swarm.nodes.map(({ ID, Description }) => [ID, Description?.Platform?.OS]));
   for (const { id, hostname, address, isReady } of plan.nodes) {
@@ -113,7 +119,7 @@ function* nodeFindings({ plan, swarm, hosts }: Survey): Generator<Finding> {
 }
 
 /** What follows from two clusters on the same hosts. */
-function* besideDockerFindings({ plan, swarm, hosts }: Survey): Generator<Finding> {
+function* besideDockerFindings({ plan, swarm, hosts }: Survey): Generator<MigrationIssue> {
   const [pool] = plan.cluster.DefaultAddrPool;
   const renumbered = plan.networks.filter(
     (each) => each.request?.Driver === "overlay" && each.fixedSubnets.length === 0,
@@ -170,7 +176,7 @@ function* besideDockerFindings({ plan, swarm, hosts }: Survey): Generator<Findin
     yield differs(`stopped containers must be connected to their networks again: ${names(stopped)}`);
 }
 
-function* payloadFindings({ plan }: Survey): Generator<Finding> {
+function* payloadFindings({ plan }: Survey): Generator<MigrationIssue> {
   for (const kind of ["secret", "config"] as const) {
     for (const payload of plan[`${kind}s`]) {
       const refusal = payloadRefusal(kind, payload);
@@ -179,7 +185,7 @@ function* payloadFindings({ plan }: Survey): Generator<Finding> {
   }
 }
 
-function* networkFindings(network: PlannedNetwork, { plan, hosts, options }: Survey): Generator<Finding> {
+function* networkFindings(network: PlannedNetwork, { plan, hosts, options }: Survey): Generator<MigrationIssue> {
   yield* refused(networkRefusal(network, plan.cluster, options.isCopy ? [] : plan.nodes));
   if (!Object.hasOwn(network.request?.Options ?? {}, "encrypted")) return;
   yield differs(`WireGuard encrypts it instead of IPsec: open ${migrationPorts.encrypted}/udp between the nodes`);
@@ -193,7 +199,7 @@ function* stateFindings(
   { job, spec }: PlannedService,
   update: string | undefined,
   tasks: readonly Task[],
-): Generator<Finding> {
+): Generator<MigrationIssue> {
   if (job === "running")
     yield blocks("the job is still running, and would run again in Skep: wait for it to finish, or remove it");
   if (update === "updating" || update === "rollback_started")
@@ -212,7 +218,7 @@ function* anonymousFindings(
   { name, spec }: PlannedService,
   volumes: HostFacts["volumes"],
   { choices, isCopy }: PlanOptions,
-): Generator<Finding> {
+): Generator<MigrationIssue> {
   const clean = (path = "") =>
     `/${path
       .split("/")
@@ -235,7 +241,7 @@ function* anonymousFindings(
   }
 }
 
-function* mountFindings(service: PlannedService, { choices }: PlanOptions): Generator<Finding> {
+function* mountFindings(service: PlannedService, { choices }: PlanOptions): Generator<MigrationIssue> {
   const { name, spec, single, homes } = service;
   for (const mount of mountsOf(spec)) {
     const id = idIn(mount, service);

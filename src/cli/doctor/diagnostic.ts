@@ -16,7 +16,7 @@ type Check =
   | "routes"
   | "swarm";
 
-export interface Finding {
+export interface Diagnostic {
   readonly Host: string;
   readonly Check: Check;
   /** Names the kind of finding for scripts, such as `tcp-blocked`. It is `ok` for a check that passed. */
@@ -31,7 +31,7 @@ export interface Finding {
 }
 
 /** What a rule says. Its caller knows the host and the check. */
-export type CheckResult = Omit<Finding, "Host" | "Check">;
+export type CheckResult = Omit<Diagnostic, "Host" | "Check">;
 
 export function ok(Message: string): CheckResult {
   return { Code: "ok", Severity: "ok", Message };
@@ -55,12 +55,12 @@ export function someOf(names: readonly string[]): string {
   return listSome([...new Set(names)], namesShownMax);
 }
 
-export function hasFailure(findings: readonly Finding[]): boolean {
+export function hasFailure(findings: readonly Diagnostic[]): boolean {
   return findings.some(({ Severity }) => Severity === "failure");
 }
 
 /** A table with each remedy below its finding. The texts come from hosts, so control characters are escaped. */
-export function findingsText(findings: readonly Finding[]): string {
+export function findingsText(findings: readonly Diagnostic[]): string {
   const row = (...cells: readonly string[]): string =>
     cells.map((cell) => escapeControls(cell.replace(/\s+/g, " "))).join("\t");
   const rows = findings.flatMap(({ Host, Check, Severity, Message, Remedy }) => [
@@ -70,7 +70,7 @@ export function findingsText(findings: readonly Finding[]): string {
   return rows.length === 0 ? "" : alignTable(["HOST\tCHECK\tRESULT\tDETAILS", ...rows]);
 }
 
-export function summaryText(findings: readonly Finding[]): string {
+export function summaryText(findings: readonly Diagnostic[]): string {
   const count = (severity: string): string =>
     plural(findings.filter(({ Severity }) => Severity === severity).length, severity);
   return `${count("failure")}, ${count("warning")}. Nothing was changed.\n`;
