@@ -25,7 +25,8 @@ const { values: flags } = parseArgs({
     whole: { type: "boolean" },
   },
 });
-const [rounds, sizes] = [Number(flags.rounds), flags.megabytes.split(",").map(Number)];
+const rounds = Number(flags.rounds);
+const sizes = flags.megabytes.split(",").map(Number);
 const [megabytes = 0] = sizes;
 const folders = 2_000;
 const ratiosMax = { changes: 1.5, whole: 1.3 };
@@ -138,7 +139,8 @@ async function runRound(name: string, target: Target): Promise<Round> {
   write(name, megabytes, 1);
   const first = await backUp();
   // Skep checks only after a backup, so the check costs the difference.
-  const [[unchecked], checked] = [await backUp(), await skep("run --check")];
+  const [unchecked] = await backUp();
+  const checked = await skep("run --check");
   const check = { seconds: checked.seconds - unchecked.seconds, requests: checked.requests - unchecked.requests };
   await sh('restic -q backup "$1"');
   const round: Round = {

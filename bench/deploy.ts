@@ -61,7 +61,8 @@ if (!found.ok) {
 const measured: Measured = new Map();
 {
   await using hosts = await startHosts(7, { images: [], engine: flags.engine });
-  const [nodes, builder] = [hosts.all.slice(0, 3), hosts.host(7)];
+  const nodes = hosts.all.slice(0, 3);
+  const builder = hosts.host(7);
   await builder.importImage(asRoot(busybox));
   const projectOf = (name: string, megabytes: number): Project =>
     new Project(builder, name, { SKEP_HOST: `unix://${hosts.host(1).daemon.socketPath}` }).write({
@@ -136,7 +137,8 @@ async function rounds(ways: readonly Way[]): Promise<void> {
       .map(({ id }) => id);
   for (let round = 0; round <= Number(flags.rounds); round += 1) {
     for (const { side, measures, project, nodes, source, deploy } of ways) {
-      const [old, version] = [await running(nodes), `round ${round}, ${side}, ${measures[0]}`];
+      const old = await running(nodes);
+      const version = `round ${round}, ${side}, ${measures[0]}`;
       project.write({ "compose.yaml": compose(source), version });
       const startMs = performance.now();
       await deploy();

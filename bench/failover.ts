@@ -156,7 +156,8 @@ function longestPause(from: number, accepted: readonly number[]): number {
 async function breakConnections(kind: Kind, managers: Managers, load: WriteLoad): Promise<void> {
   const leader = await managers.untilHealthy();
   const term = termOf(kind, managers);
-  const [before, from] = [load.writes.length, performance.now()];
+  const before = load.writes.length;
+  const from = performance.now();
   let broken = 0;
   while (broken < BROKEN) {
     const host = managers.all[Math.floor(Math.random() * MANAGERS)];
@@ -164,7 +165,8 @@ async function breakConnections(kind: Kind, managers: Managers, load: WriteLoad)
     await new Promise((resolve) => setTimeout(resolve, BREAK_MS * 2 * Math.random()));
   }
   const seconds = (performance.now() - from) / 1_000;
-  const [now, termNow] = [await managers.untilHealthy(), termOf(kind, managers)];
+  const now = await managers.untilHealthy();
+  const termNow = termOf(kind, managers);
   const writes = load.writes.slice(before);
   const good = writes.filter(({ outcome }) => outcome === "yes").length;
   console.log(

@@ -130,7 +130,10 @@ async function forceUpdate(swarm: DockerSwarm): Promise<void> {
 
 /** Watches until `work` has ended and the writer has committed again. */
 async function longestGap(writer: CountingWriter, work: () => Promise<unknown>): Promise<number> {
-  let [count, lastMs, longestMs, isOver] = [writer.committed().length, performance.now(), 0, false];
+  let count = writer.committed().length;
+  let lastMs = performance.now();
+  let longestMs = 0;
+  let isOver = false;
   const working = work().then(() => (isOver = true));
   for (
     const endMs = lastMs + withinMs;

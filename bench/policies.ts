@@ -17,7 +17,9 @@ const { values: flags } = parseArgs({
     seconds: { type: "string", default: "60" },
   },
 });
-const [count, nodes, restMs] = [Number(flags.services), Number(flags.nodes), 1000 * Number(flags.seconds)];
+const count = Number(flags.services);
+const nodes = Number(flags.nodes);
+const restMs = 1000 * Number(flags.seconds);
 const addedPercentMax = 5;
 /** Tasks start, and the garbage of the requests is collected. */
 const settleMs = restMs / 2;

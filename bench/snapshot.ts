@@ -45,7 +45,8 @@ class Stalls {
   #turn(): void {
     setTimeout(() => {
       const now = { wallMs: performance.now(), cpuMs: threadCpuMs() };
-      const [wallMs, cpuMs] = [now.wallMs - this.#last.wallMs, now.cpuMs - this.#last.cpuMs];
+      const wallMs = now.wallMs - this.#last.wallMs;
+      const cpuMs = now.cpuMs - this.#last.cpuMs;
       this.#last = now;
       this.#worst = { wallMs: Math.max(wallMs, this.#worst.wallMs), cpuMs: Math.max(cpuMs, this.#worst.cpuMs) };
       if (wallMs > 20) this.#over20.wall += 1;
@@ -162,7 +163,9 @@ async function fill(writer: Writer): Promise<void> {
 
 /** Makes a small write now and then, as in a running swarm, and reports the longest. */
 function keepWriting(store: Store, writer: Writer) {
-  let [isRunning, longestMs, count] = [true, 0, 0];
+  let isRunning = true;
+  let longestMs = 0;
+  let count = 0;
   const done = (async () => {
     while (isRunning) {
       await sleep(systemClock, writeEveryMs);

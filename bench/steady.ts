@@ -48,7 +48,8 @@ const root = mkdtempSync(join(process.env["SKEP_BENCH_DIR"] ?? tmpdir(), "skep-s
 const nodes: Node[] = [];
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => void end().then(() => process.exit(1)));
 try {
-  const [manager, worker] = [await start("m1"), await start("w1")];
+  const manager = await start("m1");
+  const worker = await start("w1");
   await form(manager.daemon, worker.daemon);
   await run(manager.daemon, worker.daemon);
   process.exitCode = nodes.map(outcome).every(Boolean) ? 0 : 1;
@@ -86,7 +87,8 @@ async function form({ http, addr }: LoopbackManager, worker: LoopbackManager): P
 async function run(manager: LoopbackManager, worker: LoopbackManager): Promise<void> {
   const beganMs = performance.now();
   const lookEvery = Math.ceil(changesMax / looksCount);
-  let [begun, done] = [0, 0];
+  let begun = 0;
+  let done = 0;
   let looking = Promise.resolve();
   // Listens all the time, as a proxy or a dashboard does.
   const events = listen(manager.http.socketPath, "/events");
@@ -123,7 +125,8 @@ async function look(done: number, beganMs: number): Promise<void> {
 /** Compares the highest values of both halves. For the log, it compares how many lines were added. */
 function outcome({ daemon, looks }: Node): boolean {
   const half = Math.floor(looks.length / 2);
-  const [before, after] = [looks.slice(0, half), looks.slice(half)];
+  const before = looks.slice(0, half);
+  const after = looks.slice(half);
   let isFlat = half > 0;
   for (const [what, { share, amount }] of Object.entries(grownMax) as [keyof Footprint, Grown][]) {
     const values = (of: readonly Footprint[]): readonly number[] => of.map((each) => each[what]);

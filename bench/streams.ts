@@ -35,13 +35,16 @@ if (!found.ok) {
   process.exit(2);
 }
 await using hosts = await startHosts(3);
-const [manager, worker, laptop] = [hosts.host(1), hosts.host(2), hosts.host(3)];
+const manager = hosts.host(1);
+const worker = hosts.host(2);
+const laptop = hosts.host(3);
 for (const host of [manager, worker]) await host.startDaemon();
 await manager.skep(["swarm", "init", "--advertise-addr", manager.address]);
 await joinSwarm(worker, manager, "worker");
 const { variable } = await createCredential(manager, "laptop", ["--role", "admin"], laptop);
 const skep = `env SKEP_ACCESS=${variable} ${skepProgram.join(" ")}`;
-const [toManager, toWorker] = [await startSsh(manager), await startSsh(worker)];
+const toManager = await startSsh(manager);
+const toWorker = await startSsh(worker);
 const throughManager = toWorker.replace(" ", ` -o 'ProxyCommand=${toManager} -W %h:%p' `);
 await serve();
 
@@ -77,7 +80,8 @@ async function serve(): Promise<void> {
 }
 
 async function streams(suffix: string, megabytes: number): Promise<void> {
-  const [bytes, dd] = [megabytes * 1e6, `dd if=/dev/zero bs=1000000 count=${megabytes}`];
+  const bytes = megabytes * 1e6;
+  const dd = `dd if=/dev/zero bs=1000000 count=${megabytes}`;
   const inTask = (line: (run: string) => string): readonly [Work, Work] => [
     () => timed(laptop, `test "$(${line(`${throughManager} busybox`)})" = ${bytes}`),
     () => timed(laptop, `test "$(${line(`${skep} service exec app`)})" = ${bytes}`),
@@ -151,7 +155,8 @@ async function compare(
 ): Promise<void> {
   bars[name] = bar;
   for (let round = 1; round <= Number(flags.rounds); round++) {
-    const [theirMs, before] = [await theirs(), processorSeconds()];
+    const theirMs = await theirs();
+    const before = processorSeconds();
     const times = [theirMs, await ours()];
     for (const [at, side] of sides.entries()) note(measured, name, side, times[at] ?? 0);
     const used = processorSeconds().map((seconds, at) => (seconds - (before[at] ?? 0)).toFixed(2));

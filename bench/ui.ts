@@ -17,7 +17,9 @@ import { align } from "./support/report.js";
 import { runWorkerProcess, workerRole } from "./support/worker-process.js";
 
 const { picture } = parseArgs({ options: { picture: { type: "string" } }, allowPositionals: true }).values;
-const [nodes, services, replicas] = [100, 10, 500];
+const nodes = 100;
+const services = 10;
+const replicas = 500;
 /** One period of the usage samples. */
 const restMs = 10_000;
 const loads = 5;
@@ -103,7 +105,8 @@ function reportFrames(times: readonly number[]): void {
 
 async function cpuDuring(processes: readonly { pid: number }[], work: () => Promise<void>): Promise<readonly string[]> {
   const used = () => processes.map(({ pid }) => useOf(pid).cpuSeconds);
-  const [before, fromMs] = [used(), performance.now()];
+  const before = used();
+  const fromMs = performance.now();
   await work();
   const seconds = (performance.now() - fromMs) / 1_000;
   return used()

@@ -76,7 +76,9 @@ function report(): void {
 }
 
 async function measure(hosts: Hosts, load: Load, name: string, ssh: string): Promise<void> {
-  const [leader, first, second] = [hosts.host(1), hosts.host(2), hosts.host(3)];
+  const leader = hosts.host(1);
+  const first = hosts.host(2);
+  const second = hosts.host(3);
   const { json } = await first.engine.http.ok("POST", "/volumes/create", { body: { Name: name } });
   const folder = (json as { Mountpoint: string }).Mountpoint;
   load.fill(folder);

@@ -44,7 +44,9 @@ for (const name of ["nodes", "tasks", "managers", "services", "hosts", "dials"] 
   console.error(`--${name} takes a whole number above 0, not '${flags[name]}'`);
   process.exit(2);
 }
-const [nodes, tasks, services] = [Number(flags.nodes), Number(flags.tasks), Number(flags.services)];
+const nodes = Number(flags.nodes);
+const tasks = Number(flags.tasks);
+const services = Number(flags.services);
 const hosts = Math.min(Number(flags.hosts), nodes);
 const replicas = Math.floor(tasks / services);
 const restMs = 5_000;
@@ -115,7 +117,8 @@ async function measure(leader: LoopbackManager, workers: Workers, processes: rea
   await atRest(processes);
   leader.watchLag();
   const before = processes.map(({ use }) => use().cpuSeconds);
-  const [sinceMs, startedMs] = [Date.now(), performance.now()];
+  const sinceMs = Date.now();
+  const startedMs = performance.now();
   const probing = probe(leader);
   for (let at = 0; at < services; at += 1) {
     await leader.http.ok("POST", "/services/create", { body: service(`big-${at}`, replicas) });
@@ -173,9 +176,12 @@ async function failOver(
   const killedId = ((await leader.http.ok("GET", "/info")).json as { Swarm: { NodeID: string } }).Swarm.NodeID;
   const lines = (text: string): number =>
     others.flatMap((each) => each.linesWith(text)).filter((line) => !line.includes(killedId)).length;
-  const [elected, down] = ["INFO  raft leader ", "WARN  node down"];
-  const [electedBefore, downBefore] = [lines(elected), lines(down)];
-  const [sinceMs, startedMs] = [Date.now(), performance.now()];
+  const elected = "INFO  raft leader ";
+  const down = "WARN  node down";
+  const electedBefore = lines(elected);
+  const downBefore = lines(down);
+  const sinceMs = Date.now();
+  const startedMs = performance.now();
   await leader.kill();
   await eventually(
     async () => (await asked.http.post("/services/create", service("after", smallReplicas))).status === 201,

@@ -26,7 +26,8 @@ for (const { name, status, message, assertionResults } of results) {
     console.log(`  ${fullName}: ${failureMessages.join("\n").slice(0, 2_000)}`);
 }
 
-const [passed, skipped] = [all("numPassedTests"), all("numPendingTests") + all("numTodoTests")];
+const passed = all("numPassedTests");
+const skipped = all("numPendingTests") + all("numTodoTests");
 const failed = all("numFailedTests") || Number(redSteps);
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 process.exitCode = failed === 0 && passed > 0 ? 0 : 1;

@@ -11,7 +11,8 @@ const processorMsMax = 1_000;
 const { values: flags } = parseArgs({
   options: { inputs: { type: "string", default: "100000" }, seed: { type: "string", default: "1" } },
 });
-const [inputs, first] = [Number(flags.inputs), Number(flags.seed)];
+const inputs = Number(flags.inputs);
+const first = Number(flags.seed);
 if (![inputs, first].every((number) => Number.isSafeInteger(number) && number > 0)) {
   console.error("--inputs and --seed must be whole numbers above 0");
   process.exit(2);

@@ -40,7 +40,8 @@ export async function load(
   latenciesMs = [];
   const rates: number[] = [];
   for (let round = 0; round < rounds; round++) {
-    const [before, startedMs] = [done, performance.now()];
+    const before = done;
+    const startedMs = performance.now();
     await Promise.race([sleep(systemClock, (seconds * 1000) / rounds), all]);
     rates.push(((done - before) * 1000) / (performance.now() - startedMs));
   }

@@ -41,7 +41,8 @@ export class LoopbackManager {
     this.http = new DockerHttp(join(folder, "skep.sock"));
     const preload = `file://${resolve("bench/support/loop-turns.mjs")}?out=${encodeURIComponent(this.#lagPath)}`;
     const [node = "node", ...own] = skepProgram;
-    const [ownFlags, program] = [own.slice(0, own.indexOf("--")), own.slice(own.indexOf("--"))];
+    const ownFlags = own.slice(0, own.indexOf("--"));
+    const program = own.slice(own.indexOf("--"));
     this.#logPath = join(folder, "skep.log");
     const log = openSync(this.#logPath, "w");
     const data = ["--data-dir", join(folder, "data"), "--host", `unix://${this.http.socketPath}`];

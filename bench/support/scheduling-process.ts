@@ -94,7 +94,8 @@ class SchedulingMember {
 
   /** Creates new services with PENDING tasks. Resolves with the seconds until all tasks are ASSIGNED. */
   async createAndSchedule({ services, tasksOfEach }: Work): Promise<number> {
-    const [store, writer] = [this.#knownStore, this.#writer];
+    const store = this.#knownStore;
+    const writer = this.#writer;
     if (writer === undefined) throw new Error("it does not lead");
     const done = new AbortController();
     const assigned = allAssigned(store, services * tasksOfEach, done.signal);

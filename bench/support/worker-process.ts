@@ -65,7 +65,8 @@ class Workers {
 
   /** The number of nodes with a session, and of running containers. */
   counts(): { readonly connected: number; readonly running: number } {
-    let [connected, running] = [0, 0];
+    let connected = 0;
+    let running = 0;
     for (const { worker, engine } of this.#nodes) {
       connected += Number(worker.isConnected);
       if (worker instanceof SimulatedWorker) running += worker.running;

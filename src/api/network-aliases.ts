@@ -58,7 +58,8 @@ export class NetworkAliases {
   async refresh(): Promise<void> {
     for (const network of await this.#list()) {
       const { Id: engineId, Name: engineName } = network;
-      const [id, isOverlay] = [swarmIdOf(network), overlayIdOf(network) !== undefined];
+      const id = swarmIdOf(network);
+      const isOverlay = overlayIdOf(network) !== undefined;
       this.#addToCache(engineId, id === undefined ? undefined : { engineId, engineName, id, isOverlay });
     }
     for (const [engineId, id] of this.#modules.node.attacher()?.bridges ?? []) {

@@ -36,7 +36,8 @@ export function matchesNetworkFilters(
  * supported here, since nothing else is in use.
  */
 function matchesPattern(value: string, text: string): boolean {
-  const [isStart, isEnd] = [value.startsWith("^"), value.endsWith("$")];
+  const isStart = value.startsWith("^");
+  const isEnd = value.endsWith("$");
   const part = value.slice(isStart ? 1 : 0, isEnd ? -1 : undefined);
   if (isStart && isEnd) return text === part;
   if (isStart) return text.startsWith(part);

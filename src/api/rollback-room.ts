@@ -10,7 +10,8 @@ export async function validateCapacity(
   { control, shared }: LeaderCall,
   { steps }: RollbackPlan,
 ): Promise<readonly ChangeFinding[]> {
-  const [insight, nowMs] = [await shared.modules.insight(), shared.modules.clock.now()];
+  const insight = await shared.modules.insight();
+  const nowMs = shared.modules.clock.now();
   const options = { rollback: false, registryAuthFrom: "spec", nowMs } as const;
   const removals = steps.flatMap(({ action, isLast, id }) => (action === "remove" && !isLast ? id : []));
   const changes = steps.flatMap(({ action, name, spec, after }) =>

@@ -41,7 +41,8 @@ export async function streamInput(call: Call, { input, close, execHere }: InputR
     return undefined;
   };
   const writeHere = async (chunk: Uint8Array, at: number) => execHere(call).write(at, chunk, call.request.closed());
-  let [offset, refusal] = [0, await settle(0)];
+  let offset = 0;
+  let refusal = await settle(0);
   if (refusal) return refusal;
   for await (const chunk of upload) {
     // A request for each piece would cost the leader more than the bytes do. After a failure, one gets the reason.

@@ -37,14 +37,17 @@ export async function* readFrames(
   check: (kind: number, length: number) => void,
 ): AsyncGenerator<{ readonly kind: number; readonly payload: Uint8Array }, void, undefined> {
   // The parts are joined once for each frame, because a long frame comes in many.
-  let [parts, partsBytes, neededBytes] = [[] as Uint8Array[], 0, headerBytes];
+  let parts: Uint8Array[] = [];
+  let partsBytes = 0;
+  let neededBytes = headerBytes;
   for await (const chunk of chunks) {
     parts.push(chunk);
     partsBytes += chunk.length;
     if (partsBytes < neededBytes) continue;
     let rest = parts.length === 1 ? asBuffer(chunk) : Buffer.concat(parts, partsBytes);
     for (neededBytes = headerBytes; rest.length >= headerBytes; neededBytes = headerBytes) {
-      const [kind, length] = [rest.readUInt8(0), rest.readUInt32BE(4)];
+      const kind = rest.readUInt8(0);
+      const length = rest.readUInt32BE(4);
       check(kind, length);
       neededBytes = headerBytes + length;
       if (rest.length < neededBytes) break;

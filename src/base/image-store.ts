@@ -7,7 +7,8 @@ const usualSocket = "/run/containerd/containerd.sock";
 
 /** The socket of that containerd. Undefined: the engine keeps the images in its own folder. */
 export function imageStoreSocketOf(info: Readonly<Record<string, unknown>>): string | undefined {
-  const [status, containerd] = [info["DriverStatus"], info["Containerd"]];
+  const status = info["DriverStatus"];
+  const containerd = info["Containerd"];
   if (!Array.isArray(status) || !status.flat().includes("io.containerd.snapshotter.v1")) return undefined;
   const address = isRecord(containerd) ? containerd["Address"] : undefined;
   return typeof address === "string" && address !== "" ? address : usualSocket;

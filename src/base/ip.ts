@@ -48,7 +48,8 @@ export function isIpv6(text: string): boolean {
 /** "10.0.1.0/24" or "fd00::/64"; host bits are dropped. Undefined for other text. */
 export function parseCidr(text: string): Cidr | undefined {
   const [, address = "", length] = /^([^/]+)\/(\d{1,3})$/.exec(text) ?? [];
-  const [value, prefix] = [parseIpv4(address) ?? parseIpv6(address), Number(length)];
+  const value = parseIpv4(address) ?? parseIpv6(address);
+  const prefix = Number(length);
   const bits = typeof value === "number" ? 32 : 128;
   if (value === undefined || prefix > bits) return undefined;
   const hostBits = BigInt(bits - prefix);
@@ -70,7 +71,8 @@ export function startsIn(inner: Cidr | undefined, outer: Cidr): boolean {
 export function splitHostPort(text: string, defaultPort: number): { host: string; port: number } | undefined {
   if (isIpv6(text)) return { host: text, port: defaultPort };
   const [, bracketed, plain, digits] = /^(?:\[([^\]]+)\]|([^:/\s]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
-  const [host, port] = [bracketed ?? plain, Number(digits ?? defaultPort)];
+  const host = bracketed ?? plain;
+  const port = Number(digits ?? defaultPort);
   return host !== undefined && port <= 65_535 ? { host, port } : undefined;
 }
 

@@ -9,13 +9,15 @@ export function splitShortPort(text: string): {
   readonly target: string;
 } {
   const parts = text.split(":");
-  const [target = "", published = ""] = [parts.pop(), parts.pop()];
+  const target = parts.pop() ?? "";
+  const published = parts.pop() ?? "";
   return { ip: parts.join(":").replace(/^\[(.*)\]$/, "$1"), published, target };
 }
 
 /** `8080` or `8080-8082`; undefined for other text. */
 export function portRange(text: string): { readonly first: number; readonly length: number } | undefined {
   const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(text) ?? [];
-  const [first, last] = [Number(from), Number(to)];
+  const first = Number(from);
+  const last = Number(to);
   return first <= last && last <= portMax ? { first, length: last - first + 1 } : undefined;
 }

@@ -18,7 +18,8 @@ export function truncate(text: string, length: number): string {
 
 /** Negative, 0 or positive if `a` is older, the same or newer. Parts are numbers: 1.9 is older than 1.41. */
 export function compareVersions(a: string, b: string): number {
-  const [left, right] = [a.split("."), b.split(".")];
+  const left = a.split(".");
+  const right = b.split(".");
   for (let at = 0; at < Math.max(left.length, right.length); at++) {
     const difference = Number(left[at] ?? 0) - Number(right[at] ?? 0);
     if (difference !== 0) return difference;

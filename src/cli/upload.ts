@@ -35,7 +35,8 @@ export class Uploader {
   async send(chunks: AsyncIterable<Uint8Array>, target: UploadTarget): Promise<number> {
     const sending: Promise<void>[] = [];
     // The first piece travels alone, because it opens the upload.
-    let [offset, isQuick] = [0, false];
+    let offset = 0;
+    let isQuick = false;
     const mayOverlap = (): boolean =>
       isQuick && this.#takesEarly && Math.max(this.#travelling, sending.length) < travellingMax;
     for await (const piece of toPieces(chunks)) {
@@ -81,7 +82,8 @@ export class Uploader {
 
 /** Yields at least one piece. */
 async function* toPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  let [parts, bytes] = [[] as Uint8Array[], 0];
+  let parts: Uint8Array[] = [];
+  let bytes = 0;
   for await (const chunk of chunks) {
     for (let rest = chunk; rest.length > 0; ) {
       if (bytes === pieceBytes) {

@@ -27,7 +27,8 @@ export function capitalize(word: string): string {
 
 /** Sorts web.2 before web.10: digits compare as numbers, and the rest as text. */
 export function compareNatural(a: string, b: string): number {
-  const [left, right] = [a.match(/\d+|\D+/g) ?? [], b.match(/\d+|\D+/g) ?? []];
+  const left = a.match(/\d+|\D+/g) ?? [];
+  const right = b.match(/\d+|\D+/g) ?? [];
   for (let i = 0; i < Math.min(left.length, right.length); i++) {
     const order = comparePiece(left[i] ?? "", right[i] ?? "");
     if (order !== 0) return order;
@@ -38,7 +39,8 @@ export function compareNatural(a: string, b: string): number {
 function comparePiece(a: string, b: string): number {
   const bothNumbers = /^\d/.test(a) && /^\d/.test(b);
   if (!bothNumbers) return a === b ? 0 : a < b ? -1 : 1;
-  const [left, right] = [a.replace(/^0+(?=\d)/, ""), b.replace(/^0+(?=\d)/, "")];
+  const left = a.replace(/^0+(?=\d)/, "");
+  const right = b.replace(/^0+(?=\d)/, "");
   if (left.length !== right.length) return left.length - right.length;
   if (left !== right) return left < right ? -1 : 1;
   return a.length - b.length;

@@ -24,7 +24,8 @@ function sorted(names: ReadonlySet<string>): string[] {
 }
 
 export function capabilitiesToCreate(add: readonly string[], drop: readonly string[]): Capabilities {
-  const [added, dropped] = [setOf(add), setOf(drop)];
+  const added = setOf(add);
+  const dropped = setOf(drop);
   added.delete(reset);
   dropped.delete(reset);
   if (added.has(all)) added.forEach((name) => name !== all && added.delete(name));
@@ -39,7 +40,8 @@ export function capabilitiesToUpdate(
   add: readonly string[],
   drop: readonly string[],
 ): Capabilities {
-  const [toAdd, toDrop] = [setOf(add), setOf(drop)];
+  const toAdd = setOf(add);
+  const toDrop = setOf(drop);
   const added = toAdd.delete(reset) ? new Set<string>() : setOf(before.added);
   const dropped = toDrop.delete(reset) ? new Set<string>() : setOf(before.dropped);
   for (const name of toDrop) {

@@ -37,7 +37,8 @@ export type SecretReference = JsonOf<typeof secretReference>;
 export type ConfigReference = JsonOf<typeof configReference>;
 
 function onlyTarget(from: Reader): PayloadReference["file"] {
-  const [file, runtime] = [from.object("File"), from.object("Runtime")];
+  const file = from.object("File");
+  const runtime = from.object("Runtime");
   if (file && runtime) throw new SwarmError("InvalidArgument", "invalid Config: cannot specify both File and Runtime");
   if (!file && !runtime)
     throw new SwarmError("InvalidArgument", "invalid Config: either File or Runtime should be set");

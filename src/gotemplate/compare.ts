@@ -7,7 +7,8 @@ type Basic = {
 };
 
 export function equal(a: unknown, b: unknown): boolean {
-  const [left, right] = [basic(a), basic(b)];
+  const left = basic(a);
+  const right = basic(b);
   if (left.kind === "nil" || right.kind === "nil") return left.kind === right.kind;
   requireSameKind(left, right);
   return left.value === right.value;
@@ -15,7 +16,8 @@ export function equal(a: unknown, b: unknown): boolean {
 
 /** Compares two values. Negative, zero or positive. */
 export function compare(a: unknown, b: unknown): number {
-  const [left, right] = [basic(a), basic(b)];
+  const left = basic(a);
+  const right = basic(b);
   requireSameKind(left, right);
   if (left.kind === "bool" || left.kind === "nil" || left.value === null || right.value === null) throw badType();
   if (left.value === right.value) return 0;

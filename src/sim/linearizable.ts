@@ -154,7 +154,8 @@ class Search<State, Input, Output> {
       }
       this.#visited.add(configuration);
       const others = candidates.slice(nth + 1);
-      const [lastBefore, withoutBefore] = [this.#last, this.#without];
+      const lastBefore = this.#last;
+      const withoutBefore = this.#without;
       this.#stack.push({ at, before: this.#state, lastBefore, withoutBefore, others });
       this.#state = state;
       this.#without = without;
@@ -201,14 +202,16 @@ class Search<State, Input, Output> {
   }
 
   #unlink(at: number): void {
-    const [before = 0, after = 0] = [this.#previous[at], this.#next[at]];
+    const before = this.#previous[at] ?? 0;
+    const after = this.#next[at] ?? 0;
     this.#next[before] = after;
     this.#previous[after] = before;
   }
 
   /** Puts an operation back. Its own links are unchanged, because the one placed last is taken back first. */
   #relink(at: number): void {
-    const [before = 0, after = 0] = [this.#previous[at], this.#next[at]];
+    const before = this.#previous[at] ?? 0;
+    const after = this.#next[at] ?? 0;
     this.#next[before] = at;
     this.#previous[after] = at;
   }

@@ -22,9 +22,11 @@ async function main(args: readonly string[]): Promise<void> {
     terminal.say(usage);
     return terminal.fail();
   }
-  const [first, last] = [Number(from), Number(to ?? from)];
+  const first = Number(from);
+  const last = Number(to ?? from);
   const steps = after("--steps");
-  const [jobs, seconds] = [Number(after("--jobs") ?? 1), Number(after("--seconds") ?? Number.POSITIVE_INFINITY)];
+  const jobs = Number(after("--jobs") ?? 1);
+  const seconds = Number(after("--seconds") ?? Number.POSITIVE_INFINITY);
   const switches = {
     hasPolicies: has("--policies"),
     hasData: has("--data"),

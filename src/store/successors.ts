@@ -69,9 +69,11 @@ function reportsPulls(view: View, { nodeId }: Task): boolean {
 
 /** An older agent tells only for the task of a site that its pull has ended, and not how. @compat 0.5 */
 function pullsForSite(view: View, old: Task, candidate: Task): boolean {
-  const [node, service] = [view.table("node").get(old.nodeId), view.table("service").get(old.serviceId)];
+  const node = view.table("node").get(old.nodeId);
+  const service = view.table("service").get(old.serviceId);
   if (!node) return false;
-  const [before, after] = [taskSpecOf(view, old), taskSpecOf(view, candidate)];
+  const before = taskSpecOf(view, old);
+  const after = taskSpecOf(view, candidate);
   if (!service || !isUpdating(service) || before.sites === undefined || !needsPrePull(node, before, after))
     return false;
   const key = prePullKey({ forceUpdate: after.task?.forceUpdate ?? 0, image: after.task?.container?.image ?? "" });

@@ -29,7 +29,8 @@ export function taskTakenOverBy(view: View, task: Task): Task | undefined {
  * sites and published ports. A user gives up the visitors of a node by draining it.
  */
 export function isVisitor(view: View, node: Node, task: Task, networkId: string): boolean {
-  const [own, network] = [view.table("node").get(task.nodeId), view.table("network").get(networkId)];
+  const own = view.table("node").get(task.nodeId);
+  const network = view.table("network").get(networkId);
   if (!own || !network?.allocation || !task.networkIds.includes(networkId) || hasLostPath(node, own)) return false;
   if (node.status?.state !== NodeState.READY || node.spec?.availability === NodeAvailability.DRAIN) return false;
   if (network.spec?.ingress) return true;

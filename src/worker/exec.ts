@@ -105,7 +105,8 @@ export class ExecRun {
   }
 
   async #open(command: ExecCommand, signal: AbortSignal): Promise<ExecProcess | undefined> {
-    const [{ engine, awaitingClient, dialPort }, { containerId, port, attaches }] = [this.#modules, command];
+    const { engine, awaitingClient, dialPort } = this.#modules;
+    const { containerId, port, attaches } = command;
     if (attaches) return engine.attach?.(command, () => awaitingClient?.get(containerId)?.(), signal);
     if (!port) return engine.exec?.(command, signal);
     if (!dialPort)

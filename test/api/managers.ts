@@ -212,7 +212,8 @@ export class ManagerNode implements SwarmNode {
     this.#managers = managers;
     this.#at = at;
     this.#local = managers.controlOver(rejectingWriter);
-    const [nodeId, nodeAddr] = [`h${at}`, `10.0.0.${at}`];
+    const nodeId = `h${at}`;
+    const nodeAddr = `10.0.0.${at}`;
     this.current = { local: "active", nodeId, nodeAddr, manager: "ready", managers: [] };
   }
 

@@ -171,7 +171,8 @@ describe("overlay networks (R-1111)", () => {
       "Id",
     ) as string;
     engine.networks = [...bridges, { ...bridgeFor(brief, "brief"), Containers: {} }];
-    const [row, address] = [`${managerId}/key`, `${brief}/10.0.2.2`];
+    const row = `${managerId}/key`;
+    const address = `${brief}/10.0.2.2`;
     await manager.writer.update((tx) => {
       const spec = { network: brief, containerId, running: true };
       tx.put("attachment", Attachment.fromPartial({ id: row, nodeId: managerId, spec }));

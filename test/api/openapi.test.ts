@@ -34,9 +34,11 @@ test("the document is valid OpenAPI", async () => {
 
 test("seeded requests read only documented parameters, and get documented answers", async () => {
   const queries = vi.spyOn(Query.prototype, "all");
-  const [faults, answered] = [new Set<string>(), new Set<string>()];
+  const faults = new Set<string>();
+  const answered = new Set<string>();
   for (let seed = 1; seed <= 8; seed++) {
-    const [random, swarm] = [new SeededRandom(seed), await FuzzedSwarm.start(seed)];
+    const random = new SeededRandom(seed);
+    const swarm = await FuzzedSwarm.start(seed);
     for (let count = 1; count <= 600; count++) {
       const input = drawInput(random, (kind) => swarm.known(kind));
       queries.mockClear();

@@ -29,3 +29,16 @@ test("a literal that is spread into another one is found, other spreads are not"
   const others = lint("export const a = (b: object, c?: number) => ({ ...b, ...(c ? { c } : {}) });\n");
   expect(others).toMatch(/Checked 2 files in .*\. No fixes applied\.\n$/);
 });
+
+test.each([
+  ["const [a, b] = [x, y];", true],
+  ["let [a, b]: [number, number] = [1, 2];", true],
+  ["const [a, b] = [x, y] as const;", true],
+  ["const [a, b] = [[...x], f(...y)];", true],
+  ["for (let [a, b] = [0, 1]; ; ) f(a, b);", true],
+  ["const [a, b] = [x, ...y];", false],
+  ["const [a, b] = [x, y].map(f);", false],
+  ["[a, b] = [b, a];", false],
+])("%s must be split into separate declarations: %s", (code, isRejected) => {
+  expect(lint(`${code}\n`).includes("Declare each variable separately")).toBe(isRejected);
+});

@@ -62,7 +62,8 @@ test("a metric has the help and the labels of its call, and what its tag adds", 
 });
 
 test("a warning needs an explanation, and an explanation needs a warning", () => {
-  const [tag, call] = ["// @log Free some space.", 'log.warn("disk full", { path });'];
+  const tag = "// @log Free some space.";
+  const call = 'log.warn("disk full", { path });';
   expect([...explainLogLines([aSource(tag, call), aSource(call)])]).toEqual([["disk full", "Free some space."]]);
   expect(() => explainLogLines([aSource(call)])).toThrow('src/a.ts: "disk full"');
   expect(() => explainLogLines([aSource(tag, "run();")])).toThrow("no warning or error follows");

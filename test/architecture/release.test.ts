@@ -38,7 +38,8 @@ function elf(machine: number, libraries: readonly string[]): Buffer {
 
 const header = (major: number, minor: number): string =>
   `#define NODE_MAJOR_VERSION ${major}\n#define NODE_MINOR_VERSION ${minor}\n#define NODE_PATCH_VERSION 1\n`;
-const [amd64, arm64] = [62, 183];
+const amd64 = 62;
+const arm64 = 183;
 const good = {
   "bin/node": elf(amd64, ["libc.so.6"]),
   LICENSE: "Node.js",

@@ -15,7 +15,8 @@ test.each([
 });
 
 test("a wait with a signal leaves no listener, and ends at once if the signal has aborted", async () => {
-  const [stop, work] = [new AbortController(), deferred<number>()];
+  const stop = new AbortController();
+  const work = deferred<number>();
   const waited = orAborted(work.promise, stop.signal);
   work.resolve(1);
   expect(await waited).toBe(1);

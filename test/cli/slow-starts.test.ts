@@ -18,7 +18,8 @@ volumes: { data: {} }`;
 
 test("the deploy ends with 1 and rolls nothing back, one problem names the choice, and the start finishes", async () => {
   const cluster = await SimCluster.start({ hosts: 1 });
-  const [host, skep] = [cluster.host("w1"), commandLineOf(cluster)];
+  const host = cluster.host("w1");
+  const skep = commandLineOf(cluster);
   const deploy = (tag: number) =>
     skep("stack deploy --resolve-image never --rollback-on-failure shop", { files: { "compose.yaml": file(tag) } });
   const problems = () =>

@@ -40,7 +40,8 @@ async function deployed(services = app()) {
 test("a stack stops from the front, rests without a problem, and starts from the back", async () => {
   const { ok, skep, pass, tasks, running, onNodes, problems, row, history } = await deployed();
   await ok("service scale shop_web=4");
-  const [home, releases] = [running("db")[0]?.nodeId, await history()];
+  const home = running("db")[0]?.nodeId;
+  const releases = await history();
   await ok("stack stop shop");
   expect(onNodes()).toEqual([]);
   expect(Math.max(...tasks("web").map(statusAtMs))).toBeLessThan(Math.min(...tasks("db").map(statusAtMs)));

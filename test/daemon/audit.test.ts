@@ -55,7 +55,9 @@ async function trailAt(node: TestNode): Promise<readonly string[]> {
 }
 
 test("every acknowledged change is in the trail once, after the leader stops among writes and refusals", async () => {
-  const [leader, second, third] = [await start(), await start(), await start()];
+  const leader = await start();
+  const second = await start();
+  const third = await start();
   await leader.init();
   await second.join(leader, "manager");
   await third.join(leader, "manager");

@@ -41,7 +41,8 @@ describe(...needs(["openssl"], "the ACME client"), () => {
     const authority = await acme.authority({ settings, key: account.key }, signal);
     await expect.poll(() => authority.time()).toBeGreaterThan(0);
     const finish = async (name: string) => {
-      const [url, { key }] = [await authority.order(name), acme.newKey()];
+      const url = await authority.order(name);
+      const { key } = acme.newKey();
       let outcome: unknown;
       const advance = async () => (outcome = await authority.advance({ url, name, key, answers: true }).catch(faultOf));
       await expect.poll(advance).not.toMatchObject({ status: "waiting" });
@@ -116,7 +117,9 @@ describe(...needs(["openssl"], "the ACME client"), () => {
 
   /** Its DNS server gives 127.0.0.1 for every name. */
   async function startPebble(httpPort: number) {
-    const [listenAddress, dns, management] = [await freeAddress(), await freeAddress(), await freeAddress()];
+    const listenAddress = await freeAddress();
+    const dns = await freeAddress();
+    const management = await freeAddress();
     const pebble = { listenAddress, certificate: server.certificateFile, privateKey: server.keyFile, httpPort };
     const config = join(folder, "pebble.json");
     writeFileSync(config, JSON.stringify({ pebble }));

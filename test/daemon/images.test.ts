@@ -65,7 +65,8 @@ function cli() {
 }
 
 async function push(layers: Buffer[], stack = "shop") {
-  const [context, { image, docker }] = [cli(), engineWith(layers)];
+  const context = cli();
+  const { image, docker } = engineWith(layers);
   const images = [{ name: "web", tag: "latest", platforms: [imageInEngine(image, docker, new Map())] }];
   const [stored] = await new Push({ stack, images, isQuiet: false }, context).run();
   return { ...(stored as StoredImage), said: context.said.join(""), exports: docker.exports };
@@ -150,7 +151,9 @@ test("a node pulls an image only for its task, and only with the password of tha
 
 test("layers, and so sent files, are encrypted between a manager and a node", async () => {
   const { ID } = await push(version("3"));
-  const [manager, port, wire] = [leader(), await freePort(), [] as Buffer[]];
+  const manager = leader();
+  const port = await freePort();
+  const wire: Buffer[] = [];
   const relay = createServer((node) => {
     const upstream = connect(Number(manager.addr.split(":").at(-1)), "127.0.0.1");
     upstream.on("data", (chunk: Buffer) => wire.push(chunk));
@@ -161,7 +164,8 @@ test("layers, and so sent files, are encrypted between a manager and a node", as
   expect(digestOf(await buffer(source.blob(ID, digestOf(base), 0, signal)))).toBe(digestOf(base));
   // Random bytes do not shrink, so gzip keeps them as they are.
   const sample = base.subarray(2_000_000, 2_000_032);
-  const [onDisk, onWire] = [readFileSync(fileOf(manager, base)), Buffer.concat(wire)];
+  const onDisk = readFileSync(fileOf(manager, base));
+  const onWire = Buffer.concat(wire);
   expect([onDisk.includes(sample), onWire.length > base.length, onWire.includes(sample)]).toEqual([true, true, false]);
 });
 
@@ -169,7 +173,9 @@ test("a damaged layer is served by another manager, and is fetched again", async
   const { ID } = await push(version("3"));
   await expect.poll(() => copiesOf(ID)).toBe(3);
   // The write below blocks the process, and a leader that has stalled is briefly unsure that it leads.
-  const [damaged, intact, path] = [follower(), leader(), fileOf(follower(), base)];
+  const damaged = follower();
+  const intact = leader();
+  const path = fileOf(follower(), base);
   const good = readFileSync(path);
   writeFileSync(path, Buffer.from(good).fill(0, 1_000, 2_000));
   const bytes = await buffer(sourceOf(worker, [damaged, intact]).blob(ID, digestOf(base), 0, signal));
@@ -182,7 +188,8 @@ test("a deployer cannot use a layer of another stack by its hash, until it has u
   const intake = leader().node.leading()?.imageIntake as ImageIntake;
   const blog = { stack: "blog", manages: (stack: string) => stack === "blog" };
   const upload = async (bytes: Buffer): Promise<void> => {
-    const [packed, blob] = [gzipSync(bytes), { id: "u", digest: digestOf(bytes), bytesMax: bytes.length }];
+    const packed = gzipSync(bytes);
+    const blob = { id: "u", digest: digestOf(bytes), bytesMax: bytes.length };
     await intake.finish(blog, blob, await intake.write(blog, blob, { offset: 0, bytes: packed }, signal));
   };
   const config = configOf([base], "arm64");

@@ -86,7 +86,8 @@ describe("a crash while joining", () => {
 });
 
 test("after the loss of two of three managers, a forced new cluster keeps all data and accepts a new manager", async () => {
-  const [second, third] = [await nodes.start(), await nodes.start()];
+  const second = await nodes.start();
+  const third = await nodes.start();
   await second.join(first, "manager");
   await third.join(first, "manager");
   await expect.poll(() => reachable()).toBe(3);
@@ -102,7 +103,8 @@ test("after the loss of two of three managers, a forced new cluster keeps all da
 });
 
 test("a manager that crashed while it forced a new cluster finishes that at its next start", async () => {
-  const [second, third] = [await nodes.start(), await nodes.start()];
+  const second = await nodes.start();
+  const third = await nodes.start();
   await second.join(first, "manager");
   await third.join(first, "manager");
   await expect.poll(() => reachable()).toBe(3);

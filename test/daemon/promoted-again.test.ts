@@ -29,7 +29,9 @@ test("no manager calls the old id after a restart, so no message is refused", as
     return row(node)?.spec?.desiredRole;
   };
 
-  const [first, second, third] = [await nodes.start(), await nodes.start(), await nodes.start()];
+  const first = await nodes.start();
+  const second = await nodes.start();
+  const third = await nodes.start();
   await first.init();
   await second.join(first, "manager");
   await third.join(first, "manager");

@@ -36,7 +36,9 @@ describe.skipIf(!hasIpv6)("the relay", () => {
   });
 
   test("gives each UDP client one flow, and says when a port is taken", async () => {
-    const [server, one, two] = [createSocket("udp4"), createSocket("udp6"), createSocket("udp6")];
+    const server = createSocket("udp4");
+    const one = createSocket("udp6");
+    const two = createSocket("udp6");
     for (const socket of [server, one, two]) onTestFinished(() => void socket.close());
     server.on("message", (_, from) => server.send(String(from.port), from.port, from.address));
     await once(server.bind(0, loopback), "listening");

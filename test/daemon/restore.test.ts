@@ -45,7 +45,9 @@ afterEach(async () => {
 
 async function start(folder = mkdtempSync(join(tmpdir(), "skep-restore-"))): Promise<Daemon> {
   const state = await openState(folder, process.pid);
-  const [clock, random, log] = [systemClock, systemRandom, silentLog];
+  const clock = systemClock;
+  const random = systemRandom;
+  const log = silentLog;
   const engine = openEngine(parseEngineAddress("embedded:"), { clock, random });
   const modules = { state, disk: openDisk(folder), engine, pki, clock, random, log, metrics: silentMetrics };
   const starter = new MemberStarter(

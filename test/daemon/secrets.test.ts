@@ -13,10 +13,12 @@ import { aServiceSpec } from "../support/memory.js";
 test("a worker that reports the tasks of all nodes gets only its own secret", async ({ signal }) => {
   const nodes = new LocalNodes();
   onTestFinished(() => nodes.close());
-  const [manager, worker] = [await nodes.start(), await nodes.start()];
+  const manager = await nodes.start();
+  const worker = await nodes.start();
   await manager.init();
   await worker.join(manager, "worker");
-  const [control, identity] = [manager.node.control(), worker.node.member?.identity];
+  const control = manager.node.control();
+  const identity = worker.node.member?.identity;
   invariant(control !== undefined && identity !== undefined, "both nodes are in the swarm");
   for (const name of ["manager", "worker"]) {
     const secret = PayloadSpec.fromPartial({ annotations: { name }, data: Buffer.from(`for the ${name}`) });

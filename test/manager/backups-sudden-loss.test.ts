@@ -56,7 +56,8 @@ test.each([
   ["files", files(10), files(40, 1_000, 1)],
   ["dump", contentsOf(9_000), contentsOf(600)],
 ])("the first backup after a restore of %s is compared with the restored snapshot", async (kind, whole, lost) => {
-  const [{ store, writer }, isDump] = [memoryStore(), kind === "dump"];
+  const { store, writer } = memoryStore();
+  const isDump = kind === "dump";
   await writer.update((tx) => {
     tx.put("cluster", aCluster());
     const last = { isDump, contents: { ...files(100), generation: 1 } };

@@ -13,7 +13,8 @@ import { backupDump, backupKeep, backupSchedule, nextRunMs, stateId } from "../.
 import { parsePattern } from "../../src/model/jobs/schedule/pattern.js";
 import type { BackupPlan } from "../../src/store/index.js";
 
-const [hourMs, dayMs] = [3_600_000, 86_400_000];
+const hourMs = 3_600_000;
+const dayMs = 86_400_000;
 const nowMs = 1_000 * dayMs + hourMs;
 const parsed = parsePattern("@daily");
 const daily = typeof parsed === "string" ? undefined : parsed;

@@ -27,7 +27,8 @@ async function leading() {
     tx.put("node", aNode({ id: "h2", state: "DOWN" }));
     for (const slot of [1, 2]) tx.put("task", aTask({ serviceId: "web", slot, nodeId: `h${slot}`, state: "RUNNING" }));
   });
-  const [metrics, leadership] = [openMetrics(), new AbortController()];
+  const metrics = openMetrics();
+  const leadership = new AbortController();
   new ServiceMetrics({ store, metrics, clock: systemClock, log: silentLog }).run(leadership.signal).catch(() => {});
   const series = async () => (await metrics.render()).split("\n").filter((line) => line.startsWith("skep_"));
   return { writer, leadership, series };

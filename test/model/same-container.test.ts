@@ -73,7 +73,8 @@ test.each([
 });
 
 describe("one number on several addresses", () => {
-  const [first, second] = [port({ HostIP: "10.0.0.1" }), port({ HostIP: "10.0.0.2" })];
+  const first = port({ HostIP: "10.0.0.1" });
+  const second = port({ HostIP: "10.0.0.2" });
   const onHost = (HostIP: string, TargetPort = 53) => port({ PublishMode: "host", HostIP, TargetPort });
 
   test.each([[[first, second]], [[onHost("0.0.0.0"), onHost("::")]], [[onHost("10.0.0.1"), onHost("10.0.0.2", 54)]]])(

@@ -90,7 +90,8 @@ describe("R-803 a locked node", () => {
 
   async function lockedNode(): Promise<{ node: LocalNode; isForgotten: () => boolean }> {
     const disk = new SimDisk();
-    const [clock, random] = [new VirtualClock(), new SeededRandom(1)];
+    const clock = new VirtualClock();
+    const random = new SeededRandom(1);
     await NodeKeys.create(right, { disk, random });
     let known: SwarmMembership | undefined = membership;
     const state: State = {

@@ -109,7 +109,8 @@ test("R-907 the lines of all nodes are emitted in time order, and a late line is
   const swarm = new LogSwarm();
   await swarm.service(["a", "b"]);
   const reader = swarm.subscribe({ follow: true });
-  const [a, b] = [swarm.publish("a").lines(3), swarm.publish("b").lines(2)];
+  const a = swarm.publish("a").lines(3);
+  const b = swarm.publish("b").lines(2);
   await swarm.m.clock.advance(1_500);
   b.lines(5);
   await swarm.m.clock.advance(100);

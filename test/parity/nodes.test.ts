@@ -130,7 +130,8 @@ describe("R-1002 the first message", () => {
 
   test("of a second session ends the first session", async () => {
     await lead(["n"]);
-    const [first, second] = [await open("n"), await open("n")];
+    const first = await open("n");
+    const second = await open("n");
     expect([first.lastRefusal, second.lastRefusal]).toEqual([expect.stringMatching(/^SUPERSEDED/), undefined]);
     await leader.clock.advance(10_000);
     expect(leader.statusOf("n")).toBe("READY");

@@ -202,7 +202,8 @@ describe("a leader that is cut off", () => {
   test("steps down before a successor can be elected, so its answers are at most two ticks old", async () => {
     const swarm = aSwarm();
     await swarm.start(3);
-    let [stale, staleMax] = [0, 0];
+    let stale = 0;
+    let staleMax = 0;
     for (let round = 0; round < 5; round++) {
       const old = swarm.leader() ?? 0;
       await swarm.clock.advance(37 * round);

@@ -514,7 +514,8 @@ describe("failures", () => {
   });
 
   test("the leader is notified whenever the client disconnects", async () => {
-    const [began, ended] = [deferred(), deferred()];
+    const began = deferred();
+    const ended = deferred();
     const { addr } = await serve(async (_, over) => {
       began.resolve();
       onAbort(over, ended.resolve);

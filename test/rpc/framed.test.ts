@@ -15,7 +15,9 @@ import { removedTrailer, toCallStatus } from "../../src/rpc/connection/status.js
 import { NodeRemoved } from "../../src/rpc/index.js";
 import { VirtualClock } from "../../src/sim/index.js";
 
-const [pingMs, pongMs, lateMs] = [1_000, 300, 500];
+const pingMs = 1_000;
+const pongMs = 300;
+const lateMs = 500;
 const kinds = { message: 0, opened: 1, ended: 2, ping: 3, pong: 4 } as const;
 
 interface End {

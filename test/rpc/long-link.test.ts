@@ -101,7 +101,8 @@ test("logs have most of a megabyte under way, also after more streams than may b
     yield empty;
   }
   for (let count = 0; count < wideStreamsMax; count++) await publishLogs(target, one(), untilTestEnds());
-  const [before, signal] = [proxy.bytes, untilTestEnds()];
+  const before = proxy.bytes;
+  const signal = untilTestEnds();
   async function* batches(): AsyncGenerator<LogBatch> {
     // These use up all answers in advance, which have then arrived.
     for (let count = 0; count < 40; count++) yield empty;

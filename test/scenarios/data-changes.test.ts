@@ -43,7 +43,9 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
   const server = await startServer(options);
   const roles = ["db", "web"];
   const members = new Map(roles.map((role): [string, Member] => [role, { key: role, image: 1, mounts: new Map() }]));
-  const [checkouts, written, story] = [[] as string[], [] as string[], [] as string[]];
+  const checkouts: string[] = [];
+  const written: string[] = [];
+  const story: string[] = [];
   let folder = "";
 
   const namesOf = (role: string) => [`shop_${role}`, `shop_new${role}`].filter((name) => server.has(name));

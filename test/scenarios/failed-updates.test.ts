@@ -269,7 +269,8 @@ describe("a site without update settings", () => {
   test("gives up a one-writer task that hangs without a port, and waits for a task that works", async () => {
     const web = await serving({ ...site, volume: "uploads" });
     const host = web.host();
-    const [open, closed] = [host.sockets, { tcp: "", udp: "" }];
+    const open = host.sockets;
+    const closed = { tcp: "", udp: "" };
     host.sockets = closed;
     await web.deploy({ sim: "use=0.001,64m" });
     expect(await web.reaches("ROLLBACK_STARTED", 50_000)).toBeGreaterThan(20_000);

@@ -197,7 +197,8 @@ describe("R-417 an update in a full network", () => {
   test("is planned like any other stop-first update", async () => {
     const cluster = await fullSwarm({ replicas: 3, hostPort: 5432 });
     const { control } = cluster.leading ?? expect.unreachable();
-    const [nowMs, old] = [cluster.clock.now(), specOf(cluster.store, findService(cluster.store, "db"))];
+    const nowMs = cluster.clock.now();
+    const old = specOf(cluster.store, findService(cluster.store, "db"));
     const spec = { ...old, task: old.task && { ...old.task, forceUpdate: 1 } };
     const options = { rollback: false, registryAuthFrom: "spec" as const, nowMs };
     const planned = await plan(control, { service: "db", version: undefined, spec, options }, nowMs, async () => {});

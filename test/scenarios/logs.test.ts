@@ -186,7 +186,8 @@ test("the lines of failed tasks outlast 20 replacements, a full disk and a resta
         command: ["sh", "-c", `echo ${name}; sleep 1; exit 3`],
       }),
     );
-  const [serviceId] = [await create("web"), await create("other")];
+  const serviceId = await create("web");
+  await create("other");
   await cluster.advance(60_000);
   await cluster.do(cluster.user.scale("web", 0));
   await cluster.advance(15_000);

@@ -21,7 +21,8 @@ test.each(["backup", "order", "move"])("a former leader waits for its %s, which 
     await untilAborted(signal).catch(() => sleep(clock, 2_000));
     openSteps--;
   };
-  const [transfer, connect] = [old.transfers.run.bind(old.transfers), authority.authority.bind(authority)];
+  const transfer = old.transfers.run.bind(old.transfers);
+  const connect = authority.authority.bind(authority);
   const steps = vi.spyOn(old.transfers, "run").mockImplementation(async (nodeId, order, signal, pipe) => {
     const { volume = "" } = order as { volume?: string };
     if (cluster.store.table("volume").get(volume)) await linger(signal);

@@ -37,7 +37,8 @@ async function lostVisitor(seed: number): Promise<string | undefined> {
   const isCut = (a: string, b: string) => pairs.some((pair) => a !== b && pair.includes(a) && pair.includes(b));
   const served = () => names.filter((name) => cluster.running("web").some(({ host }) => !isCut(name, host)));
   for (let update = 0; update < 2; update++) {
-    const [before, tasks] = [served(), cluster.running("web").map(({ taskId }) => taskId)];
+    const before = served();
+    const tasks = cluster.running("web").map(({ taskId }) => taskId);
     // Another service makes the nodes of the old tasks the busiest.
     const constraints = [`node.hostname==${cluster.running("web")[0]?.host}`];
     await cluster.do(cluster.user.create({ name: `other${update}`, replicas: 2, constraints }));

@@ -15,7 +15,8 @@ const small = { managers: 1, hosts: 4, areManagersHosts: true };
 async function start(services: readonly SimServiceOptions[], options: SimClusterOptions = small) {
   const cluster = await SimCluster.start({ isSilent: true, ...options });
   const isManager = ({ name }: { readonly name: string }): boolean => name.startsWith("m");
-  const [managers, workers] = [cluster.hosts.filter(isManager), cluster.hosts.filter((host) => !isManager(host))];
+  const managers = cluster.hosts.filter(isManager);
+  const workers = cluster.hosts.filter((host) => !isManager(host));
   for (const { name } of managers) await cluster.do(cluster.user.setAvailability(name, "PAUSE"));
   for (const service of services) await cluster.do(cluster.user.create({ stopGraceMs: 1_000, ...service }));
   await cluster.advance(6_000);

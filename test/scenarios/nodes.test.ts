@@ -89,7 +89,7 @@ describe("a drained node", () => {
   test("R-209 the old tasks keep running while their replacements keep failing", async () => {
     await running(2, { replicas: 2, ...startFirst });
     o.agents.behaviorOf = ({ nodeId }) => (nodeId === "n2" ? { ends: { afterMs: 0, as: "REJECTED" } } : {});
-    const [before] = [spread(o, "web")];
+    const before = spread(o, "web");
     expect(before).toEqual({ n1: 1, n2: 1 });
     await available("n1", NodeAvailability.DRAIN);
     await o.clock.advance(9 * minute);

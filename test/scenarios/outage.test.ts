@@ -178,7 +178,8 @@ describe("R-207 the task of a silent node stops", () => {
       expect(cluster.tasks("app").map(isWanted)).toEqual([false, true]);
       return ms;
     };
-    const [silent, announced] = [await tookMs("powerOff"), await tookMs("leave")];
+    const silent = await tookMs("powerOff");
+    const announced = await tookMs("leave");
     expect(silent).toBeLessThanOrEqual(announced + 1);
   });
 

@@ -113,7 +113,8 @@ test("a new task that listens only on localhost stops no old task, and takes ove
 
 test("after a mistyped port the old tasks keep their requests on the old port", async () => {
   const { cluster, service, served, backends, relabel } = await withSite();
-  const [port, before] = [served()?.port, backends(served()?.port)];
+  const port = served()?.port;
+  const before = backends(served()?.port);
   await relabel({ "skep.http": "http://a.test:3001" });
   await cluster.advance(100_000);
   expect([served()?.port, backends(port)]).toEqual([port, before]);

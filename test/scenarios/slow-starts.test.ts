@@ -17,7 +17,8 @@ const listening = (...ports: readonly number[]) => ({
     .join(""),
   udp: "",
 });
-const [works, idles] = ["use=0.015,64m", "use=0.001,64m"];
+const works = "use=0.015,64m";
+const idles = "use=0.001,64m";
 const withData = { volume: "repositories" };
 
 /** A site whose next release opens only these ports, until `finish`. Gitea opens its SSH port first. */

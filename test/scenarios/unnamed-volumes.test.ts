@@ -12,7 +12,8 @@ async function firstFault(seed: number, bugs?: PlantedBugs): Promise<string | un
   const current = (): string => [...cluster.store.table("service").all()][0]?.name ?? "";
   const steps: string[] = [];
   let app: App = { image: pick("blog:1", "blog:1", "filled:1") };
-  let [written, hasWritten] = [[] as readonly string[], false];
+  let written: readonly string[] = [];
+  let hasWritten = false;
   let wasFilled = false;
   await deploy(app);
   for (let step = 0; step < 8; step++) {

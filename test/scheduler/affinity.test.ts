@@ -9,7 +9,8 @@ import { assign } from "../../src/scheduler/write.js";
 import { SeededRandom } from "../../src/sim/random.js";
 import { aNode, aService, aServiceSpec, aTask, type MemoryStore, memoryStore, putService } from "../support/memory.js";
 
-const [withLabel, away] = ["skep.affinity", "skep.anti-affinity"];
+const withLabel = "skep.affinity";
+const away = "skep.anti-affinity";
 const byZone = "@node.labels.zone";
 type Labels = Record<string, string>;
 
@@ -156,7 +157,8 @@ describe("a rule about another service", () => {
     await service("web", 1, { [withLabel]: "db" });
     const state = new ClusterState(m.store);
     Array.from(state.rebuild(0));
-    const [info, { needs }] = [state.nodes.get("b1"), state.groupOf(tasksOf("web")[0] ?? aTask())];
+    const info = state.nodes.get("b1");
+    const { needs } = state.groupOf(tasksOf("web")[0] ?? aTask());
     await stopTask("db.1");
     const written = m.writer.update(
       (tx) => info && assign(tx, { taskId: "web.1", info, needs, generic: [] }, wallTime(0)),

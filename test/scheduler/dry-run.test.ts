@@ -122,7 +122,8 @@ describe("why a node refuses a task, with figures", () => {
   test("a node's usage is the same whether it is computed alone or with all nodes", async () => {
     const { store } = await withTask({ nanoCpus: 1e9, hostPorts: [80] });
     const row = store.table("node").get("n1");
-    const [alone, among] = [row && nodeInfoOf(store, row), nodeSetOf(store, 0).get("n1")];
+    const alone = row && nodeInfoOf(store, row);
+    const among = nodeSetOf(store, 0).get("n1");
     expect(alone?.freeCpus).toBe(3e9);
     expect(among?.freeCpus).toBe(alone?.freeCpus);
     expect(among?.hostPorts).toEqual(alone?.hostPorts);

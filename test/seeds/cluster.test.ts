@@ -14,7 +14,8 @@ const minimumAverages = { faults: 4, requests: 4, revisions: 40, nodes: 3, manag
 describe("seeds", () => {
   test("a seed gives the same run every time", async () => {
     const plan = drawPlan(7, 12);
-    const [first, second] = [await runPlan(plan, true), await runPlan(plan, true)];
+    const first = await runPlan(plan, true);
+    const second = await runPlan(plan, true);
     expect(first.failure).toBeUndefined();
     expect(second.transcript).toEqual(first.transcript);
   });

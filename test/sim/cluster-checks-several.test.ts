@@ -104,7 +104,8 @@ describe("several managers", () => {
   });
 
   test("managers that end with different rows are found", async () => {
-    const [one, other] = [await SimCluster.start({ seed: 1, hosts: 1 }), await SimCluster.start({ seed: 2, hosts: 1 })];
+    const one = await SimCluster.start({ seed: 1, hosts: 1 });
+    const other = await SimCluster.start({ seed: 2, hosts: 1 });
     expect(() => checkSameRows([one.manager, other.manager])).toThrow("differ in table cluster");
     expect(() => checkSameRows([one.manager, one.manager])).not.toThrow();
   });

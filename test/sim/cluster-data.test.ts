@@ -130,7 +130,8 @@ describe("no task starts on fewer writes than were confirmed", () => {
 
   test("a new leader knows that the first task has used its volume", async () => {
     const cluster = await SimCluster.start({ hosts: 1, hasData: true });
-    const [{ engine }, never] = [cluster.host("w1"), new AbortController().signal];
+    const { engine } = cluster.host("w1");
+    const never = new AbortController().signal;
     await cluster.do(cluster.user.create(db));
     await cluster.eventually("db runs", () => cluster.tasks("db")[0]?.status?.state === TaskState.RUNNING);
     cluster.manager.crash();

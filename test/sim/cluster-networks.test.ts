@@ -100,7 +100,8 @@ describe("a bug in overlay networks is found", () => {
     const cluster = await networked();
     const [one, two] = cluster.running("web");
     if (!one || !two) expect.unreachable();
-    const [from, to] = [cluster.host(one.host).engine, cluster.host(two.host).engine];
+    const from = cluster.host(one.host).engine;
+    const to = cluster.host(two.host).engine;
     const config = from.containers.find(({ id }) => id === one.containerId)?.config;
     const [bridge] = to.localNetworks;
     const [endpoint] = Object.values(config?.NetworkingConfig?.EndpointsConfig ?? {});

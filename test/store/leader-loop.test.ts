@@ -12,7 +12,9 @@ class Loop extends LeaderLoop {
 
 async function start() {
   const memory = memoryStore();
-  const [loop, leadership, ended] = [new Loop(memory), new AbortController(), vi.fn()];
+  const loop = new Loop(memory);
+  const leadership = new AbortController();
+  const ended = vi.fn();
   loop.run(leadership.signal).catch(ended);
   await memory.clock.advance(1);
   loop.work.mockClear();
@@ -44,7 +46,8 @@ test("work that outlasts the leadership sets no timer and starts no job", async 
   loop.wake(1);
   await clock.advance(10);
   leadership.abort();
-  const [after, job] = [vi.spyOn(clock, "after"), vi.fn()];
+  const after = vi.spyOn(clock, "after");
+  const job = vi.fn();
   loop.jobs.start("late", job);
   await clock.advance(1_000);
   expect(after).not.toHaveBeenCalledWith(77, expect.anything());

@@ -90,7 +90,9 @@ export class TestNode {
   ): Promise<TestNode> {
     const opened = await openState(folder, process.pid);
     const state = stateOf(opened);
-    const [clock, random, log] = [systemClock, systemRandom, environment.log];
+    const clock = systemClock;
+    const random = systemRandom;
+    const log = environment.log;
     const engine = openEngine(parseEngineAddress("embedded:"), { clock, random });
     const modules = { state, ...environment, engine, clock, random, log, metrics: silentMetrics };
     const starter = new MemberStarter(

@@ -31,7 +31,8 @@ export function writeTree(folder: string, files: Readonly<Record<string, string>
 /** By name: `644 TEXT` for a file, `755/` for a folder, and `-> TARGET` for a link. */
 export function treeOf(folder: string, prefix = ""): Record<string, string> {
   const entries = fs.readdirSync(folder).flatMap((last): [string, string][] => {
-    const [path, name] = [join(folder, last), prefix + last];
+    const path = join(folder, last);
+    const name = prefix + last;
     const stats = fs.lstatSync(path);
     const mode = (stats.mode & 0o7777).toString(8);
     if (stats.isSymbolicLink()) return [[name, `-> ${fs.readlinkSync(path)}`]];

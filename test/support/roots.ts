@@ -20,10 +20,12 @@ export const ecKey = (curve = "P-256"): readonly string[] => [
 
 /** `flags` are further flags of `openssl req -x509`. They must name a key. */
 export function opensslCertificate(folder: string, name: string, flags: readonly string[] = ecKey()): PemFiles {
-  const [certificateFile, keyFile] = [join(folder, `${name}.crt`), join(folder, `${name}.key`)];
+  const certificateFile = join(folder, `${name}.crt`);
+  const keyFile = join(folder, `${name}.key`);
   const fixed = ["req", "-x509", "-nodes", "-utf8", "-days", "3650", "-subj", `/O=Bücher, Inc./CN=${name}`];
   execFileSync("openssl", [...fixed, "-out", certificateFile, "-keyout", keyFile, ...flags], { stdio: "pipe" });
-  const [certificate, key] = [readFileSync(certificateFile, "utf8"), readFileSync(keyFile, "utf8")];
+  const certificate = readFileSync(certificateFile, "utf8");
+  const key = readFileSync(keyFile, "utf8");
   return { certificate, key, certificateFile, keyFile };
 }
 

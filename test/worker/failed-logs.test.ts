@@ -9,7 +9,8 @@ const dayMs = 24 * 3_600_000;
 
 function start(disk = new SimDisk()) {
   const fixture = memoryStore();
-  const [logs, end] = [new FailedLogs({ disk, path: "logs" }, fixture), new AbortController()];
+  const logs = new FailedLogs({ disk, path: "logs" }, fixture);
+  const end = new AbortController();
   logs.run(end.signal).catch(() => undefined);
   onTestFinished(() => end.abort());
   const fail = (serviceId: string, taskId: string) =>

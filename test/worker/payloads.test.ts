@@ -16,7 +16,8 @@ const given = (id: string, text: string | Buffer, isTemplate = false) =>
   [id, { id, data: Buffer.from(text), isTemplate }] as const;
 
 function expanded(template: string | Buffer, kind = "config"): string {
-  const [secrets, configs] = [[use("key")], [use("part")]];
+  const secrets = [use("key")];
+  const configs = [use("part")];
   (kind === "secret" ? secrets : configs).push({ ...use("t"), file: { name: "/t" } });
   const container = { env: ["SLOT={{.Task.Slot}}"], secrets, configs };
   const task = aTask({ serviceName: "web", slot: 2, spec: { container } });
@@ -105,7 +106,8 @@ describe.runIf(process.platform === "linux")("the folder on the host", () => {
   test("drops half-written tasks, and is not used once others can enter it", async () => {
     const place = mkdtempSync("/dev/shm/skep-test-");
     onTestFinished(() => rmSync(place, { recursive: true }));
-    const [folder, root] = [new TmpfsFolder({ name: "n", place }), `${place}/skep-secrets-n`];
+    const folder = new TmpfsFolder({ name: "n", place });
+    const root = `${place}/skep-secrets-n`;
     await folder.write("whole", [file]);
     mkdirSync(`${root}/half.part`);
     expect([await folder.tasks(), readdirSync(root)]).toEqual([["whole"], ["whole"]]);

@@ -41,7 +41,8 @@ export async function measureFeed(): Promise<readonly Figure[]> {
 }
 
 function putSwarm(tx: Transaction): void {
-  const [networkId, serviceId] = [idOf("net"), idOf("web")];
+  const networkId = idOf("net");
+  const serviceId = idOf("web");
   for (const [at, id] of nodeIds.entries()) {
     const overlay = { dataPathAddr: `192.168.0.${at + 1}`, mtu: 1_500 };
     tx.put("node", aNode({ id, state: "UNKNOWN", node: { description: { hostname: id, overlay } } }));

@@ -43,7 +43,9 @@ const trafficRatios: readonly Ratio[] = [
 export async function measureTraffic(rounds: number): Promise<readonly Figure[]> {
   await using hosts = await startHosts(3);
   await using others = await startHosts(2);
-  const [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
+  const h1 = hosts.host(1);
+  const h2 = hosts.host(2);
+  const h3 = hosts.host(3);
   await startSwarm(hosts);
   await setHeartbeat(h1, "4s");
   await skep(h1, "network create -d overlay --subnet 10.0.1.0/24 net");
@@ -103,7 +105,8 @@ export async function measureBeside(commit: string, rounds: number): Promise<rea
 /** Two hosts on public addresses: the overlay through Skep's tunnel, beside a WireGuard tunnel between the hosts. */
 export async function measureTunnel(rounds: number): Promise<readonly Figure[]> {
   await using topology = await startTopology([{ kind: "public" }, { kind: "public" }]);
-  const [h1, h2] = [topology.host(1), topology.host(2)];
+  const h1 = topology.host(1);
+  const h2 = topology.host(2);
   const overlay = await overlayOf(topology, skepProgram);
   await topology.internet.tunnel.up(h1, h2);
   for (const host of topology.all) await host.exec("ip link set tun0 mtu 1420".split(" "));
@@ -119,7 +122,8 @@ export async function measureTunnel(rounds: number): Promise<readonly Figure[]> 
 }
 
 async function overlayOf(hosts: Hosts, program: readonly string[]): Promise<Path> {
-  const [from, to] = [hosts.host(1), hosts.host(2)];
+  const from = hosts.host(1);
+  const to = hosts.host(2);
   for (const host of hosts.all) host.daemon.program = program;
   await startSwarm(hosts);
   await setHeartbeat(from, "4s");
@@ -141,7 +145,8 @@ async function plainContainer(host: Host, flags: string): Promise<readonly strin
 }
 
 async function dockersOverlay(hosts: Hosts): Promise<Path> {
-  const [from, to] = [hosts.host(1), hosts.host(2)];
+  const from = hosts.host(1);
+  const to = hosts.host(2);
   const docker = async (host: Host, line: string) =>
     (await host.docker(line.split(" "), { to: "engine" })).stdout.trim();
   await docker(from, `swarm init --advertise-addr ${from.address}`);
@@ -149,7 +154,8 @@ async function dockersOverlay(hosts: Hosts): Promise<Path> {
   await docker(from, "network create -d overlay net");
   const flags = "--name peer --mode global --network net --endpoint-mode dnsrr";
   await docker(from, `service create -d --no-resolve-image ${flags} busybox sleep 3600`);
-  const [client, server] = [await taskOn(from, "peer"), await taskOn(to, "peer")];
+  const client = await taskOn(from, "peer");
+  const server = await taskOn(to, "peer");
   await serve(to, server.enter);
   return { from, enter: client.enter, ip: server.ip, offset: 0 };
 }

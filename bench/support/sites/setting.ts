@@ -71,7 +71,8 @@ https://${siteName}:443 {
 `;
 
 export async function setUp(hosts: Hosts): Promise<Setting> {
-  const [host, visitor] = [hosts.host(1), await Visitor.start(hosts)];
+  const host = hosts.host(1);
+  const visitor = await Visitor.start(hosts);
   const bundle = visitor.authority.bundle(["*.sites.test"]);
   await startSwarm(hosts);
   await host.skep(["swarm", "update", "--dispatcher-heartbeat", "20s"]);

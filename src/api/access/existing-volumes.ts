@@ -36,7 +36,8 @@ export async function requireExistingVolumes(call: LeaderCall, { stored, asked }
       .flatMap(volumesOf)
       .map(({ name }) => name)
       .filter(({ head, isExact }) => !(isExact && isGranted(rights.grants, `volume=${head}`)));
-  const [old, all] = [namesIn(stored), namesIn(stored.concat(asked ?? []))];
+  const old = namesIn(stored);
+  const all = namesIn(stored.concat(asked ?? []));
   if (all.length === 0) return;
   const answers = await askNodes(call, all.every(({ isExact }) => isExact) ? all.map(({ head }) => head) : undefined);
   const deployer = new Deployer(control.view, rights);

@@ -35,7 +35,8 @@ export function toAddressRequest(network: string, endpoint: JsonObject): Address
     throw invalid(`Aliases: ${length} characters exceed the limit of ${aliasesLengthMax}`);
   }
   const ipam = fields.object("IPAMConfig");
-  const [ip, ip6] = [ipam?.text("IPv4Address") ?? "", ipam?.text("IPv6Address") ?? ""];
+  const ip = ipam?.text("IPv4Address") ?? "";
+  const ip6 = ipam?.text("IPv6Address") ?? "";
   if (ip !== "" && (!isAddress(ip) || ip.includes(":"))) throw invalid(`invalid IPv4 address: ${printable(ip)}`);
   if (ip6 !== "" && (!isAddress(ip6) || /[.%]/.test(ip6))) throw invalid(`invalid IPv6 address: ${printable(ip6)}`);
   return { network, ip, ip6 };

@@ -85,7 +85,8 @@ async function connect(call: Call): Promise<HandlerResult> {
   const bridge = container && (await namedBridge(call, call.id));
   const before = bridge && endpointIn(container, bridge);
   if (before && container.State?.Running && !isTask(container)) {
-    const [shown, network] = [container.Name?.slice(1) ?? name, asSwarmNetwork(bridge).Name];
+    const shown = container.Name?.slice(1) ?? name;
+    const network = asSwarmNetwork(bridge).Name;
     throw new SwarmError("AlreadyExists", `${shown} is already attached to network ${network}`);
   }
   const endpoint = withAddressOf(before, objectAt(body, "EndpointConfig"));

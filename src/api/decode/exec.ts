@@ -21,10 +21,8 @@ export function decodeExec(request: ApiRequest, query: Query): ExecRequest["comm
 }
 
 export function decodeRun(request: ApiRequest): OneOffCommand {
-  const [command, entrypoint] = [
-    decodeCommand(request, () => ({ rows: 0, columns: 0 })),
-    readBody(request, "ExecConfig").texts("Entrypoint"),
-  ];
+  const command = decodeCommand(request, () => ({ rows: 0, columns: 0 }));
+  const entrypoint = readBody(request, "ExecConfig").texts("Entrypoint");
   if (entrypoint[0] === "" || entrypoint.some((text) => text.includes("\0")))
     throw invalid("Entrypoint must name a program, without a null byte");
   if (entrypoint.length === 0 && command.argv[0] === "") throw invalid("Cmd must begin with a program");
@@ -39,7 +37,10 @@ export function decodeConnection(query: Query): ExecRequest["command"] {
 function decodeCommand(request: ApiRequest, size: () => TerminalSize): ExecRequest["command"] {
   if (request.body.length > commandBytesMax) throw invalid(`the command is larger than ${commandBytesMax} bytes`);
   const body = readBody(request, "ExecConfig");
-  const [argv, env, user, dir] = [body.texts("Cmd"), body.texts("Env"), body.text("User"), body.text("WorkingDir")];
+  const argv = body.texts("Cmd");
+  const env = body.texts("Env");
+  const user = body.text("User");
+  const dir = body.text("WorkingDir");
   if (body.flag("Privileged")) throw invalid("Privileged: a command cannot have more privileges than its service");
   if (dir !== "" && !dir.startsWith("/")) throw invalid("WorkingDir must be an absolute path");
   if (user.length > userLengthMax) throw invalid(`User is longer than ${userLengthMax} characters`);

@@ -35,7 +35,9 @@ export function decodeLogQuery(query: Query): LogQuery {
 }
 
 function parseFilter(query: Query): LogFilter | undefined {
-  const [until, texts, failed] = [parseUntil(query), query.all("grep"), query.flag("failed")];
+  const until = parseUntil(query);
+  const texts = query.all("grep");
+  const failed = query.flag("failed");
   if (texts.length > textsMax) throw invalid(`grep accepts at most ${textsMax} patterns`);
   if (texts.some((text) => text === "" || text.length > textLengthMax || text.includes("\n")))
     throw invalid(`grep must be one line of 1 to ${textLengthMax} characters`);

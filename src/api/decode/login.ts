@@ -14,7 +14,9 @@ const refreshMaxMs = 24 * 60 * 60_000;
 
 export function decodeLogin(body: Reader): LoginRequest {
   const id = loginId(body.text("Registry"));
-  const [username, secret, helper] = [body.text("Username"), body.text("Password"), body.text("Helper")];
+  const username = body.text("Username");
+  const secret = body.text("Password");
+  const helper = body.text("Helper");
   if (helper !== "") {
     if (username !== "" || secret !== "")
       throw invalid("a login with a Helper cannot also have a Username or Password");

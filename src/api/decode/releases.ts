@@ -18,7 +18,8 @@ export function decodeName(field: string, name: string): string {
 export function decodeOrigin(body: Reader, author: string): ReleaseOrigin {
   const commit = body.text("Commit");
   if (!/^([0-9a-f]{7,64})?$/.test(commit)) throw invalid("Commit must have 7 to 64 hexadecimal digits");
-  const [subject, message] = [decodeText(body, "Subject"), decodeText(body, "Message")];
+  const subject = decodeText(body, "Subject");
+  const message = decodeText(body, "Message");
   return { author, commit, subject, message, isDirty: body.flag("Dirty"), auto: body.optionalCount("Auto") };
 }
 

@@ -6,7 +6,8 @@ import { printable } from "./body.js";
 import type { Query } from "./query.js";
 
 export function decodeSnapshotChoice(query: Query): SnapshotChoice {
-  const [id, at] = [query.get("snapshot"), query.get("at")];
+  const id = query.get("snapshot");
+  const at = query.get("at");
   if (id !== "" && at !== "") throw invalid("snapshot and at are mutually exclusive");
   if (id !== "" && !/^[0-9a-f]{4,64}$/.test(id))
     throw invalid(`invalid snapshot ${JSON.stringify(printable(id))}: use an id that 'skep backup snapshots' lists`);

@@ -22,7 +22,8 @@ import type { ReleaseResult } from "../../model/index.js";
 
 /** `showsErrors`: an error may quote a spec. */
 export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHistory {
-  const [current, target] = [currentRelease(stack), stack.rollbackTarget];
+  const current = currentRelease(stack);
+  const target = stack.rollbackTarget;
   const lock = stack.view.table("stackLock").get(stack.name);
   return {
     Releases: stack.releases.map((each) =>

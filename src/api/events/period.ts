@@ -13,9 +13,11 @@ export interface Period {
 }
 
 export function readPeriod(query: Query): Period {
-  const [since, until] = [readTime(query, "since"), readTime(query, "until")];
+  const since = readTime(query, "since");
+  const until = readTime(query, "until");
   if (since !== undefined && until !== undefined && until < since) {
-    const [from, to] = [query.get("since"), query.get("until")];
+    const from = query.get("since");
+    const to = query.get("until");
     throw invalid(`\`since\` time (${from}) cannot be after \`until\` time (${to})`);
   }
   return { since, until };

@@ -48,7 +48,8 @@ export async function swarmEventStream(call: Call): Promise<HandlerResult> {
   const filters = Filters.parse(query.get("filters"), filterKeys);
   const period = readPeriod(query);
   // `over` ends the sources at `until`; `end` ends the rest of the stream.
-  const [over, end] = [new AbortController(), new AbortController()];
+  const over = new AbortController();
+  const end = new AbortController();
   const signal = AbortSignal.any([request.closed(), end.signal]);
   const engine = await engineEvents(call, filters, signal);
   if (engine !== undefined && engine.status !== 200) return engineError(engine);

@@ -75,7 +75,8 @@ function volumeEvent(
     const record = encodeVolumeRecord(volume, [], view);
     return { node: record.Home?.Hostname ?? "", state: stateOfHome(record), stale: String(volume.stale.length) };
   };
-  const [old, facts] = [previous && factsOf(previous), factsOf(row)];
+  const old = previous && factsOf(previous);
+  const facts = factsOf(row);
   const changed = {
     ...difference("node", old?.node, facts.node),
     ...difference("state", old?.state, facts.state),
@@ -90,7 +91,8 @@ function volumeEvent(
 
 /** The event of a changed network. A removed network keeps its row while containers in it stop. */
 function networkEvent(previous: Network | undefined, row: Network | undefined, now: WallTime): SwarmEvent | undefined {
-  const [had, has] = [isVisible(previous), isVisible(row)];
+  const had = isVisible(previous);
+  const has = isVisible(row);
   const { id, name, meta } = row ?? previous ?? {};
   if (id === undefined || name === undefined || (!had && !has)) return undefined;
   const event = { type: "network", id, attributes: { name } } as const;
@@ -111,7 +113,8 @@ function objectName(row: Node | Service): string {
 
 function serviceDifferences(view: View, before: Service | undefined, after: Service | undefined) {
   if (before === undefined || after === undefined) return {};
-  const [old, current] = [specIn(view, before), specIn(view, after)];
+  const old = specIn(view, before);
+  const current = specIn(view, after);
   return {
     ...difference("image", old?.task?.container?.image, current?.task?.container?.image),
     ...difference("replicas", replicasIn(old), replicasIn(current)),

@@ -88,7 +88,8 @@ async function sendRewritten(
 function endToEndHeaders(rawHeaders: readonly string[]): string[] {
   const kept: string[] = [];
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
-    const [name = "", value = ""] = [rawHeaders[at], rawHeaders[at + 1]];
+    const name = rawHeaders[at] ?? "";
+    const value = rawHeaders[at + 1] ?? "";
     if (!hopByHopHeaders.has(name.toLowerCase())) kept.push(name, value);
   }
   return kept;

@@ -147,7 +147,8 @@ export async function* uploadStream(message: IncomingMessage): AsyncGenerator<Ui
 
 /** The same, but it joins the chunks of one turn. TLS delivers 16 KiB at a time, and each would cost a message. */
 export async function* gatheredUpload(message: IncomingMessage): AsyncGenerator<Uint8Array, void, void> {
-  const [chunks, wake] = [[] as Buffer[], new Wake()];
+  const chunks: Buffer[] = [];
+  const wake = new Wake();
   let bytes = 0;
   const gather = (chunk: Buffer): void => {
     chunks.push(chunk);

@@ -94,7 +94,8 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
   const { control, request } = call;
   const body = readBody(request, "ImageCreateRequest");
   const uploader = uploaderOf(call);
-  const [name, tag] = [body.text("Name"), body.text("Tag") || "latest"];
+  const name = body.text("Name");
+  const tag = body.text("Tag") || "latest";
   const repository = storedRepository(uploader.stack, name);
   if (name === "" || parseImage(repository) === undefined)
     throw invalid(

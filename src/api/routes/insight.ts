@@ -53,7 +53,8 @@ async function convergence(call: LeaderCall): Promise<ApiResponse> {
   const { query, shared } = call;
   const view = viewWithPublicErrors(call);
   const insight = await shared.modules.insight();
-  const [input, stack] = [query.get("service"), query.get("stack")];
+  const input = query.get("service");
+  const stack = query.get("stack");
   const services = (input === "" ? [...view.table("service").all()] : [findService(view, input)]).filter(
     (service) => stack === "" || (!service.oneOffOf && specOf(view, service).annotations?.labels[stackLabel] === stack),
   );
@@ -73,7 +74,8 @@ async function explain(call: LeaderCall): Promise<ApiResponse> {
   const { control, id, shared, query, request, rights } = call;
   const { clock, node } = shared.modules;
   const insight = await shared.modules.insight();
-  const [visible, nowMs] = [viewWithPublicErrors(call), clock.now()];
+  const visible = viewWithPublicErrors(call);
+  const nowMs = clock.now();
   const all = insight.problems(control, visible, {}, nowMs);
   const { Problems } = insight.problems(control, visible, { service: id }, nowMs);
   const OtherProblems = all.Problems.length + all.LeftOut - Problems.length;

@@ -226,6 +226,7 @@ function nameConflictError(name: string): SwarmError {
 }
 
 function ambiguous({ id, request }: Call): SwarmError {
-  const [matches, text] = ["2 matches found based on name", `network ${id} is ambiguous`];
+  const matches = "2 matches found based on name";
+  const text = `network ${id} is ambiguous`;
   return invalid(request.method === "GET" ? `${matches}: ${text}` : `${text} (${matches})`);
 }

@@ -24,7 +24,8 @@ export const oneOffRoutes: readonly Route[] = [
 
 async function create(call: LeaderCall): Promise<ApiResponse> {
   const { control, request, id } = call;
-  const [command, spec] = [decodeRun(request), runSpecOf(control.view, findService(control.view, id))];
+  const command = decodeRun(request);
+  const spec = runSpecOf(control.view, findService(control.view, id));
   acceptFindings(await withNodeFacts(call, (facts) => validateRunData(spec, command, facts)));
   const ID = await control.services.run(request.id, id, command, ownerOf(request.caller));
   return jsonText(toJson({ ID, ReadOnly: readOnlyPathsOf(control.view, ID) }), 201);

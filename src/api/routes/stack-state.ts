@@ -19,7 +19,8 @@ const stopsStack: DeployerRule = {
 const startsStack: DeployerRule = {
   ...stopsStack,
   specs(call) {
-    const [stack, names] = [new Stack(call.control.view, call.id), new Set(namesIn(call))];
+    const stack = new Stack(call.control.view, call.id);
+    const names = new Set(namesIn(call));
     const chosen = [...stack.services.values()].filter(({ name }) => names.size === 0 || names.has(name));
     return { stored: chosen.map((service) => stack.specOf(service)) };
   },

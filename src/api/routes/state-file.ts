@@ -52,11 +52,9 @@ async function restore(call: Call): Promise<ApiResponse> {
 async function restoreFromTarget(call: Call): Promise<ApiResponse> {
   const { node, restic } = call.shared.modules;
   requireNoSwarm(call);
-  const [options, choice, body] = [
-    restoreOptions(call),
-    decodeSnapshotChoice(call.query),
-    readBody(call.request, "restore"),
-  ];
+  const options = restoreOptions(call);
+  const choice = decodeSnapshotChoice(call.query);
+  const body = readBody(call.request, "restore");
   const target = parseBackupTarget(body.text("Target"), body.textMap("Env"));
   const key = checkedRecoveryKey(body.text("RecoveryKey"));
   const repository = managerRepository(target, stateRepositoryName, key);

@@ -111,7 +111,8 @@ function advertiseAddrFor(body: Reader, call: Call): string {
 /** The options of a forced new cluster. A member keeps its addresses unless the request names others. */
 function forcedOptions(body: Reader, call: Call): InitOptions {
   const interfaces = call.shared.modules.interfaces();
-  const [requested, fromRequest] = [body.text("ListenAddr"), body.text("AdvertiseAddr")];
+  const requested = body.text("ListenAddr");
+  const fromRequest = body.text("AdvertiseAddr");
   const listenAddr = requested && listenAddress(parseTcpAddress(requested, "ListenAddr"), interfaces);
   return commonInitOptions(body, call, {
     listenAddr,

@@ -83,7 +83,8 @@ function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | unde
     return `${splitText}. Run 'skep volume dismiss ${volume.Name}' to discard them`;
   if (volume.Warning)
     return `a task started without its data; run 'skep volume dismiss ${volume.Name}' to dismiss this warning`;
-  const [own, home] = [copy.Usage, volume.Copies[0]?.Usage];
+  const own = copy.Usage;
+  const home = volume.Copies[0]?.Usage;
   if (own?.LastWrite === undefined || home === undefined) return undefined;
   if (home.LastWrite === undefined) return "the copy on the home node is empty";
   return Date.parse(own.LastWrite) - Date.parse(home.LastWrite) >= mtimeToleranceMs

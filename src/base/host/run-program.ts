@@ -47,7 +47,8 @@ export async function runProgram(
   child.on("close", (code, name) => (code === null ? fail("killed", `was killed by ${name}`) : resolve({ code })));
   const timer = clock.after(timeoutMs, () => fail("slow", `timed out after ${timeoutMs / 1000} s`));
   const forget = signal && onAbort(signal, reject);
-  const [stdout, stderr] = [collect(child.stdout), collect(child.stderr)];
+  const stdout = collect(child.stdout);
+  const stderr = collect(child.stderr);
   // A program may end before it has read its input. Its exit code then tells what happened.
   pipeline(Readable.from(readInput()), child.stdin, () => {});
   try {

@@ -97,7 +97,8 @@ function revisionText(old: ServiceOverview | undefined, service: ServiceOverview
   const image = familiarImage(service.Image);
   if (old === undefined && service.PreviousRevision === undefined) return `was created with ${image}`;
   if (old?.Image !== service.Image) return `has revision ${service.Revision} with ${image}`;
-  const [from, to] = [old.Explanation.Desired, service.Explanation.Desired];
+  const from = old.Explanation.Desired;
+  const to = service.Explanation.Desired;
   const isScaled = service.Mode === "replicated" && from !== to;
   return isScaled ? `was scaled from ${from} to ${to}` : `has revision ${service.Revision}`;
 }

@@ -34,7 +34,8 @@ export const audit = verb({
   },
   async run({ flags, client, io }) {
     const stamp = (name: "since" | "until") => flags[name] && sinceStamp(flags[name], io.now(), name);
-    const [since, until] = [stamp("since"), stamp("until")];
+    const since = stamp("since");
+    const until = stamp("until");
     const query = { since, until, tail: flags.tail, follow: flags.follow, filters: filtersParam(flags.filter ?? {}) };
     const reader = new TrailReader({ client, io }, query, printer(flags.format));
     const untilMs = Number(until || 0) * 1000 || Number.POSITIVE_INFINITY;

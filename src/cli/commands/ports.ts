@@ -42,7 +42,8 @@ function portNumbers(port: PortConfig): Omit<Range, "length"> {
 }
 
 function byProtocolAndPort(a: PortConfig, b: PortConfig): number {
-  const [left, right] = [portNumbers(a), portNumbers(b)];
+  const left = portNumbers(a);
+  const right = portNumbers(b);
   if (left.protocol !== right.protocol) return left.protocol < right.protocol ? -1 : 1;
   return left.published - right.published || left.target - right.target;
 }

@@ -5,7 +5,8 @@ import type { Host, Route, SystemFacts } from "./facts.js";
 
 /** Whether every address of `inner` lies in `outer`. Each is a subnet or an address. */
 export function contains(outer: string, inner: string): boolean {
-  const [big, small] = [parseRange(outer), parseRange(inner)];
+  const big = parseRange(outer);
+  const small = parseRange(inner);
   return big !== undefined && small !== undefined && big.prefix <= small.prefix && startsIn(small, big);
 }
 

@@ -16,7 +16,8 @@ export function atOuterAddresses(
     probes.paths.filter(({ tcp = "lost", udp }) => tcp === "lost" && udp === "lost").map(({ to }) => to),
   );
   const outer = reached.map((each, at) => {
-    const [host, login] = [hosts[at] as Host, each.target.machine.ssh?.host ?? ""];
+    const host = hosts[at] as Host;
+    const login = each.target.machine.ssh?.host ?? "";
     const isGuessed = each.target.address === undefined && !isMember(host) && isPrivateAddress(host.address);
     const isPublicLogin = parseIpv4(login) !== undefined && !isPrivateAddress(login);
     return isGuessed && isPublicLogin && apart.has(host)
@@ -33,6 +34,7 @@ export function withoutOpenPaths(outer: Context, direct: Context): Context {
     return ({ from, to }: Path): string => `${numbers.get(from)} ${numbers.get(to)}`;
   };
   const isOpen = ({ tcp = "open", udp, tunnel }: Path): boolean => tcp === "open" && udp === "open" && !tunnel;
-  const [open, keyOf] = [new Set(direct.probes.paths.filter(isOpen).map(keysIn(direct))), keysIn(outer)];
+  const open = new Set(direct.probes.paths.filter(isOpen).map(keysIn(direct)));
+  const keyOf = keysIn(outer);
   return { ...outer, probes: { ...outer.probes, paths: outer.probes.paths.filter((path) => !open.has(keyOf(path))) } };
 }

@@ -95,7 +95,8 @@ export interface SystemRun {
 export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): SystemFacts | undefined {
   const parts = partsOf(stdout);
   const text = (name: string): string | undefined => parts.get(name)?.trim();
-  const [start, end] = [Number(text("start")), Number(text("end"))];
+  const start = Number(text("start"));
+  const end = Number(text("end"));
   if (!(start > 0 && end > 0)) return undefined;
   const [count, max] = linesOf(text("conntrack")).map(Number);
   const guardedPort = /udp dport (\d+) ip saddr != @peers/.exec(text("guard") ?? "")?.[1];

@@ -91,7 +91,8 @@ export function ulimits(usage: string): Flag<readonly Ulimit[]> {
 export function parseUlimit(text: string): Ulimit {
   const at = text.indexOf("=");
   if (at < 0) throw new Error(`invalid ulimit argument: ${text}`);
-  const [name, value] = [text.slice(0, at), text.slice(at + 1)];
+  const name = text.slice(0, at);
+  const value = text.slice(at + 1);
   if (!ulimitNames.includes(name)) throw new Error(`invalid ulimit type: ${name}`);
   const [first = "", second, ...more] = value.split(":");
   if (more.length > 0)

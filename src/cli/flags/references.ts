@@ -21,11 +21,16 @@ export function parseFileReference(kind: "secret" | "config", text: string): Fil
   const fields = csvFields(text);
   const [only = ""] = fields;
   if (fields.length === 1 && !only.includes("=")) return reference(only, "", "0", "0", defaultMode);
-  let [source, target, uid, gid, mode] = ["", "", "0", "0", defaultMode];
+  let source = "";
+  let target = "";
+  let uid = "0";
+  let gid = "0";
+  let mode = defaultMode;
   for (const field of fields) {
     const at = field.indexOf("=");
     if (at < 0) throw new Error(`invalid field '${field}' must be a key=value pair`);
-    const [key, value] = [field.slice(0, at).toLowerCase(), field.slice(at + 1)];
+    const key = field.slice(0, at).toLowerCase();
+    const value = field.slice(at + 1);
     if (key === "source" || key === "src") source = value;
     else if (key === "target") target = value;
     else if (key === "uid") uid = value;
@@ -68,7 +73,8 @@ export function parseNetwork(text: string): NetworkReference {
   for (const field of csvFields(text)) {
     const at = field.indexOf("=");
     if (at < 0) throw new Error(`invalid field ${field}`);
-    const [key, value] = [field.slice(0, at).trim().toLowerCase(), field.slice(at + 1).trim()];
+    const key = field.slice(0, at).trim().toLowerCase();
+    const value = field.slice(at + 1).trim();
     if (key === "name") target = value;
     else if (key === "alias") aliases.push(value);
     else if (key === "driver-opt") Object.assign(driverOptions, driverOption(value));

@@ -52,12 +52,14 @@ export function externalCas(): Flag<readonly ExternalCaFlag[]> {
 
 export function parseExternalCa(text: string): ExternalCaFlag {
   const options: Record<string, string> = {};
-  let [protocol, url] = ["", ""];
+  let protocol = "";
+  let url = "";
   let certFile: string | undefined;
   for (const field of csvFields(text)) {
     const at = field.indexOf("=");
     if (at < 0) throw new Error(`invalid field '${field}' must be a key=value pair`);
-    const [key, value] = [field.slice(0, at).toLowerCase(), field.slice(at + 1)];
+    const key = field.slice(0, at).toLowerCase();
+    const value = field.slice(at + 1);
     if (key === "protocol") protocol = value;
     else if (key === "url") url = value;
     else if (key === "cacert") certFile = value;

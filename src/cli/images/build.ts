@@ -167,7 +167,8 @@ async function intoEngine(
 /** Groups the targets and their bases, so that each base is in an earlier group than the builds on it. */
 function wavesOf(targets: readonly StackBuild[], bases: Bases): readonly (readonly StackBuild[])[] {
   const loaded = new Set([...targets, ...[...bases.values()].flatMap((each) => [...each.values()])]);
-  const [depths, waves] = [new Map<StackBuild, number>(), [] as StackBuild[][]];
+  const depths = new Map<StackBuild, number>();
+  const waves: StackBuild[][] = [];
   const depthOf = (build: StackBuild): number => depths.get(build) ?? 0;
   for (const [build, own] of bases) {
     const named = namedBases(build, [...bases.keys()]);

@@ -52,7 +52,8 @@ function stagesOf(text: string, args: DockerfileUse["args"]): readonly Stage[] {
       0,
       words.findIndex((word) => !word.startsWith("--")),
     );
-    const [verb, stage] = [keyword.toUpperCase(), stages.at(-1)];
+    const verb = keyword.toUpperCase();
+    const stage = stages.at(-1);
     if (verb === "FROM")
       stages.push({ name: words[2]?.toLowerCase(), base: expand(words[0] ?? "", values), sources: [] });
     else if (stage)
@@ -72,7 +73,8 @@ function declare(word: string, args: DockerfileUse["args"], values: Map<string, 
 /** Yields the words of each instruction, without comments and here-documents. */
 function* instructionsOf(text: string): Generator<string[]> {
   const continuation = /^(?:#.*\r?\n){0,3}#[ \t]*escape[ \t]*=[ \t]*`/i.test(text) ? "`" : "\\";
-  let [joined, documentEnds] = ["", [] as string[]];
+  let joined = "";
+  let documentEnds: string[] = [];
   for (const line of text.split("\n").map((each) => each.trimEnd())) {
     if (documentEnds.length > 0) {
       if (line.replace(/^\t+/, "") === documentEnds[0]) documentEnds.shift();

@@ -195,7 +195,8 @@ export async function missingBlobs(
   digests: readonly string[],
   { client, io }: CommandContext,
 ): Promise<Set<string>> {
-  const [asked, missing] = [[...new Set(digests)], new Set<string>()];
+  const asked = [...new Set(digests)];
+  const missing = new Set<string>();
   while (asked.length > 0) {
     const call = { query: { stack }, body: { Digests: asked.splice(0, askedMax) } };
     const ask = () => client.post<{ Digests: string[] }>("/skep/v1/images/missing", call);

@@ -23,7 +23,8 @@ export async function withWorkFolder<T>(use: (folder: string) => Promise<T>, par
     if (name.startsWith(prefix) && name.length === prefix.length + 6)
       await removeIfDead(join(parent, name)).catch(() => undefined);
   const folder = await mkdtemp(join(parent, prefix)).catch((error: unknown) => Promise.reject(spoolError(error)));
-  const [owner, path] = [createServer((socket) => socket.destroy()).unref(), join(folder, socketName)];
+  const owner = createServer((socket) => socket.destroy()).unref();
+  const path = join(folder, socketName);
   const remove = (): void => rmSync(folder, wholly);
   const onSignal = (signal: NodeJS.Signals): void => {
     remove();

@@ -64,7 +64,10 @@ export async function readInstallation(machine: Machine): Promise<Installation> 
 export function parseBuild(text: string): Build | undefined {
   const json = tryParseJson(text);
   if (!isRecord(json)) return undefined;
-  const [version, arch, node, digest] = [json["version"], json["arch"], json["node"], json["digest"]];
+  const version = json["version"];
+  const arch = json["arch"];
+  const node = json["node"];
+  const digest = json["digest"];
   const isWhole =
     typeof version === "string" && typeof arch === "string" && typeof node === "string" && typeof digest === "string";
   return isWhole ? { version, arch, node, digest } : undefined;

@@ -101,7 +101,8 @@ async function filesAt(path: string, io: Io): Promise<readonly Offer[]> {
   const offers: Offer[] = [];
   for (const [, sum = "", name = ""] of sums.matchAll(/^([\da-f]{64}) [ *](?:\.\/)?([\w.~+-]+)\r?$/gim)) {
     const [, tarball, deb] = /^skep(?:-.+-linux-(\w+)\.tar\.gz|_.+_(\w+)\.deb)$/.exec(name) ?? [];
-    const [file, arch] = [join(folder, name), tarball ?? deb];
+    const file = join(folder, name);
+    const arch = tarball ?? deb;
     if (arch === undefined || (isFile ? name !== basename(path) : !(await io.exists(file)))) continue;
     const kind = tarball === undefined ? "deb" : "tarball";
     offers.push({ name, kind, arch, load: () => readPackage(file, kind, sum.toLowerCase(), io) });

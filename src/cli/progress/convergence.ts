@@ -74,7 +74,8 @@ export class ConvergencePoller {
    * rollback.
    */
   async #evaluateLocally(signal: AbortSignal): Promise<readonly Convergence[]> {
-    const [client, selection] = [this.#client, this.#selection];
+    const client = this.#client;
+    const selection = this.#selection;
     const filter =
       "stack" in selection ? { label: [`${stackLabel}=${selection.stack}`] } : { service: [selection.service] };
     const filters = filtersParam({ ...filter, "_up-to-date": ["true"] });

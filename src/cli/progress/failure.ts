@@ -60,7 +60,9 @@ export async function describeUnfinished(
 }> {
   const ranked = services.toSorted((a, b) => rankOf(a) - rankOf(b));
   const groups = [...groupBy(ranked, ({ status }) => status).values()];
-  const [causes, outputs, fixes]: [string[], string[], string[]] = [[], [], []];
+  const causes: string[] = [];
+  const outputs: string[] = [];
+  const fixes: string[] = [];
   let leftOut = services.length;
   for (const group of groups) {
     const [{ name, status, convergence }] = group as [Unfinished];

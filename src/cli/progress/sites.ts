@@ -37,7 +37,8 @@ export interface SiteWait {
 export async function waitForSites(wait: SiteWait): Promise<void> {
   const { poll, view, io, signal, withinMs = stallLimitMs } = wait;
   const routesIn = (convergences: readonly Convergence[]) => convergences.flatMap(({ Sites = [] }) => Sites);
-  const [startMs, told] = [io.monotonic(), new Set<string>()];
+  const startMs = io.monotonic();
+  const told = new Set<string>();
   let routes = routesIn(wait.convergences);
   const isOpen = ({ State, Fault }: SiteRoute): boolean =>
     State === "pending" ||
@@ -60,7 +61,8 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
   if (broken.length === 0) return;
   const groups = [...groupBy(broken, ({ Fault }) => Fault?.Reason).values()];
   const lines = groups.slice(0, causesMax).flatMap((group) => {
-    const [urls, fault] = [group.map(({ URL }) => URL), group[0]?.Fault];
+    const urls = group.map(({ URL }) => URL);
+    const fault = group[0]?.Fault;
     const remedy = fault?.Remedy ? [`    ${escapeControls(fault.Remedy)}`] : [];
     return [`  ${listSome(urls, urlsMax)}: ${escapeControls(fault?.Reason ?? "")}`, ...remedy];
   });

@@ -41,7 +41,8 @@ export function backupBlocks(list: BackupList, width: number): readonly Block[] 
       remarks: [Reason],
     }),
   );
-  const [warning, entries] = [backupsWarning(list), [...saved, ...unsaved]];
+  const warning = backupsWarning(list);
+  const entries = [...saved, ...unsaved];
   return [
     warning === "" ? [] : [...wrap(warning, width, "warning"), []],
     ...(entries.length > 0 ? listBlocks("DATA", backupColumns, entries, width) : []),

@@ -152,7 +152,8 @@ function factsLine({ services, nodes }: Board, id: string): Line {
 /** The sparklines below count only the node's tasks. */
 function hostLines({ nodes, usage }: Board, id: string): readonly Line[] {
   const node = nodes.get(id);
-  const [host, disk] = [usage.Hosts?.[id], node && fullestDiskOf(usage, node)];
+  const host = usage.Hosts?.[id];
+  const disk = node && fullestDiskOf(usage, node);
   const parts = [
     ...(host
       ? [`host uses ${percentText(host.CPUShare)} of its CPUs, ${percentText(host.MemoryShare)} of its memory`]

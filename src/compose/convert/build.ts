@@ -58,9 +58,11 @@ export function convertBuilds(
   const active = scope.root.at("services");
   const trees = [...services.keys()].map((key) => [key, active.at(key).tree] as const);
   return [...trees, ...entriesOf(switchedOff)].flatMap(([key, tree]) => {
-    const [service, build] = [services.get(key), child(tree, "build")];
+    const service = services.get(key);
+    const build = child(tree, "build");
     if (build === undefined) return [];
-    const [namesImage, isAlwaysBuilt] = [Boolean(textAt(tree, "image")), textAt(tree, "pull_policy") === "build"];
+    const namesImage = Boolean(textAt(tree, "image"));
+    const isAlwaysBuilt = textAt(tree, "pull_policy") === "build";
     const isWanted = service !== undefined && (buildsAll || isAlwaysBuilt || !namesImage);
     if (service) active.at(key).at("build").accept();
     const names = [service?.spec.TaskTemplate.ContainerSpec?.Image, ...itemsOf(child(build, "tags")).map(scalarText)];

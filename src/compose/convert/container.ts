@@ -81,7 +81,8 @@ function builtImage(key: string, service: Value, scope: Scope): string {
 
 /** The name of a service leads only to healthy tasks. A healthcheck can use it only if it is the task's host name. */
 function convertHostname(key: string, service: Value): string | undefined {
-  const [given, check] = [service.at("hostname").text, service.at("healthcheck")];
+  const given = service.at("hostname").text;
+  const check = service.at("healthcheck");
   if (check.at("disable").flag === true) return given;
   const test = check.at("test");
   const called = test.texts?.join(" ").match(hostInCommand);
@@ -99,7 +100,8 @@ const hostInCommand = /(?<=:\/\/| -[hz] | --host[ =])[\w.-]+|(?<=[ =@"'])[\w.-]+
 
 /** For an engine, one empty word clears the entrypoint of the image. */
 function convertCommand(service: Value): Pick<ContainerSpec, "Command" | "Args"> {
-  const [entrypoint, command] = [service.at("entrypoint").texts, service.at("command").texts];
+  const entrypoint = service.at("entrypoint").texts;
+  const command = service.at("command").texts;
   if (command?.length === 0 && !entrypoint)
     service.at("command").ignore("the image's default command is used. Set entrypoint to clear it");
   return definedFields({ Command: entrypoint?.length === 0 ? [""] : entrypoint, Args: command });

@@ -33,7 +33,8 @@ export async function convertHostAccess(service: Value, scope: Scope): Promise<H
 
 /** Converts a device reservation. Without a count and without ids, the request means all devices. */
 function convertDeviceRequest(request: Value, implied: readonly string[]): DeviceRequest {
-  const [ids, count] = [request.at("device_ids").texts, request.at("count").number];
+  const ids = request.at("device_ids").texts;
+  const count = request.at("count").number;
   if (ids && count !== undefined) request.refuse("count and device_ids are mutually exclusive");
   const capabilities = [...new Set([...(request.at("capabilities").texts ?? []), ...implied])];
   return definedFields({

@@ -45,7 +45,8 @@ function convertMount(mount: Value, scope: Scope): Mount {
 
 /** In the short form an option has the line and the key of its mount. So "ignored" alone would mean the whole mount. */
 function warnOfOptions(mount: Value, type: MountType): void {
-  const [bind, volume] = [mount.at("bind"), mount.at("volume")];
+  const bind = mount.at("bind");
+  const volume = mount.at("volume");
   const selinux = bind.at("selinux");
   const advice = "it is mounted without a new SELinux label. If SELinux denies access, label the files with chcon";
   selinux.warn(`only ${selinux.text} is ignored: ${advice}`, "selinux");
@@ -70,7 +71,8 @@ function bindOptions(bind: Value): Mount["BindOptions"] {
 }
 
 function convertVolume(mount: Value, scope: Scope): Partial<Mount> {
-  const [key, given] = [mount.at("source").text, mount.at("volume")];
+  const key = mount.at("source").text;
+  const given = mount.at("volume");
   const own = definedFieldsIfAny({
     NoCopy: given.at("nocopy").flag,
     Subpath: given.at("subpath").text,

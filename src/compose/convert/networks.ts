@@ -20,7 +20,9 @@ export function convertNetworks(scope: Scope): readonly StackNetwork[] {
   const networks = new Map<string, StackNetwork>();
   const givenNames = new Map<string, string>();
   for (const [key, network] of scope.root.at("networks").entries) {
-    const [given, name, origin] = [resourceName(network), networkNameOf(network), placeText(network.place)];
+    const given = resourceName(network);
+    const name = networkNameOf(network);
+    const origin = placeText(network.place);
     // Compose does not create an unused network either.
     if (!scope.used.has(network)) {
       network.accept();
@@ -45,7 +47,9 @@ export function convertNetworks(scope: Scope): readonly StackNetwork[] {
 }
 
 function networkRequest(network: Value, scope: Scope): NetworkCreateRequest {
-  const [driver, options, ipam] = [network.at("driver"), network.at("driver_opts"), network.at("ipam")];
+  const driver = network.at("driver");
+  const options = network.at("driver_opts");
+  const ipam = network.at("ipam");
   // A bridge ends at its host. An overlay network gives the services the same names and ports.
   const isBridge = driver.text === "bridge";
   const pools = ipam.at("config").items.flatMap(
@@ -90,7 +94,8 @@ const engineNetworks = ["host", "none", "bridge"];
  * service there publishes a port, all services leave the bridge, so that they still reach each other.
  */
 export function mustLeaveBridge({ root }: Scope): boolean {
-  const [services, networks] = [child(root.tree, "services"), child(root.tree, "networks")];
+  const services = child(root.tree, "services");
+  const networks = child(root.tree, "networks");
   return entriesOf(services).some(([, service]) => {
     if (!itemsOf(child(service, "ports")).some((port) => textAt(port, "mode") === "ingress")) return false;
     const peer = child(service, "networks") ? undefined : sharedWith(textAt(service, "network_mode"));

@@ -78,7 +78,8 @@ function namedBySites(kind: PayloadKind, { root }: Scope): readonly (string | un
 }
 
 async function payloadSpec(payload: Value, scope: Scope): Promise<StackPayload["spec"]> {
-  const [template, driver] = [payload.at("template_driver").text, payload.at("driver").text];
+  const template = payload.at("template_driver").text;
+  const driver = payload.at("driver").text;
   const common = { Labels: stackLabels(payload, scope), ...(template && { Templating: { Name: template } }) };
   if (driver) return { ...common, Driver: definedFields({ Name: driver, Options: payload.at("driver_opts").record }) };
   const { source, data, lack } = await payloadContent(payload, scope);
@@ -94,7 +95,9 @@ async function payloadContent(
   { reading }: Scope,
 ): Promise<{ source: Value; data: Uint8Array | string; lack: string }> {
   const { files, lookup } = reading;
-  const [file, variable, content] = [payload.at("file"), payload.at("environment"), payload.at("content")];
+  const file = payload.at("file");
+  const variable = payload.at("environment");
+  const content = payload.at("content");
   if (variable.text)
     return {
       source: variable,

@@ -33,7 +33,8 @@ export function withPreStart(key: string, owner: StackService, scope: Scope): re
     earlier.push({ service: name, condition: "service_completed_successfully", isRequired: true, restarts: false });
     const spec = jobSpec(name, step, owner.spec, scope);
     const sharesImage = spec.TaskTemplate.ContainerSpec?.Image === owner.spec.TaskTemplate.ContainerSpec?.Image;
-    const [precedes, pullPolicy] = [{ service: owner.name, sharesImage }, sharesImage ? owner.pullPolicy : undefined];
+    const precedes = { service: owner.name, sharesImage };
+    const pullPolicy = sharesImage ? owner.pullPolicy : undefined;
     return { name, origin: placeText(step.place), spec, dependencies, precedes, pullPolicy };
   });
   return [...jobs, { ...owner, dependencies: [...owner.dependencies, ...earlier] }];

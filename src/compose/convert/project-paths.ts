@@ -20,7 +20,8 @@ export function projectPathsOf({ root, reading }: Scope): ReadonlyMap<string, st
 
 function relativePath(folder: string, path: string): string {
   const partsOf = (text: string): string[] => text.split("/").filter(Boolean);
-  const [from, to] = [partsOf(folder), partsOf(path)];
+  const from = partsOf(folder);
+  const to = partsOf(path);
   const shared = from.findIndex((part, at) => part !== to[at]);
   const up = shared === -1 ? ["."] : from.slice(shared).map(() => "..");
   return [...up, ...to.slice(shared === -1 ? from.length : shared)].join("/");

@@ -5,7 +5,8 @@ import { definedFieldsIfAny, type Value } from "./value.js";
 
 export function convertResources(service: Value): ResourceRequirements {
   const resources = service.at("deploy").at("resources");
-  const [limits, reservations] = [resources.at("limits"), resources.at("reservations")];
+  const limits = resources.at("limits");
+  const reservations = resources.at("reservations");
   const memory = limits.at("memory").or(service.at("mem_limit")).bytes;
   const pids = limits.at("pids").or(service.at("pids_limit")).number;
   const generic = reservations.at("generic_resources").items.map((each) => {

@@ -48,7 +48,8 @@ export interface Role {
 
 export async function convertService(key: string, role: Role, scope: Scope): Promise<ServiceSpec> {
   const service = scope.root.at("services").at(key);
-  const [deploy, logging] = [service.at("deploy"), service.at("logging")];
+  const deploy = service.at("deploy");
+  const logging = service.at("logging");
   const container = await convertContainer(key, service, scope);
   const Mode = convertMode(service, role);
   const isJob = Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
@@ -105,7 +106,8 @@ function convertMode(service: Value, { mustComplete }: Role): ServiceMode {
 }
 
 function convertRestartPolicy(service: Value): RestartPolicy | undefined {
-  const [policy, restart] = [service.at("deploy").at("restart_policy"), service.at("restart")];
+  const policy = service.at("deploy").at("restart_policy");
+  const restart = service.at("restart");
   const [word, attempts] = restart.text?.split(":") ?? [];
   const requested = restartConditions.get(word);
   if (!policy.exists) return requested && { Condition: requested, MaxAttempts: Number(attempts ?? 0) };

@@ -52,7 +52,8 @@ export async function parseFiles(sources: readonly Source[], reading: ReadContex
   const { files, budget, includes } = reading;
   const trees: (readonly Tree[])[] = [];
   for (const { path, from } of sources) {
-    const [text, file] = [await files.text(path, from), files.name(path)];
+    const text = await files.text(path, from);
+    const file = files.name(path);
     const start = { file, line: 1, key: "" };
     if (text.length > composeFileCharactersMax) refuse(start, `longer than ${composeFileCharactersMax} characters`);
     const known = includes.parsed.get(path);

@@ -19,7 +19,8 @@ export function interpolate(text: string, place: Place, variables: Variables, de
   if (!text.includes("$")) return text;
   checkDepth(place, depth);
   const start = /\$(\$|\{|[A-Za-z_]\w*)/g;
-  let [result, from] = ["", 0];
+  let result = "";
+  let from = 0;
   for (let match = start.exec(text); match !== null; match = start.exec(text)) {
     let expression = match[1] ?? "";
     if (expression === "{") {

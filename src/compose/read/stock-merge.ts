@@ -35,7 +35,8 @@ const joinedLists: ReadonlySet<string> = new Set(["dns", "dns_search", "extra_ho
 
 function stockService(merged: Tree, base: Tree, over: Tree): Tree {
   return mapChildren(merged, (value, key) => {
-    const [before, after] = [child(base, key), child(over, key)];
+    const before = child(base, key);
+    const after = child(over, key);
     if (before === undefined || after === undefined) return value;
     const identity = identities.get(key);
     if (identity !== undefined) {
@@ -47,7 +48,8 @@ function stockService(merged: Tree, base: Tree, over: Tree): Tree {
       const kept = entriesOf(before).filter(([name]) => isEmpty(child(after, name)));
       return withKeys(value, Object.fromEntries(kept));
     }
-    const [first, second] = [child(before, "test"), child(after, "test")];
+    const first = child(before, "test");
+    const second = child(after, "test");
     if (key === "healthcheck" && first && second) return withKeys(value, { test: joinLists(first, second) });
     const isOff = after.kind === "scalar" && after.value === false;
     return isOff || isEmpty(after) ? before : value;

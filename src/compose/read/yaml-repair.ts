@@ -7,7 +7,9 @@ export const repairYaml = (text: string): string => withQuotedDashes(withIndente
 
 /** `[wget, -O, -, URL]` */
 function withQuotedDashes(text: string): string {
-  let [result, from, depth] = ["", 0, 0];
+  let result = "";
+  let from = 0;
+  let depth = 0;
   for (const { type, start, end } of tokensOf(text, 0)) {
     depth = type === "flow-error-end" ? 0 : Math.max(0, depth + depthChange(type));
     if (depth === 0 || type !== "seq-item-ind" || !/[,\]]/.test(text.charAt(end))) continue;
@@ -19,7 +21,8 @@ function withQuotedDashes(text: string): string {
 
 /** Indents the lines within quotes and brackets. The text is read about twice, however many lines need it. */
 function withIndentedFlow(text: string): string {
-  let [result, from] = ["", 0];
+  let result = "";
+  let from = 0;
   for (let broken = nextBroken(text, from); broken !== undefined; broken = nextBroken(text, from)) {
     const { start, end } = broken;
     const padding = " ".repeat(start - text.lastIndexOf("\n", start));
@@ -38,7 +41,8 @@ interface Span {
 
 /** The next value in brackets or quotes that the lexer breaks off before its end. */
 function nextBroken(text: string, from: number): Span | undefined {
-  let [depth, opening] = [0, from];
+  let depth = 0;
+  let opening = from;
   for (const { type, start, end } of tokensOf(text, from)) {
     if (depth === 0 && type !== "flow-error-end") opening = start;
     depth = Math.max(0, depth + depthChange(type));
@@ -73,7 +77,8 @@ function depthChange(type: Type): number {
 }
 
 function* tokensOf(text: string, from: number): Generator<Span & { readonly type: Type }> {
-  let [start, isPlain] = [from, false];
+  let start = from;
+  let isPlain = false;
   for (const token of new Lexer().lex(text.slice(from))) {
     // The lexer adds three marks that are not in the text. One of them announces a scalar without quotes.
     const type: Type = isPlain ? null : CST.tokenType(token);

@@ -63,7 +63,8 @@ export function withBuildContexts(project: Tree, { folder }: Context): Tree {
   const completed = mapChildren(services, (service) => {
     const build = child(service, "build");
     if (build?.kind !== "mapping") return service;
-    const [given, named] = [child(build, "context"), child(build, "additional_contexts")];
+    const given = child(build, "context");
+    const named = child(build, "additional_contexts");
     const contexts = {
       context: rebased(given ?? { ...scalar(build.place, "."), absolute: folder }),
       additional_contexts: named && mapChildren(named, rebased),

@@ -31,7 +31,8 @@ const port: Shape = {
     context.budget.spend(tree.place, 0, (length + publishedPort(first)) * valuesPerPort);
     const long = withDefaults(longPort.expand(first, context), { protocol: "tcp", mode: "ingress" });
     if (length === 1) return long;
-    const [target, published] = [Number(textAt(long, "target")), textAt(long, "published")];
+    const target = Number(textAt(long, "target"));
+    const published = textAt(long, "published");
     const all = rangeOffsets(length, context).map((at) => {
       const entries = new Map(long.entries).set("target", scalar(tree.place, target + at));
       if (published !== undefined) entries.set("published", scalar(tree.place, Number(published) + at));

@@ -112,7 +112,8 @@ const loggingFields = struct({ driver: text, options: pairs });
 const logging: Shape = {
   ...loggingFields,
   merge: (base, over) => {
-    const [before, after] = [textAt(base, "driver"), textAt(over, "driver")];
+    const before = textAt(base, "driver");
+    const after = textAt(over, "driver");
     return before && after && before !== after ? over : merge(loggingFields, base, over);
   },
 };

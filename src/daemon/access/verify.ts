@@ -17,7 +17,8 @@ export interface Claim {
 /** Undefined: there is no certificate, or the authority did not sign it for a client. Only the row decides on expiry. */
 export function readClaim({ raw, subject }: Partial<PeerCertificate>, view: View): Claim | undefined {
   const authority = view.cluster?.accessCa;
-  const [id, name] = [subject?.OU, subject?.CN];
+  const id = subject?.OU;
+  const name = subject?.CN;
   if (raw === undefined || authority === undefined || typeof id !== "string" || typeof name !== "string")
     return undefined;
   const certificate = new X509Certificate(raw);

@@ -56,7 +56,12 @@ const escapes: Readonly<Record<string, string>> = {
   r: "\r",
   t: "\t",
 };
-const [tab, newline, carriageReturn, space, quote, backslash] = [9, 10, 13, 32, 34, 92];
+const tab = 9;
+const newline = 10;
+const carriageReturn = 13;
+const space = 32;
+const quote = 34;
+const backslash = 92;
 const firstSurrogate = 0xd800;
 const numberSyntax = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?/y;
 

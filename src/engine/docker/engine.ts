@@ -218,7 +218,8 @@ export class DockerEngine implements Engine {
     const request = { what: `make the link ${linkPath} in ${id}`, signal, headers, boundMs: bounds.workMs };
     // The engine follows the links in the folder of an archive. That folder must exist, so its parents are tried too.
     for (let at = linkPath.lastIndexOf("/"); ; at = linkPath.lastIndexOf("/", at - 1)) {
-      const [query, body] = [{ path: linkPath.slice(0, at + 1) }, linkArchive(linkPath.slice(at + 1), target)];
+      const query = { path: linkPath.slice(0, at + 1) };
+      const body = linkArchive(linkPath.slice(at + 1), target);
       const sent = this.#send("PUT", path`/containers/${id}/archive`, { ...request, query, body });
       if (await (at === 0 ? sent : ignoreNotFound(sent))) return;
     }

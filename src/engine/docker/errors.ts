@@ -22,7 +22,8 @@ export class UnsupportedVersion extends SwarmError {}
 
 /** An answer of 400 and above, with the engine's own text. Only that text tells two of its errors apart. */
 export function statusError(status: number, body: string, what: string): SwarmError {
-  const [kind, message] = [kindOfStatus[status] ?? "Unknown", errorMessageFromBody(status, body, what)];
+  const kind = kindOfStatus[status] ?? "Unknown";
+  const message = errorMessageFromBody(status, body, what);
   if (status === 409 && /already in progress/.test(message)) return new RemovalInProgress(kind, message);
   if (status === 400 && /is too (new|old)\./.test(message)) return new UnsupportedVersion(kind, message);
   return new SwarmError(kind, message);

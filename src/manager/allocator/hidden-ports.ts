@@ -17,7 +17,8 @@ export function giveHiddenPorts(
   service: Service,
   isResting: (port: number) => boolean,
 ): string | undefined {
-  const [spec, had] = [specOf(tx, service), service.hidden?.ports ?? []];
+  const spec = specOf(tx, service);
+  const had = service.hidden?.ports ?? [];
   if (spec.sites === undefined && had.length === 0) return undefined;
   const ingress = ingressOf(tx);
   let given = ingress?.hiddenPortsGiven ?? 0;

@@ -18,7 +18,8 @@ export function startsOf(
 ): Starts {
   const ageMaxMs = now.monotonicMs - (before?.seenMs ?? Number.NEGATIVE_INFINITY);
   const startOf = (task: Task) => {
-    const [known, pid] = [before?.tasks.get(task.id), task.status?.container?.pid];
+    const known = before?.tasks.get(task.id);
+    const pid = task.status?.container?.pid;
     if (known !== undefined && known.pid === pid) return known;
     return { pid, startedMs: now.monotonicMs - Math.min(ageMaxMs, Math.max(0, now.wallMs - statusAtMs(task))) };
   };

@@ -105,7 +105,8 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
   #policyOf(service: Service | undefined): Autoscaling | undefined {
     if (service === undefined) return undefined;
     const { store } = this.modules;
-    const [spec, stable] = [specOf(store, service), stableRevisionOf(service)];
+    const spec = specOf(store, service);
+    const stable = stableRevisionOf(service);
     const policy = autoscalingOf(spec);
     if (policy === undefined || stable === undefined) return policy;
     // The old tasks are measured, so a target in percent refers to their resources.

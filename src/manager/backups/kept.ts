@@ -96,7 +96,8 @@ export class KeptBackups {
 }
 
 function keptGenerations(view: View, id: string, snapshots: readonly BackupSnapshot[]): readonly KeptGeneration[] {
-  const [isPresent, record] = [isInSwarm(view, id), backupRecordOf(view, id)];
+  const isPresent = isInSwarm(view, id);
+  const record = backupRecordOf(view, id);
   return [...groupBy(snapshots, ({ generation }) => generation)].flatMap(([Generation, own]) => {
     const last = own.at(-1);
     if (last === undefined || (isPresent && Generation === record.generation)) return [];

@@ -23,7 +23,8 @@ export async function testRestore(
     if (snapshot === undefined) throw new SwarmError("NotFound", "the backup target has no snapshot");
     await (snapshot.kind === "files" ? restoreFiles : readStream)(id, snapshot, context);
   });
-  const [passedAt, reason] = [before?.passedAt, textOf(error)];
+  const passedAt = before?.passedAt;
+  const reason = textOf(error);
   if (error === undefined) {
     log.info("restore test passed", { name: id });
     return { passedAt: wallTime(clock.now()), failure: "", obstacle: "" };

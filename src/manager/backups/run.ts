@@ -26,7 +26,9 @@ export async function beginSnapshot(
   data: Omit<FoundData, "isConfirmed">,
   { store, writer, target, signal }: RunContext,
 ): Promise<Numbering & Pick<BackupRecord, "nodeKeyId">> {
-  const [record, found, repository] = [backupRecordOf(store, id), { ...data, isConfirmed }, target.repositoryOf(id)];
+  const record = backupRecordOf(store, id);
+  const found = { ...data, isConfirmed };
+  const repository = target.repositoryOf(id);
   const nodeKeyId = await prepareRepository(id, { store, target, signal });
   const isKnown = record.isPrepared && continuesGeneration(record, found);
   const snapshots = isKnown ? undefined : await target.restic.snapshots(repository, signal);

@@ -52,7 +52,8 @@ export class Target {
     { generation, number }: Pick<SnapshotFacts, "generation" | "number">,
   ): SnapshotFacts {
     const { store, clock, self } = this.#modules;
-    const [hostname, writer] = [nodeNameById(store, self.nodeId), this.settings.claim];
+    const hostname = nodeNameById(store, self.nodeId);
+    const writer = this.settings.claim;
     const timeMs = Math.floor(clock.now());
     return { kind, generation, number, timeMs, hostname, writer, isUnconfirmed: false, labels: {}, idMapping: "" };
   }

@@ -95,7 +95,9 @@ export class VolumeRun {
   /** Removes the staging copies. */
   async cleanUp(signal: AbortSignal): Promise<void> {
     if (!this.#mayHaveRemains) return;
-    const [moveId, from, to] = [this.#moveId, this.#home, this.#home];
+    const moveId = this.#moveId;
+    const from = this.#home;
+    const to = this.#home;
     for (const { id: volume } of this.#work.plans)
       await this.#context.copier.discard({ volume, moveId, from, to }, signal);
     this.#mayHaveRemains = signal.aborted;
@@ -267,7 +269,8 @@ export class VolumeRun {
   /** Saves a dump. Only its end shows a loss, so the node drops such a dump, and it runs again in a new generation. */
   async #uploadDump(member: Member, dump: DumpCommand): Promise<LastSnapshot> {
     const { store, clock } = this.#context;
-    const [record, nowMs] = [backupRecordOf(store, member.plan.id), clock.now()];
+    const record = backupRecordOf(store, member.plan.id);
+    const nowMs = clock.now();
     const guarded = { ...dump, leastBytes: leastBytes(record, true, nowMs) };
     let upload = await this.#upload(member, { isEmpty: false }, { dump: guarded });
     if (upload.shortBytes !== undefined) {
@@ -288,7 +291,8 @@ export class VolumeRun {
     const timeMs = draft?.timeMs ?? Math.floor(clock.now());
     const begun = await beginSnapshot(plan.record, { source, ...found }, this.#context);
     const { generation, number, isUnconfirmed, nodeKeyId } = begun;
-    const [hostname, writer] = [jobs.nameOf(this.#home), target.settings.claim];
+    const hostname = jobs.nameOf(this.#home);
+    const writer = target.settings.claim;
     const step = dump ? "dumping" : "uploading";
     progress(step);
     const { saved, shortBytes } = await this.#step(plan.id, {

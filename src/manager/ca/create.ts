@@ -45,7 +45,8 @@ export interface NewCluster {
 export async function createCluster(options: CreateClusterOptions, modules: CreateClusterModules): Promise<NewCluster> {
   const { clock, random, pki } = modules;
   const nowMs = clock.now();
-  const [clusterId, nodeId] = [newId(random), newId(random)];
+  const clusterId = newId(random);
+  const nodeId = newId(random);
   const given = options.ca && givenRoot(options.ca, modules);
   const root = given ?? (await pki.createRoot(rootValidity(nowMs)));
   const ca = options.ca && storedConfig(options.ca, root.certificate, pki);

@@ -20,7 +20,8 @@ export function answerOf(status: number, headers: Fields, text: string, nowMs: n
   const timeMs = Date.parse(textOf(headers["date"])) || undefined;
   const retryAfter = textOf(headers["retry-after"]);
   const waitMs = /^\d+$/.test(retryAfter) ? Number(retryAfter) * 1000 : Date.parse(retryAfter) - (timeMs ?? nowMs);
-  const [location, nonce] = [textOf(headers["location"]), textOf(headers["replay-nonce"])];
+  const location = textOf(headers["location"]);
+  const nonce = textOf(headers["replay-nonce"]);
   const json = fieldsOf(tryParseJson(text));
   return { status, text, json, location, nonce, timeMs, retryAfterMs: waitMs > 0 ? waitMs : undefined };
 }
@@ -34,7 +35,8 @@ export function problemIn(data: unknown): AuthorityProblem {
 /** Reads renewal information (RFC 9773). Undefined: it has no valid window. */
 export function windowIn({ json, retryAfterMs }: Answer): RenewalWindow | undefined {
   const { start, end } = fieldsOf(json["suggestedWindow"]);
-  const [startMs, endMs] = [Date.parse(textOf(start)), Date.parse(textOf(end))];
+  const startMs = Date.parse(textOf(start));
+  const endMs = Date.parse(textOf(end));
   return startMs < endMs ? { startMs, endMs, retryAfterMs } : undefined;
 }
 

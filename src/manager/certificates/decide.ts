@@ -58,7 +58,8 @@ export function renewalTimeMs(notAfterMs: number, receivedMs: number): number {
  * is left, so the order ends within the window too. No window can delay a renewal into the last fifth of the life.
  */
 export function timeInWindowMs(issued: IssuedCertificate, window: RenewalWindow, nowMs: number, draw: number): number {
-  const [plannedMs, notAfterMs] = [millis(issued.renewAt), millis(issued.notAfter)];
+  const plannedMs = millis(issued.renewAt);
+  const notAfterMs = millis(issued.notAfter);
   if (plannedMs >= window.startMs && plannedMs < window.endMs) return plannedMs;
   const fromMs = Math.max(window.startMs, nowMs);
   const latestMs = Math.max(plannedMs, notAfterMs - (notAfterMs - millis(issued.notBefore)) / 5);

@@ -77,7 +77,8 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
     for (const name of this.#failureAges.keys()) if (!names.has(name)) this.#failureAges.forget(name);
     this.#pacing.keepOnly(this.#wanted.all);
     this.#askTime(context);
-    const [due, untidy]: [SiteCertificate[], string[]] = [[], []];
+    const due: SiteCertificate[] = [];
+    const untidy: string[] = [];
     let waitMs = this.#askWindows(context);
     for (const name of names) {
       if (this.#steps.has(name)) continue;

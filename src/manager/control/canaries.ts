@@ -82,7 +82,8 @@ function stableRevisionFor(view: View, before: Service, after: Service): number 
 
 /** Whether the step from one spec to the other replaces a task. */
 export function changesTasks(view: View, before: Service, after: Service): boolean {
-  const [from, to] = [specOf(view, before), specOf(view, after)];
+  const from = specOf(view, before);
+  const to = specOf(view, after);
   if (replacesAllTasks(from, to)) return true;
   if (deepEqual(from.task?.placement, to.task?.placement)) return false;
   const constraints = placementConstraints(to);

@@ -27,7 +27,8 @@ export function restartService(tx: Transaction, service: Service): void {
 }
 
 function refusalOf(view: View, service: Service): string | undefined {
-  const [{ name }, spec] = [service, specOf(view, service)];
+  const { name } = service;
+  const spec = specOf(view, service);
   if (isStopped(service)) return stoppedText(spec);
   if (isStaged(service)) return `service ${name} is ${stagedText}`;
   if (isJob(spec))

@@ -50,7 +50,8 @@ export class NodeRows {
     const { found, before, after } = await this.#modules.writer.update((tx) => {
       const node = tx.table("node").get(nodeId);
       const deferred = this.#deferred.get(nodeId);
-      const [reported, seenAddr] = [report.description ?? deferred?.description, report.seenAddr ?? deferred?.seenAddr];
+      const reported = report.description ?? deferred?.description;
+      const seenAddr = report.seenAddr ?? deferred?.seenAddr;
       this.#deferred.delete(nodeId);
       if (node === undefined) return { found: false };
       const status = this.#status(tx, node, this.#condition(nodeId), report);

@@ -57,7 +57,8 @@ export class SessionStates {
 
 /** A node of a private network cannot always reach its manager's public address, nor a node outside its private one. */
 function withOtherAddresses(view: View, manager: ManagerPeer): ManagerPeer {
-  const [node, at] = [view.table("node").get(manager.nodeId), splitHostPort(manager.addr, 0)];
+  const node = view.table("node").get(manager.nodeId);
+  const at = splitHostPort(manager.addr, 0);
   if (!node || !at) return manager;
   const hosts = [...(node.description?.overlay?.own?.addresses ?? []), ...outsideAddressesOf(node)];
   const addrs = hosts.filter((host) => host !== at.host).map((host) => joinAddress(host, at.port));

@@ -28,7 +28,8 @@ export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecR
     throw new SwarmError("NotFound", `${name} has no running task: 'skep service ps ${service}' shows the tasks`);
   }
   const { task, node } = best;
-  const [name, nodeName] = [taskName(service, task), node.description?.hostname || node.id];
+  const name = taskName(service, task);
+  const nodeName = node.description?.hostname || node.id;
   const blocker = unusableReason(node);
   if (blocker) throw new SwarmError("FailedPrecondition", `task ${name} is on node ${nodeName}, ${blocker}`);
   return {

@@ -121,7 +121,8 @@ export class Intake implements ImageIntake {
     // A client that was killed leaves its upload open, and must not lock out its own next try.
     const [oldest, ...others] = [...this.#uploads].filter(([, each]) => each.stack === stack);
     if (oldest && others.length + 1 >= uploadsMax) this.#close(oldest[0]);
-    const [pieces, stop] = [new Upload(clock), childController(signal)];
+    const pieces = new Upload(clock);
+    const stop = childController(signal);
     const stored = replica.blobs
       .put(
         digest,

@@ -11,7 +11,8 @@ export function runStatusOf(view: View, job: Service, nowMs: number): RunStatus 
   const tasks = [...view.table("task").by("service", job.id)];
   const task = tasks.find(isWanted) ?? tasks[0];
   if (task?.status === undefined) return { State: "waiting" };
-  const [state, { err, message, container }] = [stateOf(task), task.status];
+  const state = stateOf(task);
+  const { err, message, container } = task.status;
   if (state === TaskState.COMPLETE || isOwnExitError(err))
     return { State: "exited", ExitCode: container?.exitCode ?? 0 };
   if (isTerminal(state)) return { State: "failed", Message: err || task.stopReason || "its task was stopped" };

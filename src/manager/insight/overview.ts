@@ -134,7 +134,8 @@ export class Overview {
 
   /** Adds the services of each stack whose state has changed to the set. */
   #readStackStates(serviceIds: Set<string>): void {
-    const [{ view }, before] = [this.#control, this.#stackStates];
+    const { view } = this.#control;
+    const before = this.#stackStates;
     this.#stackStates = new Map(stackStates(view).map((each) => [each.name, encodeStackState(each)]));
     if (before.size + this.#stackStates.size === 0) return;
     for (const service of view.table("service").all()) {
@@ -155,7 +156,8 @@ export class Overview {
       ]),
     );
     for (const ID of new Set([...before.keys(), ...this.#volumes.keys()])) {
-      const [old, Row] = [before.get(ID), this.#volumes.get(ID)];
+      const old = before.get(ID);
+      const Row = this.#volumes.get(ID);
       if (deepEqual(old, Row)) continue;
       for (const name of (Row ?? old)?.Services ?? [])
         for (const { id } of view.table("service").by("name", nameKey(name))) serviceIds.add(id);

@@ -59,7 +59,8 @@ function firstBrokenRule(view: View, service: Service): string | undefined {
   const tasks = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));
   const nodesOf = (some: readonly Task[]) => some.flatMap(({ nodeId }) => view.table("node").get(nodeId) ?? []);
   for (const slot of groupBy(tasks, slotKeyOf).values()) {
-    const [[task], nodes] = [slot, nodesOf(slot)];
+    const [task] = slot;
+    const nodes = nodesOf(slot);
     const { affinity } = replacingOn(request, nodes).needs;
     // A slot with two tasks is being replaced, so its better task counts.
     const rules = nodes.map((node) => affinity?.brokenRule(node));

@@ -13,7 +13,8 @@ export const previewKinds = {
     find(_, { view }) {
       const stuck = previewsIn(view).flatMap(([name, { removal }]) => (removal?.obstacle ? { name, ...removal } : []));
       if (stuck.length === 0) return undefined;
-      const [names, blockers] = [stuck.map(({ name }) => name), new Set(stuck.map(({ obstacle: blocker }) => blocker))];
+      const names = stuck.map(({ name }) => name);
+      const blockers = new Set(stuck.map(({ obstacle: blocker }) => blocker));
       return {
         severity: "warning",
         message: `The removal of ${listSome(names, 3)} is blocked: ${[...blockers].slice(0, 3).join("; ")}. A preview's name cannot be reused until it is removed.`,

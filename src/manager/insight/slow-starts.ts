@@ -29,7 +29,8 @@ export function dataStartOf(view: View, service: Service, nowMs: number): DataSt
   if (task === undefined) return undefined;
   const closed = closedRouteWaitOf(task, spec);
   const waitMs = closed?.waitMs ?? progressDeadlineMs + millis(spec.task?.container?.healthcheck?.startPeriod);
-  const [name, minutes] = [slotName(view, service.name, task), Math.round(waitMs / 60_000)];
+  const name = slotName(view, service.name, task);
+  const minutes = Math.round(waitMs / 60_000);
   return {
     text: `${name} has been starting for over ${minutes} minutes, and ${lackText(task)}. It may be migrating its data, so Skep does not interrupt it.`,
     remedies: [

@@ -101,7 +101,8 @@ export class Notifier extends LeaderLoop<NotifierModules> {
 
   async #call(kind: WebhookKind, json: string | undefined, signal: AbortSignal): Promise<WebhookFailure | undefined> {
     const { webhooks, clock, log } = this.modules;
-    const [url, startMs] = [webhooks.urlOf(kind), clock.monotonic()];
+    const url = webhooks.urlOf(kind);
+    const startMs = clock.monotonic();
     const reason = await webhooks.call(kind, json, signal);
     const failures = reason === undefined ? 0 : (this.#paces.get(kind)?.failures ?? 0) + 1;
     const waitMs = failures === 0 ? messageGapMs : Math.min(retryMaxMs, retryMs * 2 ** (failures - 1));

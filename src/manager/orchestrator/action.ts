@@ -153,7 +153,8 @@ function applyAction(tx: Transaction, action: Action): void {
     case "updateStatus":
       return tx.put("service", { ...existingService(tx, action.serviceId), updateStatus: action.status });
     case "lastGood": {
-      const [service, { revision }] = [existingService(tx, action.serviceId), action];
+      const service = existingService(tx, action.serviceId);
+      const { revision } = action;
       const previous = revision !== service.revision && { previousRevision: revision };
       return tx.put("service", { ...service, ...previous, lastGoodRevision: revision });
     }

@@ -156,7 +156,8 @@ export class ChangeFilter {
 
 /** Whether only the update's progress and its message changed. */
 function isProgressOnly(row: Service, previous: Service): boolean {
-  const [now, before] = [row.updateStatus, previous.updateStatus];
+  const now = row.updateStatus;
+  const before = previous.updateStatus;
   if (now === undefined || before === undefined || now === before) return false;
   return (
     now.state === before.state &&
@@ -239,7 +240,8 @@ function advancesHandover(view: View, row: Task | undefined, previous: Task | un
 
 /** Whether the task's node has reported the end of a pull for the task's replacement. */
 function hasPullEnded(row: Task, previous: Task): boolean {
-  const [now, before] = [row.status?.container, previous.status?.container];
+  const now = row.status?.container;
+  const before = previous.status?.container;
   const endedFor = (pull?: SuccessorPull) => (pull?.progress === undefined ? pull?.successorId : undefined);
   return now?.prePulled !== before?.prePulled || endedFor(now?.successorPull) !== endedFor(before?.successorPull);
 }

@@ -157,7 +157,8 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
   const nodes = view.table("node");
   let constraints: readonly Constraint[] | undefined;
   // Each rule for a slot asks again. A context lasts for one step, which changes no node and no revision.
-  const [knownNodes, knownSpecs] = [new Map<string, Node | undefined>(), new Map<string, ServiceSpec>()];
+  const knownNodes = new Map<string, Node | undefined>();
+  const knownSpecs = new Map<string, ServiceSpec>();
   return {
     service,
     spec,

@@ -108,7 +108,8 @@ function* subjectsOf({ view, busy }: Facts, found: Survey, services: readonly Se
     yield;
     const service = view.table("service").get(id);
     if (service === undefined || (!busy.has(id) && blockerOf(view, service))) continue;
-    const [spec, failed] = [specOf(view, service), failedNodesOf(service)];
+    const spec = specOf(view, service);
+    const failed = failedNodesOf(service);
     const subject = subjectOf(view, found, service, (info) => !failed.includes(info.id));
     const isAutomatic = isRebalancedAutomatically(spec, view.cluster);
     candidates.push({ service, subject, isAutomatic, steadyMs: steadyMsOf(spec) });

@@ -99,7 +99,8 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
 
   async #advance(id: string): Promise<void> {
     const { store, writer, clock } = this.modules;
-    const [service, times] = [store.table("service").get(id), this.#steps.get(id)];
+    const service = store.table("service").get(id);
+    const times = this.#steps.get(id);
     const step = service?.rebalance?.move;
     if (service === undefined || times === undefined || step?.taskId !== times.taskId) return;
     const task = store.table("task").get(step.taskId);

@@ -46,7 +46,8 @@ function anticipateStep(view: View, nodes: NodeSet, { id, rebalance }: Service):
   if (rebalance?.move === undefined) return;
   const { taskId, slot, toNodeId } = rebalance.move;
   const tasks = [...view.table("task").by("slot", slotKey(id, slot, ""))];
-  const [task, to] = [tasks.find((each) => each.id === taskId), nodes.get(toNodeId)];
+  const task = tasks.find((each) => each.id === taskId);
+  const to = nodes.get(toNodeId);
   const oldId = oldTaskOf(rebalance.move, tasks)?.id ?? "";
   const from = nodes.nodeOfTask(oldId);
   const old = from?.occupants.get(oldId);

@@ -73,15 +73,19 @@ export class AnswerWatcher extends LeaderLoop<AnswerWatcherModules> {
   async #round(id: string): Promise<void> {
     const { store, clock, proxies } = this.modules;
     this.#track(id);
-    const [watch, nowMs, totals] = [this.#watches.get(id), clock.monotonic(), proxies.requests.totalOf(id)];
+    const watch = this.#watches.get(id);
+    const nowMs = clock.monotonic();
+    const totals = proxies.requests.totalOf(id);
     if (watch === undefined || nowMs - watch.beganMs < settleMs) return;
     watch.first ??= totals;
     watch.span ??= { atMs: nowMs, totals };
-    const [all, latest] = [since(watch.first, totals), since(watch.span.totals, totals)];
+    const all = since(watch.first, totals);
+    const latest = since(watch.span.totals, totals);
     if (nowMs - watch.span.atMs >= spanMs) watch.span = { atMs: nowMs, totals };
     const worse = [all, latest].find((counts) => evaluateAnswers(counts) === "worse");
     if (worse) return this.#write((view) => condemned(view, id, watch.revision, worse));
-    const [service, youngest] = [store.table("service").get(id), youngestCanary(servingTasks(store, id))];
+    const service = store.table("service").get(id);
+    const youngest = youngestCanary(servingTasks(store, id));
     if (service === undefined || youngest === undefined) return;
     const spec = specOf(store, service);
     // A user who promotes needs no count, and the orchestrator promotes canaries whose traffic is optional.

@@ -39,7 +39,8 @@ export function blocksPromotion({ kind }: TrafficAssessment): boolean {
 export function decided(service: Service, spec: ServiceSpec, observation: TrafficObservation, nowMs: number): Service {
   const { assessment, ageMs, forMs, wasBlocked } = observation;
   if (assessment.kind === "counting") return service;
-  const [afterMs, promoteAt] = [canaryPromoteAfter.of(spec), service.updateStatus?.canary?.promoteAt];
+  const afterMs = canaryPromoteAfter.of(spec);
+  const promoteAt = service.updateStatus?.canary?.promoteAt;
   const isDue =
     afterMs === undefined
       ? service.updateStatus?.state === UpdateState.PAUSED

@@ -44,7 +44,8 @@ function bound(count: RequestCount, edge: 0 | 1): number {
   const others = requests - errors;
   const constant = logFactorial(requests + 1) - logFactorial(errors) - logFactorial(others);
   const term = (times: number, chance: number): number => (times === 0 ? 0 : times * Math.log(chance));
-  let [inside, outside]: [number, number] = [shareOf(count), edge];
+  let inside: number = shareOf(count);
+  let outside: number = edge;
   for (let step = 0; step < 40; step += 1) {
     const share = (inside + outside) / 2;
     if (constant + term(errors, share) + term(others, 1 - share) >= Math.log(alpha)) inside = share;

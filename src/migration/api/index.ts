@@ -105,7 +105,8 @@ function decodeSwitch(from: Reader): SwitchRequest {
 
 /** Answers with the journal. The values go out as they came, so that long numbers keep their digits. */
 function journal({ control, query }: LeaderCall): ApiResponse {
-  const [table, key] = [control.view.table("journal"), query.get("key")];
+  const table = control.view.table("journal");
+  const key = query.get("key");
   const entries = (key === "" ? [...table.all()] : [table.get(key) ?? []].flat()).map(
     ({ id, meta, value }) => `{"Key":${toJson(id)},"Version":${meta?.version ?? 0},"Value":${value}}`,
   );

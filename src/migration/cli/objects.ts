@@ -71,7 +71,8 @@ class Payloads {
   }
 
   async put({ ID, Spec }: Payload, Data: string): Promise<void> {
-    const [kind, name] = [this.#kind, Spec.Name ?? ""];
+    const kind = this.#kind;
+    const name = Spec.Name ?? "";
     const body = { ...Spec, Data };
     const answer = this.#present.has(name)
       ? this.#rotate(name, body)

@@ -53,7 +53,8 @@ const memory = defineLabel<{ readonly percent: number } | { readonly bytes: numb
   values: "a percentage such as 80%, or a size of 1M or more",
   placeholder: "string",
   parse(text) {
-    const [percent, bytes] = [parsePercent(text), parseSize(text)];
+    const percent = parsePercent(text);
+    const bytes = parseSize(text);
     if (percent !== undefined) return { percent };
     return bytes === undefined ? undefined : { bytes };
   },
@@ -177,7 +178,10 @@ export function autoscalingOf(spec: ServiceSpec): Autoscaling | undefined {
 function read(spec: ServiceSpec): Autoscaling | undefined {
   const highest = max.of(spec);
   if (highest === undefined || max.check?.(highest, spec) !== undefined) return undefined;
-  const [percent, server, text, target] = [cpu.of(spec), prometheus.of(spec), query.of(spec), queryTarget.of(spec)];
+  const percent = cpu.of(spec);
+  const server = prometheus.of(spec);
+  const text = query.of(spec);
+  const target = queryTarget.of(spec);
   const targets = {
     nanoCpus: percent && (percent / 100) * cpuBase(spec),
     memoryBytes: memoryTarget(spec),

@@ -96,7 +96,8 @@ function unknownWarning(name: string, on: "container" | undefined): string {
 /** Compares without the common prefix, which would make all short names similar. */
 function similarNames(name: string): readonly string[] {
   const withoutPrefix = (whole: string): string => whole.slice("skep.".length);
-  const [word, known] = [withoutPrefix(name), skepLabels.map((label) => withoutPrefix(label.name))];
+  const word = withoutPrefix(name);
+  const known = skepLabels.map((label) => withoutPrefix(label.name));
   const close = nearest(word, known);
   const isRelated = (each: string): boolean => each.split(".").some((part) => word.split(".").includes(part));
   return (close.length > 0 ? close : known.filter(isRelated)).map((each) => `skep.${each}`);

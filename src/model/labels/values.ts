@@ -22,7 +22,8 @@ export function wholeNumber(min: number, max: number): LabelValues<number> {
 
 /** A label's value that is a duration. The bounds are written as users write them: `durationMs("1s", "24h")`. */
 export function durationMs(min: string, max: string): LabelValues<number> {
-  const [minMs, maxMs] = [parseDuration(min) / 1e6, parseDuration(max) / 1e6];
+  const minMs = parseDuration(min) / 1e6;
+  const maxMs = parseDuration(max) / 1e6;
   return {
     values: `a duration from ${min} to ${max}`,
     placeholder: "duration",

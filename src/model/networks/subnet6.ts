@@ -12,13 +12,17 @@ export interface DualSubnet {
 /** 10.0.1.12 in 10.0.1.0/24 is fd00::c in fd00::/64. Undefined: the network has no IPv6. */
 export function ipv6Of({ subnet, subnet6 }: DualSubnet, ip: string): string | undefined {
   if (!subnet6) return undefined;
-  const [four, six, address] = [parseSubnet(subnet), parseSubnet6(subnet6), parseIpv4(ip)];
+  const four = parseSubnet(subnet);
+  const six = parseSubnet6(subnet6);
+  const address = parseIpv4(ip);
   return four && six && address !== undefined ? ipv6Text(six.first + BigInt(address - four.first)) : undefined;
 }
 
 /** The reverse of `ipv6Of`. Undefined: no container can have this address. */
 export function ipv4ForIpv6({ subnet, subnet6 = "" }: DualSubnet, ip6: string): string | undefined {
-  const [four, six, address] = [parseSubnet(subnet), parseSubnet6(subnet6), parseIpv6(ip6)];
+  const four = parseSubnet(subnet);
+  const six = parseSubnet6(subnet6);
+  const address = parseIpv6(ip6);
   if (!four || !six || address === undefined) return undefined;
   const host = address - six.first;
   return host >= 0n && host < subnetSize(four) ? ipv4Text(four.first + Number(host)) : undefined;
@@ -34,7 +38,8 @@ export function subnet6Text({ first, prefix }: Pick<Cidr, "first" | "prefix">): 
 }
 
 export function subnets6Overlap(a: string, b: string): boolean {
-  const [one, other] = [parseSubnet6(a), parseSubnet6(b)];
+  const one = parseSubnet6(a);
+  const other = parseSubnet6(b);
   return one !== undefined && other !== undefined && (startsIn(one, other) || startsIn(other, one));
 }
 

@@ -29,7 +29,8 @@ export function keepingStoredReplicas(asked: ServiceSpec, stored: ServiceSpec): 
 
 /** For an update that asks for another number of replicas than the autoscaler has set. */
 export function ignoredReplicasWarning(asked: ServiceSpec, updated: ServiceSpec): string | undefined {
-  const [policy, replicas = 0] = [autoscalingOf(updated), replicasOf(updated)];
+  const policy = autoscalingOf(updated);
+  const replicas = replicasOf(updated) ?? 0;
   if (policy === undefined || replicasOf(asked) === replicas) return undefined;
   const range = `between ${policy.min} and ${policy.max}`;
   return `${updated.annotations?.name} has ${plural(replicas, "replica")}, because it scales automatically ${range}.`;

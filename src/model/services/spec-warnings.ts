@@ -62,7 +62,9 @@ function slowHealthcheckWarning(spec: ServiceSpec): string | undefined {
 
 /** Warns of replicas that `pin` puts on one volume, and of replicas that miss the data of the first. */
 function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory): string | undefined {
-  const [name, writers, isTogether] = [spec.annotations?.name, dataWriters.of(spec), keepsReplicasTogether(spec)];
+  const name = spec.annotations?.name;
+  const writers = dataWriters.of(spec);
+  const isTogether = keepsReplicasTogether(spec);
   const [first] = sharedDataOf(spec, "");
   if (first === undefined || writers === "many" || (writers === "replicas" && isTogether)) return undefined;
   const label = `${dataWriters.name}=replicas`;

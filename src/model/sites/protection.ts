@@ -62,7 +62,8 @@ export function guardsAt(
   address = route,
 ): readonly HeldGuard[] {
   return siteGuards.flatMap((guard): HeldGuard | [] => {
-    const [row, value] = [decidingRow(rows, guard, route, address), spec && guard.valueIn(spec)];
+    const row = decidingRow(rows, guard, route, address);
+    const value = spec && guard.valueIn(spec);
     const held =
       row && protects(row[guard.key]) ? { guard, value: row[guard.key]?.value ?? "", route: row.id } : undefined;
     if (!value) return held ?? [];

@@ -105,7 +105,9 @@ function parseRoute(text: string): Route | string {
   const [, host = "", folder = "", digits, suffix = ""] = /^([^/:]*)([^:]*):(\d+)(\/.*)?$/.exec(rest) ?? [];
   if (digits === undefined) return "write NAME[/PATH]:PORT with the container's port, such as shop.example.com:3000";
   if (suffix !== "" && suffix !== "/h2c") return "only /h2c may follow the port, and a path comes before the port";
-  const [name, path, port] = [siteName(host), folder.replace(/\/$/, ""), Number(digits)];
+  const name = siteName(host);
+  const path = folder.replace(/\/$/, "");
+  const port = Number(digits);
   if (name === undefined) return "the name must be a DNS name, such as shop.example.com or *.example.com";
   if (port < 1 || port > portMax) return `the port must be from 1 to ${portMax}`;
   if (path.length > pathLengthMax) return `a path can have at most ${pathLengthMax} characters`;

@@ -71,7 +71,8 @@ const tooLong = {
 };
 
 function matcherOf({ since, stdout, stderr, filter }: LogReadOptions): (line: LogLine) => boolean {
-  const [first, last] = [timestampOf(since || "0"), timestampOf(filter?.until || `${secondsMax}`)];
+  const first = timestampOf(since || "0");
+  const last = timestampOf(filter?.until || `${secondsMax}`);
   const fold = (text: string): string => (filter?.ignoresCase ? text.toLowerCase() : text);
   const wanted = filter?.texts.map(fold) ?? [];
   return ({ timestamp, isStderr, data }) => {

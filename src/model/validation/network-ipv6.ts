@@ -32,6 +32,7 @@ export function ipv6Problem(spec: NetworkSpec, poolPrefix: number): string | und
 
 function ipv4Shape(spec: NetworkSpec, poolPrefix: number): { readonly prefix: number; readonly gatewayHost: number } {
   const config = ipv4Config(spec);
-  const [subnet, gateway] = [parseSubnet(config?.subnet ?? ""), parseIpv4(config?.gateway ?? "")];
+  const subnet = parseSubnet(config?.subnet ?? "");
+  const gateway = parseIpv4(config?.gateway ?? "");
   return { prefix: subnet?.prefix ?? poolPrefix, gatewayHost: subnet && gateway ? gateway - subnet.first : 1 };
 }

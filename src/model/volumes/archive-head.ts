@@ -24,7 +24,9 @@ export function readArchiveHead(bytes: Buffer): ArchiveHead | undefined {
     if (bytes.subarray(at, at + blockBytes).every((byte) => byte === 0)) return { ...originOf(bytes), content };
     const field = (start: number, length: number): string =>
       bytes.toString("latin1", at + start, at + start + length).split("\0")[0] ?? "";
-    const [name, size, type] = [field(0, 100), field(124, 12).trim(), field(156, 1)];
+    const name = field(0, 100);
+    const size = field(124, 12).trim();
+    const type = field(156, 1);
     // Type 5 is a folder. The other types describe the next entry or the whole archive.
     if (!/^[5gxLK]$/.test(type) || !/^[0-7]+$/.test(size)) return { ...originOf(bytes), content: "files" };
     if (type === "5" && !/^\.?\/?$/.test(name)) content = "folders";

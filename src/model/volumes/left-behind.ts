@@ -136,7 +136,9 @@ function swapOf(
   use: DataUse,
   facts: DataFacts,
 ): Swap | undefined {
-  const [from, to, successor] = [data.id, use.id, nameOf(spec)];
+  const from = data.id;
+  const to = use.id;
+  const successor = nameOf(spec);
   const swap = (kind: Swap["kind"]): Swap => ({ kind, successor, to });
   const relation = change.ends && pathRelation(change.ends, stackOf(spec) ?? "", from, to);
   const isSameTarget = data.target === use.mount.target;
@@ -188,10 +190,8 @@ function validate(
   const { successor: service = data.service, to, kind } = swap ?? {};
   // The nodes cannot be asked for each name that a template gives.
   const isTemplate = writer?.use.mount.source.includes("{{") ?? false;
-  const [old, next] = [
-    isTemplate ? "unknown" : facts.contentOf(from),
-    to === undefined ? "missing" : facts.contentOf(to),
-  ];
+  const old = isTemplate ? "unknown" : facts.contentOf(from);
+  const next = to === undefined ? "missing" : facts.contentOf(to);
   const mayHaveFiles = old === "files" || old === "unknown";
   // A folder that has vanished is kept too, so that the task waits for its data.
   if (to && kind === "checkout" && next !== "files" && (writer || mayHaveFiles)) {

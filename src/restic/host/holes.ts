@@ -46,7 +46,8 @@ async function survey(entries: AsyncIterable<unknown>): Promise<{ longest: reado
   const sorted = () => [...byInode].sort(([, a], [, b]) => b.length - a.length);
   let totalBytes = 0;
   for await (const entry of entries) {
-    const [path, length] = [fieldOf(entry, "path"), countOf(entry, "size")];
+    const path = fieldOf(entry, "path");
+    const length = countOf(entry, "size");
     const inode = JSON.stringify([fieldOf(entry, "inode") ?? path, length]);
     if (fieldOf(entry, "type") !== "file" || byInode.has(inode)) continue;
     totalBytes += Math.ceil(length / zeros.length) * zeros.length;

@@ -157,7 +157,8 @@ export class HostRestic implements Restic {
 
   /** Restores a folder. A node wrote the snapshot, so only a real folder leaves the place where restic puts it. */
   async restoreFolder(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void> {
-    const [target, name] = [`${path}.download`, basename(path)];
+    const target = `${path}.download`;
+    const name = basename(path);
     await rm(target, { recursive: true, force: true });
     await makeFolders(target, 0o700);
     await this.withCache(repository, () => this.#restore(repository, checkedId(snapshotId), target, call));

@@ -65,7 +65,8 @@ export class Scratch {
   }
 
   async #openAt(place: ScratchPlace, repository: string, writtenBytes: number): Promise<ScratchFolder | undefined> {
-    const [root, reserveBytes] = [await place.open(), place.isMemory ? memoryReserveBytes : diskReserveBytes];
+    const root = await place.open();
+    const reserveBytes = place.isMemory ? memoryReserveBytes : diskReserveBytes;
     await makeFolders(root, 0o700);
     if ((await freeBytesOf(root, place)) - writtenBytes < 2 * reserveBytes) return undefined;
     const kept = this.#kept.get(repository);

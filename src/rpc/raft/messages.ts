@@ -48,7 +48,8 @@ export function checkMessage(message: Message, ends: LinkEndpoints): void {
 
 /** Refuses entries that are out of order. Entries with a gap must never reach the log (test/raft/raft-bugs.md, 16). */
 function checkAppend({ prevIndex, prevTerm, entries }: Append, messageTerm: number): void {
-  let [index, term] = [prevIndex, prevTerm];
+  let index = prevIndex;
+  let term = prevTerm;
   for (const entry of entries) {
     if (entry.index !== index + 1) throw malformed("its entries are not consecutive");
     if (entry.term < term || entry.term > messageTerm)

@@ -29,7 +29,8 @@ export class RuleIndex {
   /** Reads the service's labels again. Returns whether they have changed. */
   sync(id: string): boolean {
     const service = this.#view.table("service").get(id);
-    const [before, after] = [this.#declared.get(id), service && this.#declaredIn(specOf(this.#view, service))];
+    const before = this.#declared.get(id);
+    const after = service && this.#declaredIn(specOf(this.#view, service));
     if (deepEqual(before, after)) return false;
     for (const { service: name } of before?.rules ?? []) {
       const ids = this.#namedBy.get(nameKey(name));
@@ -63,7 +64,8 @@ export class RuleIndex {
   }
 
   #declaredIn(spec: ServiceSpec): Declared | undefined {
-    const [rules, isPacked] = [declaredRulesOf(spec), placementStrategy.of(spec) === "pack"];
+    const rules = declaredRulesOf(spec);
+    const isPacked = placementStrategy.of(spec) === "pack";
     if (rules.length === 0 && !isPacked) return undefined;
     return { name: spec.annotations?.name ?? "", rules, isPacked };
   }

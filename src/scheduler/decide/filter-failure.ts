@@ -104,7 +104,8 @@ function shortages(info: NodeInfo, needs: Needs): readonly string[] {
       `${bytes(needs.memory)} of memory needed, ${bytes(info.freeMemory)} free of ${bytes(offered?.memoryBytes ?? 0)}`,
     );
   for (const kind of new Set(needs.generic.map((each) => each.kind))) {
-    const [wanted, free] = [amountOf(needs.generic, kind), amountOf(info.freeGeneric, kind)];
+    const wanted = amountOf(needs.generic, kind);
+    const free = amountOf(info.freeGeneric, kind);
     if (free < wanted)
       short.push(`${wanted} ${kind} needed, ${free} free of ${amountOf(offered?.generic ?? [], kind)}`);
   }

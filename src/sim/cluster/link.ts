@@ -216,12 +216,14 @@ class Wire {
       },
       messages: program.stream(this.#toAgent),
       publish: (batches, signal) => {
-        const [manager, accept] = [this.#manager, this.#publish];
+        const manager = this.#manager;
+        const accept = this.#publish;
         if (!manager || !accept || this.#isAgentClosed) return Promise.reject(connectionLost());
         return publishOver({ agent: program, manager, accept, transmit: this.#transmit }, batches, signal);
       },
       pipe: (jobId, outgoing, signal) => {
-        const [manager, attach] = [this.#manager, this.#attach];
+        const manager = this.#manager;
+        const attach = this.#attach;
         if (!manager || !attach || this.#isAgentClosed) throw connectionLost();
         const ends = { agent: program, manager, transmit: this.#transmit };
         return pipeOver({ ...ends, attach: (bytes) => attach(jobId, bytes) }, outgoing, signal);

@@ -104,7 +104,8 @@ export function drawDataPlan(seed: number, stepsWanted?: number): Plan {
   const random = new SeededRandom(seed).fork("data");
   const managers = random.pick([1, 1, 1, 3]) ?? 1;
   const pauseMs = random.pick(dataPausesMs) ?? 400;
-  const [works, faults] = [drawEnabledKinds(dataWorkNames, random), drawEnabledKinds(faultNames, random)];
+  const works = drawEnabledKinds(dataWorkNames, random);
+  const faults = drawEnabledKinds(faultNames, random);
   const step = (kind: Step["kind"], what: string | undefined, afterMs = random.int(pauseMs)): Step => ({
     afterMs,
     kind,
@@ -131,7 +132,8 @@ export function drawDataPlan(seed: number, stepsWanted?: number): Plan {
 
 function drawSteps(random: SeededRandom, count: number, hasPolicies: boolean): readonly Step[] {
   const pauseMs = random.pick(hasPolicies ? policyPausesMs : pausesMs) ?? 400;
-  const [works, faults] = [drawEnabledKinds(workNames(hasPolicies), random), drawEnabledKinds(faultNames, random)];
+  const works = drawEnabledKinds(workNames(hasPolicies), random);
+  const faults = drawEnabledKinds(faultNames, random);
   const firsts = [
     ...(random.chance(hasPolicies ? policyNetworkedShare : networkedShare) ? ["create network"] : []),
     "create",

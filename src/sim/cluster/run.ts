@@ -198,7 +198,8 @@ class Run {
     const untilFinal = () => cluster.eventually("every service is what its user wants", isFinal, convergeMaxMs);
     await untilFinal()
       .catch(async (error: unknown) => {
-        const [hasForced, hasResumed] = [await this.#forceCrashers(), await this.#resumeLatePauses()];
+        const hasForced = await this.#forceCrashers();
+        const hasResumed = await this.#resumeLatePauses();
         if (!hasForced && !hasResumed) throw error;
         return untilFinal();
       })

@@ -35,7 +35,8 @@ export class Wires {
 
   constructor(hosts: readonly SimHost[], running: readonly SimContainer[]) {
     for (const { name, kernel } of hosts) {
-      const [address, containers] = [addressOf(name), running.filter(({ host }) => host === name)];
+      const address = addressOf(name);
+      const containers = running.filter(({ host }) => host === name);
       this.#stacks.set(address, { address, tables: kernel.tables, containers });
     }
   }

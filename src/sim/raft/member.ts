@@ -267,7 +267,8 @@ export class SimMember implements Endpoint {
 
   /** up → down by itself. Its supervisor closes the rest and starts it again, whether the disk works or not. */
   #ended(): void {
-    const [simProcess, member] = [this.#process, this.#member];
+    const simProcess = this.#process;
+    const member = this.#member;
     this.#hasFailed = true;
     simProcess?.kill();
     const again = (): void => {

@@ -76,7 +76,9 @@ class Run {
   constructor(plan: Plan, plants: Plants) {
     this.#plan = plan;
     const random = new SeededRandom(plan.seed);
-    const [clock, steps, checks] = [this.#clock, this.#steps, this.#checks];
+    const clock = this.#clock;
+    const steps = this.#steps;
+    const checks = this.#checks;
     const onBug = (error: Error): void => {
       this.#failure ??= error;
     };
@@ -185,7 +187,8 @@ class Run {
     const { messages, snapshots } = this.#network;
     const { changes, lost, refused } = this.#cluster;
     const faults = [...this.#faults.counts.values()].reduce((sum, count) => sum + count, 0);
-    const [virtualMs, steps] = [Math.round(this.#clock.monotonic()), this.#steps.count];
+    const virtualMs = Math.round(this.#clock.monotonic());
+    const steps = this.#steps.count;
     const { reads } = this.#clients;
     return {
       virtualMs,

@@ -103,7 +103,8 @@ const noRows: Protections = { get: () => undefined, all: () => [] };
 
 /** Returns the container's ports that have a protected route. */
 export function protectedPortsOf(view: View, service: Service): readonly number[] {
-  const [spec, rows] = [specOf(view, service), isProtectedByLabels(view) ? noRows : view.table("protection")];
+  const spec = specOf(view, service);
+  const rows = isProtectedByLabels(view) ? noRows : view.table("protection");
   return routesOf(spec).flatMap((route) => (guardsAt(rows, spec, route).length > 0 ? route.port : []));
 }
 

@@ -43,7 +43,8 @@ export function claimsOfRevision(view: View, service: Service, revision: number)
 }
 
 function siteOf(name: string, asked: readonly ServiceClaim[]): Site {
-  const [claims, shadowed]: [ServiceClaim[], ServiceClaim[]] = [[], []];
+  const claims: ServiceClaim[] = [];
+  const shadowed: ServiceClaim[] = [];
   for (const claim of asked.toSorted(byPrecedence))
     (claims.some((other) => claimsCollide(claim, other)) ? shadowed : claims).push(claim);
   claims.sort((a, b) => a.path.length - b.path.length);

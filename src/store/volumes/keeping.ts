@@ -44,7 +44,8 @@ function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): 
   if (!mayWrite(view, "volume.keptAt") || !mayRetain(view, spec)) return [];
   const service = ownerNameOf(spec);
   const mounts = spec.task?.container?.mounts ?? [];
-  const [rows, reported] = [keptVolumesOf(view, spec), unnamedVolumesOf(task)];
+  const rows = keptVolumesOf(view, spec);
+  const reported = unnamedVolumesOf(task);
   const paths = new Set([...rows.map(({ keptAt }) => keptAt.path), ...reported.map(({ path }) => path)]);
   // A volume that is mounted twice can take over the files of only one path.
   const claimed = new Set<string>();
@@ -154,7 +155,8 @@ function endTakeover(tx: Transaction, task: Task, name: string, left: readonly s
 
 /** The task had its node before the swarm knew of the files: they were written at the last moment, or restored. */
 function leftBehind(view: View, row: Volume, nodeId: string, at: WallTime): Volume {
-  const [from, to] = [nodeNameById(view, row.home), nodeNameById(view, nodeId)];
+  const from = nodeNameById(view, row.home);
+  const to = nodeNameById(view, nodeId);
   const message = `${row.keptAt?.service} was placed on ${to} without its data: volume ${row.id} is on ${from}`;
   const stale = [...row.stale, row.home].filter((id) => id !== nodeId && id !== "");
   const warning = row.home === "" ? row.warning : { message, at };

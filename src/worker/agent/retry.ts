@@ -76,7 +76,8 @@ export class ReconnectPolicy {
     // After a session the leader may still be there, and it waits for only three beats.
     if (livedMs >= stableSessionMs) return backoffMs(backoff, tries, random);
     if (livedMs > 0) return backoffMs(backoff, tries, random) + random.next() * firstSpreadMs;
-    const [firstMs, maxMs] = [backoff.firstMs + firstSpreadMs, backoff.maxMs + maxShare * this.spreadMs];
+    const firstMs = backoff.firstMs + firstSpreadMs;
+    const maxMs = backoff.maxMs + maxShare * this.spreadMs;
     return backoffMs({ ...backoff, firstMs, maxMs }, tries, random);
   }
 

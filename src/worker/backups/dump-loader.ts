@@ -103,7 +103,9 @@ export class DumpLoader {
     try {
       const config = { containerId, argv, env: [], user: "", dir: "", hasInput: true, terminal: undefined };
       const command = await engine.exec(config, life.signal);
-      let [complaint, hasEnded, isUnread] = ["", false, false];
+      let complaint = "";
+      let hasEnded = false;
+      let isUnread = false;
       const send = async (): Promise<void> => {
         for await (const chunk of read(life.signal)) {
           isUnread = hasEnded;

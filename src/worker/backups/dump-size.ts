@@ -8,7 +8,8 @@ const emptyArchives: Readonly<Record<number, string>> = { 13: "28b5", 14: "425a"
 
 /** Passes a dump on. Throws at its end if it is an empty archive, or has less than `leastBytes`. */
 export async function* sizeChecked(dump: Bytes, leastBytes: number, onShort: (bytes: number) => void): Bytes {
-  let [bytes, start] = [0, ""];
+  let bytes = 0;
+  let start = "";
   for await (const chunk of dump) {
     if (bytes < 2) start += Buffer.from(chunk.subarray(0, 2 - bytes)).toString("hex");
     bytes += chunk.length;

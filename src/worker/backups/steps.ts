@@ -54,7 +54,8 @@ export class BackupSteps {
   async upload(volume: EngineVolume, staging: EngineVolume, archive: ArchiveFacts, step: Step): Promise<StepResult> {
     const { files } = this.#modules;
     const { order, signal } = step;
-    const [restic, repository] = [this.#restic(), repositoryOf(order)];
+    const restic = this.#restic();
+    const repository = repositoryOf(order);
     const path = await files.snapshotPath(staging);
     const [tree, sparse] = await Promise.all([
       files.describe(path, step),
@@ -110,7 +111,8 @@ export class BackupSteps {
   async download(staging: EngineVolume, step: Step, verifies = false): Promise<StepResult> {
     const { files } = this.#modules;
     const { order, onProgress } = step;
-    const [restic, repository] = [this.#restic(), repositoryOf(order)];
+    const restic = this.#restic();
+    const repository = repositoryOf(order);
     const restore = async (path: string, signal: AbortSignal): Promise<void> => {
       const size = spaceFor(order, await files.room(staging));
       await restic.restoreFolder(repository, order.snapshotId, path, { size, verifies, signal, onProgress });

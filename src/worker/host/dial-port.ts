@@ -15,7 +15,9 @@ export const dialPort: DialPort = async ({ pid, containerId, port, addresses }, 
   const words = ["perl", "-e", program, ...[setns, pid, containerId, port].map(String), ...addresses];
   const [shell = "", ...args] = withUsualPriority(words);
   const helper = spawn(shell, args, { cwd: "/", env: { PATH: process.env["PATH"] } });
-  const [connected, endedWell, exit] = [deferred(), deferred<boolean>(), deferred<number>()];
+  const connected = deferred();
+  const endedWell = deferred<boolean>();
+  const exit = deferred<number>();
   const refuse = (text: string): void => connected.reject(new SwarmError("FailedPrecondition", text));
   helper.on("error", ({ message }) => refuse(`perl did not start: ${message}`));
   helper.on("exit", (code) => exit.resolve(code ?? 1));

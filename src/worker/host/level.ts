@@ -103,7 +103,8 @@ export class LevelState implements LocalState {
       ...incomplete.map(({ assignment }) => ({ kind: "forget", taskId: assignment.id }) as const),
     ]);
     // LevelDB rewrites a file of its deepest level only if newer keys overlap the file.
-    const [first, last] = ["assignment/", "assignment/~"];
+    const first = "assignment/";
+    const last = "assignment/~";
     await this.#db.batch([first, last].map((key) => ({ type: "del", key })));
     await (this.#db as unknown as Compactable).compactRange(first, last);
   }

@@ -85,7 +85,8 @@ export class ImageLedger {
 /** Whether Skep pulled all of its names. A pull by tag also gives the image a digest in the same repository. */
 function isOwn({ names }: StoredImage, entry: Entry | undefined): boolean {
   if (entry === undefined) return false;
-  const [keys, repositories] = [entry.names.map(imageKey), entry.names.map(repositoryOf)];
+  const keys = entry.names.map(imageKey);
+  const repositories = entry.names.map(repositoryOf);
   return names.every((name) =>
     name.includes("@") ? repositories.includes(repositoryOf(name)) : keys.includes(imageKey(name)),
   );

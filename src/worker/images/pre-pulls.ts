@@ -41,7 +41,8 @@ export class PrePuller {
 
   /** Takes the leader's whole list. A pull that is no longer listed is given up, unless a task waits for it. */
   set(all: readonly PrePull[]): void {
-    const [before, awaitedBefore] = [this.#listed, this.#awaited];
+    const before = this.#listed;
+    const awaitedBefore = this.#awaited;
     const pulls = all.filter(({ awaited }) => !awaited);
     this.#listedImages = all.map(({ image }) => image);
     this.#awaited = new Map(all.flatMap((pull) => (pull.awaited ? [[pull.awaited.taskId, pull] as const] : [])));

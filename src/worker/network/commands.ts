@@ -31,14 +31,16 @@ export function planOf(changes: readonly Change[]): Plan {
         ports.push(`link del ${portName(change.vni)}`);
         break;
       case "set endpoint": {
-        const [mac, port] = [macOf(change.ip), portName(change.vni)];
+        const mac = macOf(change.ip);
+        const port = portName(change.vni);
         const via = change.isEncrypted ? ` via ${tunnelName}` : "";
         bridge.push(`fdb replace ${mac} dev ${port} dst ${change.host}${via} self master static`);
         neighbours.push(`neigh replace ${change.ip} lladdr ${mac} dev ${port} nud permanent`);
         break;
       }
       case "remove endpoint": {
-        const [mac, port] = [macOf(change.ip), portName(change.vni)];
+        const mac = macOf(change.ip);
+        const port = portName(change.vni);
         bridge.push(`fdb del ${mac} dev ${port} self`, `fdb del ${mac} dev ${port} master`);
         neighbours.push(`neigh del ${change.ip} dev ${port}`);
         break;

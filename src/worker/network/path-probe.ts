@@ -180,10 +180,8 @@ function pathsOf(
     for (const { ip, host } of index.balancers) {
       if (host === local) continue;
       const name = tunnelled?.get(host);
-      const [key, udpPort] = [
-        keyOf(host, name !== undefined || isEncrypted(head)),
-        udpPortOf(head, name !== undefined),
-      ];
+      const key = keyOf(host, name !== undefined || isEncrypted(head));
+      const udpPort = udpPortOf(head, name !== undefined);
       const path = getOrInsert(paths, key, () => ({ host, udpPort, name, targets: [] }));
       path.targets.push({ ip, mtu: head.mtu, vni: head.vni });
     }

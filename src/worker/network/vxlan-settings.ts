@@ -21,7 +21,9 @@ export function parseVxlanSettings(listing: string): ReadonlyMap<string, VxlanSe
   const settings = new Map<string, VxlanSettings>();
   for (const [, name = "", words = ""] of listing.matchAll(/^\d+: (skx\d+)[:@].*?\b(vxlan .*)/gm)) {
     const after = (key: string): string | undefined => new RegExp(` ${key} ([\\w.]+)`).exec(words)?.[1];
-    const [vni, udpPort, local] = [Number(after("id")), Number(after("dstport")), after("local")];
+    const vni = Number(after("id"));
+    const udpPort = Number(after("dstport"));
+    const local = after("local");
     if (name !== portName(vni) || !udpPort || local === undefined) continue;
     settings.set(name, { udpPort, local, ...(after("dev") === tunnelName && { isEncrypted: true }) });
   }

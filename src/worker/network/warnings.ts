@@ -56,7 +56,8 @@ export class Warnings {
   set(kind: Kind, whole: readonly string[], causes?: ReadonlyMap<string, WarningCause>): void {
     const texts = whole.map((text) => text.slice(0, lengthMax));
     const { log, changed } = this.#modules;
-    const [before, after] = [this.#shown[kind], [...texts].sort().slice(0, shownMax)];
+    const before = this.#shown[kind];
+    const after = [...texts].sort().slice(0, shownMax);
     this.#count.set(texts.length, { kind });
     if (deepEqual(before, after)) return;
     // @log See docs/guides/networks.md#node-warnings. `network warning cleared` is logged once it is resolved.

@@ -34,7 +34,8 @@ export const offerRules = [`set-var(txn.gzip) req.fhdr(${offer})`, `del-header $
 export function markingLines(version: number): readonly string[] {
   const isOf = (types: string): string => `{ res.fhdr(content-type) -m reg -i '^(${types}) *(;|$)' }`;
   const length = "res.hdr_val(content-length)";
-  const [isMarked, hasLength] = [has("is_text"), `{ ${length} -m found }`];
+  const isMarked = has("is_text");
+  const hasLength = `{ ${length} -m found }`;
   const rules = [
     `set-var(txn.is_text) bool(1) if ${has("gzip")} { status 200:203 } ${isOf(`${pageTypes}|${dataTypes}`)}`,
     `unset-var(txn.is_text) if { res.hdr(x-accel-buffering) -i no }`,

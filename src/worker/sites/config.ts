@@ -225,7 +225,8 @@ function routeLines({ name, routes }: ProxySite): readonly string[] {
 }
 
 function packed(route: ProxyRoute): string {
-  const [scheme, pathLength] = [route.isPlain ? "plain" : "tls", route.path.length];
+  const scheme = route.isPlain ? "plain" : "tls";
+  const pathLength = route.path.length;
   const canaryShare = route.canary && Math.ceil(route.canary.share * drawMax);
   const fields = {
     backend: stableBackend(route),

@@ -138,7 +138,9 @@ export class Sites {
 
   async #round(signal: AbortSignal): Promise<void> {
     const { clock, proxy } = this.#modules;
-    const [set, session, number] = [this.#set, this.#session, this.#session.received];
+    const set = this.#set;
+    const session = this.#session;
+    const number = this.#session.received;
     if (!this.#isStarted) this.#countedAtMs = clock.monotonic();
     if (this.hasAny) await this.#modules.firewall?.update(set.sites.length > 0);
     if (set.sites.length > 0) await this.#setLive();

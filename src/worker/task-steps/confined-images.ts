@@ -7,7 +7,8 @@ import { otherBuilder } from "../access/confined-images.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 export const confinedImagesStep: MakeTaskStep = (task, { engine }) => {
-  const [store, stacks] = [engine.imageStore, task.assignment.deployerStacks?.names];
+  const store = engine.imageStore;
+  const stacks = task.assignment.deployerStacks?.names;
   if (!store || !stacks) return undefined;
 
   const check = async (image: string, auth: string): Promise<void> => {

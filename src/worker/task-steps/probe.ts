@@ -76,7 +76,9 @@ class Probing implements TaskStep {
 
   async #run(watch: Watch, container: Container): Promise<void> {
     const { clock, random, quiesced } = this.#modules;
-    const [task, probe, beginMs] = [this.#task, this.#probe, clock.monotonic()];
+    const task = this.#task;
+    const probe = this.#probe;
+    const beginMs = clock.monotonic();
     // After a restart of the daemon, the probes of all tasks spread over their interval.
     let waitMs = watch.state.health === "starting" ? firstProbeMs : Math.ceil(random.next() * probe.intervalMs);
     for (;;) {

@@ -26,7 +26,8 @@ export const takeOverStep: MakeTaskStep = (task, { visitors, clock }) => {
   let passed: { readonly state: TaskState; readonly atMs: number } | undefined;
 
   const check = async (state: TaskState): Promise<void> => {
-    const [from, startMs] = [task.status.state, clock.monotonic()];
+    const from = task.status.state;
+    const startMs = clock.monotonic();
     for (let told = ""; ; await sleep(clock, retryMs, task.waits)) {
       const lost = await visitors.lostBy(task.assignment, task.waits);
       if (task.waits.aborted || task.status.state !== from) return;

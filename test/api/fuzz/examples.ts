@@ -311,7 +311,8 @@ const mounts = [
 ];
 
 function container({ random, known }: Context): object {
-  const [secret, config] = [known("secrets"), known("configs")];
+  const secret = known("secrets");
+  const config = known("configs");
   const File = { Name: "file", UID: "0", GID: "0", Mode: 292 };
   const fields = some<unknown>(random, {
     Labels,

@@ -200,7 +200,8 @@ export class FuzzedSwarm {
 
   async #answer(input: Input): Promise<Reply> {
     const { store, clock, random } = this.#loops;
-    const [version, atMs] = [store.version, clock.monotonic()];
+    const version = store.version;
+    const atMs = clock.monotonic();
     const client = new AbortController();
     const { method, path, query, headers } = input;
     const request = {

@@ -5,7 +5,8 @@ import { applyUpdate, type Board, emptyBoard } from "../../../src/cli/board/boar
 import { eventsBetween } from "../../../src/cli/board/events.js";
 import type { NodeOverview } from "../../../src/docker/index.js";
 
-const [lost, back] = ["is unreachable as a manager", "is reachable as a manager again"];
+const lost = "is unreachable as a manager";
+const back = "is reachable as a manager again";
 
 test.each<[NodeOverview["Manager"][], string[]]>([
   [

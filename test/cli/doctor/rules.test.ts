@@ -143,7 +143,8 @@ test("a manager of an earlier release reports the nodes that were not asked", ()
 });
 
 describe("several hosts", () => {
-  const [h1, h2] = [goodHost(1), goodHost(2)];
+  const h1 = goodHost(1);
+  const h2 = goodHost(2);
   const path = (from: Host, to: Host, changes: Partial<Path>): Path => ({
     from,
     to,

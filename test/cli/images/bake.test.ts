@@ -101,7 +101,8 @@ test.each([
 
 test("a service that names an image is not built at once, and gets no warning", async () => {
   const files = { "/src/compose.yaml": "services: { web: { image: web:1, build: { typo: 1 } } }" };
-  const [plain, forced] = [await convert(files), await convert(files, { buildsAll: true })];
+  const plain = await convert(files);
+  const forced = await convert(files, { buildsAll: true });
   expect([plain.builds[0]?.isWanted, plain.warnings]).toEqual([false, []]);
   expect([forced.builds[0]?.isWanted, forced.warnings]).toEqual([true, []]);
 });

@@ -15,7 +15,8 @@ import { fullFolderText, temporaryFolder } from "../../../src/cli/images/tempora
 import { withWorkFolder } from "../../../src/cli/images/work-folder.js";
 import { configOf, digestOf } from "../../support/saved-images.js";
 
-const [base, app] = [Buffer.from("base"), Buffer.from("app")];
+const base = Buffer.from("base");
+const app = Buffer.from("app");
 const layerOf = (bytes: Buffer) => ({ packed: digestOf(gzipSync(bytes)), unpacked: digestOf(bytes) });
 
 function newFolder(): string {

@@ -9,7 +9,8 @@ import { SavedImage } from "../../../src/cli/images/saved-image.js";
 import type { SourceBlob } from "../../../src/cli/images/source.js";
 import { configOf, digestOf, savedImage } from "../../support/saved-images.js";
 
-const [base, app] = [randomBytes(3_000_000).fill(1, 0, 4), Buffer.from("app")];
+const base = randomBytes(3_000_000).fill(1, 0, 4);
+const app = Buffer.from("app");
 const layers = [base, app, base];
 const read = (archive: Buffer, unwanted: string[] = []) => SavedImage.read(Readable.from([archive]), new Set(unwanted));
 

@@ -80,7 +80,8 @@ export class TwoSwarms {
   /** Where the containers of each service run, such as `{ db: "docker", web: "both" }`. */
   sides(): Record<string, string> {
     const sideOf = (name: string): string => {
-      const [inDocker, inSkep] = [this.docker.running(name).length > 0, this.cluster.running(name).length > 0];
+      const inDocker = this.docker.running(name).length > 0;
+      const inSkep = this.cluster.running(name).length > 0;
       return inDocker && inSkep ? "both" : inDocker ? "docker" : inSkep ? "skep" : "none";
     };
     return Object.fromEntries(this.docker.services.map(({ Spec }) => [Spec.Name, sideOf(Spec.Name)]));

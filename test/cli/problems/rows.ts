@@ -459,7 +459,8 @@ function putBackup(scene: Scene, id: string, record: DeepPartial<BackupRecord>):
 
 export function putWeb({ tx }: Scene, options: ServiceOptions = {}): void {
   const built = aService({ id: "s1", name: "web", ...options });
-  const [meta, revision] = [tx.table("service").get("s1")?.meta, tx.table("revision").get(built.revision.id)];
+  const meta = tx.table("service").get("s1")?.meta;
+  const revision = tx.table("revision").get(built.revision.id);
   putService(tx, {
     ...built,
     service: { ...built.service, meta },

@@ -72,10 +72,8 @@ test.each(["powerOff", "pauseDaemon", "stopDaemon"] as const)(
     const busy = Object.keys(cluster.spread("shop_web"));
     const host = cluster.hosts.findLast(({ name }) => !busy.includes(name));
     await cluster.do(Promise.resolve(host?.[stroke]()));
-    const [all, reason] = [
-      cluster.hosts.length,
-      `${host?.name} did not confirm the configuration, and may serve old routes or none`,
-    ];
+    const all = cluster.hosts.length;
+    const reason = `${host?.name} did not confirm the configuration, and may serve old routes or none`;
     const { exit, out } = await deploy(web("b.test"));
     expect([exit, out]).toEqual([
       0,

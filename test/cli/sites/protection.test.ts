@@ -335,7 +335,8 @@ describe("beside a manager of 0.5", () => {
   test("the upgrade closes no path and opens none", async () => {
     const swarm = await start(older);
     const { skep, deploy, statuses } = swarm;
-    const [other, left] = [{ routes: ["b.test"] }, { routes: ["b.test/old", "left.test"], labels: office }];
+    const other = { routes: ["b.test"] };
+    const left = { routes: ["b.test/old", "left.test"], labels: office };
     const news = { routes: ["news.test"] };
     expect(await deploy({ web: locked, xapi: api, other, left, news })).toMatchObject({ exit: 0 });
     await skep("service rm shop_left");

@@ -63,7 +63,8 @@ test("a plan names the routes, and the certificates that it would order", async 
 
 test("the leader offers the state and the requests of a site, until its leadership ends", async () => {
   const { store, clock, control } = await withSite();
-  const [series, leading] = [new Map<string, Collect>(), new AbortController()];
+  const series = new Map<string, Collect>();
+  const leading = new AbortController();
   const metrics = {
     ...silentMetrics,
     collected: (name: string, _: string, read: Collect) => void series.set(name, read),

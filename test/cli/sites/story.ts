@@ -72,7 +72,8 @@ class Story {
   async step(): Promise<void> {
     this.#watched = addresses.filter((address) => this.#isProtected(address));
     this.#opened.clear();
-    const [marks, openers] = [new Map(this.#marks), this.#labelled("none")];
+    const marks = new Map(this.#marks);
+    const openers = this.#labelled("none");
     await this.#act();
     await this.#cluster.advance(this.#pick([2_000, 2_000, 8_000]));
     if (this.#isMixed) this.#followOlderManager(marks, openers);
@@ -86,7 +87,8 @@ class Story {
   async upgrade(): Promise<void> {
     const answers = () => JSON.stringify(addresses.map((address) => [address, visit(this.served, address).status]));
     await this.#cluster.advance(30_000);
-    const [before, host] = [answers(), this.#cluster.host("m1")];
+    const before = answers();
+    const host = this.#cluster.host("m1");
     host.level = newestLevel;
     host.killDaemon();
     host.startDaemon();
@@ -133,11 +135,14 @@ class Story {
   }
 
   async #deploy(stack: string): Promise<void> {
-    const [random, cluster] = [this.#random, this.#cluster];
+    const random = this.#random;
+    const cluster = this.#cluster;
     const file = this.#edited(this.#files.get(stack) ?? {});
-    const [isDocker, prunes] = [random.chance(0.4), random.chance(0.7)];
+    const isDocker = random.chance(0.4);
+    const prunes = random.chance(0.7);
     const before = new Map(Object.keys(file).map((name) => [name, this.#routesOf(`${stack}_${name}`)]));
-    const [claimed, version] = [this.#claimed(), cluster.store.version];
+    const claimed = this.#claimed();
+    const version = cluster.store.version;
     let accepted: readonly string[];
     if (isDocker) accepted = await this.#clients.deployWithDocker(file, { prunes, stack });
     else {
@@ -168,7 +173,8 @@ class Story {
    */
   #followOlderManager(before: ReadonlyMap<string, string>, openers: readonly string[]): void {
     this.#follow({ routes: [...openers, ...this.#labelled("none")], labels: noPassword }, [], [], new Set());
-    const [claimed, held] = [this.#claimed(), this.#labelled("users")];
+    const claimed = this.#claimed();
+    const held = this.#labelled("users");
     const removed = [...this.#marks].flatMap(([key, mark]) => (mark === "password" && !held.includes(key) ? key : []));
     for (const wider of removed.map(routeOfKey))
       for (const { name, path } of claimed.filter((route) => !held.includes(route)).map(routeOfKey)) {
@@ -187,7 +193,8 @@ class Story {
     claimed: readonly string[],
     fresh: Set<string>,
   ) {
-    const [label, marks] = [labels?.["skep.http.password"], this.#marks];
+    const label = labels?.["skep.http.password"];
+    const marks = this.#marks;
     for (const route of own) {
       if (label === "none") {
         const held = this.#labelled("users");
@@ -230,7 +237,8 @@ class Story {
         ...this.#pick([{}, {}, password, password, password, noPassword]),
         ...(random.chance(0.2) && canary),
       };
-      const [image, other] = [this.#pick(["a", "b", "c"]), `${name}${this.lines.length}`];
+      const image = this.#pick(["a", "b", "c"]);
+      const other = `${name}${this.lines.length}`;
       const edit = old ? this.#pick(["labels", "labels", "route", "move", "crash", "rename", "remove"]) : "add";
       if (!old && route.length === 0) continue;
       if (!old) next.set(name, { routes: route, labels, crashes: false });
@@ -292,13 +300,15 @@ const acts = [
 
 /** Whether each request for the address or the route `inner` fits the route `wider`. */
 function covers(wider: string, inner: string): boolean {
-  const [a, b] = [routeOfKey(wider), routeOfKey(inner)];
+  const a = routeOfKey(wider);
+  const b = routeOfKey(inner);
   return [b.name, wildcardOver(b.name)].includes(a.name) && pathCovers(a.path, b.path);
 }
 
 /** Whether requests that `route` serves fit the route `wider`. */
 function overlaps(wider: string, route: string): boolean {
-  const [a, b] = [routeOfKey(wider), routeOfKey(route)];
+  const a = routeOfKey(wider);
+  const b = routeOfKey(route);
   return (
     covers(wider, route) ||
     (a.name !== b.name && covers(b.name + b.path, b.name + a.path) && a.name === wildcardOver(b.name))

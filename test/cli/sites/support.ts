@@ -21,7 +21,8 @@ export interface StackService {
 
 export type StackFile = Readonly<Record<string, StackService>>;
 
-export const [password, noPassword] = [{ "skep.http.password": "users" }, { "skep.http.password": "none" }];
+export const password = { "skep.http.password": "users" };
+export const noPassword = { "skep.http.password": "none" };
 
 const labelsOf = ({ routes, labels }: StackService): Labels => ({
   "skep.http": routes.map((route) => `http://${route}:80`).join(","),
@@ -31,7 +32,8 @@ const labelsOf = ({ routes, labels }: StackService): Labels => ({
 const containerLabelsOf = ({ crashes }: StackService) => (crashes ? { "skep.sim": "exit=1@1s" } : {});
 
 export function clientsOf(cluster: SimCluster) {
-  const [skep, transport] = [commandLineOf(cluster), transportOf(cluster, false)];
+  const skep = commandLineOf(cluster);
+  const transport = transportOf(cluster, false);
   const ask = async (method: string, path: string, body?: object) => {
     const request = {
       method,
@@ -64,7 +66,8 @@ export function clientsOf(cluster: SimCluster) {
       if (!Object.keys(file).some((name) => Spec.Name === `${stack}_${name}`)) await ask("DELETE", `/services/${ID}`);
     const accepted: string[] = [];
     for (const [name, each] of Object.entries(file)) {
-      const [Name, Image] = [`${stack}_${name}`, each.image ?? "a"];
+      const Name = `${stack}_${name}`;
+      const Image = each.image ?? "a";
       const Labels = { ...labelsOf(each), ...inStack, "com.docker.stack.image": Image };
       const TaskTemplate = {
         ContainerSpec: { Image, Labels: { ...containerLabelsOf(each), ...inStack } },
@@ -84,7 +87,8 @@ export function clientsOf(cluster: SimCluster) {
 
 /** Finds the route and the rules as the proxy does. A test with the real HAProxy compares the two. */
 export function visit({ sites, rules = [] }: SiteSet, address: string): { status: number; serviceId?: string } {
-  const [name = "", path] = [address.split("/")[0], address.replace(/^[^/]*/, "")];
+  const name = address.split("/")[0] ?? "";
+  const path = address.replace(/^[^/]*/, "");
   const site = sites.find((each) => each.name === name) ?? sites.find((each) => each.name === wildcardOver(name));
   const [route] = [
     ...(site?.closed?.paths ?? []).map((each) => ({ path: each, serviceId: "" })),

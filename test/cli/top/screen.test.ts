@@ -65,10 +65,8 @@ test("a node with more tasks than columns shows their counts", async () => {
 test("v lists the homes of volumes by name, and escape returns", async () => {
   const board = await boardOf("web");
   expect(shown(board, after(board, "v"))).toContain("No volume is assigned to a node.");
-  const [Home, To] = [
-    { ID: "n1", Hostname: "h1", State: "ready" } as const,
-    { ID: "n2", Hostname: "h2", State: "ready" } as const,
-  ];
+  const Home = { ID: "n1", Hostname: "h1", State: "ready" } as const;
+  const To = { ID: "n2", Hostname: "h2", State: "ready" } as const;
   const Move = { To, Phase: "copying", Requested: true, StartedAt: "2026-01-01T00:00:00Z" } as const;
   const rows = [
     { ID: "logs", Name: "logs", State: "moving", Home, Move, Services: ["web"], Problems: [] },

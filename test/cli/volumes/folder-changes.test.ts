@@ -6,7 +6,8 @@ import { type DataFacts, findingText, folderKey, validateLeftData } from "../../
 import { load } from "../../compose/support.js";
 
 async function stackIn(user: string, mounts: string, key = "db") {
-  const [HOME, PWD] = [`/${user}`, `/${user}/app`];
+  const HOME = `/${user}`;
+  const PWD = `/${user}/app`;
   const file = `services: {${key}: {image: db, volumes: [${mounts}]}}\nvolumes: {data: }`;
   return (await load(file, { name: "demo", workingFolder: PWD, env: { HOME, PWD } })).stack();
 }

@@ -49,8 +49,10 @@ function addToHost(
   };
   const start = engine.start.bind(engine);
   const volumesOf = (image: string) => images[image.replace(/@.*/, "")] ?? {};
-  const [create, inspect] = [engine.create.bind(engine), engine.inspect.bind(engine)];
-  const [remove, removeVolume] = [engine.remove.bind(engine), engine.removeVolume.bind(engine)];
+  const create = engine.create.bind(engine);
+  const inspect = engine.inspect.bind(engine);
+  const remove = engine.remove.bind(engine);
+  const removeVolume = engine.removeVolume.bind(engine);
   let count = 0;
 
   Object.assign(engine, {
@@ -116,7 +118,8 @@ function addToHost(
       folders.set(name, new Map([...disks].find((disk) => disk !== folders)?.get(name)));
     },
     async merge(volume, target) {
-      const [from, to] = [folderOf(volume.name), folderOf(target.name)];
+      const from = folderOf(volume.name);
+      const to = folderOf(target.name);
       if ([...from.keys()].some((file) => to.has(file))) return false;
       if (!bugs.mergesNothing) move(from, to);
       return true;

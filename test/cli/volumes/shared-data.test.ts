@@ -120,7 +120,8 @@ describe("three replicas that write one volume", () => {
 test("a label pin from release 0.4 keeps replicas together only after it was removed and set again", () => {
   const labelled = (labels: Record<string, string>) =>
     ServiceSpec.fromPartial({ annotations: { labels }, mode: { $case: "replicated", value: { replicas: 3 } } });
-  const [old, bare] = [labelled({ "skep.data": "pin" }), labelled({})];
+  const old = labelled({ "skep.data": "pin" });
+  const bare = labelled({});
   const specs = [
     old,
     withPin(old, old),

@@ -228,7 +228,8 @@ describe("findings", () => {
     for (const key of ["a", "b", "c"]) await taskWrites(`shop_${key}`, "/d");
     await write("/2/a/file");
     const next = [service("a", "a", "./a:/d"), service("b", "a", "cache:/d"), service("c", "a", "data17:/d")];
-    const [plan, refusal] = [await run("plan", "/2", next), await deploy("/2", next)];
+    const plan = await run("plan", "/2", next);
+    const refusal = await deploy("/2", next);
     expect(plan).toEqual(refusal);
     expect(refusal.err).toMatchInlineSnapshot(`
       "WARNING: shop_c will mount the volume shop_data17 in place of the volume shop_data, and may start empty. The old data is kept, and a rollback mounts it again.

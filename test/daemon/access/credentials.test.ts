@@ -75,7 +75,8 @@ const newKey = (namedCurve = "P-256") =>
 
 /** The two followers. */
 async function threeManagers(): Promise<[TestNode, TestNode]> {
-  const [second, third] = [await nodes.start(), await nodes.start()];
+  const second = await nodes.start();
+  const third = await nodes.start();
   await second.join(first, "manager");
   await third.join(first, "manager");
   return [second, third];
@@ -267,12 +268,14 @@ describe("access update", () => {
 describe("a revocation", () => {
   test("ends streams and idle connections at a follower, and leaves other credentials alone", async () => {
     const [second] = await threeManagers();
-    const [ci, other] = [await credential("--role viewer ci", second), await credential("--role viewer other")];
+    const ci = await credential("--role viewer ci", second);
+    const other = await credential("--role viewer other");
     expect(readAccessVariable(ci.variable).hosts[0]).toBe(`tcp://${second.addr}`);
     const agent = new Agent({ keepAlive: true });
     expect(await get(second, { ...ci, agent })).toBe("200 []");
     expect(Object.keys(agent.freeSockets)).toHaveLength(1);
-    const [events, kept] = [await open(second, ci, swarmEvents), await open(second, other, swarmEvents)];
+    const events = await open(second, ci, swarmEvents);
+    const kept = await open(second, other, swarmEvents);
     expect(events.statusCode).toBe(200);
     const end = ended(events);
     void ended(kept);
@@ -286,7 +289,8 @@ describe("a revocation", () => {
 
   test("holds during an election, which only delays a valid credential", async () => {
     const [second, third] = await threeManagers();
-    const [ci, other] = [await credential("--role viewer ci"), await credential("--role viewer other")];
+    const ci = await credential("--role viewer ci");
+    const other = await credential("--role viewer other");
     await skep(first, "access revoke ci");
     const stopped = first.stop();
     const answers = await Promise.all([second, third].flatMap((at) => [get(at, ci), get(at, other)]));

@@ -68,7 +68,9 @@ function apiOf(node: LocalNode, engine: EmbeddedEngine): ApiServer {
 }
 
 beforeAll(async () => {
-  const [first, second, third] = [await nodes.start(), await nodes.start(), await nodes.start()];
+  const first = await nodes.start();
+  const second = await nodes.start();
+  const third = await nodes.start();
   [managers, worker] = [[first, second, third], await nodes.start()];
   await first.init();
   for (const each of [second, third]) await each.join(first, "manager");
@@ -226,7 +228,8 @@ test("requests that wait behind a stream are released with their connection", as
 
 test("when a task ends, its streams end on the worker and on the manager, and its socket goes", async () => {
   const task = await run("short", worker, { "skep.socket": "viewer" });
-  const [events, relayed] = [await follow(task), await relayAs(task.taskId, "/events", never)];
+  const events = await follow(task);
+  const relayed = await relayAs(task.taskId, "/events", never);
   await control().services.remove("remove short", "short");
   await collect(relayed.body);
   await vi.waitFor(() => expect([events.isOpen, existsSync(dirname(task.socket))]).toEqual([false, false]), slow);

@@ -47,7 +47,8 @@ test("containers of another node or swarm are named with the way to stop them", 
 
 test("a worker without a session names the recovery, and blames no firewall if the manager's host is silent", () => {
   const advice = expect.stringMatching(/manager is running at 10\.0\.0\.1:2377.*'skep system restore'/);
-  const [manager, peer] = [lostPathWarning("10.0.0.1", 4790), lostPathWarning("10.0.0.3", 4790)];
+  const manager = lostPathWarning("10.0.0.1", 4790);
+  const peer = lostPathWarning("10.0.0.3", 4790);
   expect(
     withoutManagers(["10.0.0.1:2377"], [{ text: manager, lostPeer: "10.0.0.1" }, { text: "the proxy gets no answer" }]),
   ).toEqual([advice]);

@@ -5,7 +5,9 @@ import { MembershipRecord } from "../../../src/daemon/storage/membership-record.
 import { ManagerPeer } from "../../../src/gen/skep/v1/dispatcher.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 
-const [advertised, joined, listed] = ["172.31.0.1:2377", "203.0.113.1:2377", "10.0.0.1:2377"];
+const advertised = "172.31.0.1:2377";
+const joined = "203.0.113.1:2377";
+const listed = "10.0.0.1:2377";
 
 test("a node keeps each address at which it has reached a manager, and takes no other node for that manager", async () => {
   const addresses = { listenAddr: "", advertiseAddr: "", dataPathAddr: "", managers: [advertised] };
@@ -15,7 +17,9 @@ test("a node keeps each address at which it has reached a manager, and takes no 
   );
   /** Starts the daemon among hosts that answer with these node ids. Returns the address that it dials in the end. */
   async function dialledAmong(hosts: Readonly<Record<string, string>>, session?: string): Promise<string> {
-    const [clock, alternateAddresses, over] = [new VirtualClock(), new Map<string, string>(), new AbortController()];
+    const clock = new VirtualClock();
+    const alternateAddresses = new Map<string, string>();
+    const over = new AbortController();
     onTestFinished(() => over.abort());
     const facts = { managerAt: async (addr: string) => hosts[addr], tunnelHostsOf: () => [], isConnected: () => false };
     const found = new AlternateAddresses({ clock, log: silentLog, record, alternateAddresses, ...facts });

@@ -186,7 +186,8 @@ describe("a manager named by a redirect", () => {
 });
 
 describe("a dial that holds the other managers back for 4 s", () => {
-  const [b, c] = [{ opensMs: 5 }, { opensMs: 5 }];
+  const b = { opensMs: 5 };
+  const c = { opensMs: 5 };
   test.each<{ title: string; a: Answer; dials: string[] }>([
     { title: "uses the first manager at once", a: { opensMs: 900 }, dials: ["a@0"] },
     { title: "waits after a refusal", a: { refusesMs: 1 }, dials: ["a@0", "b@4000"] },

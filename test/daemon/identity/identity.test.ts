@@ -358,7 +358,8 @@ function requestOf(csr: string): IssueRequest {
 
 async function remove({ memory }: TestManager, nodeId: string): Promise<void> {
   await memory.writer.update((tx) => {
-    const [cluster, node] = [tx.cluster, tx.table("node").get(nodeId)];
+    const cluster = tx.cluster;
+    const node = tx.table("node").get(nodeId);
     if (!cluster || !node) return;
     tx.put("cluster", withRemovedNode(cluster, node, Date.now()));
     tx.delete("node", nodeId);

@@ -24,7 +24,9 @@ let repository: Repository;
 function rig(script: string) {
   const folder = mkdtempSync("/var/tmp/skep-test-");
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const [mountpoint, restored, restic] = [join(folder, "data"), join(folder, "tree"), newRestic()];
+  const mountpoint = join(folder, "data");
+  const restored = join(folder, "tree");
+  const restic = newRestic();
   mkdirSync(mountpoint);
   sh(mountpoint, script);
   const pause = vi.fn();

@@ -8,7 +8,8 @@ import { Scratch } from "../../../src/restic/host/scratch.js";
 
 test.skipIf(process.geteuid?.() !== 0)("restic's cache gives way to the next place, and leaves nothing", async () => {
   const folder = mkdtempSync("/var/tmp/skep-test-");
-  const [small, large] = [join(folder, "small"), join(folder, "large")];
+  const small = join(folder, "small");
+  const large = join(folder, "large");
   for (const path of [small, join(large, "of-a-dead-daemon")]) mkdirSync(path, { recursive: true });
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=2g", "tmpfs", small]);
   onTestFinished(() => {

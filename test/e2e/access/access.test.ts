@@ -45,7 +45,8 @@ onRealHosts(...needs(["python3-docker"], "credentials"), () => {
   });
 
   test("one variable serves skep, the stock CLI and an SDK", async () => {
-    const [h2, h3] = [host(2), host(3)];
+    const h2 = host(2);
+    const h3 = host(3);
     const env = { SKEP_ACCESS: viewer.variable, DOCKER_CONFIG: join(h3.folder, "job") };
     const job = `echo "$SKEP_ACCESS" | base64 -d | docker context import ci - >/dev/null; docker -c ci "$@"`;
     expect((await h3.exec(["sh", "-ec", job, "job", ...names], { env })).stdout).toBe("web\n");

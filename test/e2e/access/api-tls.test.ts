@@ -28,7 +28,8 @@ os.execvpe(sys.argv[1], sys.argv[1:], {**os.environ, "LISTEN_FDS": "1", "LISTEN_
 onRealHosts(...needs(["openssl", "python3-docker"], "the API over TLS"), () => {
   test("both CLIs reach it, and each side verifies the other", async () => {
     await using hosts = await startHosts(2);
-    const [h1, h2] = [hosts.host(1), hosts.host(2)];
+    const h1 = hosts.host(1);
+    const h2 = hosts.host(2);
     await h1.exec(["sh", "-ec", certificates, h1.folder, h1.address]);
     const pem = (name: string): string => join(h1.folder, `${name}.pem`);
     const as = (name: string) => ["--tlscert", pem(name), "--tlskey", pem(`${name}-key`)];

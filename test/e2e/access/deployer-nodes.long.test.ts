@@ -11,7 +11,8 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 import { run } from "../support/process.js";
 import { nodeStates, setHeartbeat, startSwarm } from "../support/swarm.js";
 
-const [open, closed] = ["127.0.0.1:5000", "127.0.0.1:5001"];
+const open = "127.0.0.1:5000";
+const closed = "127.0.0.1:5001";
 const patient = { timeout: 90_000, interval: 500 };
 
 let hosts: Hosts;
@@ -74,7 +75,8 @@ onRealHosts(...needs(["docker-registry", "htpasswd"], "a deployer on real nodes"
   });
 
   test("a volume with host options on a node that was down is refused there, until the grant", async () => {
-    const [h2, folder] = [hosts.host(2), fileOf("of-host")];
+    const h2 = hosts.host(2);
+    const folder = fileOf("of-host");
     mkdirSync(folder);
     await engine(2, `volume create -o type=none -o o=bind -o device=${folder} shop_host`);
     await h2.killDaemon();

@@ -41,7 +41,8 @@ onRealHosts("a deployer of one stack", () => {
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [busybox] });
     await startSwarm(hosts);
-    const [h1, h2] = [hosts.host(1), hosts.host(2)];
+    const h1 = hosts.host(1);
+    const h2 = hosts.host(2);
     await setHeartbeat(h1, "4s");
     ci = await createCredential(h1, "ci", ["--role", "deployer", "--stack", "shop"], h2);
     values.set("FOLDER", `${h2.folder}/files`);

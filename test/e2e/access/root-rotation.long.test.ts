@@ -37,7 +37,8 @@ onRealHosts(...needs(["openssl"], "a new root certificate"), () => {
   afterAll(() => hosts?.end());
 
   test("the stock CLI rotates the root: the tokens change, containers keep running, and logs still work", async () => {
-    const [before, containers] = [await swarmAt(h1), await serviceContainers(hosts, "web")];
+    const before = await swarmAt(h1);
+    const containers = await serviceContainers(hosts, "web");
     const { stdout } = await hosts.host(2).docker(rotate, { to: "skep" });
     const root = await untilRotated();
     expect(stdout).toContain(root);
@@ -104,7 +105,8 @@ onRealHosts(...needs(["openssl"], "a new root certificate"), () => {
   });
 
   test("a backup from the middle of a rotation is restored, and the rotation ends", async () => {
-    const [before, backup] = [await untilRotated(), joinPath(hosts.run.path, "backup")];
+    const before = await untilRotated();
+    const backup = joinPath(hosts.run.path, "backup");
     await worker.killDaemon("SIGTERM");
     await h1.skep([...rotate, "--detach"]);
     await h1.skep(["system", "backup", backup]);
@@ -146,7 +148,8 @@ async function untilRotated(nodes: readonly Host[] = hosts.all): Promise<string>
 async function startCfssl(root: PemFiles): ReturnType<Host["start"]> {
   const folder = hosts.run.path;
   const server = serverCertificate(folder, root, h1.address);
-  const [clients, log] = [joinPath(folder, "clients.crt"), joinPath(folder, "cfssl.log")];
+  const clients = joinPath(folder, "clients.crt");
+  const log = joinPath(folder, "cfssl.log");
   writeFileSync(clients, fileOf(h1, "swarm-root-ca.crt") + root.certificate);
   const signing = ["-ca", root.certificateFile, "-ca-key", root.keyFile];
   const tls = ["-tls-cert", server.certificateFile, "-tls-key", server.keyFile, "-mutual-tls-ca", clients];

@@ -26,7 +26,8 @@ volumes:
   db:
 `;
 
-const [next, broken] = ["gitea/gitea:1.25.5", "gitea/gitea:1.26.0"];
+const next = "gitea/gitea:1.25.5";
+const broken = "gitea/gitea:1.26.0";
 
 /** The visitor knows the server's key from the first connection, and refuses another key. */
 function git(app: Installation, script: string, ...words: readonly string[]): Promise<string> {

@@ -25,7 +25,8 @@ volumes:
   db:
 `;
 
-const [next, broken] = ["wordpress:6.9-apache", "wordpress:7.0-apache"];
+const next = "wordpress:6.9-apache";
+const broken = "wordpress:7.0-apache";
 
 /** Calls the API as the browser of the user who has logged in. */
 async function call<T>(app: Installation, route: string, ...flags: readonly string[]): Promise<T> {

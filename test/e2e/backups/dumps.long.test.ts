@@ -132,7 +132,8 @@ onRealHosts(...needs(["restic", "weed", "postgres", "mariadbd", "rsync"], "backu
     await swarm.skep("backup run -q small_data");
     await pay("small", 1);
     await swarm.skep("backup run -q small_data");
-    const [container, folder] = [await containerOf("small"), swarm.pathOf("small_data")];
+    const container = await containerOf("small");
+    const folder = swarm.pathOf("small_data");
     await engine("kill", container);
     for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
     expect(await count("small")).toBe("0");

@@ -64,7 +64,8 @@ onRealHosts(...needs(["postgres", "rsync"], "a backup"), () => {
 
   test("pauses the database, which keeps its process and its room, and the archive has every committed row", async () => {
     const { containerId } = await db.expectWhole();
-    const [before, committed] = [await stateOf(containerId), db.writer.committed()];
+    const before = await stateOf(containerId);
+    const committed = db.writer.committed();
     const { code, stderr } = await backUp(db.volume);
     expect(await stateOf(containerId)).toMatchObject({ Status: "running", StartedAt: before.StartedAt });
     expect([code, stderr]).toEqual([0, expect.stringMatching(/the tasks were paused for \d/)]);

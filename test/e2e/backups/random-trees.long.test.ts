@@ -28,7 +28,8 @@ const print = `(${printTree.replace(/.*has holes.*/, "")}) | cat -v`;
 function treeScript(seed: number): string {
   const random = new SeededRandom(seed);
   const below = (end: number): number => Math.floor(random.next() * end);
-  const [folders, files] = [["."], ["first"]];
+  const folders = ["."];
+  const files = ["first"];
   const file = (path: string, command: string): string => {
     files.push(path);
     return `${command}; chmod ${below(0o10000).toString(8)} ${path}; setfattr -n user.n -v ${below(99)} ${path}`;

@@ -27,7 +27,8 @@ onRealHosts(...needs(["restic", "weed", "rsync"], "a worker that survives its ma
 
   test("keeps its newer data, and gets the manager's data from the backup instead of its own older copies", async () => {
     hosts = await startHosts(2, { images: [busybox] });
-    const [h1, h2] = [hosts.host(1), hosts.host(2)];
+    const h1 = hosts.host(1);
+    const h2 = hosts.host(2);
     const keyFile = joinPath(hosts.run.path, "recovery.key");
     const [bucket] = await Promise.all([startBucket(hosts), h1.startDaemon(), h2.startDaemon()]);
     await skep(h1, `swarm init --advertise-addr ${h1.address}`);

@@ -182,7 +182,8 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
   });
 
   test("in a folder fails on a node that does not mount it, and when it is full", async () => {
-    const [shared, url] = [join(swarm.hosts.run.path, "shared"), join(swarm.hosts.run.path, "mounted")];
+    const shared = join(swarm.hosts.run.path, "shared");
+    const url = join(swarm.hosts.run.path, "mounted");
     for (const folder of [shared, url]) mkdirSync(folder);
     await swarm.manager.exec(["mount", "--bind", shared, url]);
     await swarm.init({ url });

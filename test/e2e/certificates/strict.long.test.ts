@@ -46,7 +46,9 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates from a strict authorit
   });
 
   test("one deploy of 50 names gets all certificates", async () => {
-    const [names, before, startMs] = [await pointed("a", 50), await pebble.strict(), Date.now()];
+    const names = await pointed("a", 50);
+    const before = await pebble.strict();
+    const startMs = Date.now();
     expect(await deploy(...names)).toMatchObject({ code: 0 });
     const after = await pebble.strict();
     console.log(`50 names in ${Date.now() - startMs} ms`, after);
@@ -56,7 +58,9 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates from a strict authorit
   });
 
   test("a leader that dies during the orders costs no second order", async () => {
-    const [names, before, leader] = [await pointed("b", 20), await pebble.strict(), await leaderOf(hosts, h1)];
+    const names = await pointed("b", 20);
+    const before = await pebble.strict();
+    const leader = await leaderOf(hosts, h1);
     h1 = hosts.all.find((host) => host !== leader) ?? h1;
     const deploying = deploy(...names);
     const isUnderWay = async () => (await pebble.strict()).answers > before.answers;
@@ -79,7 +83,9 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates from a strict authorit
       expect(firstLine(await challenge(`http://${name}`))).toBe(firstLine(page));
     expect(page).not.toBe("");
 
-    const [first, before, withinMs] = [await pebble.serial("shop.test", h1), await pebble.strict(), 130_000];
+    const first = await pebble.serial("shop.test", h1);
+    const before = await pebble.strict();
+    const withinMs = 130_000;
     await pebble.strict(`revoke/shop.test/${withinMs}`);
     const isReplaced = async () =>
       !(await Promise.all(hosts.all.map((host) => pebble.serial("shop.test", host)))).includes(first);

@@ -22,7 +22,8 @@ let tmux: Tmux;
 onRealHosts(...needs(["tmux"], "skep top"), () => {
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [busybox, web("1"), web("2")] });
-    const [h1, h2] = [hosts.host(1), hosts.host(2)];
+    const h1 = hosts.host(1);
+    const h2 = hosts.host(2);
     await Promise.all([h1.startDaemon(), h2.startDaemon({ extra: ["--name", "h2<b>\u202e日本"] })]);
     await h1.skep(["swarm", "init", "--advertise-addr", h1.address]);
     await setHeartbeat(h1, "4s");

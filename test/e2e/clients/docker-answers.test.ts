@@ -69,7 +69,8 @@ const sendTwice: Call = async (method, path, body) => {
 onRealHosts("Skep answers as Docker's swarm mode does", () => {
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [] });
-    const [h1, h2] = [hosts.host(1), hosts.host(2)];
+    const h1 = hosts.host(1);
+    const h2 = hosts.host(2);
     const init = ["swarm", "init", "--availability", "drain", "--advertise-addr"];
     await h1.startDaemon();
     await Promise.all([h1.skep([...init, h1.address]), h2.docker([...init, h2.address], { to: "engine" })]);

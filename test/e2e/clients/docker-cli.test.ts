@@ -37,7 +37,8 @@ function dockerOn(cli: string): Docker {
 }
 
 async function makesASwarm(hosts: Hosts, docker: Docker): Promise<void> {
-  const [first, second] = [hosts.host(1), hosts.host(2)];
+  const first = hosts.host(1);
+  const second = hosts.host(2);
   const outside = await docker(first, ["node", "ls"], true);
   expect(outside.code).toBe(1);
   expect(outside.stderr).toBe(
@@ -105,7 +106,8 @@ async function runsAService(hosts: Hosts, docker: Docker): Promise<void> {
 }
 
 async function usesANetwork(hosts: Hosts, docker: Docker): Promise<void> {
-  const [manager, worker] = [hosts.host(1), hosts.host(2)];
+  const manager = hosts.host(1);
+  const worker = hosts.host(2);
   const create = ["network", "create", "-d", "overlay", "--subnet", "10.9.0.0/24", "--label", "tier=back", "back"];
   const id = (await docker(manager, create)).stdout.trim();
   expect(id).toMatch(/^[0-9a-z]{25}$/);
@@ -170,7 +172,8 @@ async function looksAtNodes(hosts: Hosts, docker: Docker): Promise<void> {
 }
 
 async function endsIt(hosts: Hosts, docker: Docker): Promise<void> {
-  const [first, second] = [hosts.host(1), hosts.host(2)];
+  const first = hosts.host(1);
+  const second = hosts.host(2);
   expect((await docker(first, ["service", "rm", "web"])).stdout).toBe("web\n");
   await eventually(async () => (await allContainers(hosts)).length === 0, {
     what: "no container is left",

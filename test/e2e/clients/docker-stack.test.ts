@@ -73,7 +73,8 @@ onRealHosts("docker stack", () => {
       const deploy = () => docker(`stack deploy --prune --resolve-image never -c ${h1.folder}/stack.yml shop`);
       const tasks = () => docker("stack ps --format {{.ID}}:{{.DesiredState}} shop");
       const expectNoChange = async () => {
-        const [before, history] = [await tasks(), await h1.daemon.http.ok("GET", "/skep/v1/services/shop_web/history")];
+        const before = await tasks();
+        const history = await h1.daemon.http.ok("GET", "/skep/v1/services/shop_web/history");
         expect(await deploy()).toContain("Updating service shop_web");
         expect((await h1.daemon.http.ok("GET", "/skep/v1/services/shop_web/history")).json).toEqual(history.json);
         expect(await tasks()).toBe(before);

@@ -250,7 +250,8 @@ onRealHosts(...needs(["postgres", "restic", "weed"], "daily work"), () => {
       ].map((status) => Math.round(Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) / 1024));
     expect(await output(`${client} 50 1 || cat fw`)).toBe("50 equal");
     expect(await output(`${client} 1 100 || cat fw`)).toBe("1 equal");
-    const [before, fromMs] = [await memory(), performance.now()];
+    const before = await memory();
+    const fromMs = performance.now();
     expect(await output(`${client} 1 1024 || cat fw`)).toBe("1 equal");
     const after = await memory();
     console.log(

@@ -57,7 +57,8 @@ onRealHosts("streams at full speed", () => {
   afterAll(() => hosts?.end());
 
   test("four streams cause no election, no Down and no growth, and end with their credentials", async () => {
-    const [near, far] = [await laptop("near", leader, 7001), await laptop("far", follower, 7002)];
+    const near = await laptop("near", leader, 7001);
+    const far = await laptop("far", follower, 7002);
     const before = await states();
     let ended = 0;
     const streams = [

@@ -38,7 +38,8 @@ onRealHosts(...needs(["docker-buildx", "restic", "weed"], "faults of a deploy th
   beforeAll(async () => {
     hosts = await startHosts(5, { images: [] });
     [managers, worker] = [hosts.all.slice(0, 3), hosts.host(4)];
-    const [h1, builder] = [hosts.host(1), hosts.host(5)];
+    const h1 = hosts.host(1);
+    const builder = hosts.host(5);
     await builder.importImage(busybox);
     await Promise.all([...managers, worker].map((host) => host.startDaemon()));
     await h1.skep(["swarm", "init", "--advertise-addr", h1.address, "--dispatcher-heartbeat", "10s"]);
@@ -91,7 +92,8 @@ onRealHosts(...needs(["docker-buildx", "restic", "weed"], "faults of a deploy th
   ];
 
   test.each(cases)("after kill -9 of the %s during the %s, the next deploy continues", async (victim, step) => {
-    const [first, before] = [await leader(), managers.flatMap(filesOf)];
+    const first = await leader();
+    const before = managers.flatMap(filesOf);
     const log = joinPath(change().folder, `../deploy-${version}.log`);
     const cli = await hosts.host(5).start(shop.command([...skepProgram, ...deploy]), log);
     await eventually(() => steps[step]({ log, pid: cli.pid, first, before }), {
@@ -131,7 +133,8 @@ onRealHosts(...needs(["docker-buildx", "restic", "weed"], "faults of a deploy th
   });
 
   test("after every host is lost, the backup brings back the image and that of a rollback", async () => {
-    const [h1, fresh] = [hosts.host(1), hosts.host(5)];
+    const h1 = hosts.host(1);
+    const fresh = hosts.host(5);
     const { url, envFile } = await startBucket(hosts);
     const keys = ["--env-file", envFile, "--recovery-key-file", joinPath(hosts.run.path, "recovery.key")];
     await h1.skep(["backup", "init", url, ...keys], { timeoutMs: withinMs });

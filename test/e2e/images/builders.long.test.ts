@@ -31,7 +31,8 @@ type Kind = "classic" | "containerd" | "separate";
 
 /** A project on h1, with a temporary folder of its own. */
 function projectOf(kind: Kind, name: string) {
-  const [stack, TMPDIR] = [`${name}-${kind}`, join(h1.folder, `t,${name}${kind[1]}`)];
+  const stack = `${name}-${kind}`;
+  const TMPDIR = join(h1.folder, `t,${name}${kind[1]}`);
   mkdirSync(TMPDIR);
   const project = new Project(h1, stack).with({
     TMPDIR,
@@ -242,7 +243,8 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
       // The deploy does not use this file, so buildx must not fail on it.
       ".env": "A=${UNSET:?}",
     };
-    const [stored, apart] = [projectOf("containerd", "stage"), projectOf("separate", "stage")];
+    const stored = projectOf("containerd", "stage");
+    const apart = projectOf("separate", "stage");
     for (const { project } of [stored, apart]) project.write(files);
     await stored.deploy("--build", "--env-file=prod.env");
     await stored.shows("web", "FILE=prod.env");
@@ -252,7 +254,8 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
   test.each(["classic", "containerd", "separate"] as const)(
     "a %s builder loads build.tags, and leaves no untagged image",
     async (kind) => {
-      const [{ project, deploy }, host] = [projectOf(kind, "tags"), kind === "containerd" ? h2 : h1];
+      const { project, deploy } = projectOf(kind, "tags");
+      const host = kind === "containerd" ? h2 : h1;
       const untagged = await imagesOn(host, "-f", "dangling=true");
       project.write({ Dockerfile: "FROM busybox\nCOPY out /\n" });
       for (const [at, tag] of ["kept", "moved", "moved"].entries()) {

@@ -66,7 +66,9 @@ describe.skipIf(!hasRelease(fifthRelease))(
     });
 
     test("a node stores no login, and finishes a pull that a crash interrupted", async () => {
-      const [h1, h2, late] = [hosts.host(1), hosts.host(2), `${registry}/shop/late:1`];
+      const h1 = hosts.host(1);
+      const h2 = hosts.host(2);
+      const late = `${registry}/shop/late:1`;
       await h1.docker(["login", "-u", "user", "--password-stdin", registry], { to: "engine", input: "hush-2" });
       await h1.docker(["tag", busybox.name, late], { to: "engine" });
       await h1.docker(["push", late], { to: "engine" });

@@ -200,7 +200,8 @@ onRealHosts(
       test("restarts no container and loses no request when the package is installed again", async () => {
         const state = () => vm.type("docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q) | sort");
         const daemon = () => vm.type("systemctl show --value -p MainPID skep");
-        const [containers, old] = [await state(), await daemon()];
+        const containers = await state();
+        const old = await daemon();
         const requests = await startRequests(h1, `${vm.address}:8080`, pauseSeconds);
         await vm.type("dpkg --install skep.deb");
         await untilMeshWorks();

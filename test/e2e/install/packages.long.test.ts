@@ -11,7 +11,8 @@ import { testDeb, testRelease } from "../support/tarball.js";
 onRealHosts(...needs(["systemd", "dpkg-deb", "tar"], "a host without Node"), () => {
   let hosts: Hosts;
   let bare: readonly BareHost[];
-  let [deb, tarball] = ["", ""];
+  let deb = "";
+  let tarball = "";
   const patiently = { timeout: 90_000, interval: 500 };
   /** Every file and link of Skep outside its data folder. */
   const files = String.raw`find /opt/skep* /usr/lib/skep /usr/bin/skep /usr/local/bin/skep /usr/share/doc/skep /etc/systemd/system \

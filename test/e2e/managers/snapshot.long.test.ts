@@ -15,7 +15,8 @@ interface Swarm {
 onRealHosts("a Raft snapshot", () => {
   test.each(["0.5", "the checkout"])("of %s reaches a new manager", async (release) => {
     await using hosts = await startHosts(2, { images: [] });
-    const [leader, joiner] = [hosts.host(1), hosts.host(2)];
+    const leader = hosts.host(1);
+    const joiner = hosts.host(2);
     leader.daemon.program = release === "0.5" ? releasedProgram(fifthRelease) : skepProgram;
     await Promise.all(hosts.all.map((host) => host.startDaemon()));
     await leader.skep(["swarm", "init", "--advertise-addr", leader.address]);

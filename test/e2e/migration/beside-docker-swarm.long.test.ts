@@ -120,7 +120,8 @@ test("staged services get containers beside Docker's, and both swarms keep a net
   await docker.docker("service update -d --force shop_db");
   await soon("Docker starts a task beside Skep's bridge", () => writers().length === 2);
   for (const side of ["docker", "skep"] as const) {
-    const [[from], [to]] = [await containers(h1, "shop_web", side), await containers(h2, "shop_web", side)];
+    const [from] = await containers(h1, "shop_web", side);
+    const [to] = await containers(h2, "shop_web", side);
     const { stdout } = await soon(`${side}'s overlay network carries traffic`, () =>
       h1.docker(["exec", `${from?.id}`, "timeout", "5", "wget", "-qO-", `${to?.name}`], { to: "engine" }),
     ).then(({ value }) => value);
@@ -197,7 +198,8 @@ test("a service that is created again in the old swarm loses its containers, and
   await soon("Docker has tried three times", async () => (await counter("removed")) >= 3);
   await park("shop_db");
   await soon("Docker has given up", async () => (await containers(h2, "shop_db", "docker")).length === 0);
-  const [others, started] = [new Set(writers()).size - 3, await counter("started")];
+  const others = new Set(writers()).size - 3;
+  const started = await counter("started");
   console.info(`${await counter("removed")} containers removed, ${started} had started, ${others} had written`);
   expect(started).toBeGreaterThanOrEqual(others);
   expect(await containers(h2, "shop_db", "skep")).toHaveLength(1);

@@ -79,7 +79,9 @@ onRealHosts("a host whose overlay ports are closed", () => {
 onRealHosts("a tunnel that comes late at a boot", () => {
   test(...needs(["wg", "wireguard-go"], "fails no task", { timeout }), async () => {
     await using topology = await startTopology([{ kind: "public" }, { kind: "public" }], { images: [web("1")] });
-    const [manager, worker, { tunnel }] = [topology.host(1), topology.host(2), topology.internet];
+    const manager = topology.host(1);
+    const worker = topology.host(2);
+    const { tunnel } = topology.internet;
     const skep = async (host: Host, line: string) => (await host.skep(line.split(" "), { mayFail: true })).stdout;
     await tunnel.up(manager, worker);
     await Promise.all(topology.all.map((host) => host.startDaemon()));

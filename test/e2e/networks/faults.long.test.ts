@@ -14,7 +14,8 @@ const waitMs = 90_000;
 
 const lb = "nsenter --net=/run/netns/skep-lb";
 /** No task gets this address. */
-const [strayIp, strayMac] = ["10.0.255.250", "02:42:0a:00:ff:fa"];
+const strayIp = "10.0.255.250";
+const strayMac = "02:42:0a:00:ff:fa";
 const first = (list: string, pattern: string): string => `$(${list} | grep -oP '${pattern}' | head -1)`;
 
 /** Changes by other programs. $N is the VXLAN id of a network. */

@@ -18,7 +18,8 @@ onRealHosts("a host port after a boot", () => {
 
   test("leads no client to a real host that has the container's address", { timeout: 400_000 }, async () => {
     hosts = await startHosts(2);
-    const [h1, outside] = [hosts.host(1), hosts.host(2)];
+    const h1 = hosts.host(1);
+    const outside = hosts.host(2);
     await outside.engine.stop();
     await sh(outside, "ip route add local 10.0.1.0/24 dev lo");
     await serve(outside, "real");
@@ -40,7 +41,8 @@ onRealHosts("a host port after a boot", () => {
     expect(await answers()).not.toContain("real");
 
     await serve(await placeOf(h1, id), "own");
-    const [started, seen] = [h1.startDaemon(), [] as string[]];
+    const started = h1.startDaemon();
+    const seen: string[] = [];
     await soon(async () => {
       seen.push(...(await answers()));
       expect(seen.slice(-2)).toEqual(["own", "own"]);

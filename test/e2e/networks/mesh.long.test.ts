@@ -61,7 +61,8 @@ onRealHosts("virtual addresses and the routing mesh", () => {
   });
 
   test("only the published port is open, and tasks in the ingress network do not reach each other", async () => {
-    const [near, far] = [await taskOn(h1, "solo"), await taskOn(h2, "solo")];
+    const near = await taskOn(h1, "solo");
+    const far = await taskOn(h2, "solo");
     expect(await ask(far, `tcp://${far.ip}:81`)).toEqual(["solo@h2"]);
     const ingress = Array.from({ length: 20 }, (_, at) => near.ip.replace(/\d+$/, String(at + 2)));
     expect(ingress).toContain(far.ip);
@@ -71,7 +72,8 @@ onRealHosts("virtual addresses and the routing mesh", () => {
   });
 
   test("two networks are apart, also for a container that routes through the balancer", async () => {
-    const [web, db] = [await taskOn(h1, "web"), await taskOn(h1, "db")];
+    const web = await taskOn(h1, "web");
+    const db = await taskOn(h1, "db");
     const targets = [`tcp://${db.ip}:80`, `tcp://${await vipOf("db")}:80`];
     expect(await ask(db, ...targets)).toEqual(["db@h1", "db@h1"]);
     expect(await leaks(web, ...targets)).toEqual([]);
@@ -134,7 +136,8 @@ onRealHosts("virtual addresses and the routing mesh", () => {
   });
 
   test.each(["SIGTERM", "SIGKILL"] as const)("connections outlive %s of daemons and engines", async (signal) => {
-    const [web, vip] = [await taskOn(h1, "web"), await vipOf("web")];
+    const web = await taskOn(h1, "web");
+    const vip = await vipOf("web");
     await using flow = await hold(h1, `tcp://${h2.address}:8082`);
     await flow.until("one@h3");
     // The manager ends first and starts last, so that it counts no worker as lost.
@@ -158,7 +161,8 @@ onRealHosts("virtual addresses and the routing mesh", () => {
     await sh(h2, "nft flush ruleset");
     await lockUp(h2);
     await until("the port answers", () => bothAnswer(h3, `tcp://${h2.address}:8080`));
-    const [web, solo] = [await taskOn(h2, "web"), await taskOn(h2, "solo")];
+    const web = await taskOn(h2, "web");
+    const solo = await taskOn(h2, "solo");
     await answersByName(web);
     expect(await leaks(solo, `tcp://${web.ip}:80`), "networks stay apart without the engine's rules").toEqual([]);
     // The engine needs its own chains for new networks. It writes them only at its start.

@@ -183,7 +183,8 @@ onRealHosts("names", () => {
     });
 
     test("the old name server keeps answering until the program of a new release starts", async () => {
-      const [pid, db] = [await nameServerPid(worker), await first(app, "db")];
+      const pid = await nameServerPid(worker);
+      const db = await first(app, "db");
       const program = join(worker.folder, "next/dist/names.cjs");
       await worker.killDaemon();
       writeFileSync(program, "process.exit(1);\n");

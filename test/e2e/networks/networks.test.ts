@@ -230,7 +230,8 @@ onRealHosts("overlay networks", () => {
   });
 
   test("a node without nft says so, and runs only tasks without overlay networks", async () => {
-    const [manager, host] = [hosts.host(1), hosts.host(3)];
+    const manager = hosts.host(1);
+    const host = hosts.host(3);
     await host.killDaemon("SIGTERM");
     await host.exec(["sh", "-ec", "mkdir /run/few; ln -s $(which sh true ip bridge iptables nsenter) /run/few"]);
     await host.startDaemon({ before: ["env", "PATH=/run/few"] });

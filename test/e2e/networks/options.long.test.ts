@@ -11,7 +11,8 @@ import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const overlay = "network create -d overlay";
 const service = "service create -d --no-resolve-image --stop-grace-period 0s";
-const [onManager, onWorker] = ["--constraint node.hostname==h1", "--constraint node.hostname==h2"];
+const onManager = "--constraint node.hostname==h1";
+const onWorker = "--constraint node.hostname==h2";
 
 onRealHosts("options of overlay networks", () => {
   let hosts: Hosts;
@@ -205,7 +206,8 @@ onRealHosts("options of overlay networks", () => {
     );
     await soon(async () => expect(await docker(manager, "service ps --no-trunc far")).toContain("--config-only"));
     await docker(worker, `${config} 10.31.0.32/28 lan-config`);
-    const [near, far] = [await taskOn(manager, "near"), await taskOn(worker, "far")];
+    const near = await taskOn(manager, "near");
+    const far = await taskOn(worker, "far");
     expect(await addressOf(worker, far, "lan")).toMatch(/^10\.31\.0\.3\d$/);
     await soon(async () =>
       expect(await page(manager, near, await addressOf(worker, far, "lan"))).toContain("far-host"),

@@ -119,8 +119,11 @@ onRealHosts("a node's disk", () => {
     afterAll(() => hosts?.end());
 
     test("has room for all updates, keeps the user's images, and a rollback needs no registry", async () => {
-      const [users, retagged, first] = [publish("users"), publish("retagged"), publish("first")];
-      const [idlePrevious, idleCurrent] = [publish("idle1"), publish("idle2")];
+      const users = publish("users");
+      const retagged = publish("retagged");
+      const first = publish("first");
+      const idlePrevious = publish("idle1");
+      const idleCurrent = publish("idle2");
       await docker(`pull ${users.tagged}`);
       await skep(`${create} idle ${idlePrevious.pinned} sleep 1d`);
       const idle = await runsImage("idle");

@@ -22,7 +22,9 @@ let linesBeforeKill = 0;
 
 onRealHosts("a node goes away", () => {
   const manager = () => hosts.host(1);
-  const [h2, h3, h4] = [() => hosts.host(2), () => hosts.host(3), () => hosts.host(4)];
+  const h2 = () => hosts.host(2);
+  const h3 = () => hosts.host(3);
+  const h4 = () => hosts.host(4);
   const tell = (what: string, tookMs: number): void => console.log(`${what}: ${Math.round(tookMs)} ms`);
 
   beforeAll(async () => {

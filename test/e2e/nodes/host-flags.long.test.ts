@@ -11,7 +11,8 @@ const skep = async (host: Host, line: string) => (await host.skep(line.split(" "
 onRealHosts("flags for the host", () => {
   test("overlay traffic uses the chosen addresses, port and pool", async () => {
     await using hosts = await startHosts(2);
-    const [h1, h2] = [hosts.host(1), hosts.host(2)];
+    const h1 = hosts.host(1);
+    const h2 = hosts.host(2);
     for (const host of hosts.all) {
       await sh(host, `ip addr add 192.168.77.${host.number}/24 dev eth0`);
       await host.daemon.start(["--swarm-default-advertise-addr", host.address]);

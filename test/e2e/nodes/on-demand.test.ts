@@ -26,7 +26,8 @@ function probed({ folder }: Host, name: string) {
 onRealHosts("code on demand", () => {
   test("a worker loads the manager's code at its promotion", async () => {
     await using hosts = await startHosts(2);
-    const [h1, h2] = [hosts.host(1), hosts.host(2)];
+    const h1 = hosts.host(1);
+    const h2 = hosts.host(2);
     const worker = probed(h2, "daemon");
     h2.daemon.program = worker.program;
     await Promise.all([h1.daemon.start(["--log-format", "json"]), h2.daemon.start()]);

@@ -15,7 +15,8 @@ const onH2 = ["--detach", "--no-resolve-image", "--constraint", "node.hostname==
 let hosts: Hosts;
 
 onRealHosts("a worker in an outage", () => {
-  const [h1, h2] = [() => hosts.host(1), () => hosts.host(2)];
+  const h1 = () => hosts.host(1);
+  const h2 = () => hosts.host(2);
 
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [web("1")] });

@@ -51,7 +51,8 @@ onRealHosts("a worker's disk", () => {
 
     beforeAll(async () => {
       hosts = await startHosts(2);
-      const [own, engine] = [folders.skep(), folders.engine()];
+      const own = folders.skep();
+      const engine = folders.engine();
       await host(2).engine.stop();
       await sh(2, `mkdir -p ${own} ${engine} && mount -t tmpfs -o size=8m,nr_inodes=2000,mode=700 tmpfs ${own}`);
       await sh(2, `mount -t tmpfs -o size=200m tmpfs ${engine}`);

@@ -13,7 +13,9 @@ import { Laptop } from "../support/laptop.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { join as joinSwarm, setHeartbeat } from "../support/swarm.js";
 
-const [early, all, batch] = [20, Number(process.env["SKEP_PREVIEWS"] ?? 30), 10];
+const early = 20;
+const all = Number(process.env["SKEP_PREVIEWS"] ?? 30);
+const batch = 10;
 /** The audit trail, Raft's log and the answers to recent requests grow up to their limits. So does compiled code. */
 const heapGrowthMaxMiB = 12;
 
@@ -53,7 +55,8 @@ const lists = ["/services", "/tasks", "/networks", "/secrets", "/configs"].conca
 onRealHosts(...needs(["haproxy", "git"], "many previews"), () => {
   test(`after ${all} previews, the swarm is where it was after ${early}`, { timeout: 3_600_000 }, async () => {
     await using hosts = await startHosts(2);
-    const [manager, worker] = [hosts.host(1), hosts.host(2)];
+    const manager = hosts.host(1);
+    const worker = hosts.host(2);
     const heapFile = (host: Host) => join(host.folder, "heap");
     for (const host of hosts.all) {
       writeFileSync(join(host.folder, "probe.cjs"), heapProbe(heapFile(host)));

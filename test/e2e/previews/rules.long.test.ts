@@ -75,7 +75,8 @@ onRealHosts(...needs(["haproxy", "git", "openssl", "restic", "weed"], "the rules
         : left.flatMap((first) => ordersOf(left.filter((each) => each !== first)).map((rest) => [first, ...rest]));
     const orders = ordersOf([1, 2, 3, 4]);
     const play = async (at: number): Promise<void> => {
-      const [stack, removal] = [`shop-pr-order${at}`, at % 2 === 0 ? 4 : 2];
+      const stack = `shop-pr-order${at}`;
+      const removal = at % 2 === 0 ? 4 : 2;
       for (const run of orders[at] ?? []) {
         const file = app({ tag: String(run), replicas: 0 });
         const flags = `--auto ${run} ${stack}`;

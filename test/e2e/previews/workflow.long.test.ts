@@ -13,7 +13,8 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
 import { join as joinSwarm, setHeartbeat } from "../support/swarm.js";
 
-const [production, preview] = ["shop.example.com", "shop-pr-1.example.net"];
+const production = "shop.example.com";
+const preview = "shop-pr-1.example.net";
 
 onRealHosts(...needs(["gitea", "act", "git", "docker-buildx", "haproxy", "pebble"], "the shipped workflow"), () => {
   test("deploys each push, and gives a pull request a preview that goes away", { timeout: 1_800_000 }, async () => {
@@ -21,7 +22,9 @@ onRealHosts(...needs(["gitea", "act", "git", "docker-buildx", "haproxy", "pebble
       images: [asRoot(busybox)],
       engine: ["installed", "installed", "newest"],
     });
-    const [manager, worker, runner] = [hosts.host(1), hosts.host(2), hosts.host(3)];
+    const manager = hosts.host(1);
+    const worker = hosts.host(2);
+    const runner = hosts.host(3);
     const nodes = [manager, worker];
     const [pebble, gitea] = await Promise.all([
       Pebble.start(hosts),

@@ -81,7 +81,8 @@ onRealHosts("a bad release", () => {
 
   test.concurrent("from a private registry suggests a login", async () => {
     const server = fileURLToPath(new URL("../support/registry-server.mjs", import.meta.url));
-    const [h2, folder] = [hosts.host(2), join(hosts.run.path, "registry")];
+    const h2 = hosts.host(2);
+    const folder = join(hosts.run.path, "registry");
     await h2.start([process.execPath, server, "5000", folder, "user:hush"], `${folder}.log`);
     await eventually(() => h2.exec(["curl", "-s", "--noproxy", "*", registry]), {
       what: "a registry",

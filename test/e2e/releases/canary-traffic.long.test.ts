@@ -14,7 +14,8 @@ import { setHeartbeat, startSwarm } from "../support/swarm.js";
 const withinMs = 150_000;
 const patiently = { withinMs, everyMs: 500 };
 /** The ports of a Traefik with its defaults, and of one with the flags of the guide. */
-const [plain, guided] = [8081, 8082];
+const plain = 8081;
+const guided = 8082;
 const guideFlags = readFileSync("docs/guides/stacks/traefik.yaml", "utf8").match(/--serversTransport\S+/g) ?? [];
 const socket = "/var/run/docker.sock";
 let hosts: Hosts;
@@ -171,7 +172,8 @@ onRealHosts("canaries behind a published port", { timeout: 3 * withinMs }, () =>
 
   // h2 and h3 run the two earlier releases.
   test.concurrent.for(nodes)("on %s, a canary waits for a client that keeps its connection", async (node) => {
-    const [name, port] = [`shop_${node}`, `909${node.slice(1)}`];
+    const name = `shop_${node}`;
+    const port = `909${node.slice(1)}`;
     await skep(`${create} --name ${name} --constraint node.hostname==${node} -p ${port}:80 ${nodeWeb.name}`);
     await eventually(async () => !(await ask(`${port}/`, 1)).lost, { what: "it answers", ...patiently });
     // On an older node, that request counts as traffic until the next usage samples have come.

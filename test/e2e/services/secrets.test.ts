@@ -137,7 +137,9 @@ onRealHosts("secrets and configs", () => {
   });
 
   test("a backup brings the secret back, and a backup with a key file opens only with that key", async () => {
-    const [plain, locked, keyFile] = [`${h1.folder}/backup`, `${h1.folder}/locked`, `${h1.folder}/key`];
+    const plain = `${h1.folder}/backup`;
+    const locked = `${h1.folder}/locked`;
+    const keyFile = `${h1.folder}/key`;
     await skep(`system backup --key-file ${keyFile} ${locked}`);
     await h1.killDaemon();
     const restore = ["system", "restore", "--advertise-addr", h2.address];

@@ -66,7 +66,8 @@ onRealHosts(...needs(["haproxy", "curl"], "a protected route", { timeout: 900_00
   afterAll(() => hosts?.end());
 
   test("keeps its answers in the upgrade, and a worker of 0.5 then enforces the new rules", async () => {
-    const [web, hook] = [["a.test", password], ["a.test/hook"]] as const;
+    const web = ["a.test", password] as const;
+    const hook = ["a.test/hook"] as const;
     expect(await docker(`stack deploy ${fileOf({ web, hook })} shop`)).toMatchObject({ code: 0 });
     await answers("a.test/").toBe("401 401");
     await answers("a.test/hook").toBe("200 200");

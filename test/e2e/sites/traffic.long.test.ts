@@ -108,7 +108,8 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
 
   // Above 200 requests a second the proxy reuses its connections. Only wrk sends that many on a busy machine.
   test("updates and reloads lose no POST while the proxy reuses its connections", { timeout: 600_000 }, async () => {
-    const [names, log] = [join(visitor.folder, "hosts"), join(visitor.folder, "wrk.log")];
+    const names = join(visitor.folder, "hosts");
+    const log = join(visitor.folder, "wrk.log");
     writeFileSync(names, `${door.address} shop.sites.test\n`);
     await visitor.machine.run(["mount", "--bind", names, "/etc/hosts"]);
     const paced = ["-s", resolve("bench/support/sites/paced.lua"), "--", "600"];
@@ -192,7 +193,8 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
     for (const name of ["bin", "dist", "package.json"]) cpSync(name, join(folder, name), { recursive: true });
     symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
     const path = join(folder, "dist/daemon.js");
-    const [code, line] = [readFileSync(path, "latin1"), "timeout client-fin 30s"];
+    const code = readFileSync(path, "latin1");
+    const line = "timeout client-fin 30s";
     if (!code.includes(line)) throw new Error(`the proxy's configuration no longer has "${line}"`);
     writeFileSync(path, code.replace(line, "timeout client-fin 31s"), "latin1");
     return [...skepProgram.slice(0, -1), join(folder, "bin/skep.js")];

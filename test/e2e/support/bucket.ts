@@ -114,7 +114,8 @@ export class StorageServer {
 
   async #startS3Once(secretKey: string): Promise<Target> {
     await this.stopS3();
-    const [config, accessKey] = [join(this.folder, "s3.json"), "SKEPTESTKEY"];
+    const config = join(this.folder, "s3.json");
+    const accessKey = "SKEPTESTKEY";
     const identity = {
       name: "skep",
       credentials: [{ accessKey, secretKey }],

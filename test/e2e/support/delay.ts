@@ -15,7 +15,9 @@ export interface Delay {
 
 /** Makes a second bridge whose frames reach `bridge` late, and returns its name. It lasts as long as the namespaces. */
 export async function addDelay(where: Namespaces, { bridge, ms, folder }: Delay, number: number): Promise<string> {
-  const [near, far, delayed] = [`near${number}`, `far${number}`, `d${number}`];
+  const near = `near${number}`;
+  const far = `far${number}`;
+  const delayed = `d${number}`;
   const ip = (command: string) => where.run(["ip", ...command.split(" ")]);
   const socket = join(folder, `vde${number}`);
   // A router would answer for its addresses on this bridge too, and the frames would skip the delay.

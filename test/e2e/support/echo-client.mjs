@@ -14,7 +14,9 @@ async function open() {
 }
 
 async function isEchoed(socket) {
-  const [sent, received, piece] = [createHash("sha1"), createHash("sha1"), randomBytes(1 << 20)];
+  const sent = createHash("sha1");
+  const received = createHash("sha1");
+  const piece = randomBytes(1 << 20);
   socket.on("data", (chunk) => received.update(chunk));
   for (let done = 0; done < mib; done++) {
     sent.update(piece);

@@ -26,8 +26,10 @@ const udpSockets = new Map();
 
 function ask(target, resolve) {
   const { protocol, hostname, port, searchParams } = new URL(target);
-  const [host, from] = [hostname.replace(/[[\]]/g, ""), searchParams.get("from") ?? undefined];
-  const [localPort, bytes] = [Number(searchParams.get("port")), Number(searchParams.get("bytes") ?? 1)];
+  const host = hostname.replace(/[[\]]/g, "");
+  const from = searchParams.get("from") ?? undefined;
+  const localPort = Number(searchParams.get("port"));
+  const bytes = Number(searchParams.get("bytes") ?? 1);
   const onAnswer = (text) => resolve(text.length - text.trim().length === bytes ? text.trim() : "a short answer");
   if (protocol === "tcp:") {
     const socket = connect({ host, port, localAddress: from, localPort });

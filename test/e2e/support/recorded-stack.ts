@@ -18,7 +18,8 @@ export async function deployRecorded(stack: RecordedStack, call: Call): Promise<
     const filling = kind === "networks" ? { Driver: "overlay" } : { Data: "YQ==" };
     const external = (stack.external?.[kind] ?? []).map((Name) => ({ Name, ...filling }));
     for (const spec of [...external, ...stack[kind]]) {
-      const [path, body] = [`/${kind}/${spec.Name}`, withIds(spec, ids)];
+      const path = `/${kind}/${spec.Name}`;
+      const body = withIds(spec, ids);
       const created = await call("POST", `/${kind}/create`, body);
       if (created.status !== 201) continue;
       ids.set(path, created.at("ID"));

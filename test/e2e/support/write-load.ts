@@ -111,7 +111,8 @@ export class WriteLoad {
   /** Reads every register through `door` and compares it with the outcomes of its writes. */
   async account(door: Door): Promise<Account> {
     const account = { acknowledged: this.#writes.filter(({ outcome }) => outcome === "yes").length };
-    const [lost, belied]: [string[], string[]] = [[], []];
+    const lost: string[] = [];
+    const belied: string[] = [];
     for (const { name } of this.#doors.flatMap(({ registers }) => registers)) {
       const reading = await readRegister(door.http, name);
       if (reading === undefined) throw new Error(`${name} cannot be read`);

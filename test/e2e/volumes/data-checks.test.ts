@@ -116,7 +116,8 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
   test("a drain leaves a task running with the folder that Skep created for it", async () => {
     const input = `services: {app: {image: busybox, command: sleep 9999, stop_signal: KILL, volumes: ["/srv/made:/d"], deploy: {update_config: {monitor: 1ms}}}}`;
     await s.h(1).skep("stack deploy -c - made".split(" "), { input });
-    const [home, old] = [await s.hostOf("made_app"), await idsOf("made_app")];
+    const home = await s.hostOf("made_app");
+    const old = await idsOf("made_app");
     expect((await drain(home)).text).toContain(
       `The directory /srv/made cannot be moved off ${home.name}: bind mounts are never copied`,
     );

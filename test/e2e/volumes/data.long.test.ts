@@ -72,7 +72,8 @@ onRealHosts(...needs(["postgres", "etcd", "etcdctl", "rsync"], "databases"), () 
   test("cuts of 5 s and 60 s and a frozen daemon restart nothing", { timeout: 300_000 }, async () => {
     // The writer's host stays in the majority.
     await skep("volume move shop_data h2");
-    const [before, copies] = [await db.expectWhole(), await db.copies()];
+    const before = await db.expectWhole();
+    const copies = await db.copies();
     const { host } = before;
     const outages = [
       { seconds: 5, begin: () => host.linkDown(), end: () => host.linkUp() },

@@ -49,7 +49,9 @@ test.each([1, 2, 3, 4, 5, 6])("R-1103 R-1104 R-1105 addresses in a storm (seed %
 
   /** When each address was last released, and by which owner. */
   const ended = new Map<string, { readonly atMs: number; readonly owner: string | undefined }>();
-  let [made, reused, full] = [0, 0, 0];
+  let made = 0;
+  let reused = 0;
+  let full = 0;
   const check = (): void => {
     for (const { id, owner, endedAt, meta } of store.table("address").all()) {
       const before = ended.get(id);

@@ -5,7 +5,8 @@ import { expect, test } from "vitest";
 import { decide, type History } from "../../../src/manager/autoscaler/decide.js";
 import { SeededRandom } from "../../../src/sim/random.js";
 
-const [min, max] = [1, 100];
+const min = 1;
+const max = 100;
 const stepS = 5;
 /** A new replica takes load after this time. */
 const startS = 20;
@@ -88,7 +89,8 @@ test.each(Object.entries(curves))(
           turns: a.turns + b.turns,
           replicaS: a.replicaS + b.replicaS,
         }));
-    const [ours, theirs] = [sum(skep), sum(kubernetes)];
+    const ours = sum(skep);
+    const theirs = sum(kubernetes);
     process.stdout.write(`${name}: Skep ${JSON.stringify(ours)}, Kubernetes ${JSON.stringify(theirs)}\n`);
     expect(ours.overloadedS).toBeLessThanOrEqual(theirs.overloadedS);
     expect(ours.turns).toBeLessThanOrEqual(theirs.turns);

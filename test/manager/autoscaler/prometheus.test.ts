@@ -42,7 +42,8 @@ describe("an answer", () => {
 
 test("a server that hangs gets eight requests, delays no other server, and its old results expire", async () => {
   const clock = new VirtualClock();
-  let [hangs, open] = [false, 0];
+  let hangs = false;
+  let open = 0;
   const results = new QueryResults(clock, (url) => {
     if (!hangs || url.includes("quick")) return Promise.resolve({ status: 200, body: answer("scalar", [1, "3"]) });
     open += 1;

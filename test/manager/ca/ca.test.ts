@@ -180,7 +180,8 @@ describe("a joining node", () => {
 
 describe("rotating tokens", () => {
   test("replaces the named token and disables the old value, and the nodes stay", async () => {
-    const [worker, manager] = [tokenOf("worker"), tokenOf("manager")];
+    const worker = tokenOf("worker");
+    const manager = tokenOf("manager");
     await memory.writer.update((tx) => ca.rotateTokens(tx, { worker: true }));
     expect([tokenOf("worker") === worker, tokenOf("manager") === manager]).toEqual([false, true]);
     expect(tokenOf("worker").slice(0, 60)).toBe(worker.slice(0, 60));
@@ -439,7 +440,8 @@ async function writeCluster({ nodeExpiryMs }: { nodeExpiryMs: number }): Promise
 
 async function remove(nodeId: string): Promise<void> {
   await memory.writer.update((tx) => {
-    const [cluster, node] = [tx.cluster, tx.table("node").get(nodeId)];
+    const cluster = tx.cluster;
+    const node = tx.table("node").get(nodeId);
     if (!cluster || !node) return;
     tx.put("cluster", withRemovedNode(cluster, node, memory.clock.now()));
     tx.delete("node", nodeId);

@@ -141,7 +141,8 @@ if (has("openssl")) {
     let rootCa: RootCa = start.rootCa;
     let ended = 0;
     for (let turn = 0; turn < 2_000; turn++) {
-      const [node, chance] = [pick(nodes), random.next()];
+      const node = pick(nodes);
+      const chance = random.next();
       if (chance < 0.05) rootCa = withWantedRoot(rootCa, pick([first, own, server]));
       else if (chance < 0.6) node.roots = trustedRoots(rootCa);
       else node.issuer = rootCa.certificate;

@@ -16,7 +16,7 @@ test("no answer breaks the readers, or is repeated without end", () => {
     const { startMs = 0, endMs = 1 } = windowIn(answer) ?? {};
     expect(startMs).toBeLessThan(endMs);
     const problem = { ...problemIn(answer.json), status, retryAfterMs: answer.retryAfterMs };
-    for (let [tries, waitedMs] = [1, 0]; !Number.isNaN(waitedMs); tries++) {
+    for (let tries = 1, waitedMs = 0; !Number.isNaN(waitedMs); tries++) {
       expect(tries <= 20 && waitedMs <= 60_000).toBe(true);
       waitedMs += repeatAfterMs(problem, { tries, waitedMs, mayLag: true }) ?? Number.NaN;
     }

@@ -10,7 +10,9 @@ import { OwnClock } from "../../../src/sim/own-clock.js";
 import { certificateFor, certificateStateOf } from "../../../src/store/index.js";
 import { aCluster, aService, memoryStore, putService } from "../../support/memory.js";
 
-const [minute, hour, day] = [60_000, 3_600_000, 86_400_000];
+const minute = 60_000;
+const hour = 3_600_000;
+const day = 86_400_000;
 const shop = "shop.test";
 const nodeAddress = "10.0.0.1";
 let leading = new AbortController();
@@ -20,7 +22,8 @@ afterEach(() => leading.abort());
 async function start() {
   const memory = memoryStore();
   const { store, clock } = memory;
-  const [authority, ownClock] = [new SimAuthority(clock), new OwnClock(clock)];
+  const authority = new SimAuthority(clock);
+  const ownClock = new OwnClock(clock);
   const nodes = { serving: 3, waiting: 0 };
   const run = () => {
     leading = new AbortController();

@@ -147,7 +147,8 @@ test("a label from an earlier release is reported, until an update has replaced 
 });
 
 test("a deployer label from an earlier release gives no rights over all stacks", async () => {
-  const [spec, id] = [specWith("deployer", { stack: "" }), await create(specWith(undefined))];
+  const spec = specWith("deployer", { stack: "" });
+  const id = await create(specWith(undefined));
   await c.writer.update((tx) => putRevision(tx, id, spec));
   await update(spec);
   await startTask();

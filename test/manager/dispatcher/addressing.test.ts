@@ -21,10 +21,8 @@ function aSwarm() {
 
 test("of two homes with the same address, the later node is aliased, also while the other is down", async () => {
   const report = aSwarm();
-  const [first, second] = [
-    () => report("a", "192.168.1.10", "203.0.113.1"),
-    () => report("b", "192.168.1.10", "203.0.113.2"),
-  ];
+  const first = () => report("a", "192.168.1.10", "203.0.113.1");
+  const second = () => report("b", "192.168.1.10", "203.0.113.2");
   expect([await first(), await second(), await first()].map(overlayHostOf)).toEqual([
     "192.168.1.10",
     "240.0.0.2",

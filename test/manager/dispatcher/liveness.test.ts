@@ -242,7 +242,8 @@ describe("in a swarm with a reconnect spread of 10 s", () => {
   });
 
   test("nodes that fall silent together have two spreads more", () => {
-    const [liveness, nodeIds] = [aLargeSwarm(), ["a", "b", "c", "d"]];
+    const liveness = aLargeSwarm();
+    const nodeIds = ["a", "b", "c", "d"];
     for (const nodeId of nodeIds) liveness.open(nodeId, 0, periodMs, undefined);
     beatAll(liveness, 0, ...nodeIds);
     expect(Object.values(lostAt(liveness, every(250, 0, 60_000)))).toEqual(nodeIds.map(() => 35_000));

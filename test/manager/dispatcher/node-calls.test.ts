@@ -18,7 +18,8 @@ function start() {
 
 test("a call takes only the answer of its node, its kind and its number", async () => {
   const { calls, prune } = start();
-  const [first, second] = [prune(), prune()];
+  const first = prune();
+  const second = prune();
   calls.answered("other", pruned(1, "of another node"));
   calls.answered("n", { $case: "copies", value: CopiesAnswer.fromPartial({ number: 1 }) });
   calls.answered("n", pruned(2, "second"));

@@ -5,10 +5,8 @@ import { withHoldings, withUse } from "../../../src/manager/images/rows.js";
 const dayMs = 24 * 3_600_000;
 const image = Image.fromPartial({ id: "i" });
 const managers = { all: ["a", "b", "c", "learner"], voters: ["a", "b", "c"] };
-const [has, lacks] = [
-  { imageIds: ["i"], faults: {} },
-  { imageIds: [], faults: { i: "full" } },
-];
+const has = { imageIds: ["i"], faults: {} };
+const lacks = { imageIds: [], faults: { i: "full" } };
 
 test("an image gets ready with a majority of the voters, and stays ready", () => {
   const one = withHoldings(withHoldings(image, "a", has, managers), "learner", has, managers);

@@ -15,7 +15,8 @@ test("the order of the snapshots counts, and not a clock that was wrong", () => 
 });
 
 test("an unconfirmed or an empty snapshot is taken only by its id", () => {
-  const [full, empty] = [snapshot("aa", 0), snapshot("bb", 1_000, { bytes: 0 })];
+  const full = snapshot("aa", 0);
+  const empty = snapshot("bb", 1_000, { bytes: 0 });
   const unconfirmed = snapshot("cc", 2_000, { isUnconfirmed: true });
   expect(choose([full, unconfirmed])).toBe("aa");
   expect(() => choose([unconfirmed])).toThrow("only unconfirmed");

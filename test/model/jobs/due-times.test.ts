@@ -67,7 +67,8 @@ test("days and months match as a calendar says", () => {
   const some = (min: number, max: number) => fc.uniqueArray(fc.integer({ min, max }), { minLength: 1, maxLength: 3 });
   const dayMs = 86_400_000;
   const matchesCalendar = (early: number[], late: number[], months: number[], day: number) => {
-    const [days, fromMs] = [[...early, ...late], Date.UTC(2027, 0, day)];
+    const days = [...early, ...late];
+    const fromMs = Date.UTC(2027, 0, day);
     let dueMs = fromMs + dayMs;
     const isDue = (date: Date) => days.includes(date.getUTCDate()) && months.includes(date.getUTCMonth() + 1);
     while (!isDue(new Date(dueMs))) dueMs += dayMs;
@@ -79,7 +80,8 @@ test("days and months match as a calendar says", () => {
 });
 
 test("the last due time of ten years is found without visiting the others", () => {
-  const [firstMs, untilMs] = [Date.UTC(2027, 0), Date.UTC(2037, 0, 1, 0, 0, 12, 500)];
+  const firstMs = Date.UTC(2027, 0);
+  const untilMs = Date.UTC(2037, 0, 1, 0, 0, 12, 500);
   expect(lastDueUntil(timetable("*/5 * * * * *", "Europe/Berlin"), firstMs, untilMs)).toBe(untilMs - 2500);
   expect(lastDueUntil(timetable("@yearly"), firstMs, firstMs + 5000)).toBe(firstMs);
 });

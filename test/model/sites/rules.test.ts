@@ -24,7 +24,8 @@ test.each([
     /^[ -~]$/,
   ],
 ])("a mutation of %j is refused, or gives only plain texts", (sample, parse, plain) => {
-  const [random, pieces] = [new SeededRandom(1), "a1 \n\r\0\t'\"\\#$%:,/é\u2028"];
+  const random = new SeededRandom(1);
+  const pieces = "a1 \n\r\0\t'\"\\#$%:,/é\u2028";
   const texts = (value: unknown): unknown[] =>
     typeof value === "object" ? Object.values(value ?? {}).flatMap(texts) : [value];
   const results = Array.from({ length: 2_000 }, () => {

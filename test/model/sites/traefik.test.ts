@@ -9,7 +9,8 @@ const drain = (time: string) => ({
   task: { container: { labels: { "skep.drain": time }, stopGracePeriod: { seconds: 30, nanos: 0 } } },
 });
 const dnsrr = { endpoint: { mode: EndpointMode.DNSRR } };
-const [lbswarm, drains] = ["traefik.swarm.lbswarm=true", "skep.drain=20s"];
+const lbswarm = "traefik.swarm.lbswarm=true";
+const drains = "skep.drain=20s";
 
 test.each<[string, Record<string, string>, object, string | undefined]>([
   ["the default setup", routed, {}, lbswarm],

@@ -13,7 +13,8 @@ const random = new SeededRandom(20);
 
 /** Calls `expect` only if the two differ, because the call costs more than the case itself. */
 function agree(real: unknown, dumb: unknown): void {
-  const [one, other] = [JSON.stringify(real), JSON.stringify(dumb)];
+  const one = JSON.stringify(real);
+  const other = JSON.stringify(dumb);
   if (one !== other) expect(one).toBe(other);
 }
 
@@ -145,7 +146,8 @@ test("a conflict hint agrees with a linear search in 50,000 cases", () => {
     const terms: number[] = [];
     for (let term = 1, length = random.int(10); terms.length < length; term += random.int(3)) terms.push(term);
     const log = new MemoryLog({ index: 0, term: 0 }, entries(terms), 0, 0);
-    const [index, term] = [random.int(14), random.int(8)];
+    const index = random.int(14);
+    const term = random.int(8);
     let dumb = 0;
     terms.forEach((own, offset) => {
       if (offset + 1 <= index && own <= term) dumb = offset + 1;

@@ -561,7 +561,8 @@ describe("§6 and thesis §4 membership", () => {
 
   test("a removed member reports its removal to a candidate, although its own log is longer (simulator, seed 258774)", () => {
     const cores = new Cores(2);
-    const [one, two] = [cores.get(1), cores.get(2)];
+    const one = cores.get(1);
+    const two = cores.get(2);
     one.campaign();
     cores.settle();
     one.proposeConfChange(change("REMOVE", 2));

@@ -38,7 +38,8 @@ test("a key of another length is refused", () => {
 });
 
 test("a new data key seals new data, and old data stays readable, also after a restart", () => {
-  const [older, newer] = [key, new Uint8Array(32).fill(2)];
+  const older = key;
+  const newer = new Uint8Array(32).fill(2);
   const sealer = aesSealer(older);
   const before = sealer.seal(plain);
   sealer.sealWith(newer);

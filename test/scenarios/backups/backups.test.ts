@@ -18,7 +18,8 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-const [hourMs, dayMs] = [3_600_000, 86_400_000];
+const hourMs = 3_600_000;
+const dayMs = 86_400_000;
 const url = "/mnt/backups";
 const db: SimServiceOptions = { name: "db", volume: "data", stopGraceMs: 500, restartDelayMs: 0 };
 
@@ -140,7 +141,8 @@ describe("backup init", () => {
   });
 
   test("a second swarm must confirm the takeover, and then the first writes nothing more", async () => {
-    const [first, second] = [await start(), await start({}, { seed: 2 })];
+    const first = await start();
+    const second = await start({}, { seed: 2 });
     const key = await first.init();
     for (const [place, repository] of first.storage.repositories) second.storage.repositories.set(place, repository);
     second.storage.snapshotCount = 1_000;
@@ -294,7 +296,8 @@ describe("faults", () => {
     vi.spyOn(Quiescer.prototype, "run").mockImplementationOnce(function (this: Quiescer, volumes, how, _work, signal) {
       return run.call(this, volumes, how, () => sleep(w.cluster.clock, 32_000, signal), signal);
     });
-    const [pause, unpause] = [vi.spyOn(engine, "pause"), vi.spyOn(engine, "unpause")];
+    const pause = vi.spyOn(engine, "pause");
+    const unpause = vi.spyOn(engine, "unpause");
     await w.skep(`backup init ${url}`);
     await w.cluster.eventually("the pause begins", () => pause.mock.calls.length > 0);
     // The guard would act half a second later.

@@ -299,7 +299,8 @@ describe("a restore that is cut short leaves the data and no copy", () => {
 
   test("by its client", async () => {
     const w = await start();
-    const [client, before] = [new AbortController(), w.cluster.running("db")];
+    const client = new AbortController();
+    const before = w.cluster.running("db");
     w.during("restoreFolder", () => client.abort());
     const events = w.cluster.leading?.recovery.restore({ volume: "data", mayReplace: true }, client.signal) ?? [];
     const read = async () => {

@@ -70,7 +70,8 @@ test("the removal takes no volume, row or task of others", async () => {
   namedVolumes.add("mislabelled", 0, { Labels: { [stackLabel]: pr } });
   await cluster.advance(5_000);
   const others = () => [traces("shop_"), traces("shop.test"), traces(`${pr}0`), traces(`${pr}_x`)];
-  const [before, all] = [others(), volumes()];
+  const before = others();
+  const all = volumes();
   await ok(`stack rm ${pr}`);
   expect(others()).toEqual(before);
   expect(all.filter((each) => !volumes().includes(each))).toEqual([

@@ -6,7 +6,8 @@ import { SimCluster, type SimClusterOptions } from "../../../src/sim/cluster/ind
 import { tableNames } from "../../../src/store/index.js";
 import { commandLineOf } from "../../cli/support/cluster.js";
 
-export const [minuteMs, dayMs] = [60_000, 86_400_000];
+export const minuteMs = 60_000;
+export const dayMs = 86_400_000;
 
 /** It has one of each thing that a stack can own. */
 export const app = `

@@ -29,7 +29,9 @@ async function serve(w: Fixture, last: number, nodeId = "n1"): Promise<void> {
 
 /** n1 balances to the task web5. `empties` takes its last backend away. */
 async function balancing(w: Fixture, facts = {}) {
-  const [check, host, other] = [new BalancersCheck(), aHost("n1", {}, facts), aHost("n2")];
+  const check = new BalancersCheck();
+  const host = aHost("n1", {}, facts);
+  const other = aHost("n2");
   w.onCommit = (changes) => check.committed(changes, w.store, [host, other]);
   await network(w);
   await serve(w, 5);
@@ -144,7 +146,8 @@ edges("balancers stay filled", {
 /** The task web5 runs on n1, and n2 balances to it. `signal` is n1's stop signal. */
 async function detaching(w: Fixture, facts = {}) {
   const checks = new Checks(() => 0);
-  const [host, other] = [aHost("n1", { web5: { ip: 5 } }, facts), aHost("n2")];
+  const host = aHost("n1", { web5: { ip: 5 } }, facts);
+  const other = aHost("n2");
   const hosts: readonly SimHost[] = [host, other];
   await network(w);
   await serve(w, 5);

@@ -18,7 +18,8 @@ describe(...needs(["openssl"], "own certificates"), () => {
 
   const authority = new SiteAuthority(folder);
   const { certificate, key } = authority.issue(["Shop.example.com", "*.apps.example.com"]);
-  const [root, intermediate] = [authority.root.certificate, authority.intermediate.certificate];
+  const root = authority.root.certificate;
+  const intermediate = authority.intermediate.certificate;
   const other = authority.issue(["other.example.com"]);
   const whole = certificate + intermediate + key;
   const read = (text: string | Buffer) => readCertificateBundle(Buffer.from(text));

@@ -187,7 +187,8 @@ export class StrictAuthority {
     const parts = [leaf.getExtension(AuthorityKeyIdentifierExtension)?.keyId ?? "", serial];
     const id = parts.map((hex) => Buffer.from(hex, "hex").toString("base64url")).join(".");
     const name = leaf.getExtension(SubjectAlternativeNameExtension)?.names.items[0]?.value ?? "";
-    const [startMs, endMs] = [leaf.notBefore.getTime(), leaf.notAfter.getTime()];
+    const startMs = leaf.notBefore.getTime();
+    const endMs = leaf.notAfter.getTime();
     const window = [0.655, 0.678].map((share) => startMs + share * (endMs - startMs));
     if (!this.#certificates.has(id)) this.#certificates.set(id, { name, window });
   }

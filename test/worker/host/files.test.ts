@@ -36,7 +36,8 @@ test("adds up the files, and takes the newest time of a file, not of a folder", 
 });
 
 test("does not follow a link out of the folder", async () => {
-  const [root, other] = [aFolder(), aFolder()];
+  const root = aFolder();
+  const other = aFolder();
   write(join(other, "large"), 10_000, 1_000);
   symlinkSync(other, join(root, "out"));
   expect(await files.measure(root, never)).toMatchObject({ bytes: other.length, files: 1 });

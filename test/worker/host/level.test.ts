@@ -20,7 +20,8 @@ test("returns the written state after a restart, without the deleted entries", a
   const state = await LevelState.open(folder);
   expect(await state.load()).toEqual({ bootId: undefined, tasks: [], networks: [] });
   const status = TaskStatus.fromPartial({ state: TaskState.RUNNING, message: "started" });
-  const [kept, gone] = [anAssignment(), anAssignment({ id: "t2" })];
+  const kept = anAssignment();
+  const gone = anAssignment({ id: "t2" });
   await state.write([
     { kind: "boot", bootId: "boot1" },
     { kind: "assignment", assignment: kept },
@@ -30,7 +31,8 @@ test("returns the written state after a restart, without the deleted entries", a
   ]);
   await state.write([{ kind: "forget", taskId: "t2" }]);
   const head = NetworkHead.fromPartial({ name: "web", vni: 4097 });
-  const [one, two] = [Buffer.from("one"), Buffer.from("two")];
+  const one = Buffer.from("one");
+  const two = Buffer.from("two");
   for (const id of ["n1", "n2"]) {
     await state.write([
       {

@@ -11,7 +11,8 @@ type Use = (second: number) => Partial<ContainerStats> & { readonly isPaused?: b
 
 /** The idle time after 40 s. `use` gives the counters at each second. */
 async function idleAfter(use: Use): Promise<number | undefined> {
-  let [second, idle]: [number, number | undefined] = [0, undefined];
+  let second: number = 0;
+  let idle: number | undefined = undefined;
   const stats = async () => ({ readMs: 1, cpuNanos: 1, memoryBytes: 0, rxBytes: 0, txBytes: 0, ...use(second) });
   const watch = new IdleWatch({ stats, connections: async () => [] });
   for (; second <= 40; second++) idle = await watch.idleSeconds(second * 1000, use(second).isPaused ?? false);

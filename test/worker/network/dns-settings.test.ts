@@ -146,7 +146,10 @@ test("a mounted resolv.conf has the container's settings, and a value cannot sta
 });
 
 describe("of the host's servers", () => {
-  const [ok, servFail, nxDomain, closed] = [0, 2, 3, -1];
+  const ok = 0;
+  const servFail = 2;
+  const nxDomain = 3;
+  const closed = -1;
   const never = Number.POSITIVE_INFINITY;
   // Each server has a delay and a code. The result is the winner, the time, and the number of servers that were asked.
   test.each([
@@ -218,7 +221,8 @@ describe("of the host's servers", () => {
     ["none answers", [[never, ok]], false, [undefined, 3_700, 1]],
   ] as const)("%s", async (_, behaviours, doubtsNxDomain, expected) => {
     const clock = new VirtualClock();
-    let [asked, open] = [0, 0];
+    let asked = 0;
+    let open = 0;
     const exchange: Exchange = ({ server }, __, done) => {
       const [delayMs, flags] = behaviours[Number(server)] ?? [0, 0];
       const answer = dns.encode({

@@ -38,7 +38,8 @@ export function read(answer: Uint8Array | undefined) {
   if (!answer) throw new Error("no answer");
   const packet = dns.decode(Buffer.from(answer));
   const records = (packet.answers ?? []) as unknown as { data: string; ttl: number }[];
-  const [code, data] = [(packet.flags ?? 0) & 0xf, records.map((each) => each.data).sort()];
+  const code = (packet.flags ?? 0) & 0xf;
+  const data = records.map((each) => each.data).sort();
   return { packet, code, isCut: packet.flag_tc, data, seconds: records[0]?.ttl, bytes: answer.length };
 }
 

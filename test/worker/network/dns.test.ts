@@ -7,7 +7,9 @@ import { hasShadowedName } from "../../../src/worker/network/dns/shadowing.js";
 import { endpoint, network, outsideAddress, queryOf, read, serverOf, service } from "./dns-support.js";
 
 const { IDLE, LOST, ENDED } = EndpointState;
-const [noName, refused, outside] = [3, 5, [outsideAddress]];
+const noName = 3;
+const refused = 5;
+const outside = [outsideAddress];
 
 const networks = [
   network(

@@ -11,7 +11,8 @@ const client = "-A FORWARD -s 192.0.2.7/32 -j DROP";
 const reject = "-A FORWARD -j REJECT --reject-with icmp-host-prohibited";
 
 describe("a filter table with a rule of nft's own", () => {
-  const [counter, ifEstablished] = [{ counter: {} }, { match: { left: { ct: { key: "state" } } } }];
+  const counter = { counter: {} };
+  const ifEstablished = { match: { left: { ct: { key: "state" } } } };
   const jump = [counter, { jump: { target: "SKEP-FORWARD" } }];
   const ownRule = "-A SKEP-FORWARD -i skep0 -j ACCEPT\n";
 

@@ -27,7 +27,9 @@ const taskOf = (id: string, nodeLocalNetworks: object[] = [], more = {}) => ({
 async function run({ tasks = [] as ReturnType<typeof taskOf>[], plain = [] as object[], version = "20.10.24" }) {
   const rows = tasks.map(({ id }, at) => endpoint(`10.0.1.${at + 5}`, id, { names: [id, "web"] }));
   const networks = [network("net", [service("web", "10.0.1.2"), ...rows])];
-  const [clock, updates, edited] = [new VirtualClock(), [] as NameUpdate[], [] as string[]];
+  const clock = new VirtualClock();
+  const updates: NameUpdate[] = [];
+  const edited: string[] = [];
   const send = async (update: NameUpdate) => ({ queries: { answered: updates.push(update) } });
   const names = new Names({
     clock,
@@ -97,7 +99,8 @@ test("a message on the control socket has no line separator before its end", () 
 });
 
 test("a name server with a successor takes no new query, and answers the running query", async () => {
-  const [udp, client] = [createSocket("udp4").bind(0, "127.0.0.1"), createSocket("udp4")];
+  const udp = createSocket("udp4").bind(0, "127.0.0.1");
+  const client = createSocket("udp4");
   const tcp = createServer().listen(0, "127.0.0.1");
   onTestFinished(() => void [udp, client, tcp].map((each) => each.close()));
   await Promise.all([once(udp, "listening"), once(tcp, "listening")]);

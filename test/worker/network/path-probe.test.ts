@@ -107,7 +107,8 @@ test("a peer that lacks some networks is not lost", async () => {
 });
 
 test("a blocked WireGuard port affects only encrypted networks", async () => {
-  const [plain, encrypted] = [network(), network({ vni: 4098, driverOptions: { encrypted: "" } })];
+  const plain = network();
+  const encrypted = network({ vni: 4098, driverOptions: { encrypted: "" } });
   const node = start(plain, encrypted);
   node.answer = ({ vni }) => (vni === 4098 ? "none" : "all");
   await node.clock.advance(25_000);

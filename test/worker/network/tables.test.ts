@@ -134,7 +134,8 @@ describe("changes", () => {
     });
     for (let round = 0; round < 300; round += 1) {
       const kernel = new FakeKernel();
-      const [have, want] = [drawn(), whole(drawn())];
+      const have = drawn();
+      const want = whole(drawn());
       kernel.networks = new Map(have.networks);
       kernel.firewall = have.firewall;
       kernel.hasUplink = have.hasUplink;

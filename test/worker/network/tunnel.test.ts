@@ -26,7 +26,8 @@ function node(number: number, host: string, facts: Partial<PeerFacts> | "old" = 
   };
 }
 
-const [public1, public2] = [node(1, "203.0.113.1"), node(2, "203.0.113.2")];
+const public1 = node(1, "203.0.113.1");
+const public2 = node(2, "203.0.113.2");
 const down2 = { ...public2, state: EndpointState.LOST };
 const [cloud1, cloud2] = [1, 2].map((n) => node(n, `172.31.0.${n}`, { outsideAddrs: [`203.0.113.${n}`] })) as [
   object,

@@ -26,7 +26,8 @@ const copiesIn = (folder: string, read: SentFilesSource["read"]) =>
   new HostSentCopies(folder, { read, otherVersions: async () => [] });
 
 function nodeWith(archives: Readonly<Record<string, Uint8Array>>) {
-  const [outer, fetched] = [newFolder(), [] as string[]];
+  const outer = newFolder();
+  const fetched: string[] = [];
   const folder = join(outer, "sent");
   const copies = copiesIn(folder, (id) => {
     fetched.push(id);
@@ -65,7 +66,8 @@ test("a single file arrives as a file, also through a link in its place", async 
 });
 
 test("the place and the times of a checkout do not change its image, and a mode does", async () => {
-  const [one, other] = [writeTree(newFolder(), { a: "1", b: "2" }), writeTree(newFolder(), { b: "2", a: "1" })];
+  const one = writeTree(newFolder(), { a: "1", b: "2" });
+  const other = writeTree(newFolder(), { b: "2", a: "1" });
   utimesSync(join(other, "a"), 5, 5);
   const tagOf = async (path: string) => (await packAll(path)).tag;
   expect(await tagOf(other)).toBe(await tagOf(one));

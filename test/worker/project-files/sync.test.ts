@@ -19,7 +19,9 @@ type Files = Readonly<Record<string, string>>;
 
 function newNode() {
   const top = newFolder();
-  const [path, outside, records] = [join(top, "srv/shop/conf"), join(top, "outside"), join(top, "records")];
+  const path = join(top, "srv/shop/conf");
+  const outside = join(top, "outside");
+  const records = join(top, "records");
   writeTree(outside, { a: "of the host" });
   let count = 0;
   const directories = new HostSyncedDirectories(records, silentLog);
@@ -85,7 +87,8 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
 
   test("modes and links arrive, and a new mode alone is a change", async () => {
     const node = newNode();
-    const [first, second] = [node.copyOf({ run: "1" }), node.copyOf({ run: "1" })];
+    const first = node.copyOf({ run: "1" });
+    const second = node.copyOf({ run: "1" });
     fs.chmodSync(join(second, "run"), 0o755);
     fs.symlinkSync(node.outside, join(second, "link"));
     for (const source of [first, second]) await node.syncFrom(source);

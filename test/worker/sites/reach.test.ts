@@ -8,7 +8,8 @@ const good = { unreachedPorts: [], unreachablePorts: [] };
 const bad = { unreachedPorts: [], unreachablePorts: [61_000] };
 
 function start(count = 1) {
-  const [clock, stop] = [new VirtualClock(), new AbortController()];
+  const clock = new VirtualClock();
+  const stop = new AbortController();
   const node = {
     hasTasks: true,
     outcome: (): ConnectOutcome => "connected",

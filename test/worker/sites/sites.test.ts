@@ -7,10 +7,12 @@ import { MemoryProxy } from "../../../src/worker/sites/memory.js";
 import { Sites } from "../../../src/worker/sites/sites.js";
 import { route, site } from "./support.js";
 
-const [a, b] = [site("a.test", [route(61_000)]), site("b.test", [route(61_001)])];
+const a = site("a.test", [route(61_000)]);
+const b = site("b.test", [route(61_001)]);
 
 async function start(proxy = new MemoryProxy()) {
-  const [clock, stop] = [new VirtualClock(), new AbortController()];
+  const clock = new VirtualClock();
+  const stop = new AbortController();
   const reports: SiteReport[] = [];
   const node = { ingress: "ready" as IngressState };
   const sites = new Sites({

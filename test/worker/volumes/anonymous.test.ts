@@ -68,7 +68,8 @@ function aNode() {
     async ran(text: string, { bytes = 100, usedMs = 1_000 } = {}): Promise<void> {
       const createdMs = now();
       await clock.advance(Math.max(1_000, usedMs));
-      const [lastWrite, lastChange] = [wallTime(createdMs + usedMs), wallTime(createdMs + Math.max(1, usedMs))];
+      const lastWrite = wallTime(createdMs + usedMs);
+      const lastChange = wallTime(createdMs + Math.max(1, usedMs));
       add(text);
       contents.set(text, { text, usage: { bytes, files: 1, isPartial: false, lastWrite, lastChange } });
       containers.set(text, {

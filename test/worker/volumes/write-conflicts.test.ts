@@ -39,7 +39,9 @@ async function outcome(bench: Bench): Promise<string> {
   return names(bench).includes("old") ? "beside" : "after";
 }
 
-const [wanted, stopped, removed] = [TaskState.RUNNING, TaskState.SHUTDOWN, TaskState.REMOVE];
+const wanted = TaskState.RUNNING;
+const stopped = TaskState.SHUTDOWN;
+const removed = TaskState.REMOVE;
 const other = { serviceId: "s2", serviceName: "backup" };
 
 test.each<[what: string, old: Fields, desired: TaskState, next: Fields, expected: string]>([

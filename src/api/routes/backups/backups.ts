@@ -110,7 +110,8 @@ function setUp(call: LeaderCall): ApiResponse {
     recoveryKey: body.text("RecoveryKey") === "" ? undefined : checkedRecoveryKey(body.text("RecoveryKey")),
     takesOver: body.flag("TakeOver"),
   };
-  const [backups, isTrial] = [leaderPart(call, "backups"), query.flag("dryRun")];
+  const backups = leaderPart(call, "backups");
+  const isTrial = query.flag("dryRun");
   async function* lines(): AsyncGenerator<Uint8Array, void, void> {
     const lifetime = childController(request.closed());
     let step: SetupStep = "opening";

@@ -61,14 +61,17 @@ function kept(call: LeaderCall): ApiResponse {
 }
 
 function forget(call: LeaderCall): ApiResponse {
-  const [volume, text] = [checkedName(call.id), call.query.get("generations")];
+  const volume = checkedName(call.id);
+  const text = call.query.get("generations");
   if (!/^\d{1,15}(,\d{1,15})*$/.test(text)) throw invalid("generations must be whole numbers, separated by commas");
   const generations = text.split(",").map(Number);
   return archiveAnswer(call, leaderPart(call, "keptBackups").forget(volume, generations, call.request.closed()));
 }
 
 function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreRequest {
-  const [as, node, isOnlyIfLost] = [query.get("as"), query.get("node"), query.flag("ifLost")];
+  const as = query.get("as");
+  const node = query.get("node");
+  const isOnlyIfLost = query.flag("ifLost");
   if (as !== "" && isOnlyIfLost) throw invalid("as and ifLost are mutually exclusive");
   if (as === id) throw invalid(`the name of --as must differ from ${printable(id)}`);
   return {

@@ -53,7 +53,8 @@ const plansData: DeployerRule = {
     const { services } = new Stack(deployer.view, call.id);
     for (const spec of specsIn(call)) {
       const name = spec.annotations?.name ?? "";
-      const [present, mounts] = [services.get(name), writtenDataOf(spec).map(({ mount }) => mount) as readonly Mount[]];
+      const present = services.get(name);
+      const mounts = writtenDataOf(spec).map(({ mount }) => mount) as readonly Mount[];
       // The rest of the spec may name networks and secrets that the deploy has yet to make.
       const asked = { annotations: { name, labels: { [stackLabel]: call.id } }, task: { container: { mounts } } };
       deployer.requireAsked(ServiceSpec.fromPartial(asked), present && specOf(deployer.view, present));
@@ -79,7 +80,8 @@ async function inspect(call: LeaderCall): Promise<ApiResponse> {
 
 async function planData(call: LeaderCall): Promise<ApiResponse> {
   const { view } = call.control;
-  const [after, body] = [specsIn(call), readBody(call.request, "DataPlanRequest")];
+  const after = specsIn(call);
+  const body = readBody(call.request, "DataPlanRequest");
   const stack = new Stack(view, call.id);
   const before = [...stack.services.values()].map((service) => specOf(view, service));
   const orphans = before.filter((spec) => !after.some((each) => each.annotations?.name === spec.annotations?.name));

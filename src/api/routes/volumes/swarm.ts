@@ -61,7 +61,8 @@ async function inspect(call: LeaderCall): Promise<ApiResponse> {
 
 async function remove(call: LeaderCall): Promise<ApiResponse> {
   const { id: name, query, control } = call;
-  const [node, force] = [query.get("node"), query.flag("force")];
+  const node = query.get("node");
+  const force = query.flag("force");
   const nodeId = node === "" ? "" : findNode(control.view, node).id;
   const { volume, warnings } = await find(call);
   const copies = volume ? copiesToRemove(volume, { name, nodeId, force }) : [];
@@ -79,7 +80,8 @@ async function remove(call: LeaderCall): Promise<ApiResponse> {
 /** The body's `Copies` limits the prune to the copies that a user has confirmed. */
 async function prune(call: LeaderCall): Promise<ApiResponse> {
   const { query, request, control } = call;
-  const [all, isDryRun] = [query.flag("all"), query.flag("dryRun")];
+  const all = query.flag("all");
+  const isDryRun = query.flag("dryRun");
   const keep = volumeFilter(control.view, Filters.parse(query.get("filters"), volumeFilterKeys));
   const body = readBody(request, "VolumePrune");
   const confirmed = new Set(body.objects("Copies").map((copy) => `${copy.text("NodeID")} ${copy.text("Name")}`));

@@ -35,7 +35,8 @@ export const forget = verb({
     yes: toggle("Do not prompt for confirmation", { short: "y" }),
   },
   async run({ flags: { generation, yes = false }, args: [volume = ""], client, io }) {
-    const [command, context] = ["backup forget", { client, io }];
+    const command = "backup forget";
+    const context = { client, io };
     if (volume === "") throw new CliError("the volume name must not be empty");
     const all = await keptOf(command, volume, context);
     const named = all.filter(({ Generation }) => generation === undefined || String(Generation) === generation);

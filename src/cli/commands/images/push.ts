@@ -41,7 +41,8 @@ export const push = verb({
           `so ${others.length === Platforms.length ? "no node can" : "some nodes cannot"} run it. ` +
           `Build it with --platform ${others[0]}.\n`,
       );
-    const [name, tag] = [reference.path.split("/").at(-1) ?? "", reference.tag ?? "latest"];
+    const name = reference.path.split("/").at(-1) ?? "";
+    const tag = reference.tag ?? "latest";
     const pushed = await withMemory(stack, io, ({ configs }) => {
       const images = [{ name, tag, platforms: [imageInEngine(local, docker, configs)] }];
       return new Push({ stack, images, isQuiet }, { client, io }).run();

@@ -62,7 +62,8 @@ function findMatchingConfigs(configs: readonly Config[], text: string, what: str
 
 /** Whether an address, or the first one of a subnet, lies in the subnet. */
 function contains(subnet: string, text: string): boolean {
-  const [outer, inner] = [parseCidr(subnet), parseRange(text)];
+  const outer = parseCidr(subnet);
+  const inner = parseRange(text);
   if (!outer) throw new CliError(`invalid subnet: invalid CIDR address: ${subnet}`);
   if (!inner && text.includes("/")) throw new CliError(`invalid CIDR address: ${text}`);
   return startsIn(parseRange(text.replace(/\/.*/, "")), outer);

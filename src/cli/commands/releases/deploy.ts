@@ -48,7 +48,8 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
   phases: DeployPhases<T>,
   context: CommandContext,
 ): Promise<T> {
-  const [{ io }, { auto, expires }] = [context, options];
+  const { io } = context;
+  const { auto, expires } = options;
   const source = { ...(await findCommit(dirname(options.file ?? "."), io)), Message: options.message ?? "" };
   const body = {
     ...source,
@@ -109,7 +110,8 @@ async function rollBack(
   context: CommandContext,
 ): Promise<readonly string[]> {
   const { Releases, Services } = await readStackHistory(stack, context.client);
-  const [newest, good] = [Releases[0], Releases.find(({ Result }) => Result === "converged")];
+  const newest = Releases[0];
+  const good = Releases.find(({ Result }) => Result === "converged");
   if (good === undefined || good === newest) return [];
   const convergences = await new ConvergencePoller({ stack }, context).poll();
   const starting = Services.find(({ ID }) => convergences.get(ID)?.StartsWithData);

@@ -148,7 +148,8 @@ export async function whenUnlocked<T>(
   waitMs: number | undefined,
   io: Io,
 ): Promise<T> {
-  const [startMs, maxMs] = [io.monotonic(), waitMs ?? lockWaitMaxMs];
+  const startMs = io.monotonic();
+  const maxMs = waitMs ?? lockWaitMaxMs;
   for (let told = ""; ; await io.sleep(retryMs)) {
     try {
       return await (told ? retryDuringOutage(request, io) : request());

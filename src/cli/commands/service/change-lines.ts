@@ -27,8 +27,10 @@ export interface ChangedValues {
 /** A list that only changed its order is removed and added as a whole. */
 export function changedValues(change: PlannedChange): ChangedValues {
   const { name, show, Old, New } = withFormat(change);
-  const [was, is] = [[Old ?? []].flat().map(show), [New ?? []].flat().map(show)];
-  const [removed, added] = [without(was, is), without(is, was)];
+  const was = [Old ?? []].flat().map(show);
+  const is = [New ?? []].flat().map(show);
+  const removed = without(was, is);
+  const added = without(is, was);
   return removed.length + added.length > 0 ? { name, removed, added } : { name, removed: was, added: is };
 }
 
@@ -41,9 +43,11 @@ type Formatter = (value: unknown) => string;
 
 /** A list shows added and removed entries, and any other value `old → new`. */
 function diffText(old: unknown, now: unknown, show: Formatter, paint: Paint): string {
-  const [before, after] = [old ?? [], now ?? []];
+  const before = old ?? [];
+  const after = now ?? [];
   if ((Array.isArray(old) || Array.isArray(now)) && Array.isArray(before) && Array.isArray(after)) {
-    const [was, is] = [before.map(show), after.map(show)];
+    const was = before.map(show);
+    const is = after.map(show);
     const removedValues = without(was, is).map((each) => paint.bad(`-${each}`));
     const addedValues = without(is, was).map((each) => paint.good(`+${each}`));
     if (removedValues.length + addedValues.length > 0) return [...removedValues, ...addedValues].join(" ");

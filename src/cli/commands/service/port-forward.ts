@@ -52,7 +52,8 @@ export const portForward = verb({
 
 export function parsePorts(text: string): Omit<Forward, "target"> {
   const [, first, second] = /^(?:(\d{0,5}):)?(\d{1,5})(?:\/tcp)?$/.exec(text) ?? [];
-  const [local, port] = [Number(first ?? second), Number(second)];
+  const local = Number(first ?? second);
+  const port = Number(second);
   if (port >= 1 && Math.max(local, port) <= 65_535) return { local, port };
   throw new CliError(`invalid port ${JSON.stringify(text)}: use PORT or LOCAL:PORT, with TCP ports from 1 to 65535`);
 }

@@ -69,15 +69,17 @@ export class RunSession {
   }
 
   #renew(): Promise<RunStatus> {
-    const [{ client, io }, { signal }] = [this.#context, this.#over];
+    const { client, io } = this.#context;
+    const { signal } = this.#over;
     return retryDuringOutage(() => client.post(`${this.#run.path}/renew`, { signal }), io, signal);
   }
 
   async #untilReady(): Promise<void> {
     const { io } = this.#context;
     const startMs = io.monotonic();
-    for (let [toldMs, told, unblockedMs] = [startMs, "", startMs]; ; await io.sleep(pollMs, this.#over.signal)) {
-      const [{ State, Message = "" }, nowMs] = [await this.#renew(), io.monotonic()];
+    for (let toldMs = startMs, told = "", unblockedMs = startMs; ; await io.sleep(pollMs, this.#over.signal)) {
+      const { State, Message = "" } = await this.#renew();
+      const nowMs = io.monotonic();
       if (State === "ready") return;
       if (State !== "blocked") unblockedMs = nowMs;
       if (State === "failed" || nowMs - unblockedMs >= blockedMaxMs || nowMs - startMs >= startWaitMaxMs)
@@ -131,7 +133,8 @@ export class RunSession {
   }
 
   async #reattach(): Promise<number> {
-    const [{ io }, { hasInput, hasTty }] = [this.#context, this.#run];
+    const { io } = this.#context;
+    const { hasInput, hasTty } = this.#run;
     for (let sinceMs = io.monotonic(); ; await io.sleep(retryMs, this.#over.signal)) {
       const { State, Message = "", ExitCode } = await this.#renew();
       if (ExitCode !== undefined) return ExitCode;

@@ -254,7 +254,8 @@ function dryRunSpec(
   spec: ServiceSpec,
   { resources, freed, unsentFiles }: StackFacts,
 ): { trial: ServiceSpec; pending: readonly string[] } {
-  const [networks, ports] = [spec.TaskTemplate.Networks ?? [], spec.EndpointSpec?.Ports ?? []];
+  const networks = spec.TaskTemplate.Networks ?? [];
+  const ports = spec.EndpointSpec?.Ports ?? [];
   const isNew = (target: string | undefined): boolean => resources.newNetworks.some(({ name }) => name === target);
   const used = new Set(payloadKeysOf(spec));
   const payloads = resources.payloads.filter(

@@ -102,7 +102,8 @@ async function apply(
   parts: CommandContext,
   lost?: AbortSignal,
 ): Promise<boolean> {
-  const [{ client, io }, { prunes }] = [parts, options];
+  const { client, io } = parts;
+  const { prunes } = options;
   const { resources, services, orphans } = changes;
   const ids = await applyResources(resources, stack, parts);
   for (const orphan of prunes ? orphans : []) {

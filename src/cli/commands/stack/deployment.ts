@@ -115,7 +115,9 @@ export class Deployment<Change extends DeployedChange> {
   }
 
   async #awaitSites(poller: ConvergencePoller, startMs: number): Promise<void> {
-    const [{ io }, { signal }, { timeoutMs }] = [this.#context, this.#stop, this.#options];
+    const { io } = this.#context;
+    const { signal } = this.#stop;
+    const { timeoutMs } = this.#options;
     const poll = async (): Promise<readonly Convergence[]> => {
       const convergences = await retryDuringOutage(() => poller.poll(signal), io, signal);
       return this.#allMembers.flatMap(({ sent }) => convergences.get(sent?.id ?? "") ?? []);

@@ -43,7 +43,8 @@ async function lacksImage(
   resolve: string | undefined,
   sources: ImageSources,
 ): Promise<boolean> {
-  const [image, had] = [taggedImageOf(service.spec), present ? taggedImageOf(present.Spec) : ""];
+  const image = taggedImageOf(service.spec);
+  const had = present ? taggedImageOf(present.Spec) : "";
   // A service that has pulled this very tag keeps its image.
   if (isStoredImage(image) || had.startsWith(`${image}@`)) return false;
   if (effectivePolicy(service.pullPolicy, resolve)?.kind !== "never") {
@@ -56,6 +57,7 @@ async function lacksImage(
 }
 
 function runsFromRepository(present: Service | undefined, image: string): boolean {
-  const [before, after] = [present && parseImage(imageOf(present.Spec)), parseImage(image)];
+  const before = present && parseImage(imageOf(present.Spec));
+  const after = parseImage(image);
   return !!before && before.domain === after?.domain && before.path === after.path;
 }

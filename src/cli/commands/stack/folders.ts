@@ -109,7 +109,8 @@ async function validateForOlderLeader(
   client: Client,
 ): Promise<readonly DataPlanFinding[]> {
   const decode = (spec: ServiceSpec) => decodeService(Reader.of(parseJson(toJson(spec)), "Spec"));
-  const [before, after] = [members.map(({ Spec }) => decode(Spec)), stack.services.map(({ spec }) => decode(spec))];
+  const before = members.map(({ Spec }) => decode(Spec));
+  const after = stack.services.map(({ spec }) => decode(spec));
   const ids = [...before, ...after].flatMap((spec) => writtenDataOf(spec).map(({ id }) => id));
   if (!ids.some(isBindFolder)) return [];
   const records = await fetchVolumeRecords(client);

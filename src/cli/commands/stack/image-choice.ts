@@ -135,7 +135,8 @@ function withPullLabel(
   nowMs: number,
 ): ServiceSpec {
   const image = imageOf(spec);
-  const [before, after] = [pullPolicyOf(present?.Labels, image), policy?.kind === "always" ? undefined : policy?.kind];
+  const before = pullPolicyOf(present?.Labels, image);
+  const after = policy?.kind === "always" ? undefined : policy?.kind;
   const actsAlike = before === after || (hasDigest(image) && before !== "never" && after !== "never");
   // Each update runs a job again.
   const stays = present !== undefined && taggedImageOf(present) === image && (actsAlike || isJob(spec));

@@ -134,7 +134,8 @@ export async function untilStopped(
   { client, io }: CommandContext,
   isAwaited = (_task: Task): boolean => true,
 ): Promise<void> {
-  let [fewest, movedAtMs] = [Number.POSITIVE_INFINITY, 0];
+  let fewest = Number.POSITIVE_INFINITY;
+  let movedAtMs = 0;
   const poll = () => Promise.all([listStackObjects(stack, "tasks", client), client.get<readonly Node[]>("/nodes")]);
   for (;;) {
     const [all, nodes] = await retryDuringOutage(poll, io);

@@ -37,7 +37,8 @@ export function siteTrial(
   freed: ReadonlyMap<string, string>,
 ): SiteTrial {
   const trial = routeTrial(spec, present, changes, freed);
-  const [labels, pending] = [{ ...trial.labels }, [...trial.pending]];
+  const labels = { ...trial.labels };
+  const pending = [...trial.pending];
   for (const { label, kind } of sitePayloads) {
     const text = labels[label.name];
     const change = changeOf(changes, kind, text, labels);

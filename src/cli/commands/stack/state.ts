@@ -35,7 +35,8 @@ export const stop = verb({
     if (flags.detach) return send("stop", stack, [], context);
     const waves = inWaves(await membersOf("stop", stack, context), (member, other) => dependsOn(other, member));
     for (const wave of waves) {
-      const [names, ids] = [wave.map(({ Name }) => Name), new Set(wave.map(({ ID }) => ID))];
+      const names = wave.map(({ Name }) => Name);
+      const ids = new Set(wave.map(({ ID }) => ID));
       // The last request covers the whole stack, because a deploy may have come between.
       const isLast = wave === waves.at(-1);
       await send("stop", stack, isLast ? [] : names, context);

@@ -61,7 +61,8 @@ export async function editedSpec(spec: SwarmSpec, flags: SpecValues, io: Io, fal
   const expiry = flags["cert-expiry"] ?? NodeCertExpiry;
   const heartbeat = flags["dispatcher-heartbeat"] ?? spec.Dispatcher.HeartbeatPeriod;
   const history = flags["task-history-limit"] ?? spec.Orchestration.TaskHistoryRetentionLimit;
-  const [proxies, balancers] = [subnetsIn(flags["trusted-proxy"]), subnetsIn(flags["proxy-protocol"])];
+  const proxies = subnetsIn(flags["trusted-proxy"]);
+  const balancers = subnetsIn(flags["proxy-protocol"]);
   return {
     ...spec,
     Orchestration: history === undefined || history === null ? {} : { TaskHistoryRetentionLimit: history },

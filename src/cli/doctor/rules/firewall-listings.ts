@@ -35,7 +35,10 @@ export function iptablesRules(listing: string): readonly FirewallRule[] {
     const values = (flag: string): string[] =>
       words.flatMap((word, at) => (word === flag && words[at - 1] !== "!" ? (words[at + 1] ?? []) : []));
     const [target = ""] = [...values("-j"), ...values("-g")];
-    const [source, destination, inDevice, outDevice] = [values("-s"), values("-d"), values("-i"), values("-o")];
+    const source = values("-s");
+    const destination = values("-d");
+    const inDevice = values("-i");
+    const outDevice = values("-o");
     const rule = { text, chain, source, destination, inDevice, outDevice, isUnconditional: /^-[jg] /.test(rest) };
     const usesSet = words.includes("--match-set");
     return managedChain.test(chain) ? [] : [{ ...rule, usesSet, target: iptablesTargets[target] ?? target }];
@@ -64,7 +67,8 @@ export function nftRules(listing: string): readonly FirewallRule[] {
   });
   const listed = objects.flatMap(({ rule }): Listed[] => {
     if (rule === undefined) return [];
-    const [table, statements] = [`${rule.family} ${rule.table}`, (rule.expr ?? []).filter(isRecord)];
+    const table = `${rule.family} ${rule.table}`;
+    const statements = (rule.expr ?? []).filter(isRecord);
     const matches = statements.map(({ match }) => match).filter(isRecord);
     const values = (...keys: readonly string[]): string[] =>
       matches.flatMap(({ op, left, right }) => (op !== "!=" && keys.includes(keyOf(left)) ? textsOf(right) : []));

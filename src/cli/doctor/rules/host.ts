@@ -119,7 +119,8 @@ function resticProblem({ resticVersions: [version] }: Host): CheckResult {
 /** The one command for all programs that the host lacks, and for these further packages. */
 export function installAllText(host: Host, ...further: readonly string[]): string {
   const lacking = needed.filter(({ names }) => names.some((name) => !host.programs.has(name)));
-  const [apt, dnf] = [lacking.map((each) => each.apt), lacking.map((each) => each.dnf ?? each.apt)];
+  const apt = lacking.map((each) => each.apt);
+  const dnf = lacking.map((each) => each.dnf ?? each.apt);
   return installText(host, [...apt, ...further].join(" "), [...dnf, ...further].join(" "));
 }
 

@@ -63,10 +63,8 @@ function tunnelBlocked(host: Host, { probes, udpPort }: Context): readonly Check
   // Two hosts of one cloud use its private network, and may not reach each other's public address.
   const failed = cut.filter(({ from, udp }) => !(udp === "open" && sharesRange(from, host)));
   const readable = closed.filter((path) => !cut.includes(path) && !sharesRange(path.from, host));
-  const [address, asUdp] = [
-    `${host.address}:${udpPort + 1}`,
-    (path: Path): Path => ({ ...path, udp: path.tunnel ?? "lost" }),
-  ];
+  const address = `${host.address}:${udpPort + 1}`;
+  const asUdp = (path: Path): Path => ({ ...path, udp: path.tunnel ?? "lost" });
   return [
     ...blocked("udp", address, host, failed.map(asUdp)),
     ...blocked("udp", address, host, readable.map(asUdp)).map(({ Message, Remedy = "" }) =>

@@ -83,7 +83,8 @@ function App() {
 
 function Page({ session, route: { page, id, tab } }: { session: Session; route: Route }) {
   const { board } = session;
-  const [service, node] = [board.services.get(id), board.nodes.get(id)];
+  const service = board.services.get(id);
+  const node = board.nodes.get(id);
   if (page === "") return <ClusterPage board={board} />;
   if (page === "services") return <ServicesPage board={board} />;
   if (page === "stacks") return <StacksPage board={board} />;

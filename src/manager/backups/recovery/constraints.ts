@@ -8,7 +8,8 @@ import { specOf, type View } from "../../../store/index.js";
 /** The constraints that ask for something which the only node lacks. Any worker has its role. */
 export function unmetConstraints(view: View, nodeId: string): readonly UnmetConstraint[] {
   const self = view.table("node").get(nodeId);
-  const [services, formerNodes] = [new Map<string, string[]>(), new Map<string, readonly string[]>()];
+  const services = new Map<string, string[]>();
+  const formerNodes = new Map<string, readonly string[]>();
   for (const service of view.table("service").all()) {
     for (const constraint of placementConstraints(specOf(view, service))) {
       const { key, equal, value } = constraint;

@@ -31,7 +31,8 @@ export function loaderOf(view: View, volume: string, taskAssignment: AssignmentO
   const { service, dump, row } = backupPlansOf(view).find(({ id }) => id === volume) ?? {};
   if (service === undefined || dump === undefined) return undefined;
   const spec = specOf(view, service);
-  const [argv, path] = [backupLoad.of(spec), backupDumpPath.of(spec) ?? dumpableDataOf(spec)[0]?.mount.target];
+  const argv = backupLoad.of(spec);
+  const path = backupDumpPath.of(spec) ?? dumpableDataOf(spec)[0]?.mount.target;
   const { id: serviceId, revision } = service;
   const slot = Math.max(1, row?.slot ?? 0);
   const own = taskAssignment(view, Task.fromPartial({ serviceId, revision, slot, desiredState: TaskState.RUNNING }));

@@ -93,7 +93,8 @@ export function liveHome(view: View, row: Volume | undefined): Node | undefined 
 /** Why the data would take room that the node's tasks need. The node that the data came from has had it before. */
 function crowding(node: Node, { volume, snapshot, answers }: NodeQuery): string | undefined {
   const answer = answers.find((each) => each.node.id === node.id);
-  const [bytes, freeBytes] = [spaceOf(snapshot), answer?.copies && answer.freeBytes];
+  const bytes = spaceOf(snapshot);
+  const freeBytes = answer?.copies && answer.freeBytes;
   if (freeBytes === undefined || isBindFolder(volume) || nodeName(node) === snapshot.hostname) return undefined;
   if (!crowdsTasks(bytes, freeBytes)) return undefined;
   return `its tasks would have only ${megabytes(freeBytes - bytes)} of free space left; select it with --node to restore there anyway`;

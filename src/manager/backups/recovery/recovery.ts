@@ -200,7 +200,8 @@ export class Recovery {
         return loss ? [[row, loss] as const] : [];
       });
     const all = [...store.table("volume").all()].map(({ id }) => id).sort();
-    const [folders, named] = [all.filter(isBindFolder), all.filter((id) => !isBindFolder(id))];
+    const folders = all.filter(isBindFolder);
+    const named = all.filter((id) => !isBindFolder(id));
     const doubtful = [
       ...lossesIn(named, await volumes.list({})),
       ...(folders.length > 0 ? lossesIn(folders, await volumes.list({ names: folders })) : []),

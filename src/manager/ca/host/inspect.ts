@@ -86,7 +86,9 @@ function parse(certificate: string): X509Certificate {
 /** Parses a subject. Node prints one `KEY=value` per line, and escapes characters that could fake a line. */
 function subjectFacts(subject: string): Pick<CertificateFacts, "nodeId" | "clusterId" | "role"> {
   const fields = new Map(subject.split("\n").map((line) => splitOnce(line)));
-  const [nodeId, clusterId, unit] = [fields.get("CN"), fields.get("O"), fields.get("OU")];
+  const nodeId = fields.get("CN");
+  const clusterId = fields.get("O");
+  const unit = fields.get("OU");
   if (!nodeId || !clusterId || (unit !== "swarm-manager" && unit !== "swarm-worker")) {
     throw new SwarmError("InvalidArgument", "the certificate does not identify a node, a swarm and a role");
   }

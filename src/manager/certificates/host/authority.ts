@@ -59,7 +59,8 @@ class AcmeAuthority implements Authority {
   }
 
   async renewalWindow(chain: string): Promise<RenewalWindow | undefined> {
-    const [base, id] = [await this.#client.urlOf("renewalInfo", this.#signal), renewalIdOf(chain)];
+    const base = await this.#client.urlOf("renewalInfo", this.#signal);
+    const id = renewalIdOf(chain);
     if (base === "" || id === undefined) return undefined;
     this.#last = await this.#client.get(`${base.replace(/\/$/, "")}/${id}`, this.#signal);
     return windowIn(this.#last);

@@ -128,7 +128,7 @@ export class AcmeClient {
   /** Repeats the request while its error may pass. A repeat is safe for each request of ACME. */
   async #send(build: (refusal?: Answer) => Promise<Request>, mayLag: boolean, signal: AbortSignal): Promise<Answer> {
     let answer: Answer | undefined;
-    for (let [tries, waitedMs] = [1, 0]; ; tries++) {
+    for (let tries = 1, waitedMs = 0; ; tries++) {
       const request = await build(answer);
       await this.#turn(request, signal);
       answer = await this.#transport.send(request, signal).catch((error: unknown) => {

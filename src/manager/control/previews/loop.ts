@@ -56,7 +56,8 @@ export class PreviewLoop extends LeaderLoop<PreviewLoopModules> {
   /** How long this manager has led without a jump of its wall clock. */
   #steadyMs(): number {
     const { clock } = this.modules;
-    const [nowMs, offsetMs] = [clock.monotonic(), clock.now() - clock.monotonic()];
+    const nowMs = clock.monotonic();
+    const offsetMs = clock.now() - clock.monotonic();
     const isSteady = this.#steady && Math.abs(offsetMs - this.#steady.offsetMs) < jumpMinMs;
     this.#steady = { sinceMs: isSteady ? (this.#steady?.sinceMs ?? nowMs) : nowMs, offsetMs };
     return nowMs - this.#steady.sinceMs;

@@ -144,7 +144,8 @@ export class PreviewRemoval {
     const stack = this.#stack;
     const row = tx.table("stack").get(stack);
     if (!row?.preview?.removal) return;
-    const [users, staying] = [volumeUsers(tx), new Set([...this.#cleared.values()].flat())];
+    const users = volumeUsers(tx);
+    const staying = new Set([...this.#cleared.values()].flat());
     for (const { id, stack: owner = stack, move } of [...tx.table("volume").all()])
       if (this.#isOwn(id, owner) && !move && !users.has(id) && !staying.has(id)) tx.delete("volume", id);
     const named = revisionsByImage(tx);

@@ -41,7 +41,8 @@ export async function clearNode(
 
   const rest = await list();
   if (rest === undefined) return silent;
-  const [own, evaluate] = [rest.filter(isOwn), freeIn(store)];
+  const own = rest.filter(isOwn);
+  const evaluate = freeIn(store);
   const names = own.flatMap((copy) => (evaluate(copy) === true ? copy.name : []));
   const { errors } = names.length === 0 ? { errors: [] } : await volumes.remove(node.id, names);
   const [blocker] = [

@@ -36,7 +36,8 @@ export function mayHaveWritten(stack: Stack, service: Service, nowMs: number): b
 }
 
 function hadTimeToWrite(task: Task, nowMs: number): boolean {
-  const [state, { restart, status }] = [stateOf(task), task];
+  const state = stateOf(task);
+  const { restart, status } = task;
   if (state < TaskState.STARTING || state === TaskState.REJECTED) return false;
   if (!isTerminal(state)) return !restart?.backoffMs || Math.abs(nowMs - statusAtMs(task)) >= writesAfterMs;
   if (isUnhealthyError(status?.err)) return true;

@@ -50,7 +50,8 @@ export function needsRelease(stack: Stack, { auto, isDirty }: ReleaseOrigin): bo
 /** Names the changes by hand that a deploy replaces. `rotated`: the secrets and configs that it gives new content. */
 export function droppedHotfixes(before: Stack, after: Stack, rotated: readonly string[]): readonly string[] {
   return before.differences().flatMap(({ name, changes }) => {
-    const [old, next] = [before.services.get(name), after.services.get(name)];
+    const old = before.services.get(name);
+    const next = after.services.get(name);
     if (!old !== !next && changes[0] === (old ? "added" : "removed"))
       return `${name} was ${changes[0]} manually, and this deploy ${old ? "removes it" : "recreates it"}.`;
     if (!old || !next) return [];

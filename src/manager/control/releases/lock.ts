@@ -30,7 +30,8 @@ export function takeLock(
   nowMs: number,
 ): Denial | undefined {
   const { origin, isRemoval, preview } = request;
-  const [present, isOnlyCovered] = [previewOf(tx, id), deployerOf(tx)?.manages(id) === false];
+  const present = previewOf(tx, id);
+  const isOnlyCovered = deployerOf(tx)?.manages(id) === false;
   const run = { ...origin, isOfPreview: (preview ?? present) !== undefined || isOnlyCovered, isRemoval };
   const skipped = supersededText(tx, id, run, nowMs);
   if (skipped) return { skipped };
@@ -57,7 +58,8 @@ export const heldError = (text: string) => new SwarmError("FailedPrecondition", 
 
 /** The removal of a preview counts as a lock. A caller waits for it, unless the removal itself waits. */
 export function requireUnlocked(view: View, stack: string): void {
-  const [lock, removal] = [view.table("stackLock").get(stack), previewOf(view, stack)?.removal];
+  const lock = view.table("stackLock").get(stack);
+  const removal = previewOf(view, stack)?.removal;
   if (removal?.obstacle)
     throw new SwarmError(
       "FailedPrecondition",

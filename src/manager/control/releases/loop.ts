@@ -113,7 +113,8 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
   /** Stores the result of a release that no longer has its lock. */
   async #evaluate(name: string): Promise<void> {
     const { store, writer, evaluate } = this.modules;
-    const [lock, [release]] = [store.table("stackLock").get(name), releasesOf(store, name)];
+    const lock = store.table("stackLock").get(name);
+    const [release] = releasesOf(store, name);
     if (lock === undefined && release?.result !== "deploying") this.#open.delete(name);
     if (lock?.release || release?.result !== "deploying") return;
     const conclusion = conclusionOf(new Stack(store, name), release, evaluate());
@@ -127,7 +128,8 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
   async #rollBack(lock: StackLock): Promise<void> {
     const { store, evaluate } = this.modules;
     const stack = new Stack(store, lock.id);
-    const [release, steps = []] = [stack.release(lock.release), lock.rollback?.steps];
+    const release = stack.release(lock.release);
+    const steps = lock.rollback?.steps ?? [];
     invariant(release !== undefined, "a rollback has its release", { stack: lock.id });
     const next = this.#unchangedMs(lock) >= stepWaitMaxMs ? overdue : nextOfRollback(stack, release, steps, evaluate());
     if ("result" in next) return this.#whileHeld(lock, (tx, held) => endLock(tx, held, next.result, next.error));

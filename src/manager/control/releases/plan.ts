@@ -142,7 +142,8 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
     const isOther = service === undefined || !stack.runsOnce(service);
     return { warnings: isOther ? [`${name} is not rolled back, because that would run the job again.`] : [] };
   }
-  const [released, present] = [stack.specOf(member), service && stack.specOf(service)];
+  const released = stack.specOf(member);
+  const present = service && stack.specOf(service);
   const keepsReplicas = present !== undefined && wasScaled(stack, name, present);
   const spec = restoredSpec(stack.view, released, present, keepsReplicas);
   const fields = { name, after, keepsReplicas, id: revisionId(member.serviceId, member.revision) };

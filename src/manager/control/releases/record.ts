@@ -19,7 +19,8 @@ export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T)
   const written = [...names].filter((name) => before.services.get(name) !== after.services.get(name));
   if (written.length === 0) return result;
   const changed = written.filter((name) => {
-    const [old, now] = [before.services.get(name), after.services.get(name)];
+    const old = before.services.get(name);
+    const now = after.services.get(name);
     return lock.rollback || !old || !now || releaseChanges(before.specOf(old), after.specOf(now)).length > 0;
   });
   const release = before.release(lock.release) ?? (changed.length > 0 ? openRelease(tx, before, lock) : undefined);
@@ -108,7 +109,8 @@ function addRelease(tx: Transaction, stack: string, fields: Partial<Release> & {
 
 /** The releases to delete. No series of failures pushes out the targets of a rollback. */
 function surplus(newestFirst: readonly Release[]): readonly Release[] {
-  const [newest, good] = [newestFirst[0], newestFirst.find(({ result }) => result === "converged")];
+  const newest = newestFirst[0];
+  const good = newestFirst.find(({ result }) => result === "converged");
   const needed = [good?.number, good?.previous, newest?.rollbackTo];
   return newestFirst.slice(releasesKept).filter(({ number }) => !needed.includes(number));
 }

@@ -69,7 +69,8 @@ export class Stack {
 
   /** How the service differs from the release. */
   changesSince(release: Release | undefined, name: string): readonly string[] {
-    const [before, service] = [this.specIn(release, name), this.services.get(name)];
+    const before = this.specIn(release, name);
+    const service = this.services.get(name);
     if (before && service) return this.changesBetween(before, this.specOf(service));
     return before ? ["removed"] : service ? ["added"] : [];
   }

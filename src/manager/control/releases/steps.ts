@@ -95,7 +95,8 @@ function returnToSpec(tx: Transaction, stack: Stack, service: Service, spec: Ser
 /** Services of other stacks follow at once, as they did in the deploy. */
 function restorePayload(tx: Transaction, stack: Stack, kind: PayloadKind, { id, name }: RollbackStep): void {
   const versions = versionsOf(tx, kind, name);
-  const [current, version] = [versions[0], versions.find((each) => each.id === id)];
+  const current = versions[0];
+  const version = versions.find((each) => each.id === id);
   if (!current || !version) throw new SwarmError("NotFound", "a user has removed the version that this release used");
   const spec = PayloadSpec.fromPartial({ ...version.spec, annotations: current.spec?.annotations });
   tx.put(kind, { ...version, spec, number: current.number + 1 });

@@ -30,7 +30,8 @@ import { makeRoom } from "../make-room.js";
 import { otherClaims } from "./sites.js";
 
 /** The bounds of format 5. */
-const [stacksMax, routesMax] = [1_000, 200];
+const stacksMax = 1_000;
+const routesMax = 200;
 
 export interface LabelChange {
   readonly serviceId: string;
@@ -84,7 +85,8 @@ export function isOfDeploy(row: Protection, { key }: SiteGuard, { after, deployS
 
 /** Finds the service whose guard the spec would lose: its own, or that of a route which it takes. */
 function holderOf(view: View, change: LabelChange, { label, valueIn }: SiteGuard) {
-  const [{ serviceId, before, after }, gained] = [change, gainedRoutes(change)];
+  const { serviceId, before, after } = change;
+  const gained = gainedRoutes(change);
   const givers = (gained.length > 0 ? otherClaims(view, serviceId) : [])
     .filter((other) => !other.redirectTo && gained.some((each) => claimsCollide(each, other)))
     .map(({ service }) => specOf(view, service));
@@ -112,7 +114,8 @@ function refuseOpenPath(view: View, change: LabelChange, guard: SiteGuard): void
 
 /** Notes the protected routes that a service gives up or gains, and forgets the routes that it opens on purpose. */
 function recordLeftGuards(tx: Transaction, { serviceId, before, after }: SpecChange): void {
-  const [id, known] = [leftGuardsId(after ?? before), leftOf(tx, after ?? before)];
+  const id = leftGuardsId(after ?? before);
+  const known = leftOf(tx, after ?? before);
   // An automatic rollback drops the gained routes, and control does not see it.
   const noted = before ? [...leftBy(tx, serviceId, before, after), ...leftBy(tx, serviceId, after, before)] : [];
   const isOpened = (each: LeftGuard): boolean => [before, after].some((spec) => opens(tx, serviceId, spec, each));

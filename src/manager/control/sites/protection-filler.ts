@@ -22,10 +22,13 @@ export class ProtectionFiller extends LeaderLoop {
 function fillProtection(tx: Transaction): void {
   const { cluster } = tx;
   if (!cluster?.isFillingProtection) return;
-  const [wanted, table] = [rowsOfLabels(tx), tx.table("protection")];
-  let [writes, bytes] = [0, 0];
+  const wanted = rowsOfLabels(tx);
+  const table = tx.table("protection");
+  let writes = 0;
+  let bytes = 0;
   for (const id of new Set([...wanted.keys(), ...[...table.all()].map((row) => row.id)])) {
-    const [row, stored] = [wanted.get(id), table.get(id)];
+    const row = wanted.get(id);
+    const stored = table.get(id);
     if (row && stored && deepEqual({ ...row, meta: stored.meta }, stored)) continue;
     if ((writes += 1) > writesMax || (bytes += JSON.stringify(row ?? id).length) > bytesMax) return;
     if (row) tx.put("protection", row);

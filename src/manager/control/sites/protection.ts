@@ -80,7 +80,8 @@ export function putProtection(tx: Transaction, id: string, fields: Partial<Prote
 
 /** Handles a spec without the label. A new route gets the guard of a wider route, unless the same deploy has set that. */
 function inherit(tx: Transaction, change: LabelChange, guard: SiteGuard): void {
-  const [{ before, after }, rows] = [change, tx.table("protection")];
+  const { before, after } = change;
+  const rows = tx.table("protection");
   if (before?.sites && guard.valueIn(before)) throw forgottenLabelError(guard, nameOf(before), true);
   const had = new Set(routesOf(before).map(routeKey));
   for (const route of routesOf(after)) {
@@ -211,7 +212,8 @@ function warningOf(
   service: string,
   added?: ReadonlySet<string>,
 ) {
-  const [key, { noun, label, open }] = [routeKey(route), guard];
+  const key = routeKey(route);
+  const { noun, label, open } = guard;
   const own = rows.get(key)?.[guard.key];
   const wider = inheritedRows(withoutRow(rows, route), guard, route).find(({ id }) => added?.has(id) ?? true);
   if (wider === undefined || (own ? !own.isOpen : added)) return [];

@@ -94,7 +94,8 @@ export function withAskedSites(view: View, asked: ServiceSpec, stored: ServiceSp
 export function checkEndpoint(view: View, serviceId: string, spec: ServiceSpec): void {
   checkPorts(view, serviceId, spec);
   checkHiddenRange(view, serviceId, spec);
-  const [port, hasSites] = [proxyPortOf(spec), siteClaimsOf(spec).length > 0];
+  const port = proxyPortOf(spec);
+  const hasSites = siteClaimsOf(spec).length > 0;
   if (port === undefined && !hasSites) return;
   if (port !== undefined && hasSites) {
     const why = `needs port ${port} on every node for the proxy, so the service must not publish it`;

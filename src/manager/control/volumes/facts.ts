@@ -40,7 +40,8 @@ export class NodeFacts implements DataFacts {
   async settle<T>(volumes: Pick<NodeVolumes, "list">, clock: Clock, validate: () => T): Promise<T> {
     for (;;) {
       const result = validate();
-      const [names, searched] = [[...this.#open.looks], [...this.#open.searches]];
+      const names = [...this.#open.looks];
+      const searched = [...this.#open.searches];
       if (names.length + searched.length === 0) return result;
       for (const open of Object.values(this.#open)) open.clear();
       const answers = names.length === 0 ? [] : await volumes.list({ names, withinMs: lookTimeoutMs });

@@ -60,10 +60,12 @@ export function recordFolders(tx: Transaction, { before, after, searched }: Fold
   if (!mayWrite(tx, "mountedFolder")) return;
   const foldersOf = (spec: ServiceSpec | undefined) =>
     (spec ? writtenDataOf(spec) : []).map(({ id }) => id).filter(isFolderPath);
-  const [old, next] = [foldersOf(before), foldersOf(after)];
+  const old = foldersOf(before);
+  const next = foldersOf(after);
   for (const path of new Set([...old, ...next, ...(searched?.keys() ?? [])])) {
     const id = withPlainSlashes(path);
-    const [row, isOnlyRead] = [tx.table("mountedFolder").get(id), searched?.get(path)];
+    const row = tx.table("mountedFolder").get(id);
+    const isOnlyRead = searched?.get(path);
     // A later checkout in the same place has newer files, which no task wrote.
     if (isOnlyRead && old.includes(path) && !next.includes(path) && servicesWriting(tx, path).length <= 1) {
       if (row) tx.delete("mountedFolder", id);

@@ -102,7 +102,8 @@ export function validateMountedData(
   const shared = conflicts.flatMap((conflict): ChangeFinding | readonly [] => {
     const { service: other, id, ids, target, hasHome, isSameService } = conflict;
     if (!hasHome && (facts?.isOnlyRead(ids[1]) ?? true)) return [];
-    const [writes, remedies] = [`${other} already writes the ${dataName(id)}`, conflictRemedies(conflict)];
+    const writes = `${other} already writes the ${dataName(id)}`;
+    const remedies = conflictRemedies(conflict);
     // Facts decide that there is a finding. Two guesses spare a refusal: different programs may share files on purpose,
     // and a user's own edit of settings looks like a task's write.
     if (isSameService && !bringsSettings(target))
@@ -175,7 +176,8 @@ function readOnlyLeft(view: View, { before, after, staying }: DataChange, facts:
   const isSeen = (id: string) => [...after, ...staying].some((spec) => dataUsesOf(spec).some((use) => use.id === id));
   return before.flatMap((spec) =>
     dataUsesOf(spec).flatMap(({ id, kind, mount }) => {
-      const [service, row] = [nameOf(spec), view.table("volume").get(id)];
+      const service = nameOf(spec);
+      const row = view.table("volume").get(id);
       if (kind === "data" || mount.files || !row?.home || row.service !== service || isSeen(id)) return [];
       const text = `${service} no longer mounts the ${dataName(id)}. Its files stay on their node`;
       return facts.isWritten(id) ? { service, text } : [];
@@ -185,7 +187,8 @@ function readOnlyLeft(view: View, { before, after, staying }: DataChange, facts:
 
 /** Warns of data that is new to a service, if only a backup has it, or if its volume binds a local folder. */
 function firstUses(view: View, spec: ServiceSpec, before: ServiceSpec | undefined, facts: NodeFacts) {
-  const [service, known] = [nameOf(spec), before ? dataUsesOf(before, "").map(({ id }) => id) : []];
+  const service = nameOf(spec);
+  const known = before ? dataUsesOf(before, "").map(({ id }) => id) : [];
   return localDataOf(spec, "", 1).flatMap(({ id, folder = id, isOnlyCopy }): ChangeFinding | readonly [] => {
     if (!isOnlyCopy || known.includes(id)) return [];
     if (folder !== id && !facts.isShared(folder)) {

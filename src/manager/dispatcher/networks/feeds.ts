@@ -182,7 +182,8 @@ function serviceChanged(service: Service | undefined, previous: Service | undefi
 }
 
 function nodeEndpointChanged(node: Node | undefined, previous: Node | undefined): boolean {
-  const [now, before] = [node?.description, previous?.description];
+  const now = node?.description;
+  const before = previous?.description;
   if (node?.status?.state !== previous?.status?.state) return true;
   if (now?.overlay?.wireguardKey !== before?.overlay?.wireguardKey) return true;
   if (!deepEqual(now?.overlay?.legacyBridges, before?.overlay?.legacyBridges)) return true;

@@ -87,7 +87,8 @@ export class NetworkSet {
   next(): NetworkChange | undefined {
     if (this.#parts.length === 0) this.#diffTouched();
     if (this.#parts.length === 0 && this.#roundOfParts === undefined) return undefined;
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     for (const part of this.#parts) {
       bytes += sizeOf(part);
       if (count > 0 && bytes > partBytesMax) break;
@@ -137,8 +138,10 @@ function emptyPart(networkId: string, digest: number): NetworkPart {
 /** Splits changes so that each part fits into a message. Each part has the digest of the rows after it. */
 function partsOf(networkId: string, before: number, changes: readonly RowDifference[]): readonly NetworkPart[] {
   const parts: NetworkPart[] = [];
-  let [digest, bytes] = [before, 0];
-  let [rows, removed]: [Buffer[], string[]] = [[], []];
+  let digest = before;
+  let bytes = 0;
+  let rows: Buffer[] = [];
+  let removed: string[] = [];
   const cut = (): void => {
     if (rows.length + removed.length > 0) parts.push({ ...emptyPart(networkId, digest), rows, removed });
     [rows, removed, bytes] = [[], [], 0];

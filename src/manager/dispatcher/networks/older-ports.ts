@@ -12,7 +12,8 @@ import { taskSpecOf, type View } from "../../../store/index.js";
 export function olderPortsOf(view: View, task: Task): readonly MeshPort[] {
   const ports = view.table("service").get(task.serviceId)?.endpoint?.ports ?? [];
   const own = ingressPortsOf(taskSpecOf(view, task));
-  const [byNumber, byTarget] = [groupBy(own, (each) => each.publishedPort), groupBy(own, (each) => each.targetPort)];
+  const byNumber = groupBy(own, (each) => each.publishedPort);
+  const byTarget = groupBy(own, (each) => each.targetPort);
   return ports.flatMap(({ protocol, publishedPort, targetPort, hostIp }) => {
     const isAsOpen = (each: PortConfig) =>
       each.protocol === protocol && ((each.hostIp ?? "0.0.0.0") === "0.0.0.0" || each.hostIp === hostIp);

@@ -180,7 +180,8 @@ function routesOf(
   task: Task | undefined,
 ): Pick<NetworkEndpoint, "routed" | "older"> {
   if (task === undefined || endedAt || !isIngress(view, networkId)) return {};
-  const [ports, older] = [routedPortsOf(taskSpecOf(view, task)), olderPortsOf(view, task)];
+  const ports = routedPortsOf(taskSpecOf(view, task));
+  const older = olderPortsOf(view, task);
   return {
     ...(ports.length > 0 && { routed: { ports, isCanary: roleOf(task) === "canary" } }),
     ...(older.length > 0 && { older: { ports: older } }),

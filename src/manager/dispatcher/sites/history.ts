@@ -41,7 +41,8 @@ export class RequestHistory {
 
   /** Leaves out the first and the last step, which are incomplete. */
   of(serviceId: string): readonly RequestPoint[] {
-    const [nowMs, wallMs] = [this.#clock.monotonic(), this.#clock.now()];
+    const nowMs = this.#clock.monotonic();
+    const wallMs = this.#clock.now();
     const end = Math.floor((nowMs - settleMs) / stepMs);
     const first = Math.max(Math.min(...this.#steps.keys()) + 1, end - historyMs / stepMs);
     return Array.from({ length: Math.max(0, end - first) }, (_, at) => {

@@ -42,10 +42,12 @@ export const emptyConfig: ProxyConfig = {
 
 /** Each part that equals its part of `before` is the same object, and so is the whole. */
 export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
-  const [routed, certificates] = [new Map<string, ProxySite>(), new Map<string, ProxyCertificate>()];
+  const routed = new Map<string, ProxySite>();
+  const certificates = new Map<string, ProxyCertificate>();
   for (const site of sitesOf(view)) {
     const certificate = site.isTls ? certificateOf(view, site) : undefined;
-    const [{ name }, redirectTo] = [site, site.claims[0]?.redirectTo ?? ""];
+    const { name } = site;
+    const redirectTo = site.claims[0]?.redirectTo ?? "";
     // A route stays as it was until the allocator has given its new target a port.
     const former = ({ path, service }: ServiceClaim) => {
       const route = before.routed.get(name)?.routes.find((each) => each.path === path);

@@ -53,7 +53,8 @@ export class SiteRequestCounts implements RequestFacts {
     this.#history.add(routed, periodMs);
     for (const { serviceId, isCanary, ...reported } of routed) {
       const count = { requests: reported.requests, errors: Math.min(reported.errors, reported.requests) };
-      const [totals, side] = [this.totalOf(serviceId), isCanary ? "canary" : "stable"] as const;
+      const totals = this.totalOf(serviceId);
+      const side = isCanary ? "canary" : "stable";
       this.#totals.set(serviceId, { ...totals, [side]: sum(totals[side], count) });
       byService.set(serviceId, sum(byService.get(serviceId) ?? none, count));
     }

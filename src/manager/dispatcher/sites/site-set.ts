@@ -73,7 +73,8 @@ function partsOf(number: number, from: ProxyConfig | undefined, to: ProxyConfig)
     removedCertificates: [] as string[],
     rules: { changed: [] as ProxyRules[], removed: [] as string[] },
   });
-  let [part, bytes] = [newPart(), 0];
+  let part = newPart();
+  let bytes = 0;
   const parts: SiteChange[] = [];
   const withRoom = (size: number): typeof part => {
     if (bytes > 0 && bytes + size > partBytesMax) {

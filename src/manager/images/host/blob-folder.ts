@@ -89,7 +89,8 @@ export class BlobFolder implements Blobs {
       const present = await this.list();
       for (const name of await readdir(folder)) {
         const [, hash, length] = fileName.exec(name) ?? [];
-        const [digest, path] = [`sha256:${hash}`, join(folder, name)];
+        const digest = `sha256:${hash}`;
+        const path = join(folder, name);
         if (digests.includes(digest) && !present.has(digest)) await this.put(digest, chunksOf(path), Number(length));
         await rm(path, { recursive: true });
       }
@@ -157,7 +158,8 @@ export class BlobFolder implements Blobs {
 
   /** Resolves with the name that the file gets. */
   async #write(partial: string, digest: string, gzip: Bytes, bytesMax: number): Promise<string> {
-    const [packed, unpacked] = [createHash("sha256"), createHash("sha256")];
+    const packed = createHash("sha256");
+    const unpacked = createHash("sha256");
     let bytes = 0;
     const file = await open(this.#path(partial), "wx", 0o600);
     try {
@@ -182,7 +184,8 @@ export class BlobFolder implements Blobs {
 
   /** Passes the chunks on when they are in the file. */
   async *#copied(chunks: Bytes, file: FileHandle, onChunk: (chunk: Uint8Array) => void, bytesMax: number): Bytes {
-    let [written, checkedUpTo] = [0, 0];
+    let written = 0;
+    let checkedUpTo = 0;
     for await (const chunk of chunks) {
       written += chunk.length;
       // gzip makes random bytes only slightly longer. Far more can only be padding.

@@ -140,7 +140,8 @@ export function backupNote(view: View, service: Service): Note | undefined {
   if (schedule === "off") return note("waiting", "off", "Its volumes are not backed up.");
   const dumped = dumpedVolumeOf(spec, service.id, 1);
   const names = volumes.map((id) => (id === dumped ? `${id} (as a dump)` : id));
-  const [when, keep] = [schedule?.text ?? backupDefaults.schedule, backupKeep.of(spec) ?? backupDefaults.keepMs];
+  const when = schedule?.text ?? backupDefaults.schedule;
+  const keep = backupKeep.of(spec) ?? backupDefaults.keepMs;
   const sentences = [
     ...(names.length > 0
       ? [

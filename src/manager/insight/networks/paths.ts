@@ -51,7 +51,8 @@ export const pathKinds = {
     find(node, swarm) {
       const peers = ownPeersOf(node, linksOf(swarm).behindNat, () => 0);
       if (peers.length === 0) return undefined;
-      const [name, port] = [nodeName(node), tunnelPortOf(swarm.view)];
+      const name = nodeName(node);
+      const port = tunnelPortOf(swarm.view);
       return {
         severity: "failure",
         message: `${name} cannot reach ${namesOf(peers)}, and they are all behind NAT. New tasks are scheduled on other nodes if possible.`,
@@ -73,7 +74,9 @@ export function isLostBehindNat(node: Node, { lostPeer, isProxyBlocked }: Networ
 }
 
 function readableFinding(node: Node, peers: readonly Node[], view: View): ProblemReport {
-  const [name, port, blocker] = [nodeName(node), tunnelPortOf(view), blockerOf(node)];
+  const name = nodeName(node);
+  const port = tunnelPortOf(view);
+  const blocker = blockerOf(node);
   const cause = blocker?.cause ?? `WireGuard gets no response on ${port}/udp`;
   return {
     severity: "warning",

@@ -92,7 +92,8 @@ export function* planChange(
   const isUpdate = previous !== undefined && !request.options.rollback;
   const Losses = isUpdate ? unnamedLosses(before, specOf(before, previous), spec).map(findingText) : [];
   const Notes = plannedNotes(draft, service, nowMs);
-  const [from, to] = [previous && heldSpecOf(before, previous), heldSpecOf(draft, service, spec)];
+  const from = previous && heldSpecOf(before, previous);
+  const to = heldSpecOf(draft, service, spec);
   return {
     before: from,
     after: to,

@@ -36,7 +36,8 @@ export async function rebalancePlan(
 }
 
 function plannedStep(view: View, { subject, taskId, from, to, cause }: RebalanceStep): PlannedTaskMove | undefined {
-  const [service, task] = [view.table("service").get(subject.group.serviceId), view.table("task").get(taskId)];
+  const service = view.table("service").get(subject.group.serviceId);
+  const task = view.table("task").get(taskId);
   if (service === undefined || task === undefined) return undefined;
   const { order } = effectiveUpdateConfig(specOf(view, service), false);
   return {

@@ -183,7 +183,8 @@ export const nodeKinds = {
 } satisfies ProblemKinds<Node>;
 
 function overlayRemedies(node: Node, missing: string): ProblemReport["remedies"] {
-  const [name, lost] = [nodeName(node), lostAddressOf(node)];
+  const name = nodeName(node);
+  const lost = lostAddressOf(node);
   // @compat 0.5: it needs its IPv4 address on a device.
   const upgrade = node.description?.overlay?.own
     ? []

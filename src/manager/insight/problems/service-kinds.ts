@@ -242,7 +242,8 @@ export const serviceKinds = {
     find(facts) {
       const { service, spec } = facts;
       if (!isJob(spec)) return undefined;
-      const [note, [failure]] = [facts.warnings.find(isAboutFailedRun), facts.failures];
+      const note = facts.warnings.find(isAboutFailedRun);
+      const [failure] = facts.failures;
       const text = note?.Message ?? (failure && failureText(failure));
       if (text === undefined) return undefined;
       const again = isScheduled(service) ? "skep job run" : "skep service update --force";

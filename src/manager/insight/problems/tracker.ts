@@ -138,7 +138,8 @@ class ProblemTracker {
   }
 
   #keep(swarm: SwarmFacts, state: string, found: readonly Found[]): Scan {
-    const [{ nowMs }, last] = [swarm, this.#last];
+    const { nowMs } = swarm;
+    const last = this.#last;
     // A clock that was set back must not leave a start in the future.
     const startOf = ({ id, sinceMs }: Found): number => Math.min(last?.startsMs.get(id) ?? (sinceMs || nowMs), nowMs);
     const startsMs = new Map(found.map((each) => [each.id, startOf(each)]));

@@ -33,10 +33,12 @@ export class AccessLogs {
     const share = Math.floor(Math.min(bytesMax.node, bytesMax.all / nodes.length));
     const aliases = this.#proxies.aliases().filter((id) => services.has(serviceOfAlias(id)));
     const asked = { serviceIds: [...services.keys(), ...aliases], site, linesMax: tail, bytesMax: share };
-    const [entries, Missing]: [SiteLogEntry[], SiteLog["Missing"][number][]] = [[], []];
+    const entries: SiteLogEntry[] = [];
+    const Missing: SiteLog["Missing"][number][] = [];
     let isCut = false;
     const reads = nodes.map(async (node) => {
-      const [key, Node] = [node.id.slice(0, keyLength), nodeName(node)];
+      const key = node.id.slice(0, keyLength);
+      const Node = nodeName(node);
       const value = { ...asked, after: positions.get(key) ?? 0 };
       const answer = await this.#calls.call(node, { $case: "readAccessLog", value }, { withinMs });
       if ("kind" in answer) return void Missing.push({ Node, Reason: answer.message });

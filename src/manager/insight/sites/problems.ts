@@ -38,7 +38,8 @@ export const siteKinds = {
     about: "A new task does not listen on the port of its route, so it gets no requests.",
     find({ service, running }, { view, nowMs }) {
       const severity = running === 0 ? "failure" : "warning";
-      const [closed, start] = [closedRouteOf(view, service, nowMs), dataStartOf(view, service, nowMs)];
+      const closed = closedRouteOf(view, service, nowMs);
+      const start = dataStartOf(view, service, nowMs);
       if (start?.isOverdue && start.isClosed && !closed?.isOverdue)
         return { severity, message: start.text, remedies: start.remedies, sinceMs: start.sinceMs };
       if (!closed?.isOverdue) return undefined;

@@ -69,7 +69,8 @@ export class ProtectionEvaluator {
   /** Returns the paths that the service does not get, and the published ports that stay closed. */
   findingsOf(service: Service): readonly ProblemReport[] {
     const paths = (this.#parts.get(service.id) ?? []).flatMap((part): ProblemReport | [] => {
-      const [key, [first]] = [routeKey(part), part.lacking];
+      const key = routeKey(part);
+      const [first] = part.lacking;
       if (first === undefined) return [];
       const isWhole = key === routeKey(part.route);
       const labels = part.lacking.map(({ guard }) => guard.label.name).join(" and ");
@@ -114,7 +115,8 @@ const isSame = (a: HeldGuard) => (b: HeldGuard) => a.guard === b.guard && a.rout
 
 /** Returns a sentence for each route of the service that has a guard. */
 export function protectionForecast(draft: View, service: Service): readonly string[] {
-  const [spec, rows] = [specOf(draft, service), protectionsOf(draft)];
+  const spec = specOf(draft, service);
+  const rows = protectionsOf(draft);
   return routesOf(spec).flatMap((route) => {
     const guards = guardsAt(rows, spec, route).map(({ guard, value, route: owner }) => {
       if (owner !== routeKey(route)) return `the ${guard.noun} of ${owner}`;

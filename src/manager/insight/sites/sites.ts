@@ -246,10 +246,8 @@ function reachAssessment(
 }
 
 function absenceAssessment(absent: readonly AbsentProxy[], isGuarded: boolean): Assessment | undefined {
-  const [silent, unable] = [
-    absent.filter(({ cause }) => cause === "silent"),
-    absent.filter(({ cause }) => cause === "unable"),
-  ];
+  const silent = absent.filter(({ cause }) => cause === "silent");
+  const unable = absent.filter(({ cause }) => cause === "unable");
   const node = (silent[0] ?? unable[0])?.node;
   if (node === undefined) return undefined;
   const reasons = [

@@ -69,7 +69,8 @@ function enforce(tx: Transaction, nodeId: string, now: WallTime): number {
   const placed = [...tx.table("task").by("node", nodeId)].flatMap((task) => {
     if (task.serviceId === "") return [];
     const isInOverlay = [...tx.table("address").by("owner", task.id)].length > 0;
-    const [taskSpec, current] = [taskSpecOf(tx, task), currentSpecFor(tx, task)];
+    const taskSpec = taskSpecOf(tx, task);
+    const current = currentSpecFor(tx, task);
     const waitsForMove = volumesToMove(tx, current ?? taskSpec, task)[0]?.home === nodeId;
     return [{ task, taskSpec, current, isInOverlay, waitsForMove }];
   });

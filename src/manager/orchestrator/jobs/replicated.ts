@@ -68,7 +68,8 @@ function countJobSlots(context: ServiceContext, tasks: readonly Task[]): JobCoun
       // have replaced it.
     } else if (endedByItself(state) || isLastAttempt(context, task)) phase.isFinished = true;
   }
-  let [finished, busy] = [0, 0];
+  let finished = 0;
+  let busy = 0;
   for (const { isLive, isFinished, hasStoppingTask } of phases.values()) {
     if (isFinished && !isLive) finished += 1;
     if (isLive || hasStoppingTask) busy += 1;

@@ -30,7 +30,8 @@ export function canRun(view: View, { id: serviceId }: Service, revision: number,
 export function needsRoomOf(view: View, candidate: Task, old: Task): boolean {
   const node = view.table("node").get(old.nodeId);
   if (node === undefined) return false;
-  const [request, info] = [placementRequestOfTask(view, candidate), nodeInfoOf(view, node)];
+  const request = placementRequestOfTask(view, candidate);
+  const info = nodeInfoOf(view, node);
   if (firstFilterFailure(request, info) === undefined) return false;
   info.remove(old.id);
   if (firstFilterFailure(request, info) !== undefined) return false;

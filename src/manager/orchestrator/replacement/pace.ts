@@ -38,7 +38,8 @@ export function pace(context: ServiceContext, slots: readonly Slot[], returnMs: 
     if (leftMs > 0) requeueAfterMs = Math.min(requeueAfterMs, leftMs);
     return leftMs === 0;
   };
-  let [settled, recent] = [0, 0];
+  let settled = 0;
+  let recent = 0;
   for (const { replica } of slots) {
     const task = replica.find((each) => isLive(each) && !isUnreachable(context, each));
     if (task === undefined) continue;

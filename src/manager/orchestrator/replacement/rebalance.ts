@@ -21,7 +21,8 @@ export function isRebalanced(context: ServiceContext, task: Task, slot: readonly
 }
 
 export function decideRebalance(context: ServiceContext, old: Task, slot: readonly Task[]): RuleDecision {
-  const [request, candidate] = [requestOf(context), candidateFor(old, slot)];
+  const request = requestOf(context);
+  const candidate = candidateFor(old, slot);
   if (candidate === undefined) return request ? begin(context, request, slot) : wait;
   if (request?.taskId !== candidate.id) return { kind: "wait", step: removeStep(candidate) };
   if (candidate.nodeId !== request.toNodeId || isUnreachable(context, candidate)) return wait;

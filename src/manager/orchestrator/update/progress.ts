@@ -98,7 +98,12 @@ export function updateProgressOf(context: ServiceContext, slots: readonly SlotPr
   const todoDown: Slot[] = [];
   const todoUp: Slot[] = [];
   const preparing: (Task | undefined)[] = [];
-  let [busy, down, deferred, remaining, nextFreeInMs, monitorLeftMs] = [0, 0, 0, 0, 0, 0];
+  let busy = 0;
+  let down = 0;
+  let deferred = 0;
+  let remaining = 0;
+  let nextFreeInMs = 0;
+  let monitorLeftMs = 0;
   const noteDelay = (ms: number): void => {
     if (ms > 0) nextFreeInMs = nextFreeInMs > 0 ? Math.min(nextFreeInMs, ms) : ms;
   };

@@ -68,11 +68,13 @@ export function sourceBlocker(view: View, { home, volumes }: Group, facts: MoveF
 
 /** Why the node cannot take the group; undefined: nothing is known against it. */
 export function targetBlocker(group: Group, nodeId: string, facts: MoveFacts): string | undefined {
-  const [source, target] = [facts.get(group.home), facts.get(nodeId)];
+  const source = facts.get(group.home);
+  const target = facts.get(nodeId);
   if (target?.copies === undefined) return undefined;
   if (target.copyObstacle) return target.copyObstacle;
   for (const { id, isOwn, isWritten } of foldersOf(group)) {
-    const [own, theirs] = [copyOn(source, id), copyOn(target, id)];
+    const own = copyOn(source, id);
+    const theirs = copyOn(target, id);
     if (own === undefined) continue;
     const isCreated = foldersOf(group).every((each) => each.id !== id || each.folder !== undefined);
     if (theirs === undefined && !(isCreated && own.isEmpty)) return `it does not have the bind mount source ${id}`;

@@ -78,7 +78,8 @@ export class Archives implements VolumeArchives {
     if (parseCopyName(volume))
       throw new SwarmError("InvalidArgument", `${volume} is reserved for Skep's internal copies`);
     requireHarmlessRestore(this.#modules.store, volume, nodeId);
-    const [id, upload] = [newId(this.#modules.random), new Upload(this.#modules.clock)];
+    const id = newId(this.#modules.random);
+    const upload = new Upload(this.#modules.clock);
     const source = archiveSource(upload, totalBytes, this.#modules);
     const restore = new Restore({ ...request, moveId: id, nodeId, source }, this.#modules);
     const work = (reporter: ProgressReporter): Promise<ArchiveResult> => {

@@ -19,7 +19,8 @@ export async function* streamEvents<Result>(
   parent: AbortSignal,
 ): AsyncGenerator<ArchiveEvent<Result>, void, void> {
   const lifetime = childController(parent);
-  const [wakeup, taken] = [new Wake(), new Wake()];
+  const wakeup = new Wake();
+  const taken = new Wake();
   let progress: ArchiveProgress = { step: "preparing", doneBytes: 0, totalBytes: 0 };
   let waiting: Uint8Array | undefined;
   let isOver = false;

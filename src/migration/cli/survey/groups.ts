@@ -112,7 +112,8 @@ class DisjointSets {
   }
 
   join(a: string, b: string): void {
-    const [rootA, rootB] = [this.find(a), this.find(b)];
+    const rootA = this.find(a);
+    const rootB = this.find(b);
     if (rootA !== rootB) this.#parents.set(rootA, rootB);
   }
 }

@@ -122,7 +122,8 @@ export class Driver {
     const done = new Set<string>();
     const firstSeenMs = new Map<string, number>();
     const facts = { stopsFirst: group.stopsFirst, hasContainers: group.containers.length > 0, done };
-    let [last, sinceMs] = ["", io.monotonic()];
+    let last = "";
+    let sinceMs = io.monotonic();
     for (let failingSinceMs: number | undefined; ; ) {
       try {
         const view = {

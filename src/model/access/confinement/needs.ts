@@ -66,7 +66,8 @@ const harmless = "harmless";
 
 function decide<T extends object, C>(decisions: Decisions<T, C>, whole: T, context: C): readonly Need[] {
   return (Object.keys(decisions) as FieldOf<T>[]).flatMap((field) => {
-    const [decision, value] = [decisions[field], whole[field]];
+    const decision = decisions[field];
+    const value = whole[field];
     return typeof decision === "string" || value === undefined || value === null ? [] : decision(value, context, whole);
   });
 }

@@ -19,6 +19,7 @@ export function stackOf(spec: { readonly annotations?: Annotations | undefined }
  * count, as in the names of services and in DNS.
  */
 export function claims(stack: string, { head, isExact }: NamePattern): boolean {
-  const [prefix, start] = [`${stack}_`.toLowerCase(), head.toLowerCase()];
+  const prefix = `${stack}_`.toLowerCase();
+  const start = head.toLowerCase();
   return start.startsWith(prefix) || (!isExact && prefix.startsWith(start));
 }

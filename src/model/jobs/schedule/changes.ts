@@ -87,7 +87,8 @@ function missOpenRuns(job: ScheduledJob, message: string, inputs: RunInputs): Sc
   const { nextRunAt, pattern: text, timeZone } = job.schedule;
   const pattern = parsePattern(text);
   if (nextRunAt === undefined || millis(nextRunAt) > inputs.nowMs || typeof pattern === "string") return job;
-  const [firstMs, timetable] = [millis(nextRunAt), { pattern, timeZone } satisfies Timetable];
+  const firstMs = millis(nextRunAt);
+  const timetable = { pattern, timeZone } satisfies Timetable;
   const lastMs = lastDueUntil(timetable, firstMs, inputs.nowMs);
   return omitRuns(job, { state: "missed", firstMs, lastMs, message }, inputs);
 }

@@ -57,7 +57,8 @@ function isRepeated(timeZone: string, atMs: number): boolean {
 
 /** Finds the last whole second at which `holds` is true. It is true at `lowMs` and false at `highMs`. */
 function lastWhere(lowMs: number, highMs: number, holds: (atMs: number) => boolean): number {
-  let [low, high] = [lowMs, highMs];
+  let low = lowMs;
+  let high = highMs;
   while (high - low > 1000) {
     const middle = wholeSecond((low + high) / 2);
     if (holds(middle)) low = middle;

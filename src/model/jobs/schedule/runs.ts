@@ -54,7 +54,8 @@ export function firstStartedFrom({ schedule }: ScheduledJob, fromMs: number): nu
 
 /** Starts the job's next iteration. `dueMs` is undefined if a user starts it. */
 export function startRun(job: ScheduledJob, dueMs: number | undefined, inputs: RunInputs): ScheduledJob {
-  const [number, startedAt] = [(job.jobStatus?.iteration ?? 0) + 1, wallTime(inputs.nowMs)];
+  const number = (job.jobStatus?.iteration ?? 0) + 1;
+  const startedAt = wallTime(inputs.nowMs);
   const dueAt = dueMs === undefined ? undefined : wallTime(dueMs);
   const others = job.schedule.runs.filter((run) => run.state !== "queued" || millis(run.dueAt) !== dueMs);
   const runs = [...others, JobRun.fromPartial({ state: "running", number, startedAt, ...(dueAt && { dueAt }) })];
@@ -85,7 +86,8 @@ export function isLostRun({ state, message }: JobRun): boolean {
 
 /** Marks the present run as lost. An empty `text` says that its node has returned. The same object if nothing changes. */
 export function markRunLost(job: ScheduledJob, text: string, inputs: RunInputs): ScheduledJob {
-  const [run, message] = [runIn(job, "running"), truncate(text, runMessageMax)];
+  const run = runIn(job, "running");
+  const message = truncate(text, runMessageMax);
   if (run === undefined || run.message === message) return job;
   const runs = job.schedule.runs.map((each) => (each === run ? { ...run, message } : each));
   const note: Omit<Note, "feature"> = message
@@ -117,7 +119,8 @@ function withResult(
   endedMs = inputs.nowMs,
 ): ScheduledJob {
   const { state, exitCode } = result;
-  const [message, endedAt] = [truncate(result.message ?? "", runMessageMax), wallTime(endedMs)];
+  const message = truncate(result.message ?? "", runMessageMax);
+  const endedAt = wallTime(endedMs);
   const runs = job.schedule.runs.map((each) => (each === run ? { ...run, state, exitCode, message, endedAt } : each));
   const ended = withRuns(job, runs, inputs);
   if (state === "complete") {

@@ -48,7 +48,8 @@ export class BalancersCheck {
 
   /** Checks the new rules. The host's daemon has changed the kernel. */
   changed(host: SimHost, view: View): readonly string[] {
-    const [before, now] = [this.#lastRules.get(host), host.kernel.balancerRules];
+    const before = this.#lastRules.get(host);
+    const now = host.kernel.balancerRules;
     this.#lastRules.set(host, now);
     if (!before || !now || before === now || host.isLeaving || !view.table("node").get(host.nodeId)) return [];
     return [...before.frontends]

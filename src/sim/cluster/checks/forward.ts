@@ -8,7 +8,8 @@ export function backwardTransitions(change: RowChange): readonly string[] {
   if (change.table !== "task" || !change.row || !change.previous) return [];
   const { row, previous } = change;
   const wrong: string[] = [];
-  const [from, to] = [observed(previous), observed(row)];
+  const from = observed(previous);
+  const to = observed(row);
   // An unplaced task may give its addresses back. No node knows the task yet.
   if (to < from && from !== TaskState.PENDING)
     wrong.push(`status went back from ${stateText(from)} to ${stateText(to)}`);

@@ -113,7 +113,9 @@ function* expectedLines(view: View, { id, spec, allocation }: Network, nodeId: s
 
 function* endpointLines(site: NodeNetwork, address: Address): Iterable<string> {
   const { view, vni } = site;
-  const [node, ip, isTask] = [nodeWith(view, address), ipOf(address), address.owner?.$case === "taskId"];
+  const node = nodeWith(view, address);
+  const ip = ipOf(address);
+  const isTask = address.owner?.$case === "taskId";
   if (node === undefined) return;
   if (site.isIngress && !isTask) {
     yield `gate ${ip}`;

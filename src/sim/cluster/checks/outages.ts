@@ -34,7 +34,8 @@ function isInOutage({ nodeId, outage }: Task, view: View): boolean {
 
 /** The user removed the service or the node, or the task may no longer run there. */
 function hasOtherReason({ serviceId, nodeId, revision }: Task, view: View): boolean {
-  const [service, node] = [view.table("service").get(serviceId), view.table("node").get(nodeId)];
+  const service = view.table("service").get(serviceId);
+  const node = view.table("node").get(nodeId);
   if (service === undefined || node === undefined) return true;
   // An update waits for a silent node, and stops its task in the write that ends the outage.
   if (service.revision !== revision && node.status?.state === NodeState.READY) return true;

@@ -315,7 +315,8 @@ function transitionViolations(part: string, change: RowChange): readonly string[
 
 function taskTransitions(part: string, row: Task, previous: Task): readonly string[] {
   const wrong: string[] = [];
-  const [from, to] = [observedState(previous), observedState(row)];
+  const from = observedState(previous);
+  const to = observedState(row);
   const isOnNode = from >= TaskState.ASSIGNED || previous.nodeId !== "";
   if (!deepEqual(row.status, previous.status) && !mayTransition(part, { from, to, isOnNode })) {
     wrong.push(`${part} moved a task from ${stateText(from)} to ${stateText(to)}`);

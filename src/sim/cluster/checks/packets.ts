@@ -83,6 +83,7 @@ function compareArrivals(route: string, arrivals: Receivers, wanted: readonly Si
       .map((one) => one?.name ?? "nobody")
       .sort()
       .join(", ") || "nobody";
-  const [actual, expected] = [arrivalsText(arrivals), arrivalsText(wanted)];
+  const actual = arrivalsText(arrivals);
+  const expected = arrivalsText(wanted);
   return actual === expected ? [] : [`packets from ${route} reach ${actual}, and not ${expected}`];
 }

@@ -15,7 +15,8 @@ export function runViolations(changes: readonly RowChange[], view: View): readon
   return changes.flatMap(({ table, row, previous }) => {
     if (table === "task") return row && !previous ? strayTask(row, view) : [];
     if (table !== "service" || !row?.schedule || !previous?.schedule) return [];
-    const [before, after] = [previous.schedule, row.schedule];
+    const before = previous.schedule;
+    const after = row.schedule;
     const added = after.runs.filter((run) => run.number !== undefined && !hasRun(before, run.number));
     const iterations = (row.jobStatus?.iteration ?? 0) - (previous.jobStatus?.iteration ?? 0);
     return [
@@ -29,7 +30,8 @@ export function runViolations(changes: readonly RowChange[], view: View): readon
 function dueViolations(before: JobSchedule, after: JobSchedule, added: readonly JobRun[]): readonly string[] {
   const periodMs = 1000 * Number(/^\*\/(\d+)( \*){5}$/.exec(before.pattern)?.[1]);
   if (Number.isNaN(periodMs)) return [];
-  const [fromMs, untilMs] = [millis(before.handledUntil), millis(after.handledUntil)];
+  const fromMs = millis(before.handledUntil);
+  const untilMs = millis(after.handledUntil);
   if (untilMs < fromMs) return fromMs - untilMs > wrongClockMinMs ? [] : ["made handled times due again"];
   const open = new Set(before.runs.filter(({ state }) => state === "queued").map(({ dueAt }) => millis(dueAt)));
   const firstMs = (Math.floor(fromMs / periodMs) + 1) * periodMs;

@@ -46,7 +46,8 @@ export class VisitorsCheck {
   check(containers: readonly SimContainer[], hosts: readonly SimHost[], view: View | undefined): void {
     this.#hosts = hosts;
     for (const [id, { visitors }] of this.#handovers) {
-      const [task, container] = [view?.table("task").get(id), containers.find(({ taskId }) => taskId === id)];
+      const task = view?.table("task").get(id);
+      const container = containers.find(({ taskId }) => taskId === id);
       if (!task || container?.hasStarted || (container && task.desiredState === TaskState.READY)) continue;
       for (const nodeId of visitors.keys()) visitors.set(nodeId, this.#cutsBetween(nodeId, task.nodeId));
     }

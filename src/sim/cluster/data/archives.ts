@@ -63,7 +63,8 @@ async function atLeader<T>(
 ): Promise<T | SwarmError> {
   const { leading, program, isPaused } = cluster.managers.leader ?? {};
   if (!leading || !program || isPaused) return new SwarmError("Unavailable", "no manager leads");
-  const [data, client] = [dataOf(cluster), new AbortController()];
+  const data = dataOf(cluster);
+  const client = new AbortController();
   const timer = cluster.clock.after(patienceMs, () => client.abort(new SwarmError("Aborted", "the user gave up")));
   const forget = program.onEnd(() => client.abort(new SwarmError("Unavailable", "the connection broke")));
   data.isArchiving = true;

@@ -81,7 +81,8 @@ export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFil
     setAside: async (volume, aside) => rename(folderOf(volume), folderOf(aside)),
     install: async ({ staging, target, aside }, step) => {
       const from = await slowly(staging, step);
-      const [to, { pass }] = [folderOf(target), from];
+      const to = folderOf(target);
+      const { pass } = from;
       if (pass === undefined) throw new SwarmError("Aborted", `the staging copy ${staging.name} is incomplete`);
       if (aside) rename(to, folderOf(aside));
       if (to.content.count > 0) throw new SwarmError("Aborted", `ENOTEMPTY: volume ${target.name} has files`);

@@ -73,7 +73,8 @@ function isKeptDownByUser(cluster: SimCluster): boolean {
   const home = homeHost(cluster);
   // After an engine crashed twice soon after a task's start, the task waits until a user asks for it again.
   if (home === undefined || cluster.tasks(database).some(hasCrashedEngine)) return true;
-  const [node, spec] = [cluster.node(home.name), specOf(store, findService(store, database))];
+  const node = cluster.node(home.name);
+  const spec = specOf(store, findService(store, database));
   const follows = (spec.annotations?.labels["skep.data"] ?? "follow") === "follow";
   return !follows && (node.spec?.availability === NodeAvailability.DRAIN || !satisfiesAll(spec, node));
 }

@@ -160,13 +160,12 @@ function restoreSomewhere(cluster: SimCluster, random: SeededRandom): Promise<vo
 
 /** Restores while the home's task still writes. Without the user's word that the host is off, it must be refused. */
 function restoreWhileCutOff(cluster: SimCluster, random: SeededRandom): Promise<void> | undefined {
-  const [archive, home, target] = [
-    random.pick(dataOf(cluster).archives),
-    homeHost(cluster),
-    otherHost(cluster, random),
-  ];
+  const archive = random.pick(dataOf(cluster).archives);
+  const home = homeHost(cluster);
+  const target = otherHost(cluster, random);
   if (!archive || !target || !home?.isHealthy || cluster.managers.get(home.name)) return undefined;
-  const [isHomeOff, healMs] = [random.chance(0.7), random.int(3_000)];
+  const isHomeOff = random.chance(0.7);
+  const healMs = random.int(3_000);
   const run = async (): Promise<void> => {
     home.cutLine();
     await sleep(cluster.clock, cutOffMs);

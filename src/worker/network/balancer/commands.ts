@@ -97,7 +97,8 @@ export function balancerPlans(changes: readonly Change[]): { readonly early: Pla
 
 function stepsOf(change: Change): Steps | undefined {
   if (!("vni" in change)) return undefined;
-  const [iface, port] = [interfaceName(change.vni), interfacePortName(change.vni)];
+  const iface = interfaceName(change.vni);
+  const port = interfacePortName(change.vni);
   switch (change.kind) {
     case "add interface": {
       const { address, mtu } = change.link;

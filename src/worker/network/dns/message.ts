@@ -71,7 +71,8 @@ export function answerTo(query: Query, code: ResponseCode, records: Records, isT
   const { message, question, edns } = query;
   const start = question?.end ?? headerBytes;
   const bytesMax = isTcp ? tcpBytesMax : Math.min(udpBytesMax, Math.max(plainBytesMax, edns?.bytesMax ?? 0));
-  let [count, length] = [0, start + (edns ? optionBytes : 0)];
+  let count = 0;
+  let length = start + (edns ? optionBytes : 0);
   for (const data of records.data) {
     if (length + recordBytes + data.length > bytesMax) break;
     [count, length] = [count + 1, length + recordBytes + data.length];

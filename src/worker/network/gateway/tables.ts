@@ -42,7 +42,9 @@ interface WithGateways {
 
 /** `hasUplink`: whether the present balancer stays. A new balancer has no routes. */
 export function gatewayChanges(from: WithGateways, to: WithGateways, hasUplink: boolean): readonly GatewayChange[] {
-  const [have, want, engineBridges] = [from.gateways, to.gateways, to.firewall?.engineBridges];
+  const have = from.gateways;
+  const want = to.gateways;
+  const engineBridges = to.firewall?.engineBridges;
   const hasBridges = isSameSet(from.firewall?.engineBridges ?? new Set(), engineBridges ?? new Set());
   const changes: GatewayChange[] = without(have.bridges.keys(), want.bridges).map((vni) => ({
     kind: "remove bridge",

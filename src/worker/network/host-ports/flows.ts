@@ -6,7 +6,8 @@ import { isAlias } from "./rules.js";
 import type { HostPorts } from "./tables.js";
 
 export function changesUdp(from: HostPorts | undefined, to: HostPorts | undefined): boolean {
-  const [before, after] = [udpPortsOf(from), udpPortsOf(to)];
+  const before = udpPortsOf(from);
+  const after = udpPortsOf(to);
   return without(before, after).length + without(after, before).length > 0;
 }
 

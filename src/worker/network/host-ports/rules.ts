@@ -27,7 +27,8 @@ const table = "inet skep_ports";
 /** Marks Skep's routes among the routes of the uplink. */
 const routeProtocol = "202";
 
-const [port, addressAndPort] = ["inet_proto . inet_service", "ipv4_addr . inet_service"];
+const port = "inet_proto . inet_service";
+const addressAndPort = "ipv4_addr . inet_service";
 const sets = [
   `map ports { type ${port} : ${addressAndPort}; }`,
   `map bound { type ${port} . ipv4_addr : ${addressAndPort}; }`,
@@ -98,7 +99,8 @@ const chains: readonly BaseChain[] = [
 ];
 
 export function hostPortsPlan({ from, to }: HostPortsChange): Plan {
-  const [before, after] = [from?.routes ?? new Set<string>(), to?.routes ?? new Set<string>()];
+  const before = from?.routes ?? new Set<string>();
+  const after = to?.routes ?? new Set<string>();
   const routes = (verb: string, ips: readonly string[]) =>
     lines(
       "ip",

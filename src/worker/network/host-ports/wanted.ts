@@ -104,13 +104,17 @@ function hostPortsOf(
 ): HostPorts | undefined {
   if (aliases.size === 0) return undefined;
   // The engine's answers about two containers can overlap in time, and nft refuses a key with two values.
-  const [ports, bound] = [new Map<string, string>(), new Map<string, string>()];
-  const [proxied, targets, targets6] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  const ports = new Map<string, string>();
+  const bound = new Map<string, string>();
+  const proxied = new Set<string>();
+  const targets = new Set<string>();
+  const targets6 = new Set<string>();
   const routes = new Set([...aliases].flat());
   for (const { ip, ip6, isRunning, bindings } of reachable.filter(({ ip }) => aliases.has(ip))) {
     if (ip6) routes.add(ip6);
     for (const { protocol, targetPort, publishedPort, hostIp } of bindings) {
-      const [port, target] = [`${protocol} . ${publishedPort}`, `${aliases.get(ip)} . ${targetPort}`];
+      const port = `${protocol} . ${publishedPort}`;
+      const target = `${aliases.get(ip)} . ${targetPort}`;
       targets.add(`${protocol} . ${targetPort} . ${ip}`);
       if (ip6) targets6.add(`${protocol} . ${targetPort} . ${ip6}`);
       if (publishedPort > 0) proxied.add(port);

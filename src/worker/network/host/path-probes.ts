@@ -82,7 +82,8 @@ function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip
   const { ip, mtu } = target;
   const tries = ["all", "all", "small", "small"] as const;
   return new Promise((resolve) => {
-    let [sent, sentAtMs] = [0, 0];
+    let sent = 0;
+    let sentAtMs = 0;
     let timer: NodeJS.Timeout | undefined;
     let isOver = false;
     const end = (answered: Answered): void => {

@@ -151,7 +151,8 @@ export class Paths {
 
   /** The hosts that get plain frames, although the swarm should encrypt them. */
   get readable(): readonly string[] {
-    const [{ peers }, own] = [this.#current, this.#own];
+    const { peers } = this.#current;
+    const own = this.#own;
     const hosts = peers.flatMap(([peer, pair]) => (own && isReadable(pair, own, peer) ? peer.host : []));
     return hosts.sort().slice(0, readableMax);
   }
@@ -175,7 +176,7 @@ export class Paths {
   async run(signal: AbortSignal): Promise<void> {
     const { call, clock, log, changed, readableChanged } = this.#modules;
     if (!call) return;
-    for (let [plan, readable] = [this.plan, this.readable]; ; [plan, readable] = [this.plan, this.readable]) {
+    for (let plan = this.plan, readable = this.readable; ; [plan, readable] = [this.plan, this.readable]) {
       await this.#wake.waitAtMost(clock, this.#pollMs, signal);
       const isAltered = await this.#watch(call).catch((error: unknown) => {
         log.debug("cannot read the sessions of the tunnel", { error: messageOf(error) });
@@ -207,7 +208,8 @@ export class Paths {
     let isAltered = false;
     for (const [peer, pair] of this.#current.peers) {
       const { key = "", isUp } = peer;
-      const [watch, session] = [this.#watches.get(key), sessions.get(key)];
+      const watch = this.#watches.get(key);
+      const session = sessions.get(key);
       if (!watch) continue;
       isAltered ||= watch.session !== undefined && !session;
       if (!isUp || !watch.wasUp || !watch.session) watch.triedSinceMs = nowMs;
@@ -252,7 +254,8 @@ export class Paths {
 
   #candidatesOf(peer: Peer, { state, worked }: SavedPair, udpPort = this.#decided.udpPort): readonly string[] {
     const { healthOf, managerHosts } = this.#modules;
-    const [own, port] = [this.#own ?? peer, udpPort + 1];
+    const own = this.#own ?? peer;
+    const port = udpPort + 1;
     // Two nodes that use their private network must not move to the internet.
     const isPlainHere = state === "plain" && healthOf(peer.host, false)?.state !== "none";
     if (state === "private" || (isPlainHere && mayShareNetwork(own, peer))) return [`${peer.host}:${port}`];
@@ -289,7 +292,8 @@ export class Paths {
 
   #nextPair(own: Peer, peer: Peer): SavedPair {
     const { clock, healthOf, log } = this.#modules;
-    const [nowMs, watch] = [clock.monotonic(), this.#watches.get(peer.key ?? "")];
+    const nowMs = clock.monotonic();
+    const watch = this.#watches.get(peer.key ?? "");
     const before = this.#pairs[idOf(peer)] ?? this.#pairs[peer.host];
     const endpoint = watch?.heard;
     const plain = healthOf(peer.host, false)?.state;
@@ -319,7 +323,8 @@ export class Paths {
   #planOf(own: Peer, peers: Decided["peers"], udpPort: number): PathPlan {
     const nowMs = this.#modules.clock.monotonic();
     const inTunnel = new Map<string, TunnelPeer>();
-    const [sealed, destinations] = [new Set<string>(), new Map<string, string>()];
+    const sealed = new Set<string>();
+    const destinations = new Map<string, string>();
     for (const [peer, pair] of peers) {
       const { host, key, facts } = peer;
       if (!isTunnelled(pair) && !isInnerAddress(host) && !isInnerAddress(own.host)) destinations.set(host, host);

@@ -82,7 +82,8 @@ export class Prober {
     } catch (error) {
       return this.#ended(startFault(error as NodeJS.ErrnoException));
     }
-    let [silentSeconds, stderr] = [0, ""];
+    let silentSeconds = 0;
+    let stderr = "";
     const end = (reason: string): void => {
       clearInterval(watchdog);
       if (helper.pid !== undefined) helper.kill("SIGKILL");

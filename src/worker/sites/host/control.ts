@@ -62,7 +62,8 @@ export class Control {
 
   /** Sends a command. The first command must be `prompt`. Rejects when the process has ended, hangs or refuses. */
   async ask(command: string): Promise<string> {
-    const [kind, answer] = [command.split(" ", 2).join(" "), await this.#send(command)];
+    const kind = command.split(" ", 2).join(" ");
+    const answer = await this.#send(command);
     if (answers[kind]?.test(answer)) return answer;
     this.unexpected = `haproxy responded to '${kind}' with ${JSON.stringify(truncate(answer.trim(), 100))}`;
     throw new Error(this.unexpected);

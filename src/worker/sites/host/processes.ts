@@ -141,7 +141,8 @@ export class Processes {
 
   /** Replaces the live map of the current process in one step. */
   async setLive(lines: readonly string[]): Promise<void> {
-    const [current, text] = [this.#current, lines.join("\n")];
+    const current = this.#current;
+    const text = lines.join("\n");
     if (!current || current.live === text) return;
     const version = /created: (\d+)/.exec(await this.#ask(`prepare map ${liveFile}`))?.[1];
     for (const line of lines) await this.#ask(`add map @${version} ${liveFile} ${line}`);

@@ -42,7 +42,8 @@ export function passwordPart({ sites, rules }: RuledSites): RulePart {
   const isAsked = isServiceIn("passwords.list");
   const ask = `${refuse(401, "This site needs a password.")} hdr www-authenticate 'Basic realm="Restricted", charset="UTF-8"'`;
   const tooMany = `${refuse(429, "Too many wrong passwords. Try again in a minute.")} hdr retry-after 60`;
-  const [isNew, isWrong] = [has("is_new"), `${has("is_new")} !${has("is_right")}`];
+  const isNew = has("is_new");
+  const isWrong = `${has("is_new")} !${has("is_right")}`;
   const table = (name: string, options: string) =>
     section(`backend ${name}`, [`stick-table type string len 128 size 10k ${options}`]);
   return {

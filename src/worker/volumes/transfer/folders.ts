@@ -85,7 +85,8 @@ export class VolumesAndFolders {
 
   /** Undefined: the volume's files are in the engine's own folder. */
   async #stagingPathOf({ name, labels }: Pick<EngineVolume, "name" | "labels">): Promise<string | undefined> {
-    const [copy, folder = ""] = [parseCopyName(name), labels[besideLabel]];
+    const copy = parseCopyName(name);
+    const folder = labels[besideLabel] ?? "";
     if (copy?.kind !== "staging" || !isBindFolder(folder) || copy.volume !== stagingBaseOf(folder)) return undefined;
     return this.#pathOf(copyName(folder, "staging", copy.suffix));
   }

@@ -110,7 +110,8 @@ export class Quiescer {
     if (ids.length === 0)
       return { value: await this.#whileStill(volumes, writers, work, signal), quiescedMs: 0, notResumed: "" };
     const guard = await pauseGuard.arm(ids, boundMs + guardMarginMs);
-    const [bounded, startedMs] = [childController(signal), clock.monotonic()];
+    const bounded = childController(signal);
+    const startedMs = clock.monotonic();
     const tooLong = longPauseError("the copy needs", boundMs);
     const timer = clock.after(boundMs, () => bounded.abort(tooLong));
     const outcome = { quiescedMs: 0, notResumed: "" };

@@ -265,7 +265,8 @@ export class TransferSteps {
     const volumes: EngineVolume[] = [];
     const snapshots: ((whileStill: WhileStill) => Promise<StepResult>)[] = [];
     for (const own of stepsOfVolumes(step)) {
-      const [volume, staging] = [await this.#source(own), await this.#staging(own)];
+      const volume = await this.#source(own);
+      const staging = await this.#staging(own);
       volumes.push(volume);
       snapshots.push((whileStill) => files.snapshot(volume, staging, own, whileStill));
     }

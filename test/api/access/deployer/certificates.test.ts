@@ -50,7 +50,8 @@ describe(...needs(["openssl"], "a deployer's secret that is a certificate"), () 
 
   test("can be renewed with the grant, which does not let the deployer read it", async () => {
     const { secret, deployer } = await withSiteIn("site");
-    const [job, stranger] = [await deployer(["tls"], grant), await deployer(["other"], "site=shop.test", grant)];
+    const job = await deployer(["tls"], grant);
+    const stranger = await deployer(["other"], "site=shop.test", grant);
     const renewed = await job(rotate, secret());
     expect(renewed).toMatchObject(accepted);
     expect(await job(rotate, secret("other.test"))).toMatchObject({ status: 400 });
@@ -67,10 +68,8 @@ describe(...needs(["openssl"], "a deployer's secret that is a certificate"), () 
     const { deployer, update } = await withSiteIn("site");
     const Labels = { ...inStack("tls"), "skep.socket": "deployer", "skep.socket.certificate": "tls_site" };
     const job = { ...service("tls_job"), Labels };
-    const [weak, strong] = [
-      await deployer(["tls"], "socket=deployer"),
-      await deployer(["tls"], "socket=deployer", grant),
-    ];
+    const weak = await deployer(["tls"], "socket=deployer");
+    const strong = await deployer(["tls"], "socket=deployer", grant);
     expect(await weak("POST /services/create", job)).toMatchObject(refused(grant));
     expect(await strong("POST /services/create", job)).toMatchObject(accepted);
     expect(await update(weak, service("tls_job"))).toMatchObject(refused("more permissions"));

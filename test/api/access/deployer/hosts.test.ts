@@ -89,7 +89,8 @@ describe("a service", () => {
     ["prometheus=http://prometheus.test", labelled(scaledByQuery)],
   ])("needs the grant %s, case %#", async (grant, spec) => {
     const { store, ci, deployer } = await twoStacks();
-    const [unlimited, granted] = [await deployer([]), await deployer(["shop"], grant)];
+    const unlimited = await deployer([]);
+    const granted = await deployer(["shop"], grant);
     for (const client of [ci, unlimited]) {
       const refusal = { status: 403, message: expect.stringMatching(/^permission denied: .* needs the grant /) };
       const answer = await client("POST /services/create", spec);

@@ -30,7 +30,8 @@ test.each([
   const { create, deployer } = await twoStacks();
   const payload = { Name: "two_users", Labels: inStack("two"), Data: btoa(users.ann) };
   await create(kind, payload);
-  const [one, two] = [await deployer(["one"], "site=a.test"), await deployer(["two"])];
+  const one = await deployer(["one"], "site=a.test");
+  const two = await deployer(["two"]);
   const using = site("one", "a.test:80", { [label]: "two_users" });
   expect(await one("POST /services/create", using)).toMatchObject(refused(`${kind}=two_users`));
   await create("service", using);

@@ -276,7 +276,8 @@ describe.each([[["shop"]], [[]]])("a service with more rights than a deployer of
 
   test("takes no shared object from the deployer's service, but stops its rotation", async () => {
     const { create, deployer, shop, update } = await twoStacks();
-    const [client, uses] = [await deployer(stacks), { ...shop.uses.config, ...volume("shop_data") }];
+    const client = await deployer(stacks);
+    const uses = { ...shop.uses.config, ...volume("shop_data") };
     await update(client, service("shop_web", uses));
     await create("service", service("backup", { ...privileged, ...uses }));
     expect(await update(client, service("shop_web", { ...uses, Args: ["a"] }))).toMatchObject(accepted);
@@ -309,7 +310,8 @@ test("the streams of an exec belong to its caller", async () => {
   await serveExecs(swarm);
   await runTask(swarm, swarm.shop.service);
   const { json } = await swarm.ci("POST /skep/v1/services/shop_web/exec", command);
-  const [path, colleague] = [`POST /skep/v1/exec/${String(json["ID"])}`, await swarm.deployer(["shop"])];
+  const path = `POST /skep/v1/exec/${String(json["ID"])}`;
+  const colleague = await swarm.deployer(["shop"]);
   for (const verb of ["start", "input?offset=0", "close", "resize"])
     expect(await colleague(`${path}/${verb}`)).toMatchObject(refused("only the caller that created an exec"));
   expect(await swarm.ci(`${path}/close`)).toMatchObject(accepted);
@@ -320,7 +322,8 @@ test("a run belongs to its caller, and a connection needs a recorded port-forwar
   await serveExecs(swarm);
   await runTask(swarm, swarm.shop.service);
   const { json } = await swarm.ci("POST /skep/v1/services/shop_web/run", command);
-  const [path, colleague] = [`/skep/v1/runs/${String(json["ID"])}`, await swarm.deployer(["shop"])];
+  const path = `/skep/v1/runs/${String(json["ID"])}`;
+  const colleague = await swarm.deployer(["shop"]);
   for (const line of [`POST ${path}/attach`, `DELETE ${path}`])
     expect(await colleague(line)).toMatchObject(refused("only the caller that created a run"));
   expect(await swarm.ci(`DELETE /skep/v1/runs/${swarm.shop.service}`)).toMatchObject({ status: 404 });

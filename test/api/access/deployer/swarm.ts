@@ -143,7 +143,8 @@ export async function twoStacks() {
     return { ...ids, uses };
   }
 
-  const [shop, blog] = [await stack("shop"), await stack("blog")];
+  const shop = await stack("shop");
+  const blog = await stack("blog");
   const addCopy = (copy: Partial<VolumeCopy>) =>
     worker.copies.push(VolumeCopy.fromPartial({ driver: "local", ...copy }));
   const ci = await deployer(["shop"]);

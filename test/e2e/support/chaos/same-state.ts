@@ -25,7 +25,8 @@ export async function holdTheSame(managers: Managers): Promise<void> {
   await Promise.all(managers.all.map((host) => host.mend()));
   for (const [at, state] of held.entries()) {
     if (state !== held[0]) {
-      const [a, b] = [firstDifference(held[0] ?? "", state), firstDifference(state, held[0] ?? "")];
+      const a = firstDifference(held[0] ?? "", state);
+      const b = firstDifference(state, held[0] ?? "");
       throw new Error(`h1 and h${at + 1} hold different things:\n${a}\n${b}`);
     }
   }
@@ -56,6 +57,7 @@ function stored({ ManagerStatus: _derived, ...row }: Row): string {
 }
 
 function firstDifference(a: string, b: string): string {
-  const [as, bs] = [a.split("\n"), b.split("\n")];
+  const as = a.split("\n");
+  const bs = b.split("\n");
   return as.find((line, at) => line !== bs[at])?.slice(0, 2_000) ?? "(nothing)";
 }

@@ -33,7 +33,9 @@ export async function compare(hosts: Hosts, story: readonly Step[], plant = (eac
   const first = projects[0] as Project;
   const sides = [composeSide(hosts, first), skepSide(hosts, first)] as const;
   const outcome = { faults: [] as readonly Difference[], rows: [] as string[], facts: 0, report: "" };
-  let [last, views, explained] = [first, [] as readonly Views[], [] as readonly Explained[]];
+  let last = first;
+  let views: readonly Views[] = [];
+  let explained: readonly Explained[] = [];
   try {
     for (const [step, project] of projects.entries()) {
       for (const service of project.services) publish(hosts, movingTag(project, service), service.build);
@@ -44,7 +46,8 @@ export async function compare(hosts: Hosts, story: readonly Step[], plant = (eac
       const history = projects.slice(0, step + 1);
       outcome.report += reportOf(story, step, skep.stdout + skep.stderr);
       if (compose.code !== 0) throw new Error(`Compose has failed: ${compose.stderr}\n${outcome.report}`);
-      const [before, earlier] = [views, explained];
+      const before = views;
+      const earlier = explained;
       const isNew = (id: number) => views[1]?.get(id)?.start !== before[1]?.get(id)?.start;
       const ofDeploy = await differencesOfDeploy(sides[1], project, skep.code);
       explained = explain(ofDeploy, { history, earlier, isNew });
@@ -89,7 +92,8 @@ async function differencesOfDeploy(side: Side, project: Project, code: number): 
 async function viewsOf(side: Side, history: readonly Project[]): Promise<Views> {
   const project = history.at(-1) as Project;
   const containers = await side.containers(project);
-  const [running, wanted] = [containers.map(([name]) => name), project.services.map(({ name }) => name)];
+  const running = containers.map(([name]) => name);
+  const wanted = project.services.map(({ name }) => name);
   if (running.sort().join() !== wanted.sort().join())
     throw new Error(`${project.name} on ${side.host.name} runs ${running.join()} instead of ${wanted.join()}`);
   const ids = new Map(containers);

@@ -67,7 +67,8 @@ export async function startRegistry(hosts: Hosts): Promise<void> {
       what: "the registry answers",
       withinMs: 60_000,
     });
-  const [first, second] = [hosts.host(1), hosts.host(2)];
+  const first = hosts.host(1);
+  const second = hosts.host(2);
   for (const image of images) {
     const name = `${registry}/${image.name}`;
     await first.importImage(image);

@@ -31,7 +31,8 @@ const nameServer = `const socket = require("node:dgram").createSocket("udp4").on
 const laptopFolder = (hosts: Hosts): string => join(hosts.run.path, "laptop");
 
 export async function prepareSides(hosts: Hosts): Promise<void> {
-  const [first, second] = [hosts.host(1), hosts.host(2)];
+  const first = hosts.host(1);
+  const second = hosts.host(2);
   for (const host of hosts.all) await host.start([process.execPath, "-e", nameServer], join(host.folder, "names.log"));
   for (const folder of [laptopFolder(hosts), join(first.folder, "laptop")]) mkdirSync(folder);
   await first.exec(["mount", "--bind", join(first.folder, "laptop"), laptopFolder(hosts)]);

@@ -22,7 +22,8 @@ async function pretend(req, { pathname, searchParams }) {
     ];
   }
   if (key === "create") {
-    const [Id, Name] = [randomBytes(32).toString("hex"), `/${searchParams.get("name")}`];
+    const Id = randomBytes(32).toString("hex");
+    const Name = `/${searchParams.get("name")}`;
     containers.push({ Id, Name, Config: await json(req), State: { Status: "created" } });
     return [201, { Id }];
   }

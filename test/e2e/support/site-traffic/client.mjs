@@ -52,7 +52,10 @@ async function read(stream, status) {
   tasks.add(text);
 }
 
-let [sent, open, refused, isStopped] = [0, 0, 0, false];
+let sent = 0;
+let open = 0;
+let refused = 0;
+let isStopped = false;
 process.on("SIGTERM", () => (isStopped = true));
 const beganMs = performance.now();
 let dueMs = beganMs;

@@ -101,7 +101,8 @@ export class Places {
       await addBridge(made, "lan", [`${prefix}.1/20`]);
       await plug(made, { ...(await this.#uplink(number, { hasIpv4: true })), setUp: viaGateway });
     });
-    const [address, outer] = [`${prefix}.${10 + number}`, publicOf(number)];
+    const address = `${prefix}.${10 + number}`;
+    const outer = publicOf(number);
     await ip(this.#internet, [`route replace ${outer} via ${routerLinkOf(numbers)} dev b${numbers[0]} onlink`]);
     await ip(router, [`addr replace ${routerLinkOf(numbers)}/32 dev eth0`]);
     await nft(

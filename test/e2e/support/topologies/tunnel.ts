@@ -55,7 +55,8 @@ export class Tunnel {
   }
 
   async #start(number: number): Promise<void> {
-    const [machine, own] = [this.#machines.get(number), this.#peers[number - 1]];
+    const machine = this.#machines.get(number);
+    const own = this.#peers[number - 1];
     if (machine === undefined || own === undefined) throw new Error(`there is no host h${number}`);
     const others = this.#peers.filter((peer) => peer !== own);
     const config = [

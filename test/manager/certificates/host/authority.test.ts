@@ -147,7 +147,8 @@ describe(...needs(["pebble", "openssl"], "against a strict authority"), () => {
   });
 
   test("a missing or wrong binding is named, and its key is not", async () => {
-    const [without, wrong] = [await start([shop], ""), await start([shop], `kid-1 ${"x".repeat(43)}`)];
+    const without = await start([shop], "");
+    const wrong = await start([shop], `kid-1 ${"x".repeat(43)}`);
     for (const { elect } of [without, wrong]) elect();
     expect((await without.settled())[0]?.remedy).toContain("--acme-eab-secret");
     expect((await wrong.settled())[0]?.reason).toMatch(

@@ -20,7 +20,8 @@ const scan = { step: TransferStep.SCAN, volume: "data", moveId: "m1" };
 
 /** A scan takes a minute. */
 async function rig() {
-  const [clock, random] = [new VirtualClock(), new SeededRandom(1)];
+  const clock = new VirtualClock();
+  const random = new SeededRandom(1);
   const engine = new EmbeddedEngine({}, { clock, random });
   const state = { isConnected: true, scans: [] as AbortSignal[], failure: undefined as Error | undefined };
   const volumeFiles = {

@@ -64,7 +64,8 @@ describe(...needs(["haproxy", "openssl"], "an answer without a length"), () => {
     const script = `#!/bin/sh\n[ "$1" = -vv ] && echo "HAProxy version 2.6.0 -LUA" || exec ${path} "$@"\n`;
     writeFileSync(join(folder, "haproxy"), script, { mode: 0o755 });
     const { serve, authority, httpsPort } = await startProxy({ programFolders: [folder] });
-    const [{ port }, withCertificate] = [await startTask(""), { certificateId: "a" }];
+    const { port } = await startTask("");
+    const withCertificate = { certificateId: "a" };
     const sites = [
       site("a.test", [route(port)], withCertificate),
       site("rpc.test", [route(port, { isH2c: true })], withCertificate),

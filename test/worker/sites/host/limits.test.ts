@@ -10,7 +10,8 @@ import { route, site } from "../support.js";
 import { listen, startProxy } from "./support.js";
 
 // The client adds headers of its own.
-const [long, many] = [headBytesMax - 500, headersMax - 10];
+const long = headBytesMax - 500;
+const many = headersMax - 10;
 const numbered = (count: number) => Array.from({ length: count }, (_, at) => `x-${at}: `.padEnd(50, "7"));
 
 describe(...needs(["haproxy", "openssl", "curl"], "the proxy's limits"), () => {

@@ -23,7 +23,8 @@ import { listen, never, startProxy, startTask } from "./support.js";
 
 describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
   test("reloads lose no request and no count, and an old process ends with its last request", async () => {
-    const [arrived, released] = [deferred(), deferred()];
+    const arrived = deferred();
+    const released = deferred();
     const { port } = await startTask("", ({ url }, response) => {
       if (url === "/") return void response.end();
       arrived.resolve();
@@ -34,7 +35,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
     await change(0);
     const slow = get("a.test", "/slow");
     await arrived.promise;
-    let [isOver, requests] = [false, 1];
+    let isOver = false;
+    let requests = 1;
     const load = (async () => {
       for (; !isOver; requests++) expect((await get("a.test")).status).toBe(200);
     })();
@@ -53,10 +55,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
   });
 
   test("the next daemon adopts the process, starts it again without a leader, and stops it", async () => {
-    const [{ serve, get, proxy, newDaemon, pids, root, authority }, { port }] = [
-      await startProxy(),
-      await startTask("a"),
-    ];
+    const { serve, get, proxy, newDaemon, pids, root, authority } = await startProxy();
+    const { port } = await startTask("a");
     expect(await proxy.recall()).toBeUndefined();
     const certificates = [{ id: "a", pem: authority().bundle(["a.test"]) }];
     await serve([site("a.test", [route(port)], { certificateId: "a" })], { certificates });
@@ -68,7 +68,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
     }
     proxy.watch(() => {}, AbortSignal.abort());
 
-    const [next, ended] = [newDaemon(), deferred()];
+    const next = newDaemon();
+    const ended = deferred();
     next.watch(ended.resolve, never);
     const set = (await next.recall()) ?? noSites;
     await next.serve(set, never);
@@ -82,7 +83,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
   });
 
   test("a port that another program holds is a fault, and the earlier sites stay", async () => {
-    const [{ serve, get, httpsPort }, { port }] = [await startProxy(), await startTask("a")];
+    const { serve, get, httpsPort } = await startProxy();
+    const { port } = await startTask("a");
     await serve([site("a.test", [route(port)])]);
     const other = createServer();
     await listen(other, httpsPort);
@@ -95,7 +97,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
   });
 
   test("after a change, no new connection gets the old routes, also if the old process is slow to stop", async () => {
-    const [{ serve, get }, { port }] = [await startProxy(), await startTask("a")];
+    const { serve, get } = await startProxy();
+    const { port } = await startTask("a");
     await serve([site("old.test", [route(port)])]);
     const kill = process.kill.bind(process);
     let isSignalled = false;
@@ -111,7 +114,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
   });
 
   test("a process that has lost the socket between its frontends is replaced", async () => {
-    const [{ serve, get, proxy, root }, { port }] = [await startProxy(), await startTask("a")];
+    const { serve, get, proxy, root } = await startProxy();
+    const { port } = await startTask("a");
     await serve([site("a.test", [route(port)])]);
     rmSync(`${root}/jail/hop.sock`);
     await proxy.takeRequests();

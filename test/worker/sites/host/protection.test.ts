@@ -26,8 +26,10 @@ describe(...needs(["haproxy"], "a protected route"), () => {
         }));
         expect(await proxy.serve({ ...set, sites }, never)).toEqual({});
         for (const address of addresses) {
-          const [name = "", path] = [address.split("/")[0], address.replace(/^[^/]*/, "")];
-          const [{ status }, before] = [visit(set, address), reached];
+          const name = address.split("/")[0] ?? "";
+          const path = address.replace(/^[^/]*/, "");
+          const { status } = visit(set, address);
+          const before = reached;
           expect([address, (await get(name, path)).status, reached - before]).toEqual([
             address,
             status,

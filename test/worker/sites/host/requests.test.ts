@@ -119,7 +119,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
 
   test("binds certificates to their names, and leaves out only what is bad", async () => {
     const [{ serve, get, authority }, { port }] = await Promise.all([startProxy(), startTask("web")]);
-    const [first, second] = [authority().issue(["bad.test"]), authority().issue(["bad.test"])];
+    const first = authority().issue(["bad.test"]);
+    const second = authority().issue(["bad.test"]);
     const certificates = [
       { id: "a", pem: authority().bundle(["a.test", "*.a.test", "waiting.test"]) },
       { id: "b", pem: authority().bundle(["b.test"]) },
@@ -213,7 +214,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
   });
 
   test("lets a request wait for a task that does not listen yet", async () => {
-    const [{ serve, get }, [port = 0]] = [await startProxy(), await freePorts(1)];
+    const { serve, get } = await startProxy();
+    const [port = 0] = await freePorts(1);
     await serve([site("a.test", [route(port)])]);
     const answer = get("a.test");
     await get("other.test");
@@ -227,7 +229,8 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
       uses.set(socket, (uses.get(socket) ?? 0) + 1);
       response.end();
     });
-    const [quiet, busy] = [await startProxy(), await startProxy({ reuseRate: 0 })];
+    const quiet = await startProxy();
+    const busy = await startProxy({ reuseRate: 0 });
     for (const { serve } of [quiet, busy]) await serve([site("a.test", [route(port)])]);
     for (let count = 0; count < 5; count++) await quiet.get("a.test");
     expect(uses.size).toBe(5);

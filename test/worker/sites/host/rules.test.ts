@@ -278,7 +278,8 @@ describe(...needs(["haproxy"], "the access log"), () => {
 
   test("lasts through a reload and a restart of the daemon, and lets old processes end", async () => {
     const [{ serve, get, proxy, newDaemon, pids }, { port }] = await Promise.all([startProxy(), startTask("web")]);
-    const [daemon, sites] = [new AbortController(), ["a.test", "b.test"].map((name) => site(name, [route(port)]))];
+    const daemon = new AbortController();
+    const sites = ["a.test", "b.test"].map((name) => site(name, [route(port)]));
     proxy.watch(() => {}, daemon.signal);
     await serve(sites.slice(0, 1));
     await get("a.test", "/1");

@@ -32,7 +32,8 @@ export async function surveyNodes(
   refuseUnknownNodes(nodes, flags);
   const chosen = inUpgradeOrder(withoutSkipped(nodes, flags.skip ?? []));
   await onEachHost(chosen, async (node) => {
-    const [name, blocker] = [nodeName(node), nodeBlocker(node)];
+    const name = nodeName(node);
+    const blocker = nodeBlocker(node);
     if (blocker !== undefined) throw new CliError(`${name}: ${blocker}. Fix the node, or add --skip ${name}`);
   });
   const first = machineOf(client, io);

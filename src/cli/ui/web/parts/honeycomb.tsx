@@ -21,7 +21,8 @@ const healthLabels: Readonly<Record<Health, string>> = {
  * @limit Logs and dashboards: tasks that `skep ui` draws for a node
  */
 const cellsMax = 600;
-const [cellWidth, rowHeight] = [24, 21];
+const cellWidth = 24;
+const rowHeight = 21;
 const hexagon = "m0-11 9.5 5.5v11l-9.5 5.5-9.5-5.5v-11z";
 /** As large as `hexagon` with its outline. The outline is slow to draw, and small cells do not show its round corners. */
 const plainHexagon = "m0-12.2 10.6 6.1v12.2l-10.6 6.1-10.6-6.1v-12.2z";
@@ -84,7 +85,8 @@ function Comb({ board, tasks, columns }: Props) {
   const groups = [...groupBy(cells, ({ task }) => taskHealth(board, task))] as [Health, typeof cells][];
   const cellAt = ({ currentTarget, clientX, clientY }: MouseEvent): number => {
     const box = (currentTarget as Element).getBoundingClientRect();
-    const [atX, atY] = [((clientX - box.x) * width) / box.width, ((clientY - box.y) * width) / box.width];
+    const atX = ((clientX - box.x) * width) / box.width;
+    const atY = ((clientY - box.y) * width) / box.width;
     return cells.findIndex(({ x, y }) => Math.hypot(x - atX, y - atY) < 13);
   };
   const open = (event: MouseEvent): void => {

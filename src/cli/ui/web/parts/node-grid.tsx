@@ -76,7 +76,8 @@ function NodeCard(props: {
   const health = nodeHealth(node);
   const isDrawn = isFirst || isNear;
   const used = board.usage.Nodes[node.ID];
-  const [hostUse, disk] = [hostUseOf(board.usage, node), fullestDiskOf(board.usage, node)];
+  const hostUse = hostUseOf(board.usage, node);
+  const disk = fullestDiskOf(board.usage, node);
   const draw = () => (
     <article ref={element} class={`card node ${health}${isFirst ? "" : " lazy"}`}>
       <div class="row">

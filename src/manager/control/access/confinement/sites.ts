@@ -8,7 +8,8 @@ import { otherClaims } from "../../sites/sites.js";
 import { ownerText } from "./reach.js";
 
 export function sharedSiteNeeds(view: View, spec: ServiceSpec): readonly Need[] {
-  const [asked, stack] = [siteClaimsOf(spec), stackOf(spec)];
+  const asked = siteClaimsOf(spec);
+  const stack = stackOf(spec);
   if (asked.length === 0) return [];
   // The view does not have the new spec yet.
   const all = otherClaims(view, "");

@@ -92,7 +92,8 @@ export class HostIncrements implements Increments {
     if (!showsEveryWrite(await readFile("/proc/self/mountinfo", "utf8"), mountpoint)) return;
     const { base = "", pass } = staging ? await requireCommitted(staging, "any") : order;
     const notes = await this.#notes.use(order, (path) => Promise.resolve(path));
-    const [trusted, all] = [join(notes, names.trusted), join(notes, listingName(pass))];
+    const trusted = join(notes, names.trusted);
+    const all = join(notes, listingName(pass));
     await writeFile(trusted, "");
     await selectFiles("unchanged", [join(notes, listingName(base)), all], signal, (files) =>
       appendFile(trusted, files.map(({ record }) => `${record}\0`).join(""), encoding),
@@ -159,7 +160,8 @@ async function withoutChanges<T>(
   work: (path: string) => Promise<T>,
   signal: AbortSignal,
 ): Promise<T> {
-  const [tree, side] = [basename(treePath(staging)), sidePath(staging)];
+  const tree = basename(treePath(staging));
+  const side = sidePath(staging);
   const second = join(side, tree);
   await emptyFolder(await made(side), signal);
   await run(["cp", "--archive", "--link", tree, basename(side)], { folders: { copy: dirname(side) }, signal });

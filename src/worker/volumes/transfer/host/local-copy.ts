@@ -26,7 +26,8 @@ const attributesOnly = ["--existing", "--append"] as const;
 
 /** Whether cp can clone the files of `source` into `folder`. Tries it with a file of its own. */
 export async function canClone(source: string, folder: string): Promise<boolean> {
-  const [original, clone] = [join(folder, "original"), join(folder, "clone")];
+  const original = join(folder, "original");
+  const clone = join(folder, "clone");
   try {
     await writeFile(original, "x");
     await copyFile(original, clone, constants.COPYFILE_FICLONE_FORCE);

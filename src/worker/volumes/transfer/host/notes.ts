@@ -33,7 +33,8 @@ export class Notes {
 
   /** Runs `work` with the transfer's folder. If the disk is full, it runs once more with a folder in memory. */
   async use<T>(key: TransferKey, work: (notes: string) => Promise<T>): Promise<T> {
-    const [onDisk, inMemory] = [this.durablePath(key), await this.#memoryPath(key)];
+    const onDisk = this.durablePath(key);
+    const inMemory = await this.#memoryPath(key);
     if (inMemory !== undefined && (await stat(inMemory).catch(absent))) return work(inMemory);
     try {
       return await work(await made(onDisk));

@@ -119,7 +119,9 @@ export class HostVolumeFiles implements VolumeFiles {
     whileStill: WhileStill,
   ): Promise<StepResult> {
     const { order } = step;
-    const [copy, listing, isLive] = [treePath(staging), listingName(order.pass), order.quiesce === Quiesce.NONE];
+    const copy = treePath(staging);
+    const listing = listingName(order.pass);
+    const isLive = order.quiesce === Quiesce.NONE;
     await uncommit(staging);
     const copyFirst = order.base === "" ? await this.#beginCopy(staging, step) : copyAll;
     const isSparse = (await sparseParentOf(staging)) !== undefined;

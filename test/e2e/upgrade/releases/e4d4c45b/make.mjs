@@ -244,7 +244,8 @@ async function shop(hosts, s) {
   });
   const mounting = (mount, more) => app({}, { volumes: [mount], ...more });
   const site = (route, labels, more) => app({ "skep.http": `http://${route}:8080`, ...labels }, more);
-  const [seen, first] = [{}, {}];
+  const seen = {};
+  const first = {};
 
   // Only the CLI sees this checkout, as on a laptop. Release 2 brings the password, and other files.
   async function sent() {
@@ -389,7 +390,8 @@ async function shop(hosts, s) {
   await s("backup", "run", "data_rows");
   await rests();
   const recoveryKey = fs.readFileSync(path.join(hosts.folder, "recovery.key"), "utf8").trim();
-  const [snapshots, state] = [await snapshotsOf(hosts, "data_rows"), await read(hosts, "m1")];
+  const snapshots = await snapshotsOf(hosts, "data_rows");
+  const state = await read(hosts, "m1");
   await s("backup", "run", "@state");
   await rests();
   // No backup has this change, and only the stored listing can tell.

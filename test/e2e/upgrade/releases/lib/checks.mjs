@@ -49,7 +49,8 @@ export async function opened(part, archive, kept, body) {
   const at = fs.mkdtempSync(path.join(folder, "c-"));
   if (archive) execFileSync("tar", ["-C", at, "--no-same-owner", "-xzf", path.join(fixture, archive)]);
   const target = path.join(fixture, "target.tar.gz");
-  const [hosts, outside] = [new Hosts(checkout, at), await Outside.start(at, fs.existsSync(target) && target)];
+  const hosts = new Hosts(checkout, at);
+  const outside = await Outside.start(at, fs.existsSync(target) && target);
   try {
     await Promise.all(kept.map((name) => hosts.start(name)));
     await body(hosts, outside);

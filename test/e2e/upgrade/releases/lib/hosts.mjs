@@ -232,10 +232,13 @@ export async function pushImage(post, { stack = "", Name, Tag, layers }) {
   const config = Buffer.from(
     JSON.stringify({ architecture: "amd64", os: "linux", config: { Cmd: ["/program"] }, rootfs }),
   );
-  const [blobs, query] = [[config, ...layers], `?stack=${stack}`];
+  const blobs = [config, ...layers];
+  const query = `?stack=${stack}`;
   const { Digests } = await post("/images/missing", { query, body: { Digests: blobs.map(digestOf) } });
   for (const blob of blobs.filter((each) => Digests.includes(digestOf(each)))) {
-    const [id, body, about] = [digestOf(blob).slice(7), gzipSync(blob), `${query}&digest=${digestOf(blob)}`];
+    const id = digestOf(blob).slice(7);
+    const body = gzipSync(blob);
+    const about = `${query}&digest=${digestOf(blob)}`;
     for (let offset = 0; offset < body.length; )
       offset = (
         await post("/uploads/{id}/input", { id, query: `${about}&offset=${offset}`, body: body.subarray(offset) })
@@ -274,10 +277,8 @@ export function askProxy(url) {
     const read = async (answer) => {
       const { statusCode: status, headers } = answer;
       const certificate = answer.socket.getPeerCertificate?.().fingerprint256;
-      const [bytes, isCompressed] = [
-        Buffer.concat(await answer.toArray().catch(() => [])),
-        headers["content-encoding"] === "gzip",
-      ];
+      const bytes = Buffer.concat(await answer.toArray().catch(() => []));
+      const isCompressed = headers["content-encoding"] === "gzip";
       const text = (isCompressed ? gunzipSync(bytes, { finishFlush: constants.Z_SYNC_FLUSH }) : bytes).toString();
       done({
         status,

@@ -72,7 +72,8 @@ export async function read(hosts, name) {
     }
   }
   const own = (where) => hosts.ask(name, "GET", `/skep/v1${where}`);
-  const [history, jobs] = [{}, {}];
+  const history = {};
+  const jobs = {};
   for (const { Spec } of services) history[Spec.Name] = await own(`/services/${Spec.Name}/history`);
   for (const { Name } of await own("/jobs")) jobs[Name] = await own(`/jobs/${Name}`);
   // The problems are made from the other fields, and `Expired` from the date.
