@@ -78,7 +78,8 @@ describe("a follower whose leader may be older", () => {
     fixture.node.localControl = () => fixture.control;
     fixture.node.following = {
       forward: async ({ path }) => {
-        forwarded.push(path);
+        // A refused request still leaves an audit record.
+        if (path !== "/skep/v1/audit/records") forwarded.push(path);
         return done();
       },
     };
