@@ -237,7 +237,7 @@ export interface JoinRequest {
   readonly Availability: NodeAvailability | "";
 }
 
-/** POST /swarm/unlock, and the answer of GET /swarm/unlockkey. */
+/** POST /swarm/unlock, and the response of GET /swarm/unlockkey. */
 export interface UnlockKey {
   readonly UnlockKey: string;
 }

@@ -314,7 +314,7 @@ function convergenceReason(slots: readonly TaskFacts[], isUpdating: boolean): Co
 }
 
 /**
- * When the last try failed, among the slots whose next try would end after the deadline. A try under way is never given
+ * When the last try failed, among the slots whose next try would end after the deadline. A try in progress is never given
  * up, so a program may start as slowly as its healthcheck allows.
  */
 function crashLoopFailureAtMs(

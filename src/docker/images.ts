@@ -22,7 +22,7 @@ export interface ImageCopy {
   readonly NodeID: string;
   readonly Hostname: string;
   readonly Complete: boolean;
-  /** Why the manager lacks the image. Empty: it has the image, still fetches it, or does not answer. */
+  /** Why the manager lacks the image. Empty: it has the image, still fetches it, or does not respond. */
   readonly Error: string;
 }
 

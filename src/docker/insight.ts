@@ -17,7 +17,7 @@ export interface Explanation {
   readonly ID: string;
   readonly Name: string;
   readonly Mode: ServiceModeName;
-  /** Absent in the answer of an earlier release. */
+  /** Absent in the response of an earlier release. */
   readonly Verdict?: Verdict;
   readonly Running: number;
   /** The number of tasks asked for; in a job, of completions. */
@@ -134,7 +134,7 @@ export interface NodeCheck {
 export interface ExplainedFailure {
   /** `web.2` */
   readonly Task: string;
-  /** Absent in the answer of an earlier release. */
+  /** Absent in the response of an earlier release. */
   readonly TaskID?: string;
   readonly Node: string;
   readonly State: TaskState;
@@ -218,7 +218,7 @@ export interface StackPlanService extends PlanRequest {
 }
 
 export interface StackPlan {
-  /** In the order of `Services`. Each plan counts the room that the other changes take and free. */
+  /** In the order of `Services`. Each plan counts the capacity that the other changes take and free. */
   readonly Plans: readonly Plan[];
   /** Names each change by hand that the request would undo, in whole sentences. */
   readonly Dropped?: readonly string[];
@@ -256,7 +256,7 @@ export interface PlannedData {
   readonly DataLeftOut?: number;
 }
 
-/** What a change does to one volume or bind folder of one task. */
+/** What a change does to one volume or bind mount of one task. */
 export interface DataStep {
   readonly Volume: string;
   /** `db.1` */
@@ -293,7 +293,7 @@ export interface PlannedRollout {
   /** The number of tasks that are replaced. */
   readonly Slots: number;
   readonly Order: "stop-first" | "start-first";
-  /** Skep chose start-first. An old task stops first if no node has room for both tasks. */
+  /** Skep chose start-first. An old task stops first if no node has capacity for both tasks. */
   readonly IsDefaultOrder?: boolean;
   /** The number replaced at a time. If the spec says 0, that is all of them. */
   readonly Parallelism: number;
@@ -304,7 +304,7 @@ export interface PlannedRollout {
   readonly KeepsRunning: number;
   readonly FailureAction: "pause" | "continue" | "rollback";
   readonly MaxFailureRatio: number;
-  /** For start-first: nodes with room for new tasks beside the old ones. */
+  /** For start-first: nodes with capacity for new tasks beside the old ones. */
   readonly Room?: readonly NodeRoom[];
 }
 

@@ -155,7 +155,7 @@ export interface NodePath {
   /** The address and port to which the packets go; "" while none is known. */
   readonly Addr: string;
   readonly Encrypted: boolean;
-  /** The other node is down, or does not answer the probes. */
+  /** The other node is down, or does not respond to the probes. */
   readonly Lost: boolean;
   /** Of the latest probe, if it was answered. */
   readonly RoundTripMs?: number;

@@ -1,6 +1,6 @@
 // The JSON of `service run`.
 
-/** The answer of POST /skep/v1/runs/{id}/renew. */
+/** The response of POST /skep/v1/runs/{id}/renew. */
 export interface RunStatus {
   /** `ready`: the command starts when its client attaches. `blocked`: no node can take it now. */
   readonly State: "waiting" | "blocked" | "ready" | "running" | "exited" | "failed";

@@ -18,7 +18,7 @@ export type OverviewLine = OverviewChange | OverviewBatchEnd;
 
 export interface OverviewBatchEnd {
   readonly At: number;
-  /** The stream has the table `problems`. Boards of 0.4 and 0.5 ask for this. */
+  /** The stream has the table `problems`. The dashboard of 0.5 asks for this. */
   readonly ListsProblems: true;
 }
 
@@ -117,7 +117,7 @@ export interface NetworkOverview {
   readonly Ingress: boolean;
 }
 
-/** A volume or a bind folder that has a home, or had one. Its ID is its name. */
+/** A volume or a bind mount that has a home, or had one. Its ID is its name. */
 export interface VolumeOverview extends VolumeRecord, WithSeverity {
   readonly ID: string;
   /** As in `volume ls`. */

@@ -61,7 +61,7 @@ function rejectDriver(from: Reader, name: string): undefined {
   );
 }
 
-/** The answer of /skep/v1/{secrets|configs}/{id}/rotate and …/rollback. */
+/** The response of /skep/v1/{secrets|configs}/{id}/rotate and …/rollback. */
 export interface Rotation {
   /** The current version. */
   readonly ID: string;

@@ -42,7 +42,7 @@ export interface ProblemFilter {
   readonly service?: string;
 }
 
-/** The answer of POST /skep/v1/notify/test. A webhook that fails gives an error instead. */
+/** The response of POST /skep/v1/notify/test. A webhook that fails gives an error instead. */
 export interface NotifyTest {
   readonly Reached: readonly ("notify" | "monitor")[];
 }

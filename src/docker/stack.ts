@@ -5,7 +5,7 @@ export { stackLabel } from "../model/index.js";
 /** The image of a service as its Compose file names it. */
 export const stackImageLabel = "com.docker.stack.image";
 
-/** One node in the answer of `/skep/v1/stacks/{name}/volumes/prune`. */
+/** One node in the response of `/skep/v1/stacks/{name}/volumes/prune`. */
 export interface NodeVolumesReport {
   readonly NodeID: string;
   readonly Hostname: string;

@@ -10,10 +10,10 @@ export interface SystemStatus {
   readonly Tasks?: TasksSummary;
   /** Absent: the swarm keeps no data on its nodes. */
   readonly Data?: DataSummary;
-  /** Absent: no task holds an admin socket, or this node is no manager. */
+  /** Absent: no task holds an admin socket, or this node is not a manager. */
   readonly AdminSockets?: readonly AdminSocket[];
   readonly Node: LocalNodeStatus;
-  /** The leader's list. Absent: it is unknown, because this node is no manager, or no leader gave a list. */
+  /** The leader's list. Absent: it is unknown, because this node is not a manager, or no leader gave a list. */
   readonly Problems?: readonly Problem[];
   readonly ProblemsLeftOut?: number;
   /** Whole sentences. Each says what is wrong, and what would help. */
@@ -80,7 +80,7 @@ export interface TasksSummary {
 }
 
 export interface DataSummary {
-  /** The volumes and bind folders that have a home, or had one. */
+  /** The volumes and bind mounts that have a home, or had one. */
   readonly Volumes: number;
   readonly Moving: number;
   readonly Problems: number;

@@ -15,9 +15,9 @@ export interface UsageSum extends UsageSample {
   readonly Tasks: number;
 }
 
-/** The file system of one folder of a node. Skep's folder and the engine's may be on the same file system. */
+/** The file system of one directory of a node. Skep's directory and the engine's may be on the same file system. */
 export interface DiskUsage {
-  /** Whose folder it is. */
+  /** Which component uses the directory. */
   readonly Use: "skep" | "engine" | "data";
   readonly Path: string;
   readonly TotalBytes: number;

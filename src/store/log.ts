@@ -13,7 +13,7 @@ export class UnknownOutcome extends Error {
   override readonly name = "UnknownOutcome";
   /** `cause`: the error that ended leadership, such as the disk's. Absent after a mere election. */
   constructor(
-    message = "leadership was lost while the change was under way: it may or may not have happened",
+    message = "leadership was lost while the change was in progress: it may or may not have happened",
     options?: { readonly cause: unknown },
   ) {
     super(message, options);

@@ -152,19 +152,19 @@ export class DiskWatch {
     // @metric {node, folder} `folder` is skep, engine, images (containerd's, on another disk), or the path of data on another disk.
     metrics.collected(
       "skep_node_disk_size_bytes",
-      "Size of a folder's disk.",
+      "Size of the disk that holds a directory.",
       values((disk) => disk.totalBytes),
     );
     // @metric {node, folder}
     metrics.collected(
       "skep_node_disk_free_bytes",
-      "Free space of a folder's disk.",
+      "Free space on the disk that holds a directory.",
       values((disk) => disk.freeBytes),
     );
     // @metric {node, folder}
     metrics.collected(
       "skep_node_disk_inodes_used_ratio",
-      "Used share of the inodes of a folder's disk.",
+      "Fraction of inodes in use on the disk that holds a directory.",
       values((disk) => disk.usedInodesShare ?? 0),
     );
   }

@@ -167,7 +167,7 @@ test("existing networks with other options share one warning", async () => {
   await stack("deploy -d", file("", ""));
   expect((await stack("plan", file("internal: true", "attachable: true, labels: [x=y]"))).err).toBe(
     "WARNING: compose.yaml:3: networks.a: the network shop_a already exists, so changes to its internal. " +
-      "Rename it to create a new network. Likewise: shop_b (attachable, labels)\n",
+      "Rename it to create a new network. The same applies to: shop_b (attachable, labels)\n",
   );
 });
 

@@ -68,7 +68,7 @@ async function askNodes(
     if (missing.unanswered.kind !== "away" || clock.monotonic() >= endMs) {
       throw new SwarmError(
         "Unavailable",
-        `a deployer's volumes must be validated on every node, but ${nodeName(missing.node)} did not list its volumes (${missing.unanswered.message}): try again, or ask an admin to drain that node`,
+        `cannot check whether this deployer may mount the service's volumes, because ${nodeName(missing.node)} did not list its volumes (${missing.unanswered.message}): try again, or ask an admin to drain that node`,
       );
     }
     await sleep(clock, retryMs, request.closed());

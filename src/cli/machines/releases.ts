@@ -76,7 +76,7 @@ export class Releases {
 
 /** Offers a host's installation as a package. An installed folder is a whole release. */
 function copyOf(machine: Machine, folder: string, arch: string): Offer {
-  const name = `${folder} of ${machine.name}`;
+  const name = `${folder} from ${machine.name}`;
   const load = async (): Promise<Package> => {
     const options = { name: `reading ${folder}`, encoding: "latin1", timeoutMs: transferMs } as const;
     const { stdout } = await machine.run(["tar", "-C", dirname(folder), "-czf", "-", "--", basename(folder)], options);

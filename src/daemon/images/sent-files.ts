@@ -13,7 +13,7 @@ export async function* readSentFiles(
   const [index = "", manifest = "{}"] = (await source.manifests(imageId, signal)).manifests;
   const { layers = [] } = JSON.parse(manifest) as { readonly layers?: readonly { readonly digest: unknown }[] };
   const digest = layers.length === 1 && index.includes(digestOf(manifest)) ? layers[0]?.digest : undefined;
-  if (!isDigest(digest)) throw new SwarmError("InvalidArgument", "the image holds no sent files");
+  if (!isDigest(digest)) throw new SwarmError("InvalidArgument", "the image contains no project files");
   const hash = createHash("sha256");
   for await (const chunk of source.blob(imageId, digest, 0, signal)) {
     hash.update(chunk);

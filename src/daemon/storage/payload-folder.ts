@@ -12,7 +12,7 @@ export async function openPayloadFolder(options: DaemonOptions): Promise<Payload
   if (folder.place !== undefined && !(await isWritableMemory(folder.place))) {
     throw new SwarmError(
       "InvalidArgument",
-      `--secrets-dir "${options.secretsDir}": must be a writable folder on a tmpfs`,
+      `--secrets-dir "${options.secretsDir}": must be a writable directory on a tmpfs`,
     );
   }
   return new TmpfsFolder(folder);

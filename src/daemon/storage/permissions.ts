@@ -24,7 +24,7 @@ export async function makePrivate(folder: string, log: Log): Promise<void> {
     for (const path of privatePaths(root)) if (await clearModeBits(path, others)) corrected.push(path);
     await reopenResolvFiles(join(root, folders.resolv));
   } catch (error) {
-    // @log The file system may not support file modes. Move the data folder.
+    // @log The file system may not support file modes. Move the data directory.
     log.error("cannot restrict the permissions of the data folder: other users may read it", {
       error: messageOf(error),
     });
@@ -33,7 +33,7 @@ export async function makePrivate(folder: string, log: Log): Promise<void> {
   const fields = { folder, count: corrected.length, paths: corrected.slice(0, loggedPathsMax).join(" ") };
   // The modes inside matter only if others could enter the folder. The names in the folder are no secret.
   const wasOpen = (rootMode & othersEnter) !== 0 && (corrected.length > 1 || (rootMode & othersWrite) !== 0);
-  // @log Other users could enter the folder and use `paths`. They may know registry logins and environment variables.
+  // @log Other users could enter the directory and use `paths`. They may know registry logins and environment variables.
   if (wasOpen) log.warn("data folder was accessible to other users: permissions corrected", fields);
   else log.debug("permissions in the data folder corrected", fields);
 }
@@ -66,7 +66,7 @@ export async function makeSocketFolder(folder: string, isOurs: boolean, log: Log
     await chmod(path, 0o711);
   }
   if (!isOurs || !(await clearModeBits(folder, othersWrite))) return;
-  // @log Every user could write to the folder of the socket.
+  // @log Every user could write to the socket's directory.
   log.warn("socket folder was writable by other users: permissions corrected", { folder });
 }
 

@@ -68,7 +68,7 @@ export interface BackupStatus {
 }
 
 export interface UnsavedData {
-  /** A volume, a bind folder, or the path of an anonymous volume in its container. */
+  /** A volume, a bind mount, or the path of an anonymous volume in its container. */
   readonly Name: string;
   readonly Services: readonly string[];
   readonly Reason: string;

@@ -2,16 +2,16 @@
 
 import { type DataFinding, findingText } from "../../model/index.js";
 
-/** The answer of POST /skep/v1/stacks/{name}/data-plan. */
+/** The response of POST /skep/v1/stacks/{name}/data-plan. */
 export interface DataPlan {
   readonly Findings: readonly {
     readonly Service: string;
     readonly Message: string;
     /** False: it is a warning. */
     readonly Refuses: boolean;
-    /** The deploy should mount the folder `From` in place of `To`, and then ask again. */
+    /** The deploy should mount the directory `From` in place of `To`, and then ask again. */
     readonly Keeps?: { readonly From: string; readonly To: string };
-    /** The warning advises a volume in place of this new folder. That does not suit a folder that gets sent files. */
+    /** The warning advises a volume in place of this new directory. That does not suit a directory that gets project files. */
     readonly NewFolder?: string;
   }[];
 }
@@ -28,9 +28,9 @@ export function encodeFinding(finding: DataFinding): DataPlan["Findings"][number
   };
 }
 
-/** An entry in the answer of POST /skep/v1/folders/inspect. */
+/** An entry in the response of POST /skep/v1/folders/inspect. */
 export interface FolderContent {
-  /** The absolute path of a folder, or the name of a volume. */
+  /** The absolute path of a directory, or the name of a volume. */
   readonly Name: string;
   /**
    * The fullest copy on any node. `blank`: it is empty, or has only files such as `.gitkeep`. `unknown`: a node that may

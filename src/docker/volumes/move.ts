@@ -1,6 +1,6 @@
 // Skep's JSON for a volume's move. Docker has no such object.
 
-/** The answer of `POST /skep/v1/volumes/{name}/move`. */
+/** The response of `POST /skep/v1/volumes/{name}/move`. */
 export interface MoveStarted {
   /** Empty: the volume is on that node already. */
   readonly ID: string;
@@ -10,7 +10,7 @@ export interface MoveStarted {
   readonly Volumes: readonly string[];
 }
 
-/** The answer of `GET /skep/v1/volumes/{name}/move`. */
+/** The response of `GET /skep/v1/volumes/{name}/move`. */
 export interface MoveStatus {
   /** The volume's home. */
   readonly NodeID: string;

@@ -1,17 +1,17 @@
 // The volumes of the whole swarm. Docker has no such objects.
 
-/** The answer of GET /skep/v1/volumes. */
+/** The response of GET /skep/v1/volumes. */
 export interface SwarmVolumeList {
   readonly Volumes: readonly SwarmVolume[];
   /** Names each node that did not answer. */
   readonly Warnings: readonly string[];
 }
 
-/** What the managers know of a volume or a bind folder, without asking a node. */
+/** What the managers know of a volume or a bind mount, without asking a node. */
 export interface VolumeRecord {
-  /** The volume's name, or the absolute path of the bind folder. */
+  /** The volume's name, or the absolute path of the bind mount. */
   readonly Name: string;
-  /** The node that has the data. Absent: the volume is no slot's only copy, or its data was forgotten. */
+  /** The node that has the data. Absent: the volume is not the only copy of any replica's data, or its data was forgotten. */
   readonly Home?: VolumeNode;
   /** The home has said that it lacks the data, or has something else under its name. */
   readonly Loss?: "missing" | "replaced";
@@ -23,9 +23,9 @@ export interface VolumeRecord {
   readonly Abandoned?: readonly VolumeNode[];
   /** The nodes on which replicas have written copies of their own. The home lacks those files. */
   readonly Split?: readonly VolumeNode[];
-  /** The volume that has taken this folder's place. */
+  /** The volume that has taken this directory's place. */
   readonly ConvertedTo?: string;
-  /** The last service that wrote a folder which no service names. */
+  /** The last service that wrote to a directory that is no longer mounted. */
   readonly FormerService?: string;
   /** For a retained anonymous volume: its path in the containers. */
   readonly RetainedAt?: string;

@@ -90,7 +90,10 @@ async function restoreAll(
     try {
       const snapshot = (await imageSnapshots(target, signal))?.find((each) => each.id === id);
       if (snapshot === undefined)
-        throw new SwarmError("NotFound", `the backup target has no image snapshot ${id.slice(0, 8)}`);
+        throw new SwarmError(
+          "NotFound",
+          `the backup target has no backup of stored images with the snapshot ID ${id.slice(0, 8)}`,
+        );
       await imageFiles?.blobs.adopt(digestsOf(images), snapshot.bytes, (folder) =>
         target.restic.restoreFolder(target.images, id, folder, { signal }),
       );

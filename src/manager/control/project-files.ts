@@ -30,7 +30,8 @@ export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSp
     const image = id === undefined ? undefined : view.table("image").get(id);
     if (id === undefined || (image && !holdsSentFiles(image)))
       throw refusal("InvalidArgument", "a stored image cannot be mounted");
-    if (mount.image?.subpath) throw refusal("InvalidArgument", "sent files are mounted whole: remove the subpath");
+    if (mount.image?.subpath)
+      throw refusal("InvalidArgument", "project files cannot be mounted with a subpath: remove the subpath");
     // An older leader would delete the files as unused.
     requireFilesLevel(view);
     const remedy = "deploy the stack from the project directory";

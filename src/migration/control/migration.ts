@@ -84,7 +84,11 @@ export class MigrationControl {
     const { writes } = this.#modules;
     while (await writes.step(dropSome));
     await writes.once(requestId, (tx) => {
-      if (dropSome(tx)) throw new SwarmError("Aborted", "another command is still updating the migration: try again");
+      if (dropSome(tx))
+        throw new SwarmError(
+          "Aborted",
+          "another command is changing the state of the migration from Docker Swarm: try again when it has finished",
+        );
       const { moveIn, ...cluster } = clusterOf(tx);
       if (moveIn) tx.put("cluster", cluster);
       return "";

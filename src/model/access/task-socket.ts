@@ -40,7 +40,7 @@ export const socketCertificate = defineLabel({
   placeholder: "string",
   parse: (text) => (/^[a-zA-Z0-9][\w.-]{0,254}$/.test(text) ? text : undefined),
   default: "the socket cannot replace a site's certificate",
-  help: "Let the tasks' socket replace this secret while sites use it as their certificate",
+  help: "Secret with a site's TLS certificate that the tasks may renew through their API socket",
   needs: socketRole,
   check: (_, spec) => (socketRole.of(spec) === "deployer" ? undefined : `needs ${socketRole.name}=deployer`),
 });

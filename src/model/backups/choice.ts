@@ -69,7 +69,10 @@ export function chooseSnapshot(
   const confirmed = early.filter(({ isUnconfirmed }) => !isUnconfirmed);
   const latest = confirmed.at(-1);
   if (latest === undefined)
-    throw refusal("FailedPrecondition", `${subject} has only unconfirmed snapshots: choose one with --snapshot`);
+    throw refusal(
+      "FailedPrecondition",
+      `${subject} has only unconfirmed snapshots, taken after its data was replaced or lost: choose one with --snapshot`,
+    );
   const filled = confirmed.findLast(({ bytes }) => bytes > 0);
   if (filled === undefined || filled === latest) return latest;
   const text = `the snapshot ${shortSnapshotId(latest.id)} of ${subject} is empty, and ${shortSnapshotId(filled.id)} from ${snapshotTime(filled.timeMs)} is the last with data`;

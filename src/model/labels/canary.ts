@@ -35,7 +35,7 @@ export const canaryTraffic = defineLabel({
   grant: "none",
   ...oneOfWords(["required", "optional"]),
   default: "required",
-  help: "Whether canaries must receive traffic before automatic promotion, if the service has any",
+  help: "Whether canaries must receive traffic before automatic promotion; ignored for an idle service",
   needs: canaryCount,
 });
 

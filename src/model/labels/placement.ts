@@ -35,7 +35,7 @@ export const affinity = defineLabel({
   grant: "none",
   ...terms,
   ...placed,
-  help: "Run only on nodes that run these services (NAME or NAME@node.labels.KEY)",
+  help: "Run on the same node as these services (NAME), or on a node with the same label value (NAME@node.labels.KEY)",
 });
 
 export const antiAffinity = defineLabel({

@@ -19,7 +19,7 @@ export const drainTime = defineLabel({
   values: "a duration from 0s to the stop grace period",
   placeholder: "duration",
   default: `${drainDefaultMs / 1000}s`,
-  help: `Time to drain a task's connections before the stop signal; without it, a site's requests get ${siteDrainMs / 1000}s`,
+  help: `Time for a task's connections to finish before the stop signal; by default ${drainDefaultMs / 1000}s, or for a site's requests up to ${siteDrainMs / 1000}s`,
   parse: parseDurationMs,
   explain: (_, spec) => rangeFault(spec),
   check: (ms, spec) => (ms <= graceMsOf(spec.task?.container) ? undefined : rangeFault(spec)),

@@ -80,7 +80,7 @@ export const dataWriters = defineLabel({
   ...oneOfWords(["one", "replicas", "many"] as const),
   default: "one",
   grant: "none",
-  help: 'Who may write its data at once ("one" task, its "replicas" on one node, "many" services)',
+  help: 'Concurrent writers of its data: "one" task, all "replicas" on one node, or "many" services',
 });
 
 /** The volumes and folders that the slot may write. */

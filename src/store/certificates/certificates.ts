@@ -64,7 +64,7 @@ export function acmeThumbprintOf(view: View): string {
 export function checkOwnCertificate(view: View, secret: string, names: readonly string[], nowMs?: number): void {
   const bundle = ownBundle(view, secret, names);
   const fault = typeof bundle === "string" ? bundle : nowMs === undefined ? undefined : timeFault(bundle, nowMs);
-  if (fault) throw rpcError("InvalidArgument", `secret ${secret} cannot be the certificate of a site: ${fault}`);
+  if (fault) throw rpcError("InvalidArgument", `secret ${secret} cannot be used as a site's TLS certificate: ${fault}`);
 }
 
 function timeFault({ notBeforeMs, notAfterMs }: CertificateBundle, nowMs: number): string | undefined {

@@ -109,7 +109,7 @@ describe.skipIf(!hasRelease(fifthRelease))("over ssh", { timeout: slowMs }, () =
       const first = await ok(["node", "add", "--role", "manager", "--release", release, "ssh://h2"]);
       expect(first).toMatch(/^ssh:\/\/h2: installing skep-.*\nssh:\/\/h2: h2 joined the swarm as a manager\n$/);
       const copied = await ok(["node", "add", "--role", "manager", "ssh://h3"], "ssh://h2");
-      expect(copied).toContain("installing /opt/skep of ssh://h2");
+      expect(copied).toContain("installing /opt/skep from ssh://h2");
       await ok(["node", "add", "--release", deb, "ssh://guest@h4"]);
       expect(await nodes()).toMatch(/^h1 Ready \w+\nh2 Ready \w+\nh3 Ready \w+\nh4 Ready \n$/);
       expect(await on(4, "dpkg-query -W -f '${Status} ' skep; systemctl is-enabled skep")).toBe(

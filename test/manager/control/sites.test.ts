@@ -149,7 +149,11 @@ test.each<[string, Labels, More]>([
   ["with network host", http("a.test:80"), { task: { container: { image: "a" }, networks: [{ target: "host" }] } }],
   ["belongs on the service", {}, { task: { container: { image: "a", labels: http("a.test:80") } } }],
   ["needs the label skep.http.certificate", http("*.a.test:80"), {}],
-  ["secret tls cannot be the certificate", { ...http("a.test:80"), "skep.http.certificate": "tls" }, {}],
+  [
+    "secret tls cannot be used as a site's TLS certificate",
+    { ...http("a.test:80"), "skep.http.certificate": "tls" },
+    {},
+  ],
   ["must not include a.test", { ...http("a.test:80"), "skep.http.redirect": "a.test" }, {}],
   ["needs the label skep.http", { "skep.canary": "1", "skep.canary.weight": "5%" }, {}],
   ["needs the label skep.http", { "skep.autoscale.max": "3", "skep.autoscale.requests": "5" }, {}],

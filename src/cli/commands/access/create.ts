@@ -16,8 +16,8 @@ export const create = verb({
   examples: [
     { about: "Create a read-only credential for a colleague", command: "skep access create --role viewer alice" },
     {
-      about: "Print a credential that lets CI deploy one stack",
-      command: "skep access create --role deployer --stack shop --env ci",
+      about: "Create a credential named ci that can deploy one stack, and print it for SKEP_ACCESS",
+      command: "skep access create --env --role deployer --stack shop ci",
     },
   ],
   args: oneArgument,

@@ -27,11 +27,11 @@ export const kept = verb({
 export const forget = verb({
   name: "forget",
   use: "[OPTIONS] VOLUME",
-  about: "Permanently delete a volume's non-expiring backups (see 'skep backup kept')",
+  about: "Permanently delete the backups kept from before a volume was removed, replaced or restored",
   args: { min: 1, max: 1 },
   offers: { names: ["volume"] },
   flags: {
-    generation: text("Delete only this generation of backups, as listed by 'skep backup kept'"),
+    generation: text("Delete only the backups with this GENERATION in 'skep backup kept'"),
     yes: toggle("Do not prompt for confirmation", { short: "y" }),
   },
   async run({ flags: { generation, yes = false }, args: [volume = ""], client, io }) {

@@ -11,7 +11,7 @@ const question =
 export const prune = verb({
   name: "prune",
   use: "[OPTIONS]",
-  about: "Remove stored images that no service or rollback needs (otherwise removed after a day)",
+  about: "Remove stored images that no service or rollback needs, without waiting a day for automatic cleanup",
   args: noArguments,
   flags: {
     force: toggle("Do not prompt for confirmation", { short: "f" }),

@@ -5,10 +5,20 @@ import type { Client } from "../../client.js";
 import { CliError, hasCode } from "../../errors.js";
 import { type FlagTable, flag } from "../../flags/flag.js";
 
+/** Appends the accepted values, unless the help already explains them. */
+function withValues(help: string, words: readonly string[] = []): string {
+  const quoted = words.map((word) => `"${word}"`);
+  return quoted.every((word) => help.includes(word)) ? help : `${help} (${quoted.join(", ")})`;
+}
+
 export const labelFlags: FlagTable = Object.fromEntries(
   skepLabels.map(({ name, flag: flagName, help, placeholder, words }) => [
     flagName,
-    flag({ label: placeholder, parse: (text) => text }, `${help} (label ${name})`, words && { offers: { words } }),
+    flag(
+      { label: placeholder, parse: (text) => text },
+      `${withValues(help, words)} (label ${name})`,
+      words && { offers: { words } },
+    ),
   ]),
 );
 

@@ -71,7 +71,9 @@ async function refuseUncheckedImage(
     !deepEqual(spec.TaskTemplate.ContainerSpec, stored.TaskTemplate.ContainerSpec);
   if (getsNewTasks || hasDigest(image) || (await isLocalImage(image, reason, client))) return;
   const text = uncheckedText(stored.Name ?? "the service", { image, reason, isLocal: false });
-  throw new CliError(`${text}\n${loginRemedy} With --force, new tasks pull the tag again.`);
+  throw new CliError(
+    `${text}\n${loginRemedy} Or use --force to replace the tasks anyway, so that their nodes pull the tag.`,
+  );
 }
 
 export function sendUpdate(

@@ -111,7 +111,7 @@ async function apply(
     await client.delete(`/services/${orphan.ID}`);
   }
   const [first, ...others] = prunes ? [] : orphans.map(objectName);
-  const likewise = others.length === 0 ? "" : `. Likewise: ${others.join(", ")}`;
+  const likewise = others.length === 0 ? "" : `. The same applies to: ${others.join(", ")}`;
   if (first)
     io.stderr.write(`WARNING: the service ${first} is not in the Compose file: use --prune to remove it${likewise}\n`);
   const sent = services.map((change) => ({ ...change, spec: withPayloadIds(change.spec, ids) }));

@@ -69,7 +69,7 @@ function missingNetworks(
     io.stderr.write(
       `WARNING: ${first.origin}: ` +
         `the network ${first.name} already exists, so changes to its ${first.differing} are ignored. ` +
-        `Rename it to create a new network.${listed && ` Likewise: ${listed}`}\n`,
+        `Rename it to create a new network.${listed && ` The same applies to: ${listed}`}\n`,
     );
   }
   return missing;

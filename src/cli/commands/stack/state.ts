@@ -23,7 +23,7 @@ type Action = "stop" | "start" | "restart";
 type Member = ServiceRelease & { readonly service: Service };
 
 const common = { use: "[OPTIONS] STACK", args: oneArgument, offers: { names: ["stack"] } } as const;
-const detach = toggle("Change all services at once, and do not wait", { short: "d" });
+const detach = toggle("Ignore the dependency order, and exit without waiting for the services", { short: "d" });
 
 export const stop = verb({
   ...common,

@@ -79,10 +79,14 @@ const restoreFlags = {
       "webhooks, certificate requests and backups are disabled",
   ),
   "env-file": text("File of environment variables with the credentials for the backup target", { offers: "files" }),
-  "recovery-key-file": text("File with the recovery key of the backup target", { offers: "files" }),
+  "recovery-key-file": text("To restore from a TARGET: file with the recovery key from 'skep backup init'", {
+    offers: "files",
+  }),
   "advertise-addr": text('Advertised address (format: "<ip|interface>[:port]")'),
   "data-path-addr": text('Address or interface to use for data path traffic (format: "<ip|interface>")'),
-  "key-file": text("File with the backup's encryption key or the swarm's unlock key", { offers: "files" }),
+  "key-file": text("To restore a FILE: file with its encryption key, or with the swarm's unlock key", {
+    offers: "files",
+  }),
   "listen-addr": listenAddress('Listen address (format: "<ip|interface>[:port]")'),
 };
 

@@ -83,7 +83,11 @@ export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFil
       const from = await slowly(staging, step);
       const to = folderOf(target);
       const { pass } = from;
-      if (pass === undefined) throw new SwarmError("Aborted", `the staging copy ${staging.name} is incomplete`);
+      if (pass === undefined)
+        throw new SwarmError(
+          "Aborted",
+          `the data was not fully transferred to the temporary volume ${staging.name}: try again`,
+        );
       if (aside) rename(to, folderOf(aside));
       if (to.content.count > 0) throw new SwarmError("Aborted", `ENOTEMPTY: volume ${target.name} has files`);
       rename(from, to);

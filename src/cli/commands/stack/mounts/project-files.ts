@@ -33,7 +33,7 @@ interface Resolved {
 }
 
 const pathsAtOnce = 4;
-/** @limit Stacks: files and directories that the warning about unsent files names */
+/** @limit Stacks: files and directories listed in the warning about project files that were not sent */
 const leftBehindShownMax = 200;
 
 export class ProjectFiles {

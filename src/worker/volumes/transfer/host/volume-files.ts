@@ -305,7 +305,11 @@ export class HostVolumeFiles implements VolumeFiles {
 
   async install({ staging, target, aside }: Installation, { order, signal }: Step): Promise<void> {
     const committed = await committedOf(staging, "whole");
-    if (committed === undefined) throw new SwarmError("Aborted", `the staging copy ${staging.name} is incomplete`);
+    if (committed === undefined)
+      throw new SwarmError(
+        "Aborted",
+        `the data was not fully transferred to the temporary volume ${staging.name}: try again`,
+      );
     const installing = { pass: committed.pass, aside: aside?.name ?? "", inode: await inodeOf(treePath(staging)) };
     await writeNote<Installing>(join(await made(this.#notes.durablePath(order)), "installing"), installing);
     signal.throwIfAborted();
