@@ -2195,10 +2195,10 @@ export const WarningCause = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<WarningCause>, I>>(base?: I): WarningCause {
-    return WarningCause.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<WarningCause>): WarningCause {
+    return WarningCause.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<WarningCause>, I>>(object: I): WarningCause {
+  fromPartial(object: DeepPartial<WarningCause>): WarningCause {
     const message = createBaseWarningCause() as any;
     copyUnknown(object, message);
     message.lostPeer = object.lostPeer ?? undefined;
@@ -2685,10 +2685,10 @@ export const DiskFault = {
     return message;
   },
 
-  create<I extends Exact<DeepPartial<DiskFault>, I>>(base?: I): DiskFault {
-    return DiskFault.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DiskFault>): DiskFault {
+    return DiskFault.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DiskFault>, I>>(object: I): DiskFault {
+  fromPartial(object: DeepPartial<DiskFault>): DiskFault {
     const message = createBaseDiskFault() as any;
     copyUnknown(object, message);
     message.message = object.message ?? "";
@@ -7803,6 +7803,6 @@ function readUnknown(message: MayHaveUnknown, reader: _m0.Reader, tag: number): 
   (fields[tag] ??= []).push(Uint8Array.from(reader.buf.subarray(start, reader.pos)));
 }
 
-function copyUnknown({ _unknownFields }: MayHaveUnknown, message: MayHaveUnknown): void {
+function copyUnknown({ _unknownFields }: { _unknownFields?: unknown }, message: { _unknownFields?: unknown }): void {
   if (_unknownFields !== undefined) message._unknownFields = _unknownFields;
 }

@@ -6783,6 +6783,6 @@ function readUnknown(message: MayHaveUnknown, reader: _m0.Reader, tag: number): 
   (fields[tag] ??= []).push(Uint8Array.from(reader.buf.subarray(start, reader.pos)));
 }
 
-function copyUnknown({ _unknownFields }: MayHaveUnknown, message: MayHaveUnknown): void {
+function copyUnknown({ _unknownFields }: { _unknownFields?: unknown }, message: { _unknownFields?: unknown }): void {
   if (_unknownFields !== undefined) message._unknownFields = _unknownFields;
 }
