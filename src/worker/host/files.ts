@@ -34,8 +34,8 @@ export class RealFiles implements HostFiles {
   look(path: string): Promise<FolderFacts | undefined> {
     const check = async (): Promise<FolderFacts | undefined> => {
       const facts = await factsOf(path).catch(goneIsUndefined);
-      const laid = facts && (await this.#synced?.describe(facts.realPath ?? path).catch(() => undefined));
-      return facts && laid ? { ...facts, laid } : facts;
+      const synced = facts && (await this.#synced?.describe(facts.realPath ?? path).catch(() => undefined));
+      return facts && synced ? { ...facts, laid: synced } : facts;
     };
     const answer =
       this.#checks.get(path) ??

@@ -3,7 +3,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { MeshPort, NetworkRow, NetworkService } from "../../../src/gen/skep/v1/dispatcher.js";
 import { PortProtocol } from "../../../src/gen/skep/v1/specs.js";
-import { conflictingPortIn } from "../../../src/model/index.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { type ListenAt, ListenError, PortListeners } from "../../../src/worker/network/port-listeners.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
@@ -27,13 +26,19 @@ class Host {
   readonly absent = new Set<string>();
   inKernel: ReadonlySet<string> = new Set();
   warnings: readonly string[] = [];
+  conflictingPorts: readonly unknown[] = [];
   isMigrating = false;
   hasDescriptors = true;
   readonly #ingress = new NetworkRows("n1", aHead({ ingress: true }));
   readonly #listeners = new PortListeners({
     clock: this.clock,
     networks: () => [this.#ingress],
-    warnings: { set: (_, texts) => void (this.warnings = texts) },
+    warnings: {
+      set: (_, texts, causes) => {
+        this.warnings = texts;
+        this.conflictingPorts = texts.map((text) => causes?.get(text)?.conflictingPort);
+      },
+    },
     isEngineShared: () => this.isMigrating,
     changed: () => this.#program(),
     portSockets: { listen: async (at) => this.#listen(at), addresses: () => [own, "192.0.2.1"] },
@@ -93,7 +98,7 @@ test.each([
   expect(await host.publish([{}])).toEqual(rules);
   expect(await host.after(60_000)).toEqual(rules);
   expect(host.sockets).toEqual(new Set());
-  expect(host.warnings.map(conflictingPortIn)).toEqual(["5000/tcp"]);
+  expect(host.conflictingPorts).toEqual(["5000/tcp"]);
   host.others.clear();
   expect(await host.after(10_000)).toEqual(["tcp/5000"]);
   expect(host.sockets).toEqual(new Set(["tcp 0.0.0.0 5000", "tcp :: 5000"]));
@@ -163,7 +168,7 @@ test("a migration takes Docker's ports over without a gap, but no other port", a
 test("an SCTP port stays with the program or the service that had it first", async () => {
   const host = new Host("sctp 0.0.0.0 5000");
   expect(await host.publish([{ protocol: PortProtocol.SCTP }])).toEqual([]);
-  expect(host.warnings.map(conflictingPortIn)).toEqual(["5000/sctp"]);
+  expect(host.conflictingPorts).toEqual(["5000/sctp"]);
   host.others.clear();
   expect([await host.after(10_000), host.warnings]).toEqual([["sctp/5000"], []]);
   host.others.add("sctp 0.0.0.0 5000");
