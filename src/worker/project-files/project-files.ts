@@ -5,7 +5,7 @@ import type { CreateContainer, Engine, EngineMount } from "../../engine/index.js
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import type { Mount } from "../../gen/skep/v1/specs.js";
-import { mountsSentFiles, sentFilesOf } from "../../model/index.js";
+import { isDataMount, mountsSentFiles, sentFilesOf } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
 import { Claims } from "./claims.js";
 import { isSameOwner, type Owner, roleOf, type User } from "./ownership.js";
@@ -115,7 +115,7 @@ export class ProjectFiles {
 
   #userAt(path: string, task: TaskAssignment, owner: Owner): User {
     // `service run --user` must not take the files from the service.
-    const writes = !task.spec?.isOneOff && mountsOf(task).some(({ source, readOnly }) => source === path && !readOnly);
+    const writes = !task.spec?.isOneOff && mountsOf(task).some((mount) => mount.source === path && isDataMount(mount));
     const isJob = task.desiredState === TaskState.COMPLETE;
     return {
       ...owner,
