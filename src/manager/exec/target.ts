@@ -18,9 +18,7 @@ export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecR
   const service = view.table("service").get(serviceId)?.name ?? serviceId;
   const found = [...view.table("task").by("service", serviceId)].flatMap((task) => {
     const node = view.table("node").get(task.nodeId);
-    return node && hasContainer(task) && matches(slot, task, node)
-      ? [{ task, node, rank: rankOf(task, node, command.port) }]
-      : [];
+    return node && hasContainer(task) && matches(slot, task, node) ? [{ task, node, rank: rankOf(task, node) }] : [];
   });
   const [best] = found.sort((a, b) => a.rank - b.rank || a.task.slot - b.task.slot);
   if (best === undefined) {
@@ -52,8 +50,8 @@ function matches(slot: string, task: Task, node: Node): boolean {
   return ["", node.id, node.description?.hostname, taskName("", task).slice(1)].includes(slot);
 }
 
-function rankOf(task: Task, node: Node, port: number | undefined): number {
-  if (unusableReason(node, port)) return 3;
+function rankOf(task: Task, node: Node): number {
+  if (unusableReason(node)) return 3;
   if (!isWanted(task)) return 2;
   return stateOf(task) === TaskState.RUNNING ? 0 : 1;
 }
