@@ -25,7 +25,7 @@ async function main(): Promise<void> {
   if (process.getuid?.() !== 0) throw new Error("The real-host tests need root.");
 
   execFileSync("npm", ["run", "programs", "--", "--apps", "--machine"], { stdio: "inherit" });
-  execFileSync("scripts/engines.sh", ["26"], { stdio: "inherit" });
+  execFileSync("bash", ["scripts/engines.sh", "26"], { stdio: "inherit" });
   execFileSync("npm", ["run", "build"], { stdio: "inherit" });
 
   const stop = new AbortController();
