@@ -5,18 +5,18 @@
  * 26 of test/raft/raft-bugs.md.
  *
  * Invariants, which hold across a crash at any point:
- * S1  Nothing is acknowledged, applied or promised before it is durable. A failed write or sync stops the member.
- * S2  A log frame is written only once the previous one is durable. Only the last frame can therefore be torn, and an
- *     invalid frame before a valid one is corruption.
- * S3  The term and vote are written in one atomic frame with their entries.
- * S4  Entries are applied in index order, exactly once, and only when committed. An entry from an earlier term commits
- *     only together with one from the leader's own term.
- * S5  Every segment begins with the hard state. Segments are deleted oldest first, once a durable snapshot covers them.
- * S6  A snapshot is complete before it replaces the old one.
- * S7  If the data on disk is corrupt, the member refuses to start and reports the file and offset.
- * S8  A term, vote or acknowledgement is sent only once it is durable here. Only appends are sent before the leader's
- *     own sync, because the leader counts itself towards the quorum only afterwards.
- * RC1 Any two quorums in use at the same time intersect: see core/conf.ts.
+ * - S1 Nothing is acknowledged, applied or promised before it is durable. A failed write or sync stops the member.
+ * - S2 A log frame is written only once the previous one is durable. Only the last frame can therefore be torn, and an
+ *   invalid frame before a valid one is corruption.
+ * - S3 The term and vote are written in one atomic frame with their entries.
+ * - S4 Entries are applied in index order, exactly once, and only when committed. An entry from an earlier term commits
+ *   only together with one from the leader's own term.
+ * - S5 Every segment begins with the hard state. Segments are deleted oldest first, once a durable snapshot covers them.
+ * - S6 A snapshot is complete before it replaces the old one.
+ * - S7 If the data on disk is corrupt, the member refuses to start and reports the file and offset.
+ * - S8 A term, vote or acknowledgement is sent only once it is durable here. Only appends are sent before the leader's
+ *   own sync, because the leader counts itself towards the quorum only afterwards.
+ * - RC1 Any two quorums in use at the same time intersect: see core/conf.ts.
  */
 export type { ConfChangeRejection } from "./core/conf.js";
 export { LogLostError } from "./core/errors.js";

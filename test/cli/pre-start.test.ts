@@ -128,7 +128,7 @@ test("--prune and rm remove the jobs", async () => {
 
 test.each([
   ["pre_start: [{user: a}]", 'needs the key "command"'],
-  [steps(...Array<string>(21).fill("true")), "at most 20 steps"],
+  [steps(...Array<string>(21).fill("true")), "at most 20 pre_start steps"],
   [`${steps("true")}, volumes: ["/srv/{{.Task.Slot}}:/d"]`, "a pre_start step cannot mount"],
   [`${steps("true")}}\n  web-pre-start-1: {image: a`, "a pre_start step and a service are both named"],
 ])("refuses %s", async (keys, text) => {

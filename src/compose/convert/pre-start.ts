@@ -23,7 +23,7 @@ export function withPreStart(key: string, owner: StackService, scope: Scope): re
   const service = scope.root.at("services").at(key);
   const steps = service.at("pre_start").items;
   if (steps.length === 0) return [owner];
-  if (steps.length > stepsMax) service.at("pre_start").refuse(`a service can have at most ${stepsMax} steps`);
+  if (steps.length > stepsMax) service.at("pre_start").refuse(`a service can have at most ${stepsMax} pre_start steps`);
   checkMounts(service.at("pre_start"), owner.spec);
   // A step that a deploy skips does not wait for the step before it. So each job depends on all earlier ones.
   const earlier: Dependency[] = [];

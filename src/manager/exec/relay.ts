@@ -110,7 +110,10 @@ export class Relay implements ExecHandle {
     signal.throwIfAborted();
     if (!this.#isInputOpen) throw new SwarmError("FailedPrecondition", "the input of this exec is closed");
     if (isEarly() && !mayBeEarly)
-      throw new SwarmError("InvalidArgument", `offset: the next byte of input is ${this.#inputBytes}`);
+      throw new SwarmError(
+        "InvalidArgument",
+        `invalid offset for the command's input: resume at byte ${this.#inputBytes}`,
+      );
     // X1: a repeated request brings bytes that were taken already.
     const piece = bytes.subarray(this.#inputBytes - offset).subarray(0, execPieceBytesMax);
     if (piece.length > 0 && !isEarly() && this.#windows.input.hasRoom) {

@@ -54,7 +54,7 @@ export class KernelTables {
   constructor(modules: KernelTablesModules) {
     this.#modules = modules;
     const { metrics } = modules;
-    const help = "Times that overlay networks were found altered and put right.";
+    const help = "Repairs of overlay networks that something else had changed.";
     this.#repairs = metrics.counter("skep_worker_network_repairs_total", help);
     this.#flows = metrics.gauge("skep_worker_balancer_flows", "Connections that the load balancer tracks.");
     // @metric The sysctl `net.netfilter.nf_conntrack_max` sets this.

@@ -100,7 +100,7 @@ test("repeated requests start nothing twice, and pass no byte twice (X1)", async
   await expect(exec.start(signal)).rejects.toThrow("already started");
   expect(await exec.write(0, Buffer.from("ab"), signal)).toBe(2);
   reports.push({ report: { $case: "inputTaken", value: true } });
-  await expect(exec.write(3, Buffer.from("d"), signal)).rejects.toThrow("next byte of input is 2");
+  await expect(exec.write(3, Buffer.from("d"), signal)).rejects.toThrow("resume at byte 2");
   expect(await exec.write(0, Buffer.from("abc"), signal)).toBe(3);
   for (const piece of ["ab", "c"])
     expect((await orders.next()).value).toEqual({ order: { $case: "input", value: Buffer.from(piece) } });

@@ -231,7 +231,7 @@ export function requireReplaceable(view: View, { volume, nodeId, isHomeOff }: Re
   // Under `prefer`, a task may be about to start on another copy. It would go on there, and the restore would be lost.
   const successor = successorOf(view, volume);
   if (successor && successor.nodeId !== nodeId) {
-    const text = `a task of volume ${volume} is starting on ${nodeNameById(view, successor.nodeId)}, which becomes its home`;
+    const text = `a task that uses volume ${volume} is starting on ${nodeNameById(view, successor.nodeId)}, which becomes its home`;
     throw new SwarmError("FailedPrecondition", `${text}: restore it there, or scale its service to 0 first`);
   }
   const home = view.table("node").get(row?.home ?? "");
