@@ -66,7 +66,7 @@ test("the hold is outside the spec, a switch is all or nothing, and the end leav
     (await fixture.ask("GET", `/services/${String(plain.at("ID"))}`)).at("Spec"),
   );
   const updated = await fixture.ask("POST", `/services/db/update?version=${String(db.at("Version.Index"))}`, Spec);
-  expect(updated.at("Warnings.0")).toContain("service db is held");
+  expect(updated.at("Warnings.0")).toContain("service db is on hold");
 
   const release = (...names: string[]) => post("switch", { Services: names.map((ID) => ({ ID, Held: false })) });
   expect((await release("db", "plain")).text).toContain("plain was not imported");

@@ -111,7 +111,7 @@ test.each([
 });
 
 test("--fetch-node takes CI's LTS release for both architectures, and checks the downloads", () => {
-  const major = /^LTS=(\d+)$/m.exec(readFileSync(".ci/run", "utf8"))?.[1];
+  const major = /ltsMajor = (\d+)/.exec(readFileSync("scripts/release/node.mjs", "utf8"))?.[1];
   // This stand-in for curl reads the files of the mirror.
   const bin = join(folder, "bin");
   const curl = 'for url; do [ "$before" != --output ] || exec >"$url"; before=$url; done; cat "$url"';

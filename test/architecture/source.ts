@@ -42,7 +42,7 @@ export function sourceFile(path: string, text: string): SourceFile {
 /** Counts `from "…"`, `import "…"` and `import("…")` with a simple search. `imports` must have as many. */
 export function fromsSeen(text: string): number {
   const code = blankComments(text);
-  return [...code.matchAll(/(?:(?<!-)\bfrom\s*|^\s*import\s*|\bimport\(\s*)["'][^"'\n]+["']/gm)].length;
+  return [...code.matchAll(/(?:(?<!-)\bfrom\s*|^\s*import\s*|\bimport\(\s*)["'][^"'\s]+["']/gm)].length;
 }
 
 const STATEMENT = /^[ \t]*(import|export)(\s+type)?\b([^;"'`]*?)\bfrom\s*["']([^"'\n]+)["']/gm;

@@ -1,4 +1,4 @@
-import { setImmediate, setTimeout } from "node:timers/promises";
+import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
@@ -10,6 +10,5 @@ test("a timeout inside AbortSignal.any fires after a garbage collection", async 
   const signal = AbortSignal.any([new AbortController().signal, timeoutSignal(50)]);
   await setImmediate();
   collect();
-  await setTimeout(60);
-  expect(signal.reason).toMatchObject({ name: "TimeoutError" });
+  await expect.poll(() => signal.reason).toMatchObject({ name: "TimeoutError" });
 });

@@ -111,6 +111,12 @@ const cases: readonly (readonly [string, Situation, ...Partial<Situation>[]])[] 
     { history: steps(conf) },
   ],
   [
+    "the owner of a new directory",
+    { history: steps(conf), seen: ["file /etc/app", "drwxr-xr-x 0:0", "drwxr-xr-x 7:8"] },
+    { seen: ["file /etc/app", "drwxr-xr-x 0:0", "drwxr-xr-x 9:9"] },
+    { history: [{ ...plainProject(conf), files: { "conf/a": "" } }] },
+  ],
+  [
     "a loss where the image has files",
     { history: steps({ image: "site:1" }), seen: ["file /var/www/step0-by0", "-rw-r--r-- 0:0", undefined] },
     { history: steps(store), seen: ["file /var/lib/store/step0-by0", "-rw-r--r-- 0:0", undefined] },

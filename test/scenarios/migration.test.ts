@@ -102,7 +102,7 @@ test("a deploy to a staged service replaces its containers and starts none, and 
   expect((await skep("service explain web")).out).toContain("a deploy will not start it. Run'skep move start'");
   const scaled = await skep("service scale web=3");
   expect(scaled.exit).toBe(1);
-  expect(scaled.err).toContain("service web is held");
+  expect(scaled.err).toContain("service web is on hold");
   await switchTo("web", { isStaged: false });
   await until("web", "Running", 3);
   expect(cluster.running("web").map(({ image }) => image)).toEqual(["web:2", "web:2", "web:2"]);

@@ -19,7 +19,7 @@ function aVolume(home: object, stale: object, fields: object = {}): SwarmVolume 
 test.each([
   ["it was written after the copy on the home node", written("10:00:00"), written("11:00:00")],
   ["the copy on the home node is empty", written(undefined), written("11:00:00")],
-  ["its home h1 has no such volume", { Presence: "missing" }, {}],
+  ["its home node h1 has no such volume", { Presence: "missing" }, {}],
 ])("prune keeps a stale copy because %s", (reason, home, stale) => {
   expect(copiesToPrune(aVolume(home, stale), false)).toEqual({
     copies: [],

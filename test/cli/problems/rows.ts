@@ -220,12 +220,17 @@ export const rows = {
       changeWeb(scene, { updateStatus: { state: UpdateState.ROLLBACK_COMPLETED }, rolledBack: { isAutomatic: true } }),
   },
   "canary-without-traffic": {
-    says: "web: The canaries wait for traffic.",
+    says: "web: The canaries are waiting for traffic.",
     cause: (scene) =>
       changeWeb(scene, {
         updateStatus: { state: UpdateState.UPDATING, canary: { wanted: 1, running: 1 } },
         notes: [
-          { feature: "canary", kind: "warning", reason: "no-traffic", message: "The canaries wait for traffic." },
+          {
+            feature: "canary",
+            kind: "warning",
+            reason: "no-traffic",
+            message: "The canaries are waiting for traffic.",
+          },
         ],
       }),
   },

@@ -13,7 +13,7 @@ test("a new volume is no problem while a busy node is slow to say that it has no
     await cluster.advance(6_000);
     return skep("service ps --no-trunc db");
   });
-  expect(waited).toMatchObject({ out: expect.stringContaining("has not answered"), problems: [] });
+  expect(waited).toMatchObject({ out: expect.stringContaining("has not responded"), problems: [] });
   expect((await skep("service explain --format {{.Verdict.Reason}} db")).out).not.toContain("unschedulable");
   busy.resumeDaemon();
   await cluster.eventually("the task runs", () => cluster.running("db").length === 1);

@@ -51,13 +51,13 @@ async function start(volumes: string) {
     ...server,
     attempt,
     mountAt,
-    async ok(...args: Parameters<typeof attempt>) {
+    ok: async (...args: Parameters<typeof attempt>) => {
       const { exit, out } = await attempt(...args);
       expect(exit, out).toBe(0);
       return out;
     },
     /** The files of the mount in the current release, as `name:content`, or all entries as `name:mode`. */
-    async sentAt(target: string, { stack = "shop", modes = false } = {}) {
+    sentAt: async (target: string, { stack = "shop", modes = false } = {}) => {
       const image = store.table("image").get(sentFilesOf(mountAt(target, stack)) ?? "");
       const [config, layer] = image?.blobs.map(({ digest }) => server.sent.blob(digest)) ?? [];
       if (!config || !layer) return undefined;

@@ -15,7 +15,7 @@ export async function withDatabase(flags = "") {
   // The simulated manager m1 has no worker, so it never answers.
   const skep: typeof run = async (...args) => {
     const result = await run(...args);
-    return { ...result, err: result.err.replace(/^WARNING: cannot list the volumes on m1 .*\n/gm, "") };
+    return { ...result, err: result.err.replace(/^WARNING: cannot list the volumes on m1: .*\n/gm, "") };
   };
   const idOf = (host: string) => cluster.node(host).id;
   const row = (id = "data") => cluster.store.table("volume").get(id);

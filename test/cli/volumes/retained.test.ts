@@ -22,13 +22,13 @@ async function start(base: App = {}) {
     ok: async (line: string) => succeeded(await blog.skep(line)),
     node: () => cluster.running("blog_app")[0]?.nodeId,
     /** The first write comes after the last change of the service's row, so only the volume's row announces it. */
-    async deployAndWrite(app: App = {}) {
+    deployAndWrite: async (app: App = {}) => {
       await deploy(app);
       await cluster.advance(120_000);
       await blog.write("upload");
     },
     /** Creates a `service run`, whose container then waits for its client. */
-    async run(options = {}) {
+    run: async (options = {}) => {
       const request = {
         method: "POST",
         path: "/skep/v1/services/blog_app/run",

@@ -23,7 +23,7 @@ describe("an answer", () => {
     [200, answer("vector", [series("1"), series("2")]), "aggregate them with sum()"],
     [200, answer("matrix", []), "not a range"],
     ...["NaN", "+Inf", "-1", ""].map((value) => [200, answer("vector", [series(value)]), "a finite number"] as const),
-    [400, '{"status":"error","errorType":"bad_data","error":"parse error\\u001b"}', 'says "parse error\\u001b"'],
+    [400, '{"status":"error","errorType":"bad_data","error":"parse error\\u001b"}', 'returned "parse error\\u001b"'],
     [302, "<a>private page</a>", "status 302 is not a Prometheus response"],
   ])("with status %d, %s fails: %s", (status, body, failure) => {
     expect(resultIn({ status, body })).toEqual({ failure: expect.stringContaining(failure) });

@@ -176,7 +176,7 @@ test("doctor names the first tasks and the remedy, and accepts a socket that the
     {
       Severity: "warning",
       Message: expect.stringMatching(
-        /^web\.1 on n, .* and 7 more hold an admin socket through \/var\/run\/docker.sock$/,
+        /^web\.1 on n, .* and 7 more have admin access to the swarm through the mounted socket \/var\/run\/docker.sock$/,
       ),
       Remedy: expect.stringContaining("skep.socket=viewer"),
     },

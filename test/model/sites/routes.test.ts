@@ -33,7 +33,7 @@ test.each([
   [`${"a".repeat(64)}.test:80`, "must be a DNS name"],
   ["a.test/../b:80", "a path may contain only"],
   ["a.test/api/*:80", "covers all paths below it"],
-  ["a.test:80,http://A.test/:81", "names a.test twice"],
+  ["a.test:80,http://A.test/:81", "lists a.test twice"],
   [Array.from({ length: 101 }, (_, at) => `a${at}.test:80`).join(), "the limit is 100"],
 ])("the routes %j are refused", (text, says) => {
   expect(parseRoutes(text)).toContain(says);

@@ -143,6 +143,7 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
       if (!(project.isFromLaptop || isNew) || folder === undefined) return false;
       // With another owner of the folder, other users can write there.
       if (isWritten(subject)) return all.some((each) => each.service === service.id && each.fact === `file ${folder}`);
+      if (!project.isFromLaptop && subject !== folder) return false;
       const owners = history.flatMap(({ services }) => services.map(ownerOf));
       return kind === "file" && owners.some((owner) => skep === compose?.replace("0:0", owner));
     },
