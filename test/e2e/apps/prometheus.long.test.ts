@@ -85,13 +85,16 @@ onRealHosts(...needs([...storyPrograms, "htpasswd", "prometheus"], "Prometheus")
       ...prometheus,
       stack: "plain-metrics",
       hasUnnamedVolume: true,
-      warning: "mount it with :ro",
+      warning: "Add :ro wherever no task writes",
       prepare: (app) => app.project.add(plainProject),
       install: (app) => app.until("Prometheus is ready", () => app.request("/-/ready")),
       /** A writable folder cannot leave its node. */
       async beforeDrain(app) {
         await app.edit("compose.yaml", "/etc/prometheus", "/etc/prometheus:ro");
         await app.deploy();
+        const notices = [...app.noise].filter((line) => line.includes(", mount /etc/prometheus: changes from synced"));
+        expect(notices).toEqual([expect.stringContaining("to read-only copy of ./conf")]);
+        for (const notice of notices) app.noise.delete(notice);
       },
     }));
 });

@@ -161,7 +161,7 @@ onRealHosts("a swarm with backups", { timeout: 2 * timeoutMs }, () => {
       expect(await serviceContainers(hosts, "shop_files")).toEqual(before);
       expect(await attempt("backup restore shop_files --as drill --yes")).toMatchObject({
         code: 1,
-        text: expect.stringContaining("volume drill exists"),
+        text: expect.stringContaining("volume drill already exists"),
       });
       await skep("volume rm drill");
     });

@@ -112,10 +112,10 @@ onRealHosts(...needs(["haproxy", "git", "openssl", "restic", "weed"], "the rules
   });
 
   test("--expires refuses a stack and its left volume, and a preview cannot name production's", async () => {
-    expect(await deploy("--expires 1h shop")).toMatchObject(refused("shop has the service shop_web"));
+    expect(await deploy("--expires 1h shop")).toMatchObject(refused("shop already has the service shop_web"));
     await ok(deploy("blog"));
     await ok(skep("stack rm blog"));
-    expect(await deploy("--expires 1h blog")).toMatchObject(refused("blog has the volume blog_data"));
+    expect(await deploy("--expires 1h blog")).toMatchObject(refused("blog already has the volume blog_data"));
     const named = app({ volume: { name: "shop_data" } });
     expect(await deploy("--expires 1h shop-pr-thief", named)).toMatchObject(refused("shop_data"));
     await ok(skep("stack rm shop-pr-thief"));

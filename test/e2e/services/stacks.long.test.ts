@@ -99,7 +99,13 @@ onRealHosts("stacks", () => {
     await expect.poll(() => skep("stack services old"), { timeout: withinMs }).toContain("1/1");
     const plan = await skep("stack plan --resolve-image never -c - old", input);
     await skep("stack rm --volumes old");
-    expect(plan).toBe("keep service old_web\nNothing would change.\n");
+    expect(plan.split("\n")).toEqual([
+      "keep service old_web",
+      "    mount /s: bind mount /usr/share (the path is outside the project)",
+      "    mount /d: volume old_data (the Compose file names it)",
+      "Nothing would change.",
+      "",
+    ]);
   });
 
   describe("the two CLIs take turns", () => {
