@@ -28,6 +28,8 @@ export interface PathPresence {
   readonly Stacks: readonly string[];
   /** Whether a service writes the path, or a path inside or above it. */
   readonly Written?: boolean;
+  /** Identifies each node's directory, so that a client can tell whether it has the same one. */
+  readonly Marks?: readonly string[];
   /** With `List`: up to 10,000 files from each node, relative to the path. */
   readonly Entries?: readonly string[];
   /** Why files cannot be sent to these nodes. */

@@ -36,3 +36,8 @@ export function mountsSentFiles({ type, source }: Pick<Mount, "type" | "source">
 export function sentFilesOf(mount: Mount): string | undefined {
   return mountsSentFiles(mount) ? storedImageId(mount.source) : mount.files || undefined;
 }
+
+/** Tells a directory from any other at its path. A file system may reuse the inode of one that was just removed. */
+export function directoryMark({ birthtimeNs, ino }: { readonly birthtimeNs: bigint; readonly ino: bigint }): string {
+  return (birthtimeNs || ino).toString(36);
+}

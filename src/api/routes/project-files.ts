@@ -46,7 +46,7 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
   const answers = names.length === 0 ? [] : await requireNodeVolumes(call).list(query);
   const found = questions.map((question): PathPresence => {
     const known = names.includes(question.path) ? answers : undefined;
-    const { having, lacking, unknown, isSynced, isWritten, entries, stacks, blocker } = countPath(
+    const { having, lacking, unknown, isSynced, isWritten, marks, entries, stacks, blocker } = countPath(
       call.control.view,
       question,
       known,
@@ -58,6 +58,7 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
       Unknown: unknown,
       Laid: isSynced,
       Stacks: stacks,
+      ...(marks.length > 0 && { Marks: marks }),
       ...(isWritten && { Written: true }),
       ...(question.lists && { Entries: entries }),
       ...(blocker && { Obstacle: blocker }),

@@ -22,6 +22,7 @@ export interface SelectionOptions {
   readonly path: string;
   readonly isReadOnly: boolean;
   readonly isCi: boolean;
+  readonly isRequested: boolean;
   /** The absolute paths whose untracked files are sent too. */
   readonly untrackedPaths: readonly string[];
   /** The targets of mounts inside this one. An engine cannot create them in a read-only mount. */
@@ -43,6 +44,7 @@ const lfsPointerBytesMax = 1024;
 export class Selection implements Checkout {
   readonly git: GitPath | undefined;
   readonly sender: string;
+  readonly isRequested: boolean;
   readonly entries: Entries;
   readonly #options: SelectionOptions;
   /** With their directories. */
@@ -54,6 +56,7 @@ export class Selection implements Checkout {
     const { path, isCi, untrackedPaths } = options;
     this.#options = options;
     this.git = git;
+    this.isRequested = options.isRequested;
     this.sender = isCi ? ciSender : (git?.checkoutId ?? checkoutIdOf(path));
     const files = [...(git?.tracked ?? [])];
     // A directory with only a tracked .gitkeep is for data, and this user may be unable to read it.
@@ -119,6 +122,15 @@ export class Selection implements Checkout {
       throw new IncompleteCheckout(
         `the Git submodule at ${list(submodules)} is not checked out. Run 'git submodule update --init --recursive'. In CI, set 'submodules: recursive' for actions/checkout, or GIT_SUBMODULE_STRATEGY=recursive on GitLab`,
       );
+    // Git tracks no empty directory, so an export of a commit has one only in place of a submodule.
+    const emptied =
+      !this.git && previous?.senders
+        ? leavesOf(this.entries).filter((name) => this.#hadTrackedFiles(name, previous))
+        : [];
+    if (emptied.length > 0)
+      throw new IncompleteCheckout(
+        `${list(emptied)} is empty, but the last deploy sent files from Git there. Check out the submodule ('submodules: recursive' for actions/checkout), or delete the empty directory`,
+      );
     const pointers = [...this.entries].flatMap(([name, entry]) =>
       isLfsPointer(entry) && !previous?.entries.get(name)?.content.equals(entry.content) ? name : [],
     );
@@ -126,6 +138,13 @@ export class Selection implements Checkout {
       throw new IncompleteCheckout(
         `the checkout has a Git LFS pointer instead of the content of ${list(pointers)}. Run 'git lfs pull'. In CI, set 'lfs: true' for actions/checkout, or unset GIT_LFS_SKIP_SMUDGE on GitLab`,
       );
+  }
+
+  #hadTrackedFiles(name: string, { entries, senders }: Contents): boolean {
+    if (this.entries.get(name)?.type !== "directory") return false;
+    return [...entries].some(
+      ([each, { type }]) => type === "file" && each.startsWith(`${name}/`) && !senders?.has(each),
+    );
   }
 
   #withSentModes(previous: Contents | undefined): Map<string, Entry> {

@@ -13,6 +13,8 @@ export interface Checkout {
   readonly git: GitPath | undefined;
   readonly sender: string;
   readonly entries: Entries;
+  /** Whether `--send-untracked` names the path. This checkout then decides on files whose sender is unknown. */
+  readonly isRequested: boolean;
   /** Whether this deploy would send an untracked file of that name. */
   sendsUntracked(name: string): boolean;
 }
@@ -39,9 +41,12 @@ export async function sortMissing(
   const isDeleted = (name: string): boolean => {
     // A shallow clone cannot tell such a file from one that a commit has deleted.
     if (senders === undefined && git?.isShallow && !ignored?.has(name)) return true;
+    // The last deploy found it tracked, although an ignore rule matches it.
+    if (senders?.has(name) === false) return true;
+    if (!checkout.sendsUntracked(name)) return false;
     const sender = senders?.get(name) ?? "";
-    if (!checkout.sendsUntracked(name) || (sender !== "" && sender !== checkout.sender)) return false;
-    return sender === "" || sender === ciSender ? isRebuilt(name) : true;
+    if (sender === "") return checkout.isRequested;
+    return sender === checkout.sender && (sender !== ciSender || isRebuilt(name));
   };
   return { kept: untracked.filter((name) => !isDeleted(name)), dropped: untracked.filter(isDeleted) };
 }

@@ -47,6 +47,7 @@ export interface PathCounts {
   readonly unknown: number;
   readonly isSynced: boolean;
   readonly isWritten: boolean;
+  readonly marks: readonly string[];
   readonly entries: readonly string[];
   readonly stacks: readonly string[];
   readonly blocker: string | undefined;
@@ -78,6 +79,7 @@ export function countPath(
     lacking: having > 0 && written ? 0 : count(active, "lacking"),
     unknown: count(eligible, "unknown"),
     isWritten: written,
+    marks: eligible.flatMap((node) => copiesOn(node)?.[0]?.mark ?? []),
     entries: [...new Set(eligible.flatMap((node) => copiesOn(node)?.[0]?.listing?.names ?? []))],
     isSynced: eligible.some((node) => copiesOn(node)?.[0]?.laid),
     stacks: answers ? stacksMounting(view, path, true) : [],

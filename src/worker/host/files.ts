@@ -5,7 +5,7 @@ import { lstat, opendir, readFile, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { SwarmError, wallTime } from "../../base/index.js";
 import type { CopyUsage } from "../../gen/skep/v1/copies.js";
-import { folderPlaceholders } from "../../model/index.js";
+import { directoryMark, folderPlaceholders } from "../../model/index.js";
 import type { HostSyncedDirectories } from "../project-files/host/directories.js";
 import { listFiles } from "../project-files/host/listing.js";
 import { Semaphore } from "../tasks/semaphore.js";
@@ -89,8 +89,7 @@ async function factsOf(path: string): Promise<FolderFacts> {
   const facts = { isShared, ...(real !== path && { realPath: real }) };
   // A file, and a folder that the daemon may not read, count as content.
   if (!found.isDirectory()) return { ...facts, isEmpty: false, isFile: true };
-  // A file system may give a new folder the inode of the folder that was just removed.
-  const mark = (found.birthtimeNs || found.ino).toString(36);
+  const mark = directoryMark(found);
   return { ...facts, mark, ...(await contentOf(real).catch(() => ({ isEmpty: false }))) };
 }
 

@@ -50,6 +50,7 @@ async function start(volumes: string) {
   return {
     ...server,
     attempt,
+    remount: (next: string) => (lines[0] = lines[0]?.replace(volumes, next) ?? ""),
     mountAt,
     ok: async (...args: Parameters<typeof attempt>) => {
       const { exit, out } = await attempt(...args);
@@ -125,6 +126,36 @@ describe(...needs(["git"], "a deploy"), () => {
     await ok(writeTree(newFolder(), { ...withKey, "conf/old": "1" }));
     expect(await ok(cloneOf(repository(withKey)))).toContain("no longer has: old");
     expect(await sentAt("/conf")).toBe("a.key:k app:1");
+    await ok(cloneOf(repository(withKey)), "deploy --send-untracked conf");
+    expect(await sentAt("/conf")).toBe("app:1");
+  });
+
+  test("keeps a key when the target changes, but not a committed file that an ignore rule matches", async () => {
+    const { ok, sentAt, remount } = await start("./conf:/conf:ro");
+    const laptop = repository({ ...withKey, "conf/sample.key": "s" });
+    sh(laptop, `git add -f conf/sample.key; ${commit}`);
+    await ok(laptop);
+    sh(laptop, `git rm -q conf/sample.key; ${commit}`);
+    remount("./conf:/etc/app:ro");
+    await ok(cloneOf(laptop));
+    expect(await sentAt("/etc/app")).toBe("a.key:k app:1");
+  });
+
+  test("never takes the live data of its own node for project files", async () => {
+    const { ok, sentAt, write, share } = await start("./data:/data, ./app.db:/app.db");
+    const checkout = writeTree(repository({ README: "" }), { "data/rows": "live", "app.db": "live" });
+    await write(`${checkout}/data/rows`, `${checkout}/app.db`);
+    share(`${checkout}/data`);
+    await ok(checkout, "deploy --send-untracked .");
+    expect([await sentAt("/data"), await sentAt("/app.db")]).toEqual([undefined, undefined]);
+  });
+
+  test("without Git refuses the empty directory of a submodule", async () => {
+    const { ok, attempt } = await start("./site:/www:ro");
+    const project = repository({ "site/page": "1", "site/theme/a": "style" });
+    await ok(project);
+    sh(project, "rm -rf .git site/theme/a");
+    expect(await attempt(project)).toMatchObject({ exit: 1, out: expect.stringContaining("./site/theme is empty") });
   });
 
   test("from CI replaces the output of the last build", async () => {
@@ -160,9 +191,10 @@ describe(...needs(["git"], "a deploy"), () => {
   });
 
   test("of a preview gets neither production's directory nor its uploads", async () => {
-    const { ok, sentAt, write, deploy, run } = await start("./site:/www:ro");
+    const { ok, sentAt, write, deploy, run, share, attempt } = await start("./site:/www:ro");
     const checkout = writeTree(repository({ "site/page": "branch" }), { "site/upload": "private" });
     await write(`${checkout}/site/page`, `${checkout}/site/upload`);
+    share(`${checkout}/site`);
     await deploy(checkout, ["web: {image: 'app:1', volumes: [./site:/www]}"]);
     await ok(checkout, "deploy --expires 1h", "pr");
     expect(await sentAt("/www", { stack: "pr" })).toBe("page:branch");
@@ -173,6 +205,8 @@ describe(...needs(["git"], "a deploy"), () => {
       "pr2",
     );
     expect(absolute).toMatchObject({ exit: 1, err: expect.stringContaining("which shop_web writes") });
+    sh(checkout, "rm -rf .git");
+    expect((await attempt(checkout, "deploy --expires 1h", "pr3")).out).toContain("another stack writes there");
   });
 
   test.each(["./site:/www:ro", "./site:/www", "./site/theme/css:/www:ro"])(

@@ -1,7 +1,8 @@
 // A cluster in memory whose only host has files. Users check projects out there, and tasks write to their mounts.
+import { statSync } from "node:fs";
 import { wallTime } from "../../../src/base/index.js";
 import { scan } from "../../../src/manager/insight/problems/scan.js";
-import { isWithin } from "../../../src/model/index.js";
+import { directoryMark, isWithin } from "../../../src/model/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import type { HostFiles } from "../../../src/worker/volumes/copies.js";
 import { type CommandOptions, commandLineOf } from "../support/cluster.js";
@@ -27,6 +28,7 @@ export async function startServer({
   const cluster = await SimCluster.start({ hosts: 1, imageFiles: sent.imageFiles });
   const [host] = cluster.hosts;
   if (host === undefined) throw new Error("the cluster has a host");
+  const marks = new Map<string, string>();
   const folders = new Set<string>();
   const below = (path: string) => [...files].filter(([file]) => isWithin(file, path));
 
@@ -54,7 +56,7 @@ export async function startServer({
       const laid = found && overlooksWrites ? { isUnchanged: true } : found;
       if (files.has(path)) return { isEmpty: false, isShared: false, isFile: true, laid };
       const isEmpty = below(path).length === 0;
-      return isEmpty && !folders.has(path) ? undefined : { isEmpty, isShared: false, laid };
+      return isEmpty && !folders.has(path) ? undefined : { isEmpty, isShared: false, laid, mark: marks.get(path) };
     },
     list: async (path) => below(path).map(([file]) => file.slice(path.length + 1)),
     async measure(path) {
@@ -104,6 +106,8 @@ export async function startServer({
     files,
     sent,
     write,
+    /** Makes a directory of this machine the host's own. */
+    share: (path: string) => marks.set(path, directoryMark(statSync(path, { bigint: true }))),
     mountsOf,
     has: (service: string) => [...cluster.store.table("service").by("name", service)].length > 0,
     run,

@@ -98,16 +98,26 @@ export class ContentsReader {
     };
   }
 
-  async #select({ path, found, local, isAuto }: PathState, isReadOnly: boolean): Promise<Selection> {
+  async #select(
+    { path, found, local, isAuto, isOnNode, isRequested }: PathState,
+    isReadOnly: boolean,
+  ): Promise<Selection> {
     const git = await this.#git.inspect(path.path);
     // A preview may be deployed from the very directory that holds production's uploads.
-    const isLive = git !== undefined && found.some(({ Written, Having }) => Written && Having > 0);
+    const isLive =
+      isReadOnly && (isOnNode || local === "file") && found.some(({ Written, Having }) => Written && Having > 0);
+    if (isLive && !isRequested && (local === "file" ? !git?.tracked.has("") : git === undefined))
+      throw refusal(
+        path,
+        `another stack writes there, and Git does not track it. Deploy from another directory, or add --send-untracked ${shellQuote(path.shown)} to copy that data`,
+      );
     const sendsAll = local === "file" || (isReadOnly && !isLive);
     const inner = isReadOnly ? mountsInside(path) : [];
     return new Selection(
       {
         path: path.path,
         isReadOnly,
+        isRequested,
         isCi: isAuto || Boolean(this.#context.io.env["CI"]),
         untrackedPaths: sendsAll ? [path.path] : this.#untrackedPaths,
         mountPoints: new Map(
@@ -125,28 +135,29 @@ export class ContentsReader {
   }
 
   /** A copy replaces a checkout on the nodes, which may have untracked files such as keys. Resolves with warnings. */
-  async #compareWithNodes(
-    { path, isPreview, isRequested }: PathState,
-    selection: Selection,
-  ): Promise<readonly string[]> {
+  async #compareWithNodes({ path, local, isPreview }: PathState, selection: Selection): Promise<readonly string[]> {
     const { boundCheckout, shown } = path;
-    if (boundCheckout === undefined || isPreview) return [];
-    const lacking = (await listOnNodes(boundCheckout, path, this.#context.client)).filter(
-      (name) => !selection.entries.has(name),
-    );
+    if (localKindOf(path.path) === undefined)
+      return [`${shown} is not in this checkout, so tasks get an empty directory`];
+    if (boundCheckout === undefined || isPreview || local === "file") return [];
+    const listed = await listOnNodes(boundCheckout, path, this.#context.client);
+    if (listed === undefined)
+      return [
+        `${shown} replaces ${boundCheckout}, which its node did not list. The tasks no longer see any untracked files there`,
+      ];
+    const lacking = listed.filter((name) => !selection.entries.has(name));
     const { kept, dropped } = selection.git
       ? await sortMissing(lacking, undefined, selection)
       : { kept: [], dropped: lacking };
     const flag = `--send-untracked ${shellQuote(shown)}`;
-    if (kept.length > 0 && !isRequested)
+    if (kept.length > 0)
       throw refusal(
         path,
         `the tasks would lose untracked files that only ${boundCheckout} has: ${listSome(kept, namesShownMax)}. To keep them, deploy once from that checkout with ${flag}. To drop them, add that flag here`,
       );
-    const lost = [...kept, ...dropped];
-    return lost.length === 0
+    return dropped.length === 0
       ? []
-      : [`${shown} replaces ${boundCheckout}, so the tasks no longer see ${listSome(lost, namesShownMax)}`];
+      : [`${shown} replaces ${boundCheckout}, so the tasks no longer see ${listSome(dropped, namesShownMax)}`];
   }
 }
 

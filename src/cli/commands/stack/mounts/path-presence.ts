@@ -2,7 +2,7 @@
 
 import { readdirSync, statSync } from "node:fs";
 import type { FolderContent, PathPresence, PathQuestion } from "../../../../docker/index.js";
-import { folderPlaceholders } from "../../../../model/index.js";
+import { directoryMark, folderPlaceholders } from "../../../../model/index.js";
 import type { Client } from "../../../client.js";
 import { DaemonError, hasCode } from "../../../errors.js";
 import type { ProjectPath } from "./project-paths.js";
@@ -28,11 +28,21 @@ export async function locatePaths(
   return (path) => answers.filter((_, at) => asked[at]?.each === path);
 }
 
-/** The files that the path's nodes have in this directory. Nodes before 0.7 list none. */
-export async function listOnNodes(source: string, path: ProjectPath, client: Client): Promise<readonly string[]> {
+/** The files that the path's nodes have in this directory. Undefined: a node is down, or older than 0.7. */
+export async function listOnNodes(
+  source: string,
+  path: ProjectPath,
+  client: Client,
+): Promise<readonly string[] | undefined> {
   const asked = { ...path, source };
   const found = await locatePaths([asked], client, true);
-  return [...new Set(found(asked).flatMap(({ Entries = [] }) => Entries))];
+  const names = [...new Set(found(asked).flatMap(({ Entries = [] }) => Entries))];
+  return names.length === 0 && found(asked).some(({ Having, Unknown }) => Having + Unknown > 0) ? undefined : names;
+}
+
+export function isNodeDirectory(path: string, found: readonly PathPresence[]): boolean {
+  const mark = localKindOf(path) === "directory" && directoryMark(statSync(path, { bigint: true }));
+  return found.some(({ Marks }) => mark && Marks?.includes(mark));
 }
 
 /** It only knows whether any node has a path. @compat 0.5 */

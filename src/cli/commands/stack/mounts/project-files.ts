@@ -11,7 +11,7 @@ import { warn } from "../../volumes/words.js";
 import type { ContentsReader, PathContents } from "./contents.js";
 import { mountLine, type PlannedMount, plannedMount } from "./describe.js";
 import { withEarlierSources } from "./earlier-sources.js";
-import { localContentOf, locatePaths } from "./path-presence.js";
+import { isNodeDirectory, localContentOf, locatePaths } from "./path-presence.js";
 import { mountsOf, presentImageOf, projectPaths, withBinds } from "./project-paths.js";
 import { type MountPlan, needsPresence, type PathState, resolveMount } from "./resolve.js";
 
@@ -104,11 +104,12 @@ export class ProjectFiles {
    * Whether a node that lacks this unsent file must reject the task, because its engine would create a directory. The
    * scheduler already keeps a writer with its file, and a mount that works today is not changed.
    */
-  #mustExist({ plan, state: { local, path } }: Resolved): boolean {
+  #mustExist({ plan, state: { local, path, found } }: Resolved): boolean {
     if (plan.kind !== "bind" || local !== "file") return false;
     const mounts = this.#options.members.flatMap(({ Spec }) => mountsOf(Spec));
     const isInUse = mounts.some(({ Source, BindOptions }) => Source === plan.source && BindOptions?.CreateMountpoint);
-    return plan.isLeftBehind === true || (!path.isWritten && !isInUse);
+    if (path.isWritten) return found.every(({ Having }) => Having === 0);
+    return plan.isLeftBehind === true || !isInUse;
   }
 
   /** Resolves the paths that are new, or that have been given another directory. */
@@ -124,7 +125,16 @@ export class ProjectFiles {
     for (const path of paths) {
       const isRequested = this.#untrackedPaths.some((each) => overlaps(each, path.path));
       const local = localContentOf(path.path);
-      const state = { path, found: found(path), local, stack: read.name, isAuto, isPreview, isRequested };
+      const state = {
+        path,
+        found: found(path),
+        local,
+        isOnNode: isNodeDirectory(path.path, found(path)),
+        stack: read.name,
+        isAuto,
+        isPreview,
+        isRequested,
+      };
       this.#resolved.set(path.path, { state, plan: resolveMount({ Type: "bind", Source: path.source }, state) });
     }
   }

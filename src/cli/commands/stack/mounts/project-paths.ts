@@ -24,7 +24,7 @@ export interface ProjectPath {
   readonly present: Mount | undefined;
   /** Whether a service mounts `source` now, and gets no sent files there. */
   readonly isBound: boolean;
-  /** This path in a checkout on the nodes, if a service mounts it read-only now. */
+  /** This path in a checkout on the nodes, if a service mounts it now. */
   readonly boundCheckout: string | undefined;
 }
 
@@ -35,6 +35,7 @@ export function projectPaths(read: Stack, stack: Stack, members: readonly Servic
   const mountsIn = (name: string) => stack.services.flatMap((each) => (each.name === name ? mountsOf(each.spec) : []));
   const presentMounts = members.flatMap(({ Spec }) => mountsOf(Spec));
   const written = stack.services.flatMap(({ spec }) => mountsOf(spec)).flatMap((mount) => writtenPathOf(mount) ?? []);
+  const repositories = [...read.projectPaths.values()].map((shown) => storedRepository(read.name, imageNameOf(shown)));
   return [...read.projectPaths].flatMap(([path, shown]) => {
     const services = read.services.filter(({ spec }) => mountsOf(spec).some(binds(path)));
     const targets = services.flatMap(({ spec }) => mountsOf(spec).filter(binds(path))).map(({ Target }) => Target);
@@ -42,14 +43,15 @@ export function projectPaths(read: Stack, stack: Stack, members: readonly Servic
       mountsIn(services[0]?.name ?? "").find(({ Target }) => Target === targets[0]) ?? {};
     if (Type !== "bind" || !isFolderPath(source) || source.includes("{{")) return [];
     const name = imageNameOf(shown);
-    const isOfPath = ({ Source, Files = Source, Target }: Mount) =>
-      Files?.startsWith(`${storedRepository(read.name, name)}@`) && (targets.includes(Target) || Source === source);
-    const isCheckout = ({ Type, Source = "", Target, ReadOnly, Files }: Mount) =>
-      Type === "bind" &&
-      ReadOnly &&
-      !Files &&
-      targets.includes(Target) &&
-      Source.endsWith(shown.replace(/^\.+(\/\.\.)*/, ""));
+    const repository = storedRepository(read.name, name);
+    const sent = presentMounts.filter(({ Source, Files = Source }) => Files?.startsWith(`${repository}@`));
+    // Two paths may have one image name. Otherwise a copy is this path's even if its target has changed.
+    const isUnique = repositories.indexOf(repository) === repositories.lastIndexOf(repository);
+    const present =
+      sent.find(({ Source, Target }) => targets.includes(Target) || Source === source) ??
+      sent.find(({ Type }) => isUnique && Type === "image");
+    const isCheckout = ({ Type, Source = "", Target, Files }: Mount) =>
+      Type === "bind" && !Files && targets.includes(Target) && Source.endsWith(shown.replace(/^\.+(\/\.\.)*/, ""));
     return {
       path,
       source,
@@ -57,7 +59,7 @@ export function projectPaths(read: Stack, stack: Stack, members: readonly Servic
       name,
       services,
       isWritten: written.some((each) => isWithin(each, source) || isWithin(source, each)),
-      present: presentMounts.find(isOfPath),
+      present,
       isBound: presentMounts.some((mount) => binds(source)(mount) && !mount.Files),
       boundCheckout: presentMounts.find(isCheckout)?.Source,
     };

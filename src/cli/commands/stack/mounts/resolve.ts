@@ -22,6 +22,8 @@ export interface PathState {
   readonly found: readonly PathPresence[];
   /** What the checkout has there. `nothing` includes an empty directory. */
   readonly local: "file" | "directory" | "nothing";
+  /** Whether a node's directory is this very directory, and not just one with the same path. */
+  readonly isOnNode: boolean;
   readonly stack: string;
   readonly isAuto: boolean;
   readonly isPreview: boolean;
@@ -55,14 +57,19 @@ function resolveReadOnly(state: PathState): MountPlan {
   // A copy would hide what tasks have written beside the project files.
   if (isSynced(path)) return synced("tasks have written there");
   if (local === "nothing") return bind("the checkout has no files there");
-  if (isSomewhere && found.some(({ Written }) => Written)) return bind("a service writes it");
   if (state.isRequested) return copy("--send-untracked names it");
+  if (isSomewhere && found.some(({ Written }) => Written))
+    return state.isAuto
+      ? leftBehind(
+          "another service writes there, so tasks mount the node's path. --send-untracked PATH sends a copy instead",
+        )
+      : bind("a service writes it");
   if (state.isAuto) return copy("an automatic deploy never mounts its checkout");
   if (path.present || found.every(({ Having, Lacking }) => Having > 0 && Lacking === 0))
     return bind("the nodes have it");
   if (!path.isBound || !isSomewhere) return isUnknown(state) ? leftBehind(noResponse) : copy("a node lacks it");
+  if (local === "file") return copy("a node lacks it");
   // Someone may edit the files on the node, and expects the running tasks to see that.
-  if (local === "file") return synced("only some nodes have it");
   return leftBehind(
     `only some nodes have ${path.source}. Use a placement constraint, or deploy from another directory`,
   );
@@ -78,14 +85,14 @@ function resolveWritable(state: PathState): MountPlan {
   if (found.some(({ Laid }) => Laid)) return synced("an earlier deploy sent it");
   if (found.every(({ Having }) => Having === 0))
     return isUnknown(state) ? leftBehind(noResponse) : synced("a node lacks it, and tasks may write it");
-  if (state.isAuto && path.source !== path.path) return synced("tasks write the directory of an earlier checkout");
-  if (state.isRequested) return synced("--send-untracked names it");
+  if (state.isAuto && path.source !== path.path && local === "directory" && !state.isOnNode)
+    return synced("tasks write the directory of an earlier checkout");
+  // Live data must never become project files, because a rollback would revert it.
+  if (state.isRequested && local === "directory" && !state.isOnNode) return synced("--send-untracked names it");
   const spreads = path.services.some(({ spec: { Mode } }) => Mode.Global ?? (Mode.Replicated?.Replicas ?? 1) > 1);
   if (!spreads || found.every(({ Lacking }) => Lacking === 0))
     return bind(path.source === path.path ? "the node has it" : "the directory of an earlier checkout has the data");
-  return local === "file"
-    ? synced("only some nodes have it")
-    : leftBehind(`only some nodes have ${path.source}. ${readOnlyFix}`);
+  return leftBehind(`only some nodes have ${path.source}. ${readOnlyFix}`);
 }
 
 const noResponse = "a node that may have it did not respond";
