@@ -64,6 +64,17 @@ test("a mode may differ only after a daemon restart", () => {
   expect(results).toEqual([true, false]);
 });
 
+test("a file may appear only where the release did not send it", () => {
+  const unsent = operations.map((ran) => ({ ...ran, was: { ...success, stderr: "./app.json is not sent" } }));
+  const content = '{ "version": 1 }';
+  expect([
+    coversView("web /app.json content", "absent", content, unsent),
+    coversView("web /app.json content", "absent", content),
+    coversView("web /app.json content", content, "absent", unsent),
+    coversView("web /app.json mode", "755", "666", unsent),
+  ]).toEqual([true, false, false, false]);
+});
+
 test("no operation may start to fail", () => {
   const differences = operations.map((each, at) => ({ ...each, is: failure, earlier: operations.slice(0, at) }));
   expect(allowed.filter(({ covers }) => differences.some(covers))).toEqual([]);

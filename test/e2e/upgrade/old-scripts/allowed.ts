@@ -8,6 +8,8 @@ export interface Allowed {
   /** What the release did, and why that was wrong. */
   readonly wrongResult: string;
   readonly covers: (difference: Difference) => boolean;
+  /** Whether the two swarms have different releases from then on, which ends the comparison. */
+  readonly diverges?: true;
 }
 
 export const allowed: readonly Allowed[] = [
@@ -27,6 +29,15 @@ export const allowed: readonly Allowed[] = [
         valueIn(was.stdout, `web ${path} mode`).endsWith("00"),
       );
       return wasPrivate && earlier.some(({ step }) => step.kind === "daemon restart") && isAsDeployed(difference);
+    },
+  },
+  {
+    wrongResult: "Without Git, a task got an empty directory in place of a writable file.",
+    diverges: true,
+    covers: ({ step, seen, is, earlier }) => {
+      if (!earlier.some(({ was }) => was.stderr.includes("./app.json is not sent"))) return false;
+      if (seen === undefined) return /grep -qw \d+ \/app\.json$/.test(step.line) && is.code === 0;
+      return seen.subject === "/app.json" && /^(755 644|absent \{ "version": \d+ \})$/.test(`${seen.was} ${seen.is}`);
     },
   },
   {

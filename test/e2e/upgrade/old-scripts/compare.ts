@@ -45,7 +45,8 @@ export async function compare(
       await sleep(reads * 1000);
       ran = await onBoth(step);
     }
-    for (const difference of differencesOf(ran, earlier)) {
+    const differences = differencesOf(ran, earlier);
+    for (const difference of differences) {
       const text = summary(difference);
       if (reported.has(text)) continue;
       const entry = entryFor(difference);
@@ -56,8 +57,9 @@ export async function compare(
         faults.push(`after ${cause}: ${text}`);
       }
     }
+    const diverges = differences.some((each) => entryFor(each)?.diverges);
     earlier.push(ran);
-    if (!step.reads && (differs(ran) || isLeftToChance(ran))) break;
+    if (diverges || (!step.reads && (differs(ran) || isLeftToChance(ran)))) break;
   }
   if (faults.length > 0) throw new Error(`${faults.join("\n")}\n\n${transcript(earlier)}`);
   if (process.env["SKEP_TRANSCRIPT"]) console.log(`# ${name}\n${transcript(earlier)}`);
