@@ -5,6 +5,7 @@
 //   SKEP_NEXT_RELEASE=COMMIT           compares with that commit instead of the checkout
 //   SKEP_TRANSCRIPT=1                  prints each script with its results
 
+import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { needs } from "../../support/programs.js";
 import { skepProgram } from "../support/daemon.js";
@@ -95,18 +96,23 @@ describe.skipIf(!hasRelease(lastRelease))(
     test("after an upgrade of the CLI, and then of the daemon, an unchanged deploy replaces no container", async () => {
       const [server] = servers;
       const deploys = seeds.flatMap((seed) => firstDeployOf(seed)).slice(0, upgradedMax);
+      /** These had a directory in place of a file, which the new CLI sends. */
+      const corrected = new Set<string>();
       const again = async (step: Step) => {
         const { code, stdout, stderr } = await server.run(step.stack, step);
         expect(code, `${step.line}\n${stdout}${stderr}`).toBe(0);
+        if (stderr.includes("./app.json is not sent")) corrected.add(step.stack);
         return { stack: step.stack, containers: await server.containers(step.stack) };
       };
       const before = await Promise.all(deploys.map(again));
       expect(before.filter(({ containers }) => containers.length === 0)).toEqual([]);
       const unchanged = deploys.map(({ setUp: _setUp, ...step }) => step);
       server.installCli(next);
-      expect(await Promise.all(unchanged.map(again))).toEqual(before);
+      const after = await Promise.all(unchanged.map(again));
+      const replaced = after.filter((each, at) => !isDeepStrictEqual(each, before[at]));
+      expect(new Set(replaced.map(({ stack }) => stack))).toEqual(corrected);
       await replaceDaemon(new Hosts(hosts.run, [hosts.host(1)]), hosts.host(1), next);
-      expect(await Promise.all(unchanged.map(again))).toEqual(before);
+      expect(await Promise.all(unchanged.map(again))).toEqual(after);
     });
   },
 );
