@@ -44,9 +44,6 @@ const mainJob = ["test/e2e/manual/demo-embedded.test.ts"];
 /** These tests on real hosts build dist/ again or measure short times, so nothing runs beside them. */
 const alone = ["test/e2e/{manual/demo,managers/failover,harness/hosts,install/pack,install/systemd}.test.ts"];
 
-/** It mostly waits, so CI runs it beside `npm test`. */
-const week = ["test/e2e/week/week.test.ts"];
-
 /** Without recorded durations, vitest starts the smallest files last. These are small but slow, and would leave a core idle. */
 const startsFirst = /e2e\/(week|upgrade|manual)\/|e2e\/.*\/(chaos|compose|matrix|providers)\.test/;
 
@@ -66,9 +63,6 @@ const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };
 const oneByOne = { ...onHosts, maxWorkers: 1, sequence: { groupOrder: 2 } };
 /** Long tests import large images and start databases while another file runs. */
 const longLimits = { testTimeout: 600_000, hookTimeout: 600_000 };
-
-/** CI gives the simulations only the CPU time that the real hosts leave. */
-const lowPriorityLimits = { testTimeout: 4 * hangsMs, hookTimeout: 4 * hangsMs };
 
 /** `npm test` runs these projects, also on a bare machine. So their tests may ask for no installed program. */
 const bare = { env: { SKEP_BARE_TESTS: "true" } };
@@ -108,17 +102,16 @@ export default defineConfig({
         },
       },
       { test: { ...oneByOne, ...bare, name: "main-job", include: mainJob, testTimeout: 2 * hangsMs } },
-      { test: { ...inProcess, ...lowPriorityLimits, name: "simulation", include: simulation } },
+      { test: { ...inProcess, name: "simulation", include: simulation } },
       { test: { ...inProcess, name: "integration", include: integration } },
       {
         test: {
           ...sideBySide,
           name: "e2e",
           include: ["test/e2e/**/*.test.ts"],
-          exclude: [...mainJob, ...week, ...alone, ...long],
+          exclude: [...mainJob, ...alone, ...long],
         },
       },
-      { test: { ...sideBySide, name: "week", include: week } },
       { test: { ...oneByOne, name: "e2e-alone", include: alone } },
       { test: { ...sideBySide, ...longLimits, name: "long", include: long, exclude: longAlone } },
       { test: { ...oneByOne, ...longLimits, name: "long-alone", include: longAlone } },

@@ -6,11 +6,11 @@ import { describe, expect, test } from "vitest";
 const withSteps = (script: string) => ["-uc", `. scripts/steps.sh; ${script}`];
 
 describe.runIf(process.platform === "linux")("the steps of CI", () => {
-  test("count failures and timeouts, also in the background, and keep the exit code", () => {
-    const script = `start_step bad 99 sh -c 'echo why; false'; start_step good 99 true
-      step slow 0.1 sleep 99; step fine 99 true; finish_step bad; finish_step good; printf %s "$red_steps"; exit $red`;
+  test("count failures and timeouts, and keep the exit code", () => {
+    const script = `step bad 99 sh -c 'echo why; false'
+      step slow 0.1 sleep 99; step fine 99 true; printf %s "$red_steps"; exit $red`;
     const { stdout, status } = spawnSync("bash", withSteps(script), { encoding: "utf8" });
-    expect(stdout).toMatch(/fine: ok.*why\n== bad: FAILED.*good: ok.*\nFAILED: slow\nFAILED: bad\n$/s);
+    expect(stdout).toMatch(/why\n== bad: FAILED.*fine: ok.*\nFAILED: bad\nFAILED: slow\n$/s);
     expect(status).toBe(2);
   });
 
