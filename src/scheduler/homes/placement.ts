@@ -47,6 +47,7 @@ import {
   type Blocker,
   blockerAt,
   blockerFor,
+  checkingText,
   type DataWait,
   dataWait,
   homesText,
@@ -210,7 +211,7 @@ class Decision {
   #awaitHomes(homed: readonly Volume[]): Choice | undefined {
     const { view, locations } = this.#context;
     const [unsure] = homed.filter((row) => !locations.isCurrent(row));
-    if (unsure) return waiting("asking", unsure.id, `checking its home node for ${dataName(unsure.id)}`);
+    if (unsure) return waiting("asking", unsure.id, checkingText("its home node", unsure.id));
     const lost = homed.find(isCopyLost);
     if (lost === undefined || hasChosenPrefer(this.#user.spec, view.cluster)) return undefined;
     return waiting("missing", lost.id, lostCopy(view, lost).text);
@@ -225,7 +226,7 @@ class Decision {
     if (path === undefined || row !== undefined || task === undefined) return undefined;
     if (hasChosenPrefer(user.spec, view.cluster)) return undefined;
     const answers = locations.inFolder(path, data.id);
-    if (answers === undefined) return waiting("asking", data.id, `checking the nodes for ${dataName(path)}`);
+    if (answers === undefined) return waiting("asking", data.id, checkingText("the nodes", path));
     if (path === data.id) this.inputs.folders.set(path, answers);
     const last = lastPlacedTask(view, task, ({ status }) => !!status?.container?.containerId);
     const need = data.folder && folderNeedOf(view, { user, data, path, answers, last });
@@ -306,7 +307,7 @@ class Decision {
       return waiting("unanswered", data.id, text);
     }
     if (location === undefined || isSlow || row?.isUnverified)
-      return waiting("asking", data.id, `checking the nodes for ${dataName(data.id)}`);
+      return waiting("asking", data.id, checkingText("the nodes", data.id));
     this.inputs.locations.set(data.id, location);
     return undefined;
   }

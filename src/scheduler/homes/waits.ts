@@ -121,13 +121,23 @@ export function filledFolderText(path: string, holder: string): string {
   return `directory ${path} had content on ${holder}, and no suitable node has it`;
 }
 
-/** Only the scheduler has the nodes' answers, so others read these waits from the task's reason. */
+export function checkingText(where: "its home node" | "the nodes", id: string): string {
+  return `checking ${where} for ${dataName(id)}`;
+}
+
+/**
+ * Only the scheduler has the nodes' responses, so others read these waits from the task's reason. "being asked" and
+ * "folder" are the words of a leader of 0.6. @compat 0.6
+ */
 export function answerWaitIn(reason: string): DataWait | undefined {
   // The scheduler waits only some seconds for an answer.
-  const lookUp = /^waiting for its data \((?:.+ being asked for \w+ (.+)\)$|\w+ (.+) may be on a node that has not)/;
+  const lookUp =
+    /^waiting for its data \((?:(?:checking .+?|.+ being asked) for \w+ (.+)\)$|\w+ (.+) may be on a node that has not)/;
   const [, asked, unanswered] = lookUp.exec(reason) ?? [];
   const volume = asked ?? unanswered;
   if (volume !== undefined) return { cause: "asking", volume, reason };
-  const path = /^waiting for its data \(folder (.+) (had content on|is on a network file system)/.exec(reason)?.[1];
+  const path = /^waiting for its data \((?:directory|folder) (.+) (had content on|is on a network file system)/.exec(
+    reason,
+  )?.[1];
   return path === undefined ? undefined : { cause: "folder", volume: path, reason };
 }
