@@ -66,7 +66,7 @@ test("a task without a free address is a problem at once", async () => {
 
 test.each([
   ["no network device has the data-path address 203.0.113.2", /behind NAT or has only IPv6, upgrade Skep/],
-  ["2001:db8::2 is not an IPv4 address", /upgrade Skep on all nodes/],
+  ["2001:db8::2 is no IPv4 address", /upgrade Skep on all nodes/],
   ["no vxlan", /'skep doctor' on h2/],
 ])("a node of 0.5 that says '%s' gets a remedy that helps", async (missing, remedy) => {
   const { change, list } = await healthySwarm();

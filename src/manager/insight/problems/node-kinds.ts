@@ -193,7 +193,7 @@ function overlayRemedies(node: Node, missing: string): ProblemReport["remedies"]
     const move = `if ${name} has a new address, start its daemon once with '--advertise-addr NEW-ADDRESS'`;
     return [move, `give ${name} the address ${lost} again`, ...upgrade];
   }
-  if (missing.endsWith("is not an IPv4 address")) return ["upgrade Skep on all nodes"];
+  if (missing.endsWith("is no IPv4 address")) return ["upgrade Skep on all nodes"];
   return [`'skep doctor' on ${name} shows what to install or change; then restart its daemon`];
 }
 
