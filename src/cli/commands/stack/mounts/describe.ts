@@ -56,6 +56,12 @@ export function withRetained(
   return [...byTarget.values()];
 }
 
+/** Whether the mount starts or stops getting project files, or gets them in another way. Its file does not show that. */
+export function changesDelivery({ Kind, Previous }: PlannedMount): boolean {
+  const kinds = new Set([Kind, Previous?.Kind ?? Kind]);
+  return kinds.size > 1 && (kinds.has("copy") || kinds.has("synced"));
+}
+
 export function mountLine(mount: PlannedMount): string {
   const change = mount.Previous ? `changes from ${textOf(mount.Previous)} to ` : "";
   return escapeControls(`mount ${mount.Target}: ${change}${textOf(mount)} (${mount.Reason})`);

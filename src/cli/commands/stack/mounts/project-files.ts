@@ -9,7 +9,7 @@ import type { CommandContext } from "../../../command.js";
 import { CliError } from "../../../errors.js";
 import { warn } from "../../volumes/words.js";
 import type { ContentsReader, PathContents } from "./contents.js";
-import { mountLine, type PlannedMount, plannedMount } from "./describe.js";
+import { changesDelivery, mountLine, type PlannedMount, plannedMount } from "./describe.js";
 import { withEarlierSources } from "./earlier-sources.js";
 import { isNodeDirectory, localContentOf, locatePaths } from "./path-presence.js";
 import { mountsOf, presentImageOf, projectPaths, withBinds } from "./project-paths.js";
@@ -188,7 +188,7 @@ export class ProjectFiles {
       ({ state, contents }) => contents?.notes?.map((text) => `Files ${state.path.shown}: ${text}`) ?? [],
     );
     const changes = [...this.mounts].flatMap(([service, mounts]) =>
-      mounts.flatMap((mount) => (mount.Previous && !isPlan ? `Service ${service}, ${mountLine(mount)}` : [])),
+      mounts.flatMap((mount) => (changesDelivery(mount) && !isPlan ? `Service ${service}, ${mountLine(mount)}` : [])),
     );
     if (!isQuiet) for (const line of [...notes, ...changes]) io.stderr.write(`${escapeControls(line)}\n`);
     const own = this.#all.flatMap(({ contents }) => contents?.warnings ?? []);
