@@ -47,7 +47,7 @@ export async function opened(part, archive, kept, body) {
   // ONLY=2 runs only the second part, and so on.
   if (process.env.ONLY && Number(process.env.ONLY) !== part) return;
   const at = fs.mkdtempSync(path.join(folder, "c-"));
-  if (archive) execFileSync("tar", ["-C", at, "--no-same-owner", "-xzf", path.join(fixture, archive)]);
+  if (archive) execFileSync("tar", ["-C", at, "--numeric-owner", "-xzf", path.join(fixture, archive)]);
   const target = path.join(fixture, "target.tar.gz");
   const hosts = new Hosts(checkout, at);
   const outside = await Outside.start(at, fs.existsSync(target) && target);
