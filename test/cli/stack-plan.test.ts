@@ -168,6 +168,8 @@ test("a plan names each change in the words of its flag, without JSON", async ()
   const { out } = await stack("plan", { a: { keys: keys.join(", ") } });
   expect(out.match(/^ {4}\S.*/gm)?.map((line) => line.trim().replace(/ {2,}/, "  "))).toMatchInlineSnapshot(`
     [
+      "mount /data: volume shop_data (the Compose file names it)",
+      "mount /tmp: tmpfs (each task starts with an empty one)",
       "dns-config-nameservers  +10.0.0.1",
       "stop-signal  (none) → SIGINT",
       "mount  +shop_data:/data:ro +/tmp (type=tmpfs,size-bytes=1024)",

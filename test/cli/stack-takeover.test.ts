@@ -166,7 +166,7 @@ test("existing networks with other options share one warning", async () => {
   const file = (a: string, b: string) => `${web("networks: [a, b, c]")}networks: {a: {${a}}, b: {${b}}, c: }`;
   await stack("deploy -d", file("", ""));
   expect((await stack("plan", file("internal: true", "attachable: true, labels: [x=y]"))).err).toBe(
-    "WARNING: compose.yaml:3: networks.a: the network shop_a already exists, so changes to its internal. " +
+    "WARNING: compose.yaml:3: networks.a: the network shop_a already exists, so the changed options (internal) are ignored. " +
       "Rename it to create a new network. The same applies to: shop_b (attachable, labels)\n",
   );
 });

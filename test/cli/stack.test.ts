@@ -107,6 +107,7 @@ describe("deploy", () => {
       "create network shop_default
       create secret shop_key
       create service shop_db
+          mount /data: bind mount /srv (the path is outside the project)
         shop_db would be created with 1 task.
         The new task would be placed: 1 on w1.
       create service shop_migrate
@@ -156,6 +157,7 @@ describe("deploy", () => {
     expect((await plan(changed)).out).toMatchInlineSnapshot(`
       "rotate secret shop_key
       keep service shop_db
+          mount /data: bind mount /srv (the path is outside the project)
       keep service shop_migrate
       update service shop_web
           secret shop_key has new content
@@ -334,6 +336,6 @@ describe("rm --volumes", () => {
     cluster.host("w2").freezeEngine();
     const { exit, err } = await skep("stack rm --volumes shop");
     expect(exit).toBe(1);
-    expect(err).toMatch(/on w1: the node is not connected\n.* on w2: .*timed out/);
+    expect(err).toMatch(/on w1: the node is not connected\n.* on w2: .*did not respond/);
   });
 });

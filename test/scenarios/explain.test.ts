@@ -75,10 +75,10 @@ test("a failing service shows its error and the time of the next attempt", async
   const cluster = await SimCluster.start({ hosts: 1 });
   await cluster.do(cluster.user.create({ name: "web", sim: "exit=3@1s", restartDelayMs: 4_000, maxAttempts: 5 }));
   await cluster.eventually("it failed twice", () => cluster.tasks("web").length >= 3);
-  await cluster.eventually("it waits", () => / has been waiting to be restarted /.test(explained(cluster)));
+  await cluster.eventually("it waits", () => / has been waiting to be started again /.test(explained(cluster)));
   const text = explained(cluster);
   expect(text).toMatch(
-    /\nweb\.1 has been waiting to be restarted since .*, until \d\d:\d\d:\d\d UTC \(in \d+ seconds?\) at the latest: its restart delay/,
+    /\nweb\.1 has been waiting to be started again since .*, until \d\d:\d\d:\d\d UTC \(in \d+ seconds?\) at the latest: its restart delay/,
   );
   expect(text).toMatch(
     /\nweb\.1 failed \d times, last on w1 at .*: task: non-zero exit \(3\)\. It will be restarted at .* \(in \d+ seconds?\)\. \d attempts? left\.\n/,

@@ -165,7 +165,9 @@ describe("R-207 while replacements are deferred", () => {
     });
     expect((await skep("service ls")).out).toContain("1/8");
     expect((await skep("service ps --no-trunc web")).out).toContain("the task may still be running");
-    expect((await skep("service explain web")).out).toMatch(/waiting to be restarted .*most nodes stopped responding/s);
+    expect((await skep("service explain web")).out).toMatch(
+      /waiting to be started again .*most nodes stopped responding/s,
+    );
   });
 
   test("a service that is scaled down keeps the task that is known to run", async () => {

@@ -99,7 +99,7 @@ test("a deploy to a staged service replaces its containers and starts none, and 
   await cluster.throughout("web does not run", () => cluster.running("web").length === 0, 20_000);
   const skep = commandLineOf(cluster);
   expect((await skep("service ls")).out).toMatch(/agent +global +0\/3 \(held\)[^]*web +replicated +0\/2 \(held\)/);
-  expect((await skep("service explain web")).out).toContain("a deploy will not start it. Run'skep move start'");
+  expect((await skep("service explain web")).out).toContain("a deploy will not start it. Run 'skep move start'");
   const scaled = await skep("service scale web=3");
   expect(scaled.exit).toBe(1);
   expect(scaled.err).toContain("service web is on hold");

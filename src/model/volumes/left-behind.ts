@@ -211,7 +211,7 @@ function validate(
       formerService: data.service,
       data: from,
       text,
-      remedies: [`leave it as it is with ${except}`],
+      remedies: [`leave it unchanged with ${except}`],
       risk: "data",
     };
   }

@@ -679,6 +679,6 @@ describe("a user is told", () => {
       return err;
     };
     expect(await recreate()).not.toContain("was removed");
-    expect(await recreate("volume rm data")).toContain("db may start empty. 'skep backup restore data' brings");
+    expect(await recreate("volume rm data")).toContain("db may start empty. 'skep backup restore data' restores");
   });
 });

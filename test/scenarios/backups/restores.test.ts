@@ -159,7 +159,7 @@ describe("backup restore", () => {
     const before = w.cluster.running("db");
     expect(await w.skep(`backup restore data --as drill --node ${w.other.name}`)).toMatchObject({ out: "drill\n" });
     expect(w.other.disk?.folderOf("drill")?.content).toEqual(contentOf(w.stored()[0]?.content ?? Buffer.alloc(0)));
-    expect(await w.skep("backup restore data -y --as drill")).toMatchObject(failed("volume drill exists"));
+    expect(await w.skep("backup restore data -y --as drill")).toMatchObject(failed("volume drill already exists"));
     expect(w.cluster.running("db")).toEqual(before);
   });
 
@@ -370,7 +370,7 @@ describe("backup restore --all", () => {
     expect(await w.skep("backup restore --all -y")).toMatchObject(failed(/no node can store volume data.*disk/));
     const last = w.cluster.members.findLast((host) => host !== w.home) ?? expect.unreachable();
     await w.cluster.do(w.cluster.user.setLabel(last.name, "disk", "fast"));
-    expect(await w.skep("backup restore --all")).toMatchObject(failed(`Switch ${w.home.name} off`));
+    expect(await w.skep("backup restore --all")).toMatchObject(failed(`Power off ${w.home.name}`));
     w.accept();
     expect(await w.skep("backup restore --all", { stdin: "y\n" })).toMatchObject({ exit: 0 });
     await w.runs();

@@ -52,9 +52,9 @@ test("--expires refuses a stack, also after `stack rm` has left its volumes", as
   const { deploy, deployed, ok, previewOf } = await startSwarm();
   const file = "services: {db: {image: db, volumes: [data:/data]}}\nvolumes: {data: {}}";
   await deployed("shop", file);
-  expect(await deploy("--expires 1h shop", file)).toMatchObject(refused("shop has the service shop_db"));
+  expect(await deploy("--expires 1h shop", file)).toMatchObject(refused("shop already has the service shop_db"));
   await ok("stack rm shop");
-  expect(await deploy("--expires 1h shop", file)).toMatchObject(refused("shop has the volume shop_data"));
+  expect(await deploy("--expires 1h shop", file)).toMatchObject(refused("shop already has the volume shop_data"));
   expect(previewOf("shop")).toBeUndefined();
   await ok("stack rm --volumes shop");
   await deployed("--expires 1h shop", file);
@@ -63,7 +63,7 @@ test("--expires refuses a stack, also after `stack rm` has left its volumes", as
 test("--expires also finds the volumes that only the nodes know", async () => {
   const { cluster, deploy } = await startSwarm();
   cluster.host("w1").engine.namedVolumes.add("uploads", 0, { Labels: { [stackLabel]: "shop" } });
-  expect(await deploy("--expires 1h shop", small)).toMatchObject(refused("shop has the volume uploads on w1"));
+  expect(await deploy("--expires 1h shop", small)).toMatchObject(refused("shop already has the volume uploads on w1"));
 });
 
 test("a deploy without --expires does not take a preview for production", async () => {

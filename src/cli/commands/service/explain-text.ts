@@ -227,7 +227,7 @@ const places: Readonly<Record<ExplainedWait["Stage"], string>> = {
   allocator: "in the allocator",
   scheduler: "in the scheduler",
   node: "on its node",
-  restart: "to be restarted",
+  restart: "to be started again",
   predecessor: "for the task it replaces",
   move: "to be started by the migration",
 };

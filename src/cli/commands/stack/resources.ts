@@ -68,7 +68,7 @@ function missingNetworks(
     const listed = others.map(({ name, differing }) => `${name} (${differing})`).join(", ");
     io.stderr.write(
       `WARNING: ${first.origin}: ` +
-        `the network ${first.name} already exists, so changes to its ${first.differing} are ignored. ` +
+        `the network ${first.name} already exists, so the changed options (${first.differing}) are ignored. ` +
         `Rename it to create a new network.${listed && ` The same applies to: ${listed}`}\n`,
     );
   }
