@@ -51,16 +51,16 @@ onRealHosts("the balancer's rules", () => {
 });
 
 onRealHosts("the guard of the hidden ports", () => {
-  test("lets the proxy send, root only connect, and an old proxy use its own ports", async () => {
+  test("lets the proxy send, root only connect, and no other user do either", async () => {
     const rules = {
       udpPort: 4789,
       peers: new Set<string>(),
       ports: new Set<string>(),
     };
-    // The allowed clients come last, so the others have had their turn when the server has heard both.
+    // The proxy comes last, so the others have had their turn when the server has heard it.
     const script = `
       const net = require("node:net"), seen = [];
-      const note = (text) => { if (seen.push(text) >= 5) { console.log(seen.sort().join()); process.exit(); } };
+      const note = (text) => { if (seen.push(text) >= 3) { console.log(seen.sort().join()); process.exit(); } };
       for (const port of [61000, 61001]) net.createServer((s) => s.on("data", (user) => note(user + " sent"))).listen(port);
       (async () => {
         for (const [user, port] of [[0, 61000], [1000, 61001], [65534, 61000], [65534, 61001], [65529, 61000]]) {
@@ -73,7 +73,7 @@ onRealHosts("the guard of the hidden ports", () => {
     const shell = 'ip link set lo up; ip addr add 169.254.202.2 dev lo; nft -f -; exec timeout 20 "$@"';
     const command = ["unshare", "--net", "sh", "-ec", shell, "sh", process.execPath, "-e", script];
     const { stdout } = await run(command, { input: firewallText(rules) });
-    expect(stdout).toBe("0 at 61000,65529 at 61000,65529 sent,65534 at 61001,65534 sent\n");
+    expect(stdout).toBe("0 at 61000,65529 at 61000,65529 sent\n");
   });
 });
 
