@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 
-const withSteps = (script: string) => ["-uc", `. scripts/steps.sh; ${script}`];
+const withSteps = (script: string) => ["--norc", "-uc", `. scripts/steps.sh; ${script}`];
 
 describe.runIf(process.platform === "linux")("the steps of CI", () => {
   test("count failures and timeouts, and keep the exit code", () => {

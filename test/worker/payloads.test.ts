@@ -22,7 +22,7 @@ function expanded(template: string | Buffer, kind = "config"): string {
   const container = { env: ["SLOT={{.Task.Slot}}"], secrets, configs };
   const task = aTask({ serviceName: "web", slot: 2, spec: { container } });
   const payloads = new Map([
-    given("key", "hidden"),
+    given("key", "topsecret"),
     given("other", "foreign"),
     given("part", "{{é}}"),
     given("t", template, true),
@@ -44,7 +44,7 @@ test.each([
 describe("a template", () => {
   test("gets the task's facts, variables, secrets and configs, and keeps its other bytes", () => {
     const template = '\ufeff{{.Service.Name}} {{env "SLOT"}}{{env "NONE"}} {{secret "key"}} {{config "part"}}\r\n';
-    expect(expanded(template)).toBe("\ufeffweb 2 hidden {{é}}\r\n");
+    expect(expanded(template)).toBe("\ufeffweb 2 topsecret {{é}}\r\n");
   });
 
   test.each([
@@ -58,12 +58,12 @@ describe("a template", () => {
   });
 
   test.each([
-    ["secret", "{{hidden}}"],
-    ["secret", "{{.hidden}}"],
+    ["secret", "{{topsecret}}"],
+    ["secret", "{{.topsecret}}"],
     ["config", '{{config (secret "key")}}'],
     ["config", '{{range secret "key"}}{{end}}'],
   ])("the error of the %s %s names the line and no secret", (kind, template) => {
-    expect(() => expanded(template, kind)).toThrow(/^(?!.*hidden).*line 1: /s);
+    expect(() => expanded(template, kind)).toThrow(/^(?!.*topsecret).*line 1: /s);
   });
 });
 

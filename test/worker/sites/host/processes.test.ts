@@ -148,7 +148,7 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
     });
     await upgrade(proxy);
     install("/bin/false");
-    await expect(proxy.serve(set, never)).rejects.toThrow("haproxy is not running");
+    await expect(proxy.serve(set, never)).rejects.toThrow("haproxy failed to run");
     proxy.watch(() => {}, AbortSignal.abort());
     await upgrade(newDaemon());
     isOver = true;
