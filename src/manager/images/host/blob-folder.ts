@@ -59,7 +59,7 @@ export class BlobFolder implements Blobs {
   list(): Promise<ReadonlyMap<string, StoredBlob>> {
     return this.#inTurn(async () => {
       const names = new Set(await readdir(this.#folder).catch(ifMissing([])));
-      for (const [digest, { name }] of this.#files) if (!names.has(name)) this.#forget(digest);
+      for (const [digest, { name }] of this.#files) if (!names.delete(name)) this.#forget(digest);
       for (const name of names) await this.#note(name);
       return new Map(this.#files);
     });
