@@ -26,7 +26,7 @@ export interface PathPresence {
   readonly Laid: boolean;
   /** The stacks that send their files to that path. */
   readonly Stacks: readonly string[];
-  /** Whether a service writes the path, or a path inside or above it. */
+  /** Whether a node has the path, and a service writes it or a path inside or above it. */
   readonly Written?: boolean;
   /** Identifies each node's directory, so that a client can tell whether it has the same one. */
   readonly Marks?: readonly string[];

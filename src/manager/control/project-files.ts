@@ -72,11 +72,11 @@ export function countPath(
   const count = (nodes: readonly Node[], state: ReturnType<typeof stateOf>): number =>
     nodes.filter((node) => stateOf(node) === state).length;
   const having = count(eligible, "having");
-  const written = answers !== undefined && isWritten(view, path);
+  const written = having > 0 && isWritten(view, path);
   return {
     having,
     // A reader of data follows its writer.
-    lacking: having > 0 && written ? 0 : count(active, "lacking"),
+    lacking: written ? 0 : count(active, "lacking"),
     unknown: count(eligible, "unknown"),
     isWritten: written,
     marks: eligible.flatMap((node) => copiesOn(node)?.[0]?.mark ?? []),
