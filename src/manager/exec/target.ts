@@ -14,7 +14,7 @@ export interface ExecTarget {
 }
 
 /** Chooses a matching task: one with a usable node, that is not being stopped, is healthy, and has the lowest slot. */
-export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecRequest): ExecTarget {
+export function chooseExecTarget(view: View, { serviceId, slot }: ExecRequest): ExecTarget {
   const service = view.table("service").get(serviceId)?.name ?? serviceId;
   const found = [...view.table("task").by("service", serviceId)].flatMap((task) => {
     const node = view.table("node").get(task.nodeId);
