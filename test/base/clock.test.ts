@@ -18,10 +18,12 @@ test("a delay beyond what setTimeout can hold does not run at once, but when it 
 });
 
 test("a deadline in the past fires without a negative delay, which Node 24 warns about", async () => {
-  const spy = vi.spyOn(globalThis, "setTimeout");
+  // Vitest restores each `spyOn` again after the file, which would leave the fake timer to later files.
+  const spy = vi.fn(setTimeout);
+  vi.stubGlobal("setTimeout", spy);
   const fired = new Promise<void>((resolve) => systemClock.after(-65, resolve));
   const delayMs = spy.mock.lastCall?.[1];
-  spy.mockRestore();
+  vi.unstubAllGlobals();
   await Promise.all([fired, vi.advanceTimersByTimeAsync(1)]);
   expect(delayMs).toBe(0);
 });
