@@ -37,7 +37,7 @@ export async function checkName(acme: Acme, facts: CheckFacts, signal: AbortSign
 }
 
 /**
- * Evaluates what the leader has seen. Silence is no proof, because many routers let no host reach their outer address.
+ * Evaluates what the leader has seen. A missing response proves nothing, because many routers lack hairpin NAT.
  * Neither is a redirect, which the authority follows.
  */
 function faultIn(sightings: readonly Sighting[], { name, nodeAddresses }: CheckFacts): Fault | undefined {

@@ -2,7 +2,7 @@
 import type { AdminSocket } from "../../../docker/index.js";
 import { type CheckResult, ok, warning } from "../diagnostic.js";
 
-/** Evaluates an admin socket. A socket that the label `skep.socket=admin` asks for is named, but is no fault. */
+/** Evaluates an admin socket. A socket that the label `skep.socket=admin` asks for is listed, but passes. */
 export function checkAdminSocket({ Tasks, TaskCount, Sources, IsIntended, Remedy }: AdminSocket): CheckResult {
   const names = Tasks.join(", ") + (TaskCount > Tasks.length ? ` and ${TaskCount - Tasks.length} more` : "");
   const message =
