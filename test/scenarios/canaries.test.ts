@@ -87,7 +87,7 @@ describe("R-420 an update starts its canaries beside the old tasks and waits", (
     await web.stays("1 1 1 2");
     expect(web.containers("app:1")).toEqual(web.old);
     expect(web.status()?.message).toBe(
-      "1 canary runs: 'skep service promote web' continues the update, 'skep service rollback web' cancels it",
+      "1 canary runs: 'skep service promote web' continues the update, 'skep service rollback web' ends it",
     );
     expect(web.convergence()).toMatchObject({
       State: "waiting",

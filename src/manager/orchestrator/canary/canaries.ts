@@ -80,7 +80,7 @@ function evaluate(context: ServiceContext, status: UpdateStatus, wanted: number,
   });
   if (status.isPausedByUser)
     return write({}, canaryNote("waiting", "paused", "No canary is started or promoted while the update is paused."));
-  const choice = `'skep service promote ${name}' continues the update, 'skep service rollback ${name}' cancels it`;
+  const choice = `'skep service promote ${name}' continues the update, 'skep service rollback ${name}' ends it`;
   if (wanted === 0) {
     const note = canaryNote(
       "waiting",
