@@ -1,4 +1,5 @@
 import { availableParallelism } from "node:os";
+import { resolve } from "node:path";
 import process from "node:process";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
@@ -64,8 +65,8 @@ const oneByOne = { ...onHosts, maxWorkers: 1, sequence: { groupOrder: 2 } };
 /** Long tests import large images and start databases while another file runs. */
 const longLimits = { testTimeout: 600_000, hookTimeout: 600_000 };
 
-/** `npm test` runs these projects, also on a bare machine. So their tests may ask for no installed program. */
-const bare = { env: { SKEP_BARE_TESTS: "true" } };
+/** `npm test` runs these projects, also on a bare machine. They use no installed program, and leave no cache in HOME. */
+const bare = { env: { SKEP_BARE_TESTS: "true", XDG_CACHE_HOME: resolve(".cache") } };
 
 const inProcess = {
   // Files share a worker's modules, because loading them for each file takes longer than most tests do.

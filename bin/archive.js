@@ -2,7 +2,6 @@
 // still load its own release after npm has replaced the package.
 // The first line is JSON: a digest of the content, and the place of each chunk after that line.
 const fs = require("node:fs");
-const { createHash } = require("node:crypto");
 const paths = require("node:path");
 const { compileFunction } = require("node:vm");
 
@@ -12,6 +11,7 @@ module.exports = { packArchive, loadArchive };
 
 /** `chunks` is a list of [name, CommonJS source]. The program starts at "./index.js". */
 function packArchive(chunks) {
+  const { createHash } = require("node:crypto");
   const places = {};
   let bytes = 0;
   for (const [name, source] of chunks) {
@@ -24,16 +24,21 @@ function packArchive(chunks) {
   return head + content;
 }
 
-/** Runs a chunk of the archive, and returns its exports. */
-function loadArchive(path, first = "./index.js") {
-  const readChunk = openArchive(path);
+/**
+ * Runs the chunk `first`, and returns its exports. `compilerFor` takes the archive's digest, and returns a replacement
+ * for `vm.compileFunction`. The built-in modules in `deferred` are loaded at their first use.
+ */
+function loadArchive(path, { first = "./index.js", compilerFor = () => compileFunction, deferred = [] } = {}) {
+  const { digest, readChunk } = openArchive(path);
+  const compile = compilerFor(digest);
   const loaded = new Map();
   return load(first);
 
   function load(name) {
+    if (deferred.includes(name)) return new Proxy({}, { get: (_, key) => require(name)[key] });
     if (!name.startsWith("./")) return require(name);
     if (loaded.has(name)) return loaded.get(name);
-    const run = compileFunction(readChunk(name), ["exports", "require", "__dirname"], {
+    const run = compile(readChunk(name), ["exports", "require", "__dirname"], {
       filename: path + name.slice(1),
     });
     loaded.set(name, {});
@@ -47,7 +52,7 @@ function loadArchive(path, first = "./index.js") {
   }
 }
 
-/** Returns a function that reads the source of a chunk. */
+/** Returns the digest, and a function that reads the source of a chunk. */
 function openArchive(path) {
   const descriptor = fs.openSync(path, "r");
   const read = (start, length) => {
@@ -56,14 +61,16 @@ function openArchive(path) {
   };
   const first = read(0, headBytesMax);
   const head = first.subarray(0, first.indexOf("\n") + 1);
-  const { bytes, places } = parse(head.toString()) ?? {};
+  const { digest, bytes, places } = parse(head.toString()) ?? {};
   if (head.length + bytes !== fs.fstatSync(descriptor).size) throw new Error(`${path} is damaged: install Skep again`);
-  return (name) => {
+  return { digest, readChunk };
+
+  function readChunk(name) {
     const [start, length] = places[name];
     const chunk = read(head.length + start, length);
     if (chunk.length === length && head.equals(read(0, head.length))) return chunk.toString();
     throw new Error(`${path} was overwritten while Skep ran: restart Skep`);
-  };
+  }
 }
 
 function parse(text) {

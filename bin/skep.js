@@ -18,7 +18,15 @@ if (!existsSync(cli)) {
 require("node:net").setDefaultAutoSelectFamilyAttemptTimeout(2000);
 
 process.on("uncaughtException", report);
-void (argv[0] === "daemon" ? runDaemon() : loadArchive(cli).main(argv, loadDaemon));
+void (argv[0] === "daemon" ? runDaemon() : loadCli().main(argv, loadDaemon));
+
+function loadCli() {
+  return loadArchive(cli, {
+    compilerFor: require("./code-cache.js").cachingCompiler,
+    // These are slow to load, and most commands need none of them. Only their named imports work.
+    deferred: ["node:child_process", "node:crypto", "node:https"],
+  });
+}
 
 async function runDaemon() {
   process.exitCode = await (await loadDaemon()).runDaemon(argv.slice(1));

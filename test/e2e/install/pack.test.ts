@@ -33,6 +33,7 @@ describe("the package that npm pack makes", () => {
         "LICENSE",
         "README.md",
         "bin/archive.js",
+        "bin/code-cache.js",
         "bin/package.json",
         "bin/skep",
         "bin/skep.js",
@@ -80,7 +81,7 @@ describe("the package that npm pack makes", () => {
   test("loads each part of the CLI without Linux, unlike the daemon", async () => {
     const loadsAll = `const [loader, path] = process.argv.slice(1);
       const { places } = JSON.parse(fs.readFileSync(path, "utf8").split("\\n")[0]);
-      for (const name in places) require(loader).loadArchive(path, name);`;
+      for (const name in places) require(loader).loadArchive(path, { first: name });`;
     const load = (name: string) =>
       run([process.execPath, "-e", loadsAll, installation.file("bin/archive.js"), installation.file(name)], {
         env: notLinux,
