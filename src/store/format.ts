@@ -52,6 +52,7 @@ export const additions = {
   "node.status.diskPressure": 4,
   "node.status.isMassFailure": 4,
   "node.status.diskFault": 7,
+  "node.status.duplicate": 7,
   "node.description.overlay.warnings.causes": 7,
   "service.endpoint.spec.ports.hostIp": 2,
   "service.endpoint.ports.hostIp": 2,

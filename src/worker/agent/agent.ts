@@ -295,6 +295,7 @@ export class Agent {
         return "redirected";
       case RefusalKind.UNSPECIFIED:
       case RefusalKind.SUPERSEDED:
+      case RefusalKind.DUPLICATE:
       case RefusalKind.PROTOCOL:
       case RefusalKind.NODE_UNKNOWN:
         return "failed";

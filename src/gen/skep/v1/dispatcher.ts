@@ -55,6 +55,8 @@ export const RefusalKind = {
   PROTOCOL: 4,
   /** NODE_UNKNOWN - This cluster does not have the node and did not remove it: try again later, and stop nothing. */
   NODE_UNKNOWN: 5,
+  /** DUPLICATE - Another host is running as this node: stop all tasks and the tunnel. Only sent to an agent with an `instance_id`. */
+  DUPLICATE: 6,
 } as const;
 
 export type RefusalKind = typeof RefusalKind[keyof typeof RefusalKind];
@@ -66,13 +68,14 @@ export namespace RefusalKind {
   export type SUPERSEDED = typeof RefusalKind.SUPERSEDED;
   export type PROTOCOL = typeof RefusalKind.PROTOCOL;
   export type NODE_UNKNOWN = typeof RefusalKind.NODE_UNKNOWN;
+  export type DUPLICATE = typeof RefusalKind.DUPLICATE;
 }
 
 export const EndpointState = {
   /** IDLE - The endpoint exists and gets no new connections: it does not run yet, or is about to stop. */
   IDLE: 0,
   SERVING: 1,
-  /** LOST - Its node is down, so connections to it are refused. */
+  /** LOST - Its node is down. Without a `presumed_state`, connections to it are refused. */
   LOST: 2,
   /** ENDED - Its task has ended and its address is not given again yet, so connections to it are refused. */
   ENDED: 3,
@@ -131,7 +134,22 @@ export interface AgentOpen {
     | DiskReport
     | undefined;
   /** The node has sites, or a proxy of an earlier daemon. So it needs a whole SiteChange, even an empty one. */
-  readonly hasSites?: boolean | undefined;
+  readonly hasSites?:
+    | boolean
+    | undefined;
+  /** Drawn at each start of the daemon, so two hosts with the same files differ in it. */
+  readonly instanceId?:
+    | string
+    | undefined;
+  /** The host has rebooted since its last session. */
+  readonly isRebooted?:
+    | boolean
+    | undefined;
+  /**
+   * The host knows that it is a duplicate of the node, and only reports that it still exists. `format` is then 0, so
+   * that older leaders refuse it too.
+   */
+  readonly isDuplicate?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -762,7 +780,14 @@ export interface NetworkEndpoint {
     | OlderPorts
     | undefined;
   /** Only in the row of a balancer, if its node and all managers know the field. */
-  readonly peer?: PeerFacts | undefined;
+  readonly peer?:
+    | PeerFacts
+    | undefined;
+  /**
+   * Only with LOST, while the endpoint may still exist: its state as last reported. Absent: its task was replaced, or
+   * its node announced its shutdown.
+   */
+  readonly presumedState?: EndpointState | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1182,6 +1207,9 @@ function createBaseAgentOpen(): AgentOpen {
     networks: [],
     disks: undefined,
     hasSites: undefined,
+    instanceId: undefined,
+    isRebooted: undefined,
+    isDuplicate: undefined,
   };
 }
 
@@ -1210,6 +1238,15 @@ export const AgentOpen = {
     }
     if (message.hasSites !== undefined) {
       writer.uint32(2000).bool(message.hasSites);
+    }
+    if (message.instanceId !== undefined) {
+      writer.uint32(6882).string(message.instanceId);
+    }
+    if (message.isRebooted !== undefined) {
+      writer.uint32(6888).bool(message.isRebooted);
+    }
+    if (message.isDuplicate !== undefined) {
+      writer.uint32(6896).bool(message.isDuplicate);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1278,6 +1315,27 @@ export const AgentOpen = {
 
           message.hasSites = reader.bool();
           continue;
+        case 860:
+          if (tag !== 6882) {
+            break;
+          }
+
+          message.instanceId = reader.string();
+          continue;
+        case 861:
+          if (tag !== 6888) {
+            break;
+          }
+
+          message.isRebooted = reader.bool();
+          continue;
+        case 862:
+          if (tag !== 6896) {
+            break;
+          }
+
+          message.isDuplicate = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1307,6 +1365,9 @@ export const AgentOpen = {
       ? DiskReport.fromPartial(object.disks)
       : undefined;
     message.hasSites = object.hasSites ?? undefined;
+    message.instanceId = object.instanceId ?? undefined;
+    message.isRebooted = object.isRebooted ?? undefined;
+    message.isDuplicate = object.isDuplicate ?? undefined;
     return message;
   },
 };
@@ -6088,6 +6149,7 @@ function createBaseNetworkEndpoint(): NetworkEndpoint {
     routed: undefined,
     older: undefined,
     peer: undefined,
+    presumedState: undefined,
   };
 }
 
@@ -6128,6 +6190,9 @@ export const NetworkEndpoint = {
     }
     if (message.peer !== undefined) {
       PeerFacts.encode(message.peer, writer.uint32(5602).fork()).ldelim();
+    }
+    if (message.presumedState !== undefined) {
+      writer.uint32(6880).int32(message.presumedState);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6224,6 +6289,13 @@ export const NetworkEndpoint = {
 
           message.peer = PeerFacts.decode(reader, reader.uint32());
           continue;
+        case 860:
+          if (tag !== 6880) {
+            break;
+          }
+
+          message.presumedState = reader.int32() as any;
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6255,6 +6327,7 @@ export const NetworkEndpoint = {
       ? OlderPorts.fromPartial(object.older)
       : undefined;
     message.peer = (object.peer !== undefined && object.peer !== null) ? PeerFacts.fromPartial(object.peer) : undefined;
+    message.presumedState = object.presumedState ?? undefined;
     return message;
   },
 };

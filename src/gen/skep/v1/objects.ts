@@ -345,7 +345,18 @@ export interface NodeStatus {
     | boolean
     | undefined;
   /** Present while an unusable disk suspends the node. */
-  readonly diskFault?: DiskFault | undefined;
+  readonly diskFault?:
+    | DiskFault
+    | undefined;
+  /** Present while the leader refuses another host that has this node's identity. */
+  readonly duplicate?: DuplicateHost | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DuplicateHost {
+  /** The address from which the host connects. */
+  readonly addr: string;
+  readonly since: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2486,6 +2497,7 @@ function createBaseNodeStatus(): NodeStatus {
     diskPressure: undefined,
     isMassFailure: undefined,
     diskFault: undefined,
+    duplicate: undefined,
   };
 }
 
@@ -2520,6 +2532,9 @@ export const NodeStatus = {
     }
     if (message.diskFault !== undefined) {
       DiskFault.encode(message.diskFault, writer.uint32(2650).fork()).ldelim();
+    }
+    if (message.duplicate !== undefined) {
+      DuplicateHost.encode(message.duplicate, writer.uint32(6882).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2602,6 +2617,13 @@ export const NodeStatus = {
 
           message.diskFault = DiskFault.decode(reader, reader.uint32());
           continue;
+        case 860:
+          if (tag !== 6882) {
+            break;
+          }
+
+          message.duplicate = DuplicateHost.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2634,6 +2656,69 @@ export const NodeStatus = {
     message.isMassFailure = object.isMassFailure ?? undefined;
     message.diskFault = (object.diskFault !== undefined && object.diskFault !== null)
       ? DiskFault.fromPartial(object.diskFault)
+      : undefined;
+    message.duplicate = (object.duplicate !== undefined && object.duplicate !== null)
+      ? DuplicateHost.fromPartial(object.duplicate)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDuplicateHost(): DuplicateHost {
+  return { addr: "", since: undefined };
+}
+
+export const DuplicateHost = {
+  encode(message: DuplicateHost, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.addr !== "") {
+      writer.uint32(10).string(message.addr);
+    }
+    if (message.since !== undefined) {
+      Timestamp.encode(message.since, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DuplicateHost {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDuplicateHost() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.addr = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.since = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DuplicateHost>): DuplicateHost {
+    return DuplicateHost.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DuplicateHost>): DuplicateHost {
+    const message = createBaseDuplicateHost() as any;
+    copyUnknown(object, message);
+    message.addr = object.addr ?? "";
+    message.since = (object.since !== undefined && object.since !== null)
+      ? Timestamp.fromPartial(object.since)
       : undefined;
     return message;
   },
