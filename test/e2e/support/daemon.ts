@@ -27,6 +27,8 @@ export function nodeFlags(path: string): readonly string[] {
 
 /** Puts that Node and restic into the PATH of every host. */
 export const hostEnv: Readonly<Record<string, string>> = {
+  // Hosts have no route out, and Node 20 would parse the machine's certificates at every start.
+  NODE_EXTRA_CA_CERTS: "",
   PATH: [
     ...(skepNode === process.execPath ? [] : [dirname(skepNode)]),
     process.env["PATH"],
