@@ -42,10 +42,14 @@ const soakSizes: readonly Variant[] = [
   ["sites/traffic.long", { SKEP_POSTS: "50000", SKEP_UPDATES: "10" }],
 ];
 
-/** CI, every file that CI leaves out, and the host variants. */
+const packagesScript = '.ci/packages "" "--node-$(dpkg --print-architecture)" "$(node scripts/skep-node.mjs)"';
+
+/** CI, the packages, random seeds for the simulators, every file that CI leaves out, and the host variants. */
 export function releaseJobs(files: readonly TestFile[]): readonly Job[] {
   return [
     { name: ".ci/run", command: [".ci/run"], isExclusive: true },
+    { name: ".ci/packages", command: ["sh", "-c", packagesScript], isExclusive: true },
+    jobOf({ file: "test/seeds", projectName: "fast" }, { SIM_SEEDS: "100" }),
     ...files.filter(({ projectName }) => projectName.startsWith("long")).map((file) => jobOf(file)),
     ...variantJobs(hostVariants, files),
   ];
