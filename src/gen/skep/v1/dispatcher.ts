@@ -835,6 +835,10 @@ export interface NetworkService {
   readonly stack?:
     | string
     | undefined;
+  /** Set when the stack is a preview. Containers outside it resolve only the names that start with the stack's name. */
+  readonly isPreview?:
+    | boolean
+    | undefined;
   /** Set when the tasks should see the real address of the ports' clients. */
   readonly keepsClientAddress?:
     | boolean
@@ -6601,6 +6605,7 @@ function createBaseNetworkService(): NetworkService {
     vip: "",
     ports: [],
     stack: undefined,
+    isPreview: undefined,
     keepsClientAddress: undefined,
     hasNoSockets: undefined,
     hidden: undefined,
@@ -6628,6 +6633,9 @@ export const NetworkService = {
     }
     if (message.stack !== undefined) {
       writer.uint32(50).string(message.stack);
+    }
+    if (message.isPreview !== undefined) {
+      writer.uint32(6720).bool(message.isPreview);
     }
     if (message.keepsClientAddress !== undefined) {
       writer.uint32(240).bool(message.keepsClientAddress);
@@ -6697,6 +6705,13 @@ export const NetworkService = {
 
           message.stack = reader.string();
           continue;
+        case 840:
+          if (tag !== 6720) {
+            break;
+          }
+
+          message.isPreview = reader.bool();
+          continue;
         case 30:
           if (tag !== 240) {
             break;
@@ -6753,6 +6768,7 @@ export const NetworkService = {
     message.vip = object.vip ?? "";
     message.ports = object.ports?.map((e) => MeshPort.fromPartial(e)) || [];
     message.stack = object.stack ?? undefined;
+    message.isPreview = object.isPreview ?? undefined;
     message.keepsClientAddress = object.keepsClientAddress ?? undefined;
     message.hasNoSockets = object.hasNoSockets ?? undefined;
     message.hidden = (object.hidden !== undefined && object.hidden !== null)

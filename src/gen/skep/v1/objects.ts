@@ -455,7 +455,11 @@ export interface Service {
     | string
     | undefined;
   /** Equals `spec_version` if the tasks only read their folders when that spec was stored. Its update may start first. */
-  readonly onlyReadVersion?: number | undefined;
+  readonly onlyReadVersion?:
+    | number
+    | undefined;
+  /** The replicas before a user scaled the service. Automatic deploys that still ask for this number keep the user's. */
+  readonly scaledFrom?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -937,7 +941,11 @@ export interface Payload {
   /** The version with the highest number is the current version. A rollback gives an old version the next number. */
   readonly number: number;
   /** When a user removed it. From then on only tasks get it, and it is deleted when no slot needs it. */
-  readonly removedAt?: Timestamp | undefined;
+  readonly removedAt?:
+    | Timestamp
+    | undefined;
+  /** The user who made this version current outside a deploy. No automatic deploy replaces its content. */
+  readonly rotatedBy?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2988,6 +2996,7 @@ function createBaseService(): Service {
     oneOffOf: undefined,
     oneOffOwner: undefined,
     onlyReadVersion: undefined,
+    scaledFrom: undefined,
   };
 }
 
@@ -3064,6 +3073,9 @@ export const Service = {
     }
     if (message.onlyReadVersion !== undefined) {
       writer.uint32(5280).uint64(message.onlyReadVersion);
+    }
+    if (message.scaledFrom !== undefined) {
+      writer.uint32(6720).uint64(message.scaledFrom);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3244,6 +3256,13 @@ export const Service = {
 
           message.onlyReadVersion = longToNumber(reader.uint64() as Long);
           continue;
+        case 840:
+          if (tag !== 6720) {
+            break;
+          }
+
+          message.scaledFrom = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3305,6 +3324,7 @@ export const Service = {
     message.oneOffOf = object.oneOffOf ?? undefined;
     message.oneOffOwner = object.oneOffOwner ?? undefined;
     message.onlyReadVersion = object.onlyReadVersion ?? undefined;
+    message.scaledFrom = object.scaledFrom ?? undefined;
     return message;
   },
 };
@@ -6548,7 +6568,14 @@ export const Address = {
 };
 
 function createBasePayload(): Payload {
-  return { id: "", meta: undefined, spec: undefined, number: 0, removedAt: undefined };
+  return {
+    id: "",
+    meta: undefined,
+    spec: undefined,
+    number: 0,
+    removedAt: undefined,
+    rotatedBy: undefined,
+  };
 }
 
 export const Payload = {
@@ -6567,6 +6594,9 @@ export const Payload = {
     }
     if (message.removedAt !== undefined) {
       Timestamp.encode(message.removedAt, writer.uint32(4162).fork()).ldelim();
+    }
+    if (message.rotatedBy !== undefined) {
+      writer.uint32(6722).string(message.rotatedBy);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6614,6 +6644,13 @@ export const Payload = {
 
           message.removedAt = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 840:
+          if (tag !== 6722) {
+            break;
+          }
+
+          message.rotatedBy = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6638,6 +6675,7 @@ export const Payload = {
     message.removedAt = (object.removedAt !== undefined && object.removedAt !== null)
       ? Timestamp.fromPartial(object.removedAt)
       : undefined;
+    message.rotatedBy = object.rotatedBy ?? undefined;
     return message;
   },
 };

@@ -146,7 +146,21 @@ export interface StackRecord {
     | undefined;
   /** The run with the highest number. Absent: a user has deployed since. */
   readonly auto: AutoRun | undefined;
-  readonly preview: Preview | undefined;
+  readonly preview:
+    | Preview
+    | undefined;
+  /** Absent: the stack is not a preview, or was created before format 7, so any node may have run it. */
+  readonly previewNodes?:
+    | PreviewNodes
+    | undefined;
+  /** The user who last removed a service outside an automatic run. It holds a stack that has no service left. */
+  readonly removedBy?: string | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface PreviewNodes {
+  /** The nodes that were ever assigned a task of the preview. */
+  readonly ids: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1060,7 +1074,14 @@ export const RollbackStep = {
 };
 
 function createBaseStackRecord(): StackRecord {
-  return { id: "", meta: undefined, auto: undefined, preview: undefined };
+  return {
+    id: "",
+    meta: undefined,
+    auto: undefined,
+    preview: undefined,
+    previewNodes: undefined,
+    removedBy: undefined,
+  };
 }
 
 export const StackRecord = {
@@ -1076,6 +1097,12 @@ export const StackRecord = {
     }
     if (message.preview !== undefined) {
       Preview.encode(message.preview, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.previewNodes !== undefined) {
+      PreviewNodes.encode(message.previewNodes, writer.uint32(6722).fork()).ldelim();
+    }
+    if (message.removedBy !== undefined) {
+      writer.uint32(6730).string(message.removedBy);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1116,6 +1143,20 @@ export const StackRecord = {
 
           message.preview = Preview.decode(reader, reader.uint32());
           continue;
+        case 840:
+          if (tag !== 6722) {
+            break;
+          }
+
+          message.previewNodes = PreviewNodes.decode(reader, reader.uint32());
+          continue;
+        case 841:
+          if (tag !== 6730) {
+            break;
+          }
+
+          message.removedBy = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1137,6 +1178,57 @@ export const StackRecord = {
     message.preview = (object.preview !== undefined && object.preview !== null)
       ? Preview.fromPartial(object.preview)
       : undefined;
+    message.previewNodes = (object.previewNodes !== undefined && object.previewNodes !== null)
+      ? PreviewNodes.fromPartial(object.previewNodes)
+      : undefined;
+    message.removedBy = object.removedBy ?? undefined;
+    return message;
+  },
+};
+
+function createBasePreviewNodes(): PreviewNodes {
+  return { ids: [] };
+}
+
+export const PreviewNodes = {
+  encode(message: PreviewNodes, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.ids) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PreviewNodes {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePreviewNodes() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.ids.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PreviewNodes>): PreviewNodes {
+    return PreviewNodes.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PreviewNodes>): PreviewNodes {
+    const message = createBasePreviewNodes() as any;
+    copyUnknown(object, message);
+    message.ids = object.ids?.map((e) => e) || [];
     return message;
   },
 };

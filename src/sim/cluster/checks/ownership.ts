@@ -71,6 +71,7 @@ const owners: Readonly<
       schedule: ["control", "cron"],
       notes: ["cron", "rebalancer", "control", "orchestrator", "autoscaler", "traffic"],
       stoppedAt: ["control"],
+      scaledFrom: ["control"],
       onlyReadVersion: ["control"],
       autoscaledReplicas: ["autoscaler", "control", "orchestrator"],
     },
@@ -106,7 +107,7 @@ const owners: Readonly<
   secret: {
     creates: ["control"],
     deletes: ["control", "versions"],
-    fields: { spec: ["control"], number: ["control"], removedAt: ["control"] },
+    fields: { spec: ["control"], number: ["control"], removedAt: ["control"], rotatedBy: ["control"] },
   },
   outbox: {
     creates: ["notifier"],
@@ -163,7 +164,11 @@ const owners: Readonly<
       isInMaintenance: ["control"],
     },
   },
-  stack: { creates: ["control"], deletes: ["control"], fields: { auto: ["control"], preview: ["control"] } },
+  stack: {
+    creates: ["control"],
+    deletes: ["control"],
+    fields: { auto: ["control"], preview: ["control"], previewNodes: ["control", "scheduler"], removedBy: ["control"] },
+  },
   // A failed deploy hands its lock over to a rollback.
   stackLock: {
     creates: ["control"],
@@ -195,7 +200,7 @@ const owners: Readonly<
   config: {
     creates: ["control"],
     deletes: ["control", "versions"],
-    fields: { spec: ["control"], number: ["control"], removedAt: ["control"] },
+    fields: { spec: ["control"], number: ["control"], removedAt: ["control"], rotatedBy: ["control"] },
   },
   volume: {
     creates: ["scheduler", "mover", "control", "dispatcher"],
