@@ -12,6 +12,7 @@
  */
 export { checkRoutes, checkStack } from "./check.js";
 export type { BuildSecret, StackBuild } from "./convert/build.js";
+export type { Defaults } from "./convert/defaults.js";
 export type { Dependency } from "./convert/dependencies.js";
 export type { StackNetwork } from "./convert/networks.js";
 export type { StackPayload } from "./convert/payloads.js";

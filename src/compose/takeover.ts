@@ -37,7 +37,14 @@ export async function analyzeTakeover(
     how: Omit<ReloadOptions, "quirks">,
   ): Promise<ValuesByService | undefined> => {
     try {
-      return readingOf(await convertStack(await project.reload({ ...how, quirks: new Set(quirks) }), stack.name));
+      return readingOf(
+        await convertStack(
+          await project.reload({ ...how, quirks: new Set(quirks) }),
+          stack.name,
+          false,
+          stack.defaults,
+        ),
+      );
     } catch (error) {
       if (error instanceof ComposeError) return undefined;
       throw error;

@@ -18,8 +18,10 @@ import {
   map,
   object,
   objects,
+  omitEmptyText,
   optionalDuration,
   optionalInt,
+  skepOnly,
   text,
   texts,
   unused,
@@ -38,6 +40,8 @@ export const networkAttachment = table("swarm.NetworkAttachmentConfig", {
   Target: text("target"),
   Aliases: texts("aliases"),
   DriverOpts: map("driverOptions", { since: "1.32" }),
+  /** The service's virtual IP in this network. Absent: the swarm chooses it. */
+  IPv4Address: omitEmptyText("ipv4Address", skepOnly),
 });
 export type NetworkAttachmentConfig = JsonOf<typeof networkAttachment>;
 

@@ -95,6 +95,7 @@ export * from "./replacement.js";
 export * from "./services/activity.js";
 export * from "./services/autoscale.js";
 export * from "./services/canary.js";
+export { defaultsLabel } from "./services/compose-defaults.js";
 export * from "./services/defaults.js";
 export { generatedName, validateName } from "./services/names.js";
 export * from "./services/notes.js";
@@ -147,6 +148,8 @@ export {
   type ProbeTarget,
   pausedError,
   probeOf,
+  servesUnhealthy,
+  unhealthyAction,
 } from "./tasks/probe.js";
 export * from "./tasks/pulling.js";
 export {

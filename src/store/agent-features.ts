@@ -2,7 +2,7 @@
 
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { sentFilesOf } from "../model/index.js";
+import { sentFilesOf, servesUnhealthy, strictPortsOf } from "../model/index.js";
 import { newestLevel, nodeLevel } from "./format.js";
 
 /** A release runs beside the two before it. It still opens the data of every level. */
@@ -18,6 +18,7 @@ export const firstLevels = {
   pullForSuccessors: 6,
   findImages: 6,
   listPaths: 6,
+  composeDefaults: 7,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
@@ -39,6 +40,8 @@ const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: Servi
     part: "the project's files",
     isUsed: ({ task }) => task?.container?.mounts.some(sentFilesOf) ?? false,
   },
+  { feature: "composeDefaults", part: "skep.unhealthy=serve", isUsed: ({ task }) => servesUnhealthy(task?.container) },
+  { feature: "composeDefaults", part: "skep.client-address=strict", isUsed: (spec) => strictPortsOf(spec).length > 0 },
 ];
 
 /** The part that needs the newest agent; undefined: any agent will do. */

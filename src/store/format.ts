@@ -176,6 +176,7 @@ export const additions = {
   "task.status.container.successorPull": 6,
   "task.status.container.closedPorts.idleSeconds": 6,
   "task.neverStarted": 6,
+  "revision.spec.task.networks.ipv4Address": 7,
   journal: 3,
   credential: 3,
   "enum AccessRole.ACCESS_ROLE_UNSPECIFIED": 3,

@@ -216,9 +216,9 @@ describe("braces that are not a template", () => {
   const service = (lines: string) => `services:\n  web:\n    image: a\n    ${lines}`;
 
   test.each<[string | FileSet, string]>([
-    [service('environment:\n      A: "Hello {{hunter2}}"'), "compose.yaml:5: services.web.environment.A"],
-    [service("environment:\n      - A=1\n      - B={{.hunter2}}"), "compose.yaml:6: services.web.environment[1]"],
-    [{ "compose.yaml": service("env_file: vars"), vars: "A=1\nB=x{{hunter2" }, "vars:2: B"],
+    [service('environment:\n      A: "Hello {{.Task.hunter2}}"'), "compose.yaml:5: services.web.environment.A"],
+    [service("environment:\n      - A=1\n      - B={{.node.hunter2}}"), "compose.yaml:6: services.web.environment[1]"],
+    [{ "compose.yaml": service("env_file: vars"), vars: "A=1\nB=x{{.Service.hunter2" }, "vars:2: B"],
     [service("hostname: '{{a}}'"), "compose.yaml:4: services.web.hostname"],
     [service("volumes: [data:/d]\nvolumes:\n  data:\n    name: '{{a}}'"), "compose.yaml:7: volumes.data.name"],
   ])("name their line and the remedy, and not the value: %#", async (files, place) => {

@@ -26,7 +26,10 @@ export async function convertContainer(key: string, service: Value, scope: Scope
     Image: service.at("image").text ?? builtImage(key, service, scope),
     Labels: stackLabels(service, scope),
     ...convertCommand(service),
-    Hostname: scope.reading.quirks?.has("hostname") ? service.at("hostname").text : convertHostname(key, service),
+    Hostname:
+      scope.defaults === "compose" || scope.reading.quirks?.has("hostname")
+        ? service.at("hostname").text
+        : convertHostname(key, service),
     Env: service
       .at("environment")
       .entries.map(([name, { tree }]) => (scalarText(tree) === undefined ? name : `${name}=${scalarText(tree)}`))

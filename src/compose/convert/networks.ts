@@ -171,11 +171,12 @@ function networkModePeer(service: Value, { root }: Scope): Value | undefined {
 }
 
 /** For each service: its key, its `container_name`, and the aliases that `links` give it. */
-export function serviceNames({ root }: Scope): ReadonlyMap<string, ReadonlySet<string>> {
+export function serviceNames({ root, name, defaults }: Scope): ReadonlyMap<string, ReadonlySet<string>> {
   const services = root.at("services").entries;
   const names = new Map(services.map(([key]) => [key, new Set([key])]));
   for (const [key, service] of services) {
-    names.get(key)?.add(service.at("container_name").text ?? key);
+    const generated = defaults === "compose" ? `${name}-${key}-1` : key;
+    names.get(key)?.add(service.at("container_name").text ?? generated);
     for (const link of service.at("links").texts ?? []) {
       const [target = "", alias] = link.split(/[:=]/);
       names.get(target)?.add(alias || target);

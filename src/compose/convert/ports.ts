@@ -1,6 +1,7 @@
 // The published ports of a stack.
 import { portRange } from "../../base/index.js";
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
+import { isLoopbackOnly } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { rangeOffsets } from "../schema/ports.js";
 import type { Context } from "../schema/shape.js";
@@ -68,6 +69,8 @@ function withUsableAddresses(given: readonly Published[]): readonly Published[] 
     return [{ ...each, config: { ...config, PublishMode: "host" as const } }];
   });
 }
+
+export const isPublic = ({ HostIP }: PortConfig): boolean => !isLoopbackOnly(HostIP);
 
 const isIpv6 = ({ HostIP = "" }: PortConfig): boolean => HostIP.includes(":");
 

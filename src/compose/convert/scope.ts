@@ -2,10 +2,12 @@
 import { type Labels, stackLabel } from "../../docker/index.js";
 import type { TemplateChecker } from "../../model/index.js";
 import type { ReadContext } from "../read/documents.js";
+import type { Defaults } from "./defaults.js";
 import type { Value } from "./value.js";
 
 export interface Scope {
   readonly name: string;
+  readonly defaults: Defaults;
   readonly root: Value;
   readonly reading: ReadContext;
   /** The services that profiles switch off. */
@@ -15,6 +17,8 @@ export interface Scope {
   /** The top-level secrets that a build uses. They reach the swarm only if a service uses them too. */
   readonly buildSecrets: Set<Value>;
   readonly templates: TemplateChecker;
+  /** The texts whose `{{` is meant for the application. */
+  readonly literals: Set<string>;
 }
 
 export function stackLabels(object: Value, { name }: Scope): Labels {

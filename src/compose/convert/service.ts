@@ -9,7 +9,6 @@ import {
   type UpdateConfig,
 } from "../../docker/index.js";
 import { restartConditions } from "../schema/deploy.js";
-import { child } from "../tree.js";
 import { convertContainer } from "./container.js";
 import type { Dependency } from "./dependencies.js";
 import { serviceNameOf } from "./names.js";
@@ -59,8 +58,7 @@ export async function convertService(key: string, role: Role, scope: Scope): Pro
   service.at("profiles");
   const Name = serviceNameOf(key, scope);
   const Labels = { ...stackLabels(deploy, scope), [stackImageLabel]: container.Image ?? "" };
-  const volumes = child(scope.root.tree, "volumes");
-  checkTemplates(service.tree, { name: Name, labels: Labels, volumes, trial: scope.templates });
+  checkTemplates(service.tree, { name: Name, labels: Labels }, scope);
   return {
     Name,
     Labels,

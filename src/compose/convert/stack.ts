@@ -7,6 +7,7 @@ import { normalize } from "../read/normalize.js";
 import { checkSources } from "../schema/project.js";
 import { child, mapping, withDefaults, withKeys } from "../tree.js";
 import { convertBuilds, type StackBuild } from "./build.js";
+import { type Defaults, withComposeDefaults } from "./defaults.js";
 import { stackServicesMax, startOrder } from "./dependencies.js";
 import { projectFoldersOf, warnOfLocalData } from "./locality.js";
 import { serviceNameOf } from "./names.js";
@@ -18,10 +19,15 @@ import { projectPathsOf } from "./project-paths.js";
 import { convertPullPolicy } from "./pull-policy.js";
 import type { Scope } from "./scope.js";
 import { convertService, type StackService } from "./service.js";
+import { withLiteralBraces } from "./templates.js";
+import { unsupportedKeys } from "./unsupported.js";
 import { Value } from "./value.js";
 
 export interface Stack {
   readonly name: string;
+  readonly defaults: Defaults;
+  /** A message for each ignored key that changes how the application behaves. */
+  readonly unsupported: readonly string[];
   readonly networks: readonly StackNetwork[];
   readonly payloads: readonly StackPayload[];
   /** A service comes after its dependencies. */
@@ -38,6 +44,7 @@ export async function convertStack(
   { tree, inactive, inactiveBuilds, reading }: Project,
   name: string,
   buildsAll = false,
+  defaults: Defaults = "swarm",
 ): Promise<Stack> {
   checkSources(tree);
   // A service may need the default network although its file does not say so.
@@ -45,12 +52,14 @@ export async function convertStack(
   const root = new Value(normalize(withKeys(tree, { networks: withDefault }), name), tree.place, reading.warnings);
   const scope: Scope = {
     name,
+    defaults,
     root,
     reading,
     inactive,
     used: new Set(),
     buildSecrets: new Set(),
     templates: new TemplateChecker(),
+    literals: new Set(),
   };
   const services = await convertServices(scope);
   const builds = convertBuilds(services, inactiveBuilds, buildsAll, scope);
@@ -68,7 +77,10 @@ export async function convertStack(
   // Compose does not create an unused volume either.
   root.at("volumes").ignoreRest("");
   warnOfLocalData(services, scope);
-  const all = withSteps(services, scope);
+  const all = withSteps(services, scope).map((service) => ({
+    ...service,
+    spec: withLiteralBraces(service.spec, scope),
+  }));
   // Loading has applied the name, and the specification gives the version no meaning.
   for (const key of ["name", "version"]) root.at(key);
   root.warnOfUnread();
@@ -76,7 +88,9 @@ export async function convertStack(
     name,
     networks,
     payloads,
-    services: all,
+    services: defaults === "compose" ? all.map(withComposeDefaults) : all,
+    defaults,
+    unsupported: unsupportedKeys(root),
     builds,
     folders: projectFoldersOf(scope),
     projectPaths: projectPathsOf(scope),

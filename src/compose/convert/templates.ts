@@ -1,33 +1,64 @@
-// Finds the text with `{{` that the managers would refuse, so that the error has its line.
-import type { TemplateChecker } from "../../model/index.js";
+// Decides whether `{{` starts a swarm template or is plain text. An invalid template gets an error with its line.
+import { definedFields } from "../../base/index.js";
+import type { Labels, Mount, ServiceSpec } from "../../docker/index.js";
 import { refuse } from "../messages.js";
 import { child, entriesOf, itemsOf, scalarText, type Tree, textAt } from "../tree.js";
+import type { Scope } from "./scope.js";
+import { withContainer } from "./spec.js";
 
-interface TemplatedFields {
-  readonly name: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly volumes: Tree | undefined;
-  readonly trial: TemplateChecker;
-}
+/** Also matches a misspelt `.task.slot`, which must not become plain text unnoticed. */
+const swarmField = /\.(service|node|task)\b/i;
 
-/** Refuses invalid templates. The error does not quote the text, because it may be secret. */
-export function checkTemplates(service: Tree | undefined, { name, labels, volumes, trial }: TemplatedFields): void {
-  const ofMounts = itemsOf(child(service, "volumes")).flatMap((mount) => {
-    const volume = textAt(mount, "type") === "volume" ? child(volumes, textAt(mount, "source") ?? "") : undefined;
+/** Refuses invalid templates, and notes the plain texts. The error does not quote the text, because it may be secret. */
+export function checkTemplates(
+  service: Tree | undefined,
+  { name, labels }: { readonly name: string; readonly labels: Labels },
+  { root, defaults, templates, literals }: Scope,
+): void {
+  const names = [child(service, "hostname")];
+  const values = [...valuesOf(child(service, "environment"))];
+  for (const mount of itemsOf(child(service, "volumes"))) {
+    const volumes = textAt(mount, "type") === "volume" ? child(root.tree, "volumes") : undefined;
+    const volume = child(volumes, textAt(mount, "source") ?? "");
     const maps = [child(child(mount, "volume"), "labels"), child(volume, "labels"), child(volume, "driver_opts")];
-    const isExternal = textAt(volume, "external") === "true";
-    return [child(mount, "source"), child(mount, "target"), child(volume, "name")].concat(
-      isExternal ? [] : maps.flatMap(templatedValues),
-    );
-  });
-  for (const tree of [...templatedValues(child(service, "environment")), child(service, "hostname"), ...ofMounts]) {
-    if (tree === undefined || !scalarText(tree)?.includes("{{") || trial.accepts(scalarText(tree) ?? "", name, labels))
-      continue;
-    refuse(
-      tree.place,
-      'in a swarm {{ starts a template such as {{.Task.Slot}}, and this template is not valid. Write {{"{{"}} for literal braces.',
-    );
+    names.push(child(mount, "source"), child(mount, "target"), child(volume, "name"));
+    if (textAt(volume, "external") !== "true") values.push(...maps.flatMap(valuesOf));
   }
+  const check = (tree: Tree | undefined, mayBeLiteral: boolean): void => {
+    const text = scalarText(tree) ?? "";
+    if (tree === undefined || !text.includes("{{") || templates.accepts(text, name, labels)) return;
+    if (!mayBeLiteral || swarmField.test(text))
+      refuse(
+        tree.place,
+        'in a swarm {{ starts a template such as {{.Task.Slot}}, and this template is not valid. Write {{"{{"}} for literal braces.',
+      );
+    literals.add(text);
+  };
+  if (defaults === "swarm") for (const tree of values) check(tree, true);
+  // Braces are not valid in a name, so there they can only mean a template.
+  for (const tree of names) check(tree, false);
 }
 
-const templatedValues = (tree: Tree | undefined): readonly Tree[] => entriesOf(tree).map(([, value]) => value);
+const valuesOf = (tree: Tree | undefined): readonly Tree[] => entriesOf(tree).map(([, value]) => value);
+
+/** Escapes the braces of plain text, so that every node passes them on. */
+export function withLiteralBraces(spec: ServiceSpec, { defaults, literals }: Scope): ServiceSpec {
+  const escaped = (text: string): string =>
+    defaults === "compose" || literals.has(text) ? text.replaceAll("{{", '{{"{{"}}') : text;
+  const escapedValues = (map: Labels): Labels =>
+    Object.fromEntries(Object.entries(map).map(([key, value]) => [key, escaped(value)]));
+  const escapedMount = (mount: Mount): Mount => {
+    if (!mount.VolumeOptions) return mount;
+    const { Labels, DriverConfig } = mount.VolumeOptions;
+    const changes = definedFields({
+      Labels: Labels && escapedValues(Labels),
+      DriverConfig: DriverConfig?.Options && { ...DriverConfig, Options: escapedValues(DriverConfig.Options) },
+    });
+    return { ...mount, VolumeOptions: { ...mount.VolumeOptions, ...changes } };
+  };
+  const { Env, Mounts } = spec.TaskTemplate.ContainerSpec ?? {};
+  return withContainer(
+    spec,
+    definedFields({ Env: Env?.map((line) => line.replace(/(?<==).*/s, escaped)), Mounts: Mounts?.map(escapedMount) }),
+  );
+}

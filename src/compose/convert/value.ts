@@ -3,6 +3,12 @@ import { type Defined, definedFields, parseBytes, parseDuration, parseNanoCpus }
 import { type Kind, quoted, refuse, suggestion, type Warnings } from "../messages.js";
 import { child, entriesOf, itemsOf, type Place, scalarText, type Tree } from "../tree.js";
 
+interface IgnoredValue {
+  readonly path: readonly string[];
+  readonly value: Value;
+  readonly instead: string;
+}
+
 /** A value that the schema has checked. It may be absent. */
 export class Value {
   readonly tree: Tree | undefined;
@@ -10,6 +16,7 @@ export class Value {
   readonly #warnings: Warnings;
   readonly #read = new Map<string, Value>();
   #isSettled = false;
+  #instead: string | undefined;
 
   constructor(tree: Tree | undefined, parent: Place, warnings: Warnings) {
     this.tree = tree;
@@ -104,7 +111,10 @@ export class Value {
 
   /** Accepts the value with a warning that it has no effect. An empty reason gives no warning. */
   ignore(instead: string, kind?: string): undefined {
-    if (!this.#isSettled && instead !== "") this.warn(`ignored: ${instead}`, kind);
+    if (!this.#isSettled && instead !== "") {
+      this.#instead = instead;
+      this.warn(`ignored: ${instead}`, kind);
+    }
     this.accept();
   }
 
@@ -125,6 +135,12 @@ export class Value {
     if (this.#isSettled) return;
     this.ignoreRest("it has no effect in combination with the other keys here");
     for (const value of this.#read.values()) value.warnOfUnread();
+  }
+
+  /** The values at or below this one that were ignored with a warning. */
+  ignored(path: readonly string[] = []): readonly IgnoredValue[] {
+    if (this.#instead !== undefined) return [{ path, value: this, instead: this.#instead }];
+    return [...this.#read].flatMap(([key, value]) => value.ignored([...path, key]));
   }
 
   #child(key: string, tree: Tree | undefined): Value {

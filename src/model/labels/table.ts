@@ -48,4 +48,10 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
 ];
 
 /** Labels of a spec that Skep's own programs set. They get no warning, and need no grant. */
-export const internalLabels: readonly string[] = ["skep.stack.client", "skep.stack.pull", "skep.sim"];
+export const internalLabels: readonly string[] = [
+  "skep.stack.anonymous",
+  "skep.stack.client",
+  "skep.stack.defaults",
+  "skep.stack.pull",
+  "skep.sim",
+];

@@ -1,7 +1,7 @@
 // The label that lets a task see the real address of its clients in the routing mesh.
 
 import type { Node } from "../../gen/skep/v1/objects.js";
-import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import type { PortConfig, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
 
@@ -10,14 +10,30 @@ export const clientAddressLabel = "skep.client-address";
 export const clientAddress = defineLabel({
   name: clientAddressLabel,
   grant: "none",
-  ...oneOfWords(["keep"]),
-  values: "keep or unset",
+  ...oneOfWords(["keep", "strict"]),
+  values: "keep, strict or unset",
   default: "tasks see the address of a node",
-  help: 'Preserve the client IP address through the routing mesh ("keep")',
+  help: 'Preserve the client IP address through the routing mesh ("keep"), and never show a client as a local address ("strict")',
 });
 
 export function keepsClientAddress(spec: ServiceSpec): boolean {
   return clientAddress.of(spec) !== undefined;
+}
+
+/** The source address of a client that `strict` cannot preserve. RFC 7600 reserves it for such use. */
+export const unknownClientAddress = "192.0.0.8";
+
+/**
+ * The ports whose clients must never appear to be in a task's subnet. A port on the loopback has only local clients,
+ * often a reverse proxy that the task trusts by its subnet.
+ */
+export function strictPortsOf(spec: ServiceSpec): readonly PortConfig[] {
+  if (clientAddress.of(spec) !== "strict") return [];
+  return spec.endpoint?.ports.filter(({ hostIp }) => !isLoopbackOnly(hostIp)) ?? [];
+}
+
+export function isLoopbackOnly(hostIp = ""): boolean {
+  return hostIp.startsWith("127.") || hostIp === "::1";
 }
 
 /** Whether the node's host is the gateway of the network. An earlier release reports nothing, and has only such bridges. */

@@ -19,6 +19,7 @@ import {
 } from "../volumes/data.js";
 import { dataWriters, singleWriterDataOf } from "../volumes/uses.js";
 import { canaryWarning, grpcCanaryWarning } from "./canary.js";
+import { lostDefaultsWarning } from "./compose-defaults.js";
 import { isJob, replicasOf } from "./policy.js";
 
 export interface SpecHistory {
@@ -37,6 +38,7 @@ export function specWarnings(spec: ServiceSpec, history: SpecHistory = {}): read
     ...(history.mayOverlap ? [] : [stopFirstWarning(spec), slowHealthcheckWarning(spec)]),
     foreignMiddlewareWarning(spec, history.before),
     separateDataWarning(withPin(spec, history.before), history),
+    lostDefaultsWarning(spec, history.before),
     canaryWarning(spec),
     grpcCanaryWarning(spec, history.before),
   ].filter((warning) => warning !== undefined);

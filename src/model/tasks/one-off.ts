@@ -52,7 +52,7 @@ export function oneOffSpec(
   const only = (...names: readonly string[]) =>
     Object.fromEntries(Object.entries(labels).filter(([key]) => names.includes(key)));
   const constraints: readonly string[] = [...(placement?.constraints ?? []), ...(nodeId ? [`node.id==${nodeId}`] : [])];
-  const withoutAliases: typeof networks = networks.map((each) => ({ ...each, aliases: [] }));
+  const withoutAliases: typeof networks = networks.map((each) => ({ ...each, aliases: [], ipv4Address: undefined }));
   const shares = command.sharesData || (dataWriters.of(spec) ?? "one") !== "one" || keepsReplicasTogether(spec);
   const mounts: readonly Mount[] = allMountsOf(spec)
     .map((mount) => mountOfFirstSlot(spec, serviceId, asNamedMount(mount)))

@@ -58,9 +58,9 @@ export const unhealthyAction = defineLabel({
   grant: "none",
   on: "container",
   modes: ["replicated", "global"],
-  ...oneOfWords(["replace", "keep"] as const),
+  ...oneOfWords(["replace", "keep", "serve"] as const),
   default: "replace",
-  help: 'Action for an unhealthy task, which gets no traffic in either case ("replace", "keep")',
+  help: 'Action for an unhealthy task ("replace", "keep" without traffic, or "serve" while no task is healthy)',
 });
 
 export function probeOf(container: ContainerSpec | undefined): Probe | undefined {
@@ -80,7 +80,12 @@ export function probeOf(container: ContainerSpec | undefined): Probe | undefined
 }
 
 export function keepsUnhealthy(container: ContainerSpec | undefined): boolean {
-  return container?.labels[unhealthyAction.name] === "keep";
+  return container?.labels[unhealthyAction.name] === "keep" || servesUnhealthy(container);
+}
+
+/** Whether a task that is starting or unhealthy gets connections while its service has no healthy task. */
+export function servesUnhealthy(container: ContainerSpec | undefined): boolean {
+  return container?.labels[unhealthyAction.name] === "serve";
 }
 
 /** The error of a task with `container.health` begins with these words. Docker's JSON has no other place for it. */

@@ -21,6 +21,13 @@ export function keepsUnnamed(spec: ServiceSpec): boolean {
   return stackOf(spec) !== undefined && hasOneTask(spec);
 }
 
+export const anonymousLabel = "skep.stack.anonymous";
+
+/** Whether a volume is also retained where the image has files, as under Compose. It then hides a later image's files. */
+export function retainsImageFiles(labels: Readonly<Record<string, string>> | undefined): boolean {
+  return labels?.[anonymousLabel] === "retain";
+}
+
 /** The mount of the volume that Skep names for a path. Users' volumes have this name, so it must never change. */
 export function keptMount(service: string, stack: string | undefined, path: string): Mount {
   // The hash tells `/a/b` from `/a-b`, and one stack's service from another's of the same name.

@@ -19,6 +19,7 @@ import {
   mountAt,
   optionalCopy,
   preStartOwnerOf,
+  retainsImageFiles,
   stackOf,
   stateOf,
 } from "../../model/index.js";
@@ -69,7 +70,8 @@ function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): 
       if (!task || !volume || row?.keptAt.isFromMount === isFromMount) return [];
       // A later image declares the path, and the node has mounted the volume of Skep's name. Another volume yields.
       if (row?.id === ownName) return [{ ...row, keptAt: { ...row.keptAt, isFromMount } }];
-      const isKept = volume.isWritten && !volume.hasImageFiles && stackOf(spec) !== undefined;
+      const mayKeep = !volume.hasImageFiles || retainsImageFiles(spec.annotations?.labels);
+      const isKept = volume.isWritten && mayKeep && stackOf(spec) !== undefined;
       const next = isKept ? keptBy(ownName, task.nodeId, volume.name === ownName ? [] : [volume.name]) : [];
       return row ? [{ ...row, keptAt: undefined }, ...next] : next;
     }

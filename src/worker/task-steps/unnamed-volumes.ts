@@ -11,6 +11,7 @@ import {
   isDisposable,
   isKeptMount,
   keptMount,
+  retainsImageFiles,
   stackIn,
   unnamedPathsOf,
 } from "../../model/index.js";
@@ -63,7 +64,9 @@ class UnnamedVolumes implements TaskStep {
     const declared = keepsUnnamed ? await this.#modules.engine.imageVolumes?.(config.Image, calls) : undefined;
     const kept = given.filter(isKeptMount).map(({ target }) => target);
     const fresh = declared ? unnamedPathsOf(given, declared) : [];
-    const filled = await this.#withImageFiles(config.Image, [...kept, ...fresh], calls);
+    const filled = retainsImageFiles(serviceLabels)
+      ? []
+      : await this.#withImageFiles(config.Image, [...kept, ...fresh], calls);
     const clash = kept.find((path) => filled.includes(path));
     if (clash && serviceLabels[dataLabel] !== "prefer") throw clashError(clash);
     // The config may be older than the assignment, which knows of a first write by now. So each is mounted again.

@@ -10,6 +10,7 @@ import { list, oneOf, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { requireKnownLabels } from "../service/label-flags.js";
+import { requireSameDefaults } from "./defaults.js";
 import type { ReadStack } from "./files.js";
 import { validateData } from "./folders.js";
 import { Images } from "./image-choice.js";
@@ -95,6 +96,7 @@ export async function stackChanges(
   const members = byName(await listStackObjects(stack.name, "services", client, { status: true })).filter(
     ({ OneOffOf }) => !OneOffOf,
   );
+  requireSameDefaults(stack, members);
   const resources = await resourceChanges(stack, parts);
   const images = new Images(stack.name, flags, parts);
   const known = new Map(members.map((service) => [objectName(service), service]));

@@ -11,6 +11,7 @@ import { deployAsRelease, FailedRelease, releaseFlags } from "../releases/deploy
 import { warn } from "../volumes/words.js";
 import { buildFlags, withBuiltImages } from "./builds.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
+import { deployedDefaults } from "./defaults.js";
 import { Deployment, type DeploymentOptions } from "./deployment.js";
 import { withFallbackBuilds } from "./fallback-builds.js";
 import { fileFlags, type ReadStack, readStack } from "./files.js";
@@ -57,7 +58,8 @@ export const deploy = verb({
         "conflicting options: --rollback-on-failure must wait for the result, so it cannot be used with --detach",
         125,
       );
-    const read = asPreview(await readStack(name, flags, io), flags.expires);
+    const converted = await readStack(name, flags, io, (stack) => deployedDefaults(stack, client));
+    const read = asPreview(converted, flags.expires);
     const timeoutMs = flags.timeout ? flags.timeout / 1e6 : undefined;
     const options = { stack: read.name, detaches, prunes, timeoutMs, isQuiet: flags.quiet === true };
     const prepare = async (parts: CommandContext): Promise<Prepared> => {

@@ -31,13 +31,23 @@ export interface ReadStack extends Compose.Stack {
   readonly takeover: (present: readonly ServiceSpec[]) => Promise<Compose.Takeover>;
 }
 
-export function readStack(given: string | undefined, flags: FileValues, io: Io): Promise<ReadStack> {
+export function readStack(
+  given: string | undefined,
+  flags: FileValues,
+  io: Io,
+  defaults: Compose.Defaults | ((stack: string) => Promise<Compose.Defaults>),
+): Promise<ReadStack> {
   return withProject(given, flags, io, async (project, { convertStack, checkRoutes, analyzeTakeover }) => {
     const { name } = project;
     if (name === undefined)
       throw new CliError('the stack needs a name: pass it as an argument, or set "name" in the Compose file');
     checkStackName(name);
-    const stack = await convertStack(project, name, flags.build);
+    const stack = await convertStack(
+      project,
+      name,
+      flags.build,
+      typeof defaults === "string" ? defaults : await defaults(name),
+    );
     checkRoutes(stack.services);
     return { ...stack, takeover: (present) => analyzeTakeover(project, stack, present) };
   });

@@ -13,6 +13,7 @@ import { planLines } from "../service/plan-text.js";
 import { warn } from "../volumes/words.js";
 import { buildFlags, type PlannedBuild, planBuilds, withoutMissingSources, withPresentImages } from "./builds.js";
 import { changeFlags, type StackChanges, stackChanges } from "./changes.js";
+import { deployedDefaults } from "./defaults.js";
 import { withFallbackBuilds } from "./fallback-builds.js";
 import { fileFlags, readStack } from "./files.js";
 import { missingImagesError, newDigestWarnings, uncheckedImagesError } from "./images.js";
@@ -29,7 +30,8 @@ export const plan = verb({
   offers: { names: ["stack"] },
   flags: { ...fileFlags, ...changeFlags, ...buildFlags, expires: expiresFlag, format: inspectFormat },
   async run({ flags, args: [name], client, io }) {
-    const read = await withFallbackBuilds(asPreview(await readStack(name, flags, io), flags.expires), flags, {
+    const converted = await readStack(name, flags, io, (stack) => deployedDefaults(stack, client));
+    const read = await withFallbackBuilds(asPreview(converted, flags.expires), flags, {
       client,
       io,
     });

@@ -787,7 +787,15 @@ export interface NetworkEndpoint {
    * Only with LOST, while the endpoint may still exist: its state as last reported. Absent: its task was replaced, or
    * its node announced its shutdown.
    */
-  readonly presumedState?: EndpointState | undefined;
+  readonly presumedState?:
+    | EndpointState
+    | undefined;
+  /** Set for an idle task that gets connections while no task of its service is serving. */
+  readonly isFallback?:
+    | boolean
+    | undefined;
+  /** Absent: the task has no such port. */
+  readonly strict?: StrictPorts | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -869,6 +877,12 @@ export interface MeshPort {
   readonly target: number;
   /** The only address of a node on which the port is open; absent: all addresses. */
   readonly hostIp?: string | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The published ports of a task whose clients must never appear to be in one of its subnets. */
+export interface StrictPorts {
+  readonly ports: readonly MeshPort[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -6154,6 +6168,8 @@ function createBaseNetworkEndpoint(): NetworkEndpoint {
     older: undefined,
     peer: undefined,
     presumedState: undefined,
+    isFallback: undefined,
+    strict: undefined,
   };
 }
 
@@ -6197,6 +6213,12 @@ export const NetworkEndpoint = {
     }
     if (message.presumedState !== undefined) {
       writer.uint32(6880).int32(message.presumedState);
+    }
+    if (message.isFallback !== undefined) {
+      writer.uint32(6640).bool(message.isFallback);
+    }
+    if (message.strict !== undefined) {
+      StrictPorts.encode(message.strict, writer.uint32(6650).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -6300,6 +6322,20 @@ export const NetworkEndpoint = {
 
           message.presumedState = reader.int32() as any;
           continue;
+        case 830:
+          if (tag !== 6640) {
+            break;
+          }
+
+          message.isFallback = reader.bool();
+          continue;
+        case 831:
+          if (tag !== 6650) {
+            break;
+          }
+
+          message.strict = StrictPorts.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6332,6 +6368,10 @@ export const NetworkEndpoint = {
       : undefined;
     message.peer = (object.peer !== undefined && object.peer !== null) ? PeerFacts.fromPartial(object.peer) : undefined;
     message.presumedState = object.presumedState ?? undefined;
+    message.isFallback = object.isFallback ?? undefined;
+    message.strict = (object.strict !== undefined && object.strict !== null)
+      ? StrictPorts.fromPartial(object.strict)
+      : undefined;
     return message;
   },
 };
@@ -6858,6 +6898,53 @@ export const MeshPort = {
     message.published = object.published ?? 0;
     message.target = object.target ?? 0;
     message.hostIp = object.hostIp ?? undefined;
+    return message;
+  },
+};
+
+function createBaseStrictPorts(): StrictPorts {
+  return { ports: [] };
+}
+
+export const StrictPorts = {
+  encode(message: StrictPorts, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.ports) {
+      MeshPort.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StrictPorts {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStrictPorts() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.ports.push(MeshPort.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StrictPorts>): StrictPorts {
+    return StrictPorts.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StrictPorts>): StrictPorts {
+    const message = createBaseStrictPorts() as any;
+    copyUnknown(object, message);
+    message.ports = object.ports?.map((e) => MeshPort.fromPartial(e)) || [];
     return message;
   },
 };

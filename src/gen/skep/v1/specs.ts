@@ -381,6 +381,8 @@ export interface NetworkAttachmentConfig {
   readonly target: string;
   readonly aliases: readonly string[];
   readonly driverOptions: { [key: string]: string };
+  /** The service's virtual address in this network. Absent: the allocator chooses it. */
+  readonly ipv4Address?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3127,7 +3129,7 @@ export const IpamConfig_AuxiliaryAddressesEntry = {
 };
 
 function createBaseNetworkAttachmentConfig(): NetworkAttachmentConfig {
-  return { target: "", aliases: [], driverOptions: {} };
+  return { target: "", aliases: [], driverOptions: {}, ipv4Address: undefined };
 }
 
 export const NetworkAttachmentConfig = {
@@ -3141,6 +3143,9 @@ export const NetworkAttachmentConfig = {
     Object.entries(message.driverOptions).forEach(([key, value]) => {
       NetworkAttachmentConfig_DriverOptionsEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).ldelim();
     });
+    if (message.ipv4Address !== undefined) {
+      writer.uint32(6642).string(message.ipv4Address);
+    }
     writeUnknown(message, writer);
     return writer;
   },
@@ -3176,6 +3181,13 @@ export const NetworkAttachmentConfig = {
             message.driverOptions[entry3.key] = entry3.value;
           }
           continue;
+        case 830:
+          if (tag !== 6642) {
+            break;
+          }
+
+          message.ipv4Address = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3202,6 +3214,7 @@ export const NetworkAttachmentConfig = {
       },
       {},
     );
+    message.ipv4Address = object.ipv4Address ?? undefined;
     return message;
   },
 };

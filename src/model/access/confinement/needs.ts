@@ -150,6 +150,8 @@ const attachmentFields: Decisions<NetworkAttachmentConfig> = {
   },
   // Control compares aliases and hostnames with the names of other stacks.
   aliases: harmless,
+  // Other stacks may send their traffic to an address that is free for a moment.
+  ipv4Address: (address) => needIf(address !== "", "a fixed IP address", "network-options"),
   driverOptions: (options) => needIf(!isEmpty(options), "a driver option of an endpoint", "network-options"),
 };
 

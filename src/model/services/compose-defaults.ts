@@ -1,0 +1,12 @@
+// The label of a service whose file was read with Docker Compose's defaults. Only deploys act on it: the defaults
+// themselves are explicit settings of the spec.
+
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+
+export const defaultsLabel = "skep.stack.defaults";
+
+/** The Docker CLI's `stack deploy` replaces the whole spec, and knows only Swarm's defaults. */
+export function lostDefaultsWarning(spec: ServiceSpec, before: ServiceSpec | undefined): string | undefined {
+  if (!before?.annotations?.labels[defaultsLabel] || spec.annotations?.labels[defaultsLabel]) return undefined;
+  return `${spec.annotations?.name} loses Compose's defaults, such as the client's IP address on published ports. Run 'skep compose up' to restore them.`;
+}
