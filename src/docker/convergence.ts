@@ -86,6 +86,8 @@ export interface Convergence extends Verdict {
   readonly CrashLoop?: { readonly FailedAgoMs: number };
   /** What the tasks that do not run yet are doing. Absent: nothing that has lasted more than a moment. */
   readonly Activity?: Activity;
+  /** The task that has been starting for the longest time. */
+  readonly Start?: StartProgress;
   /** Set while a task with data works on its start. It may be upgrading the data, so nothing should stop it. */
   readonly StartsWithData?: boolean;
   /** Why the service may not work although its tasks run, in whole sentences. */
@@ -98,6 +100,13 @@ export interface Convergence extends Verdict {
   readonly Sites?: readonly SiteRoute[];
   /** The task of each slot or node. */
   readonly Tasks: readonly SlotProgress[];
+}
+
+export interface StartProgress {
+  /** The time until its startup timeout. */
+  readonly LeftMs: number;
+  /** Once its routed port has been closed for 20 s: what its node sees and how to roll back, in whole sentences. */
+  readonly Notice?: string;
 }
 
 export interface Activity {

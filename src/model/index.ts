@@ -152,6 +152,7 @@ export {
   unhealthyAction,
 } from "./tasks/probe.js";
 export * from "./tasks/pulling.js";
+export * from "./tasks/readiness.js";
 export {
   backoffMaxMs,
   mayRestart,

@@ -175,6 +175,7 @@ export const additions = {
   "revision.spec.task.container.mounts.files": 6,
   "task.status.container.successorPull": 6,
   "task.status.container.closedPorts.idleSeconds": 6,
+  "task.status.container.closedPorts.activity": 7,
   "task.neverStarted": 6,
   "revision.spec.task.networks.ipv4Address": 7,
   journal: 3,

@@ -67,6 +67,7 @@ export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from 
 export { mappedView } from "./mapped-view.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } from "./mesh.js";
 export { previewOf, previewsIn, withPreviews } from "./previews.js";
+export { readinessOf, startTimeoutMsOf } from "./readiness.js";
 export { existingStacks, isReleased, releaseId, releasesOf } from "./releases.js";
 export {
   type AnyRow,

@@ -47,3 +47,24 @@ test("the deploy ends with 1 and rolls nothing back, one problem names the choic
   await cluster.advance(15_000);
   expect([cluster.running("shop_git").map(({ image }) => image), problems()]).toEqual([["git:2"], []]);
 });
+
+test("after 20 s the deploy says what it sees, and the rollback that it names ends the wait", async () => {
+  const cluster = await SimCluster.start({ hosts: 1 });
+  const host = cluster.host("w1");
+  const skep = commandLineOf(cluster);
+  const deploy = (tag: number) =>
+    skep("stack deploy --resolve-image never --timeout 40s shop", {
+      files: { "compose.yaml": file(tag).replace("0.1", "0.001") },
+    });
+  host.sockets = listening("0050");
+  await deploy(1);
+  host.sockets = { tcp: "   1: 0501000A:A028 0201000A:1538 01 \n", udp: "" };
+  const notice =
+    "shop_git.1 is not listening on 80/tcp yet. It is connected to a server on port 5432. Skep waits up to 5 minutes, in case it is running a migration. If it is not, roll back with 'skep service rollback shop_git'.";
+  expect((await deploy(2)).out.split("\n").filter((line) => line.includes("Skep waits"))).toEqual([notice]);
+  expect((await skep("service explain shop_git")).out).toContain("connected to a server on port 5432");
+  await skep("service rollback --detach shop_git");
+  host.sockets = listening("0050");
+  await cluster.advance(15_000);
+  expect(cluster.running("shop_git").map(({ image }) => image)).toEqual(["git:1"]);
+});

@@ -273,10 +273,10 @@ describe("a site without update settings", () => {
     const closed = { tcp: "", udp: "" };
     host.sockets = closed;
     await web.deploy({ sim: "use=0.001,64m" });
-    expect(await web.reaches("ROLLBACK_STARTED", 50_000)).toBeGreaterThan(20_000);
+    expect(await web.reaches("ROLLBACK_STARTED", 330_000)).toBeGreaterThan(300_000);
     host.sockets = open;
     await web.reaches("ROLLBACK_COMPLETED");
-    expect(web.service().updateStatus?.message).toContain("did not listen on 80/tcp and was idle");
+    expect(web.service().updateStatus?.message).toContain("did not listen on 80/tcp within 300s");
 
     host.sockets = closed;
     await web.deploy({ image: "app:2", sim: "use=0.1,64m" });
@@ -292,7 +292,7 @@ describe("a site without update settings", () => {
     host.sockets = { tcp: "", udp: "" };
     const labels = { ...site.labels, "skep.http.allow": "10.0.0.0/8" };
     await web.deploy({ image: "app:2", sim: "use=0.001,64m hang=stop", labels });
-    await web.reaches("ROLLBACK_STARTED", 50_000);
+    await web.reaches("ROLLBACK_STARTED", 330_000);
     await web.cluster.advance(500);
     host.sockets = open;
     await web.cluster.throughout("one writer at most", () => web.cluster.running("web").length <= 1, 20_000);

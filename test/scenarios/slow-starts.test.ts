@@ -1,4 +1,4 @@
-// Skep never stops a start that is working. Whole clusters on virtual time.
+// A start fails early only on evidence. Whole clusters on virtual time.
 
 import { describe, expect, test } from "vitest";
 import { UpdateState } from "../../src/gen/skep/v1/objects.js";
@@ -17,12 +17,16 @@ const listening = (...ports: readonly number[]) => ({
     .join(""),
   udp: "",
 });
+/** Adds a connection to port 5432. */
+const connected = ({ tcp }: { tcp: string }) => ({ tcp: `${tcp}   1: 0501000A:A028 0201000A:1538 01 \n`, udp: "" });
+const onLoopback = { tcp: "   0: 0100007F:0BB8 00000000:0000 0A \n", udp: "" };
+const newPort = { labels: { "skep.http": "http://git.test:3001" } };
 const works = "use=0.015,64m";
 const idles = "use=0.001,64m";
 const withData = { volume: "repositories" };
 
 /** A site whose next release opens only these ports, until `finish`. Gitea opens its SSH port first. */
-async function upgrading(options: Options, sim: string, ports: readonly number[] = [22]) {
+async function upgrading(options: Options, sim: string, ports: readonly number[] = [22], next: Options = {}) {
   const cluster = await SimCluster.start({ hosts: 1 });
   const host = cluster.host("w1");
   const first = { name: "git", image: "git:1", labels: { "skep.http": "http://git.test:3000" }, ...options };
@@ -34,7 +38,7 @@ async function upgrading(options: Options, sim: string, ports: readonly number[]
   await deploy({});
   await cluster.advance(8_000);
   host.sockets = listening(...ports);
-  await deploy({ image: "git:2", sim });
+  await deploy({ image: "git:2", sim, ...next });
   return { ...watching(cluster), host, finish };
 }
 
@@ -82,36 +86,82 @@ test("a task without data that still works after 5 minutes fails", async () => {
   expect(git.message()).toContain("did not listen on 3000/tcp within 300s, only on 22/tcp");
 });
 
-describe.each([[[22]], [[]]])("a task that is idle, with the open ports %j", (ports) => {
-  test("fails after 20 s while its site is down", async () => {
-    const git = await upgrading(withData, idles, ports);
+test.each([
+  [withData, []],
+  [withData, [22]],
+  [{}, [22]],
+])("an idle task gets the whole 5 minutes: %j with the open ports %j", async (options, ports) => {
+  const git = await upgrading(options, idles, ports);
+  await git.goesOn(5 * minute - 5_000);
+  expect(git.convergence().State).toBe("progressing");
+  await git.reaches(options === withData ? "ROLLBACK_STARTED" : "ROLLBACK_COMPLETED", 15_000);
+  expect(git.message()).toContain("did not listen on 3000/tcp within 300s");
+});
+
+describe("an update that changes the routed port", () => {
+  test.each([
+    ["the old port, although it is connected", connected(listening(3000))],
+    ["a third port", listening(4000)],
+  ])("fails early if the task listens on %s", async (_, sockets) => {
+    const git = await upgrading(withData, idles, [], newPort);
+    git.host.sockets = sockets;
     await git.goesOn(20_000);
     await git.reaches("ROLLBACK_STARTED", 6_000);
-    expect(git.message()).toContain("did not listen on 3000/tcp and was idle for 20s");
+    expect(git.message()).toContain("did not listen on 3001/tcp within 20s, only on");
   });
 
-  test("fails after 90 s while the old task serves", async () => {
-    const git = await upgrading({}, idles, ports);
-    await git.goesOn(90_000);
-    await git.reaches("ROLLBACK_COMPLETED", 10_000);
+  test.each([
+    ["sleeps", listening()],
+    ["migrates behind a side port", connected(listening(22))],
+  ])("waits for a task that %s", async (_, sockets) => {
+    const git = await upgrading(withData, idles, [], newPort);
+    git.host.sockets = sockets;
+    await git.goesOn(2 * minute);
+    git.host.sockets = listening(3001);
+    await git.reaches("COMPLETED");
   });
+});
+
+test("a busy task may run a temporary server on loopback", async () => {
+  const git = await upgrading(withData, works);
+  git.host.sockets = onLoopback;
+  await git.goesOn(2 * minute);
 });
 
 test("a task with the right port on loopback is told to change its address, not its port", async () => {
   const git = await upgrading(withData, idles);
-  git.host.sockets = { tcp: "   0: 0100007F:0BB8 00000000:0000 0A \n", udp: "" };
+  git.host.sockets = onLoopback;
   await git.reaches("ROLLBACK_STARTED", minute);
   expect(git.message()).toMatch(/task git\.1 listens only on 127\.0\.0\.1:3000\/tcp: make it listen on 0\.0\.0\.0$/);
 });
 
-test("a task that waits for an answer of its database works, until the answer has come", async () => {
+test("a connected task with data is left to the user, even after it disconnects and its daemons restart", async () => {
   const git = await upgrading(withData, idles);
-  const connection = (times: string) =>
-    `ESTAB 0 0 10.0.1.5:41000 10.0.1.2:5432\n\t cubic ${times} bytes_sent:900 bytes_received:700\n`;
-  git.host.tcpInfo = connection("lastsnd:5000 lastrcv:5010 lastack:4960");
+  git.host.sockets = connected(listening());
+  await git.goesOn(6 * minute);
+  expect(git.convergence()).toMatchObject({ State: "failed", StartsWithData: true });
+  git.host.sockets = listening();
   await git.goesOn(2 * minute);
-  git.host.tcpInfo = connection("lastsnd:5000 lastrcv:10 lastack:4960").replace("700", "750");
-  await git.reaches("ROLLBACK_STARTED", 30_000);
+  await git.cluster.restartManager();
+  await git.cluster.do(git.host.stopDaemon());
+  git.host.startDaemon();
+  await git.goesOn(2 * minute);
+  git.finish();
+  await git.reaches("COMPLETED");
+});
+
+test("a migration that is between two connections at the timeout is not stopped", async () => {
+  const git = await upgrading(withData, idles);
+  git.host.sockets = connected(listening());
+  await git.goesOn(4.5 * minute);
+  git.host.sockets = listening();
+  await git.goesOn(minute);
+});
+
+test("a client's connection to a side port does not count as a migration", async () => {
+  const git = await upgrading(withData, idles);
+  git.host.sockets = { tcp: `${listening(22).tcp}   1: 0501000A:0016 0201000A:A028 01 \n`, udp: "" };
+  await git.reaches("ROLLBACK_STARTED", 5.5 * minute);
 });
 
 test("a start goes on through a change of the leader and a restart of its agent", async () => {
@@ -127,7 +177,7 @@ test("a start goes on through a change of the leader and a restart of its agent"
 
 test("an engine without counters stops no task with data for its ports", async () => {
   const git = await upgrading(withData, "");
-  await git.goesOn(minute);
+  await git.goesOn(6 * minute);
 });
 
 test.each([

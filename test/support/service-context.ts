@@ -5,7 +5,7 @@ import type { Node, Service, Task, UpdateStatus } from "../../src/gen/skep/v1/ob
 import type { ServiceSpec } from "../../src/gen/skep/v1/specs.js";
 import type { Action, Step } from "../../src/manager/orchestrator/action.js";
 import type { ServiceContext } from "../../src/manager/orchestrator/service-context.js";
-import { placementConstraints, satisfiesAll } from "../../src/model/index.js";
+import { evaluateReadiness, placementConstraints, satisfiesAll } from "../../src/model/index.js";
 import { aService, type ServiceOptions, stateName } from "./memory.js";
 
 /** When the tests take place, in milliseconds. */
@@ -39,6 +39,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     canRun: () => true,
     rollbackBlocker: () => undefined,
     isDown: () => false,
+    readiness: (task, isSiteDown = false) => evaluateReadiness(task, { spec, provenPorts: [], isSiteDown }),
     losesVisitor: () => false,
     needsRoomOf: () => false,
     now: wallTime(atMs),

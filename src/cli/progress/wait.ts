@@ -4,12 +4,15 @@
 import { escapeControls } from "../../base/index.js";
 import { type Convergence, stallLimitMs } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
+import { failureText } from "../commands/service/explain-text.js";
 import { CliError, ConnectionError, DaemonError } from "../errors.js";
 import { untilInterrupted } from "../interrupt.js";
 import type { Io } from "../io.js";
 import { humanDuration } from "../words.js";
 import { ConvergencePoller } from "./convergence.js";
-import { Explainer } from "./explainer.js";
+import { readExplanation } from "./failure.js";
+import { fullHints } from "./hint-styles.js";
+import { HintWatcher } from "./hints.js";
 import { ProgressView } from "./render.js";
 import { waitForSites } from "./sites.js";
 import { printHints, warningPrinter } from "./warnings.js";
@@ -24,6 +27,7 @@ interface WaitOptions {
 }
 
 const backgroundNotice = "Operation continuing in background.";
+const interruptNotice = "Press Ctrl-C to stop waiting. The operation continues in the background.\n";
 export const pollMs = 200;
 /**
  * While managers elect a leader, no poll succeeds. After this time the wait has failed.
@@ -37,7 +41,12 @@ export async function waitOnService(
   { client, io }: CommandContext,
 ): Promise<number> {
   const view = new ProgressView(quiet ? { ...io.stdout, write: () => undefined } : io.stdout);
-  const explainer = new Explainer(id, { client, io, view });
+  const hints = new HintWatcher(fullHints(io, interruptNotice), view, { client, io });
+  const explainFailure = async (signal: AbortSignal): Promise<void> => {
+    const explanation = await readExplanation(id, true, { client, io }, signal);
+    view.leave();
+    if (explanation) io.stderr.write(failureText(explanation));
+  };
   const poller = new ConvergencePoller({ service: id }, { client, io });
   const warn = warningPrinter(view, io);
   const onOutage = (error: Error): void => view.note(`waiting: ${error.message}`);
@@ -49,14 +58,13 @@ export async function waitOnService(
       const isOver = report(view, name, now, before);
       const failure = failureOf(name, now, isOver);
       if (failure !== undefined) {
-        if (now.State !== "waiting") await explainer.explainFailure(signal);
+        if (now.State !== "waiting") await explainFailure(signal);
         throw new CliError(failure);
       }
       // The leader may still count a failure at the very end of the monitor time.
       if (isOver && !(onRollback === "fail" && now.Update?.State === "updating" && !now.Update.Canary)) return now;
       before = now;
-      await explainer.explainStart(now, signal);
-      if (now.MonitorLeftMs === undefined) await explainer.explain(now.IdleMs, signal);
+      await hints.observe(name, now, signal);
     }
   };
   const isOver = await untilInterrupted(io, async (signal) => {
@@ -67,7 +75,7 @@ export async function waitOnService(
       await waitForSites({ convergences: [convergence], poll, view, io, signal });
       return true;
     }
-    await explainer.explainFailure(signal);
+    await explainFailure(signal);
     if (onRollback === "fail") throw new CliError(`the update of service ${name} was rolled back`);
     return true;
   });

@@ -27,6 +27,7 @@ import {
   isUpdating,
   isWanted,
   placementConstraints,
+  type Readiness,
   replacedIdOf,
   replacesAllTasks,
   replicasOf,
@@ -45,6 +46,7 @@ import {
   type PullState,
   pullingNodeFor,
   pullStateOf,
+  readinessOf,
   revisionOf,
   rollbackBlocker,
   slotWithHome,
@@ -78,6 +80,7 @@ export interface ServiceContext {
   rollbackBlocker(): string | undefined;
   /** Whether no task of the service runs, also none that is stopping. */
   isDown(): boolean;
+  readiness(task: Task, isSiteDown?: boolean): Readiness;
   /** Whether the candidate fits on the old task's node only without that task, and no task is about to free its room. */
   needsRoomOf(candidate: Task, old: Task): boolean;
   /**
@@ -174,6 +177,7 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
       for (const task of view.table("task").by("service", service.id)) if (isRunning(task)) return false;
       return true;
     },
+    readiness: (task, isSiteDown) => readinessOf(view, task, isSiteDown),
     needsRoomOf: (candidate, old) => needsRoomOf(view, candidate, old),
     losesVisitor: (candidate, old) => visitorsCutOffFrom(view, candidate.nodeId, old).length > 0,
     specOfTask: (task) => getOrInsert(knownSpecs, `${task.serviceId}.${task.revision}`, () => taskSpecOf(view, task)),

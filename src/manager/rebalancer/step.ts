@@ -23,12 +23,12 @@ import {
   runsEachReplica,
   stateOf,
 } from "../../model/index.js";
-import { slotKey, specOf, type View } from "../../store/index.js";
+import { slotKey, specOf, startTimeoutMsOf, type View } from "../../store/index.js";
 import { rolloutBlocker, wantedTasks } from "./subjects.js";
 
 /**
  * A new task has this long to run.
- * @limit Services: timeout for a rebalanced task to start
+ * @limit Services: timeout for a rebalanced task to start, or its own startup timeout if longer
  */
 export const stepDeadlineMs = 10 * 60_000;
 
@@ -89,6 +89,7 @@ function failureOf(view: View, task: Task, { toNodeId }: RequestedStep, { stepMs
   const node = view.table("node").get(toNodeId);
   // A node whose daemon only restarts may still run the task.
   if (node === undefined || node.status?.state === NodeState.DOWN) return "the node is down";
-  if (stepMs < stepDeadlineMs || (isRunning(task) && isResponsive(node))) return undefined;
-  return `the new task did not start within ${humanDuration(stepDeadlineMs).toLowerCase()} (${task.wait?.reason || message})`;
+  const timeoutMs = Math.max(stepDeadlineMs, startTimeoutMsOf(view, task));
+  if (stepMs < timeoutMs || (isRunning(task) && isResponsive(node))) return undefined;
+  return `the new task did not start within ${humanDuration(timeoutMs).toLowerCase()} (${task.wait?.reason || message})`;
 }

@@ -123,8 +123,6 @@ export class SimHost {
   logDisk: SimDisk | undefined;
   /** The sockets of each of its containers. Undefined: they cannot be read. */
   sockets: { readonly tcp: string; readonly udp: string } | undefined;
-  /** What `ss -Htina` prints in each of its containers. */
-  tcpInfo = "";
   /** The requests that its containers have got, by their process. */
   readonly requests = new SimRequests();
   /** The clock of the daemon and the engine. */
@@ -407,7 +405,6 @@ export class SimHost {
         connections: () => program.call(() => Promise.resolve(this.connections)),
         runProbe: (request) => program.call(() => Promise.resolve(this.answerProbe(request))),
         readSockets: () => program.call(() => Promise.resolve(this.sockets)),
-        readConnections: () => program.call(() => Promise.resolve(this.tcpInfo)),
         state: {
           load: () => program.call(() => state.load()),
           write: (changes) => program.call(() => (this.diskFault ? refuse() : state.write(changes))),

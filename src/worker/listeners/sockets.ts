@@ -33,6 +33,16 @@ export function listensOnTcp(lists: SocketLists): boolean {
   return listenersIn(lists, "tcp").some(({ loopback }) => !loopback);
 }
 
+/** The remote ports of the TCP connections that the container has opened. */
+export function serverPortsIn(lists: SocketLists): readonly number[] {
+  const sockets = [...lists.tcp.matchAll(socketLine)];
+  const served = new Set(sockets.flatMap(([, , port, , state]) => (state === listenState ? port : [])));
+  const remote = sockets.flatMap(([, , port, remotePort = "", state]) =>
+    state === establishedState && !served.has(port) ? Number.parseInt(remotePort, 16) : [],
+  );
+  return [...new Set(remote)].sort((a, b) => a - b).slice(0, listedMax);
+}
+
 /** `80/tcp`. The kernel lists SCTP sockets elsewhere. */
 export function targetPorts(published: readonly PortConfig[]): readonly string[] {
   return published
@@ -40,12 +50,13 @@ export function targetPorts(published: readonly PortConfig[]): readonly string[]
     .map(({ protocol, targetPort }) => `${targetPort}/${protocol === PortProtocol.UDP ? "udp" : "tcp"}`);
 }
 
-const socketLine = /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) [0-9A-F]+:[0-9A-F]{4} ([0-9A-F]{2}) /gm;
+const socketLine = /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) [0-9A-F]+:([0-9A-F]{4}) ([0-9A-F]{2}) /gm;
+const establishedState = "01";
 const listenState = "0A";
 
 function listenersIn(lists: SocketLists, protocol: keyof SocketLists) {
   return [...lists[protocol].matchAll(socketLine)]
-    .filter(([, , , state]) => protocol === "udp" || state === listenState)
+    .filter(([, , , , state]) => protocol === "udp" || state === listenState)
     .map(([, address = "", port = ""]) => ({
       port: `${Number.parseInt(port, 16)}/${protocol}`,
       loopback: loopbackText(address),

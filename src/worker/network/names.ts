@@ -16,7 +16,6 @@ import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { deepEqual, dnsSourceLabel } from "../../model/index.js";
 import type { CountConnections } from "../drain/drain.js";
 import { type DialPort } from "../exec.js";
-import type { ReadConnections } from "../listeners/requests.js";
 import type { ReadSockets } from "../listeners/sockets.js";
 import type { RunProbe } from "../probe/probe.js";
 import type { ReadCounter } from "../traffic/count.js";
@@ -56,7 +55,6 @@ export interface HostNetwork {
   readonly names: NameHost;
   readonly connections: CountConnections;
   readonly readSockets: ReadSockets;
-  readonly readConnections?: ReadConnections;
   readonly runProbe: RunProbe;
   readonly dialPort?: DialPort;
   readonly readCounter: ReadCounter;

@@ -3,20 +3,19 @@
 
 import { sleep } from "../../base/index.js";
 import type { Container } from "../../engine/index.js";
-import { TaskState } from "../../gen/skep/v1/objects.js";
+import { type ClosedPorts, type StartActivity, TaskState } from "../../gen/skep/v1/objects.js";
 import { PortConfig, PortProtocol } from "../../gen/skep/v1/specs.js";
-import { deepEqual, withIdleSeconds } from "../../model/index.js";
-import { IdleWatch } from "../listeners/idle.js";
-import { clientConnectionsIn } from "../listeners/requests.js";
-import { closedPorts } from "../listeners/sockets.js";
+import { deepEqual, idleAfterMs } from "../../model/index.js";
+import { ActivityWatch } from "../listeners/activity.js";
+import { closedPorts, serverPortsIn } from "../listeners/sockets.js";
 import { speaksOnlyTls } from "../probe/tls-only.js";
 import type { RunningState } from "../tasks/container.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 /** The time between two looks is a tenth of the time so far, within these bounds. */
 const pauseMs = { min: 50, max: 2_000 };
-/** Most programs listen by then, so their tasks report nothing. */
-const reportAfterMs = 2_000;
+/** Most programs listen before the first report is due. */
+const reportEveryMs = 2_000;
 /** The sockets of an ended process cannot be read either. So only this time without a list shows that none will come. */
 const unreadableMs = 5_000;
 
@@ -27,7 +26,7 @@ interface Watch {
   isListening: boolean;
 }
 
-export const routedPortsStep: MakeTaskStep = (task, { readSockets, readConnections, runProbe, clock, engine }) => {
+export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clock, engine }) => {
   const ports = task.assignment.routed?.ports ?? [];
   if (!readSockets || ports.length === 0) return undefined;
   const routed = ports.map((targetPort) => PortConfig.fromPartial({ protocol: PortProtocol.TCP, targetPort }));
@@ -70,10 +69,10 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, readConnectio
 
   const awaitSockets = async (own: Watch, container: Container): Promise<void> => {
     const startMs = clock.monotonic();
-    const idle = new IdleWatch({
-      stats: () => engine.stats(container.id, task.waits).catch(() => undefined),
-      connections: async () => clientConnectionsIn((await readConnections?.(own.pid)) ?? ""),
-    });
+    // The container may be older than this daemon.
+    const firstAgeMs = Math.max(0, clock.now() - Date.parse(own.startedAt)) || 0;
+    const watcher = new ActivityWatch();
+    let reportAtMs = startMs + reportEveryMs;
     for (let readMs = startMs; ; ) {
       const lists = await readSockets(own.pid);
       const closed = lists && (closedPorts(routed, lists) ?? (await tlsOnlyPorts(own, container)));
@@ -81,10 +80,13 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, readConnectio
       const nowMs = clock.monotonic();
       if (lists ? closed === undefined : nowMs - readMs >= unreadableMs) break;
       if (lists) readMs = nowMs;
-      if (closed && nowMs - startMs >= reportAfterMs) {
-        const idleSeconds = await idle.idleSeconds(nowMs, isPaused());
+      if (closed && nowMs >= reportAtMs) {
+        const stats = await engine.stats(container.id, task.waits).catch(() => undefined);
         if (watch !== own || task.waits.aborted) return;
-        report(idleSeconds === undefined ? closed : withIdleSeconds(closed, idleSeconds));
+        const ageMs = firstAgeMs + nowMs - startMs;
+        const activity = watcher.observe({ ageMs, stats, serverPorts: serverPortsIn(lists), isPaused: isPaused() });
+        report({ ...closed, activity, ...legacyActivity(activity) });
+        reportAtMs = nowMs + reportEveryMs;
       }
       // A server logs each check for TLS.
       const leastMs = closed?.isTlsOnly ? pauseMs.max : pauseMs.min;
@@ -112,3 +114,8 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, readConnectio
     },
   };
 };
+
+/** An older leader fails an idle task, so a connected task must not look idle. @compat 0.6 */
+function legacyActivity({ idleFromSeconds }: StartActivity): Pick<ClosedPorts, "idleSeconds"> {
+  return { idleSeconds: idleFromSeconds === undefined ? 0 : idleAfterMs / 1000 };
+}

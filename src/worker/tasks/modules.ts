@@ -9,7 +9,6 @@ import type { CountConnections } from "../drain/drain.js";
 import type { RemovalModules } from "../engine-modules.js";
 import { type AwaitingClient } from "../exec.js";
 import type { Images } from "../images/pull.js";
-import type { ReadConnections } from "../listeners/requests.js";
 import type { ReadSockets } from "../listeners/sockets.js";
 import type { FailedLogs } from "../logs/failed-logs.js";
 import type { Joining } from "../network/index.js";
@@ -44,8 +43,6 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly lateAddress?: (() => Promise<string | undefined>) | undefined;
   /** Undefined: tasks do not report their closed ports. */
   readonly readSockets?: ReadSockets | undefined;
-  /** Undefined: a task that waits for its database counts as idle. */
-  readonly readConnections?: ReadConnections | undefined;
   /** Undefined: the health of a task with a probe stays unknown. */
   readonly runProbe?: RunProbe | undefined;
   readonly countProbe: (result: ProbeResult["kind"]) => void;

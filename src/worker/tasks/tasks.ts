@@ -57,7 +57,6 @@ export interface TasksModules extends Environment {
   readonly publishPorts?: TaskModules["publishPorts"];
   readonly connections?: TaskModules["connections"];
   readonly readSockets?: TaskModules["readSockets"];
-  readonly readConnections?: TaskModules["readConnections"];
   readonly runProbe?: TaskModules["runProbe"];
   readonly awaitingClient?: TaskModules["awaitingClient"];
   readonly contact?: TaskModules["contact"];
@@ -265,7 +264,6 @@ export class Tasks {
       publishPorts: this.#modules.publishPorts,
       connections: this.#modules.connections,
       readSockets: this.#modules.readSockets,
-      readConnections: this.#modules.readConnections,
       runProbe: this.#modules.runProbe,
       awaitingClient: this.#modules.awaitingClient,
       countProbe: (result) => probes.add(1, { result }),

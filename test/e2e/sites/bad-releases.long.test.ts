@@ -10,8 +10,8 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 import { startSwarm } from "../support/swarm.js";
 
 /** As process 1 without a handler, it ignores the stop signal, as many applications do. */
-function server(answer: string, port = 3000, whenListening = ""): readonly string[] {
-  const code = `http.createServer((_, res) => res.end("${answer}")).listen(${port}, () => { ${whenListening} })`;
+function server(answer: string, whenListening = ""): readonly string[] {
+  const code = `http.createServer((_, res) => res.end("${answer}")).listen(3000, () => { ${whenListening} })`;
   return ["node", "-e", code];
 }
 
@@ -34,27 +34,22 @@ const timer = setInterval(async () => {
 interface Release {
   readonly service?: object;
   readonly resources?: object;
+  /** The port of its route. */
+  readonly port?: number;
   readonly says: RegExp;
   /** Its tasks take requests before they crash. */
   readonly serves?: boolean;
-  /** Beside a task that serves, the update would wait 90 s. */
-  readonly isForOneWriter?: boolean;
 }
 
 /** No good release comes between them. */
 const badReleases: Readonly<Record<string, Release>> = {
   "a crash at start": { service: { command: ["false"] }, says: /rolled back/ },
   "a crash after 3 s": {
-    service: { command: server("bad", 3000, "setTimeout(process.exit, 3000, 1)") },
+    service: { command: server("bad", "setTimeout(process.exit, 3000, 1)") },
     says: /rolled back/,
     serves: true,
   },
-  "a wrong port": { service: { command: server("bad", 4000) }, says: /rolled back: .*did not listen on 3000.* 4000/ },
-  "a program that hangs": {
-    service: { command: ["node", "-e", "setInterval(() => {}, 1000)"] },
-    says: /rolled back: .*was idle/,
-    isForOneWriter: true,
-  },
+  "a wrong port": { port: 4000, says: /rolled back: .*did not listen on 4000.* 3000/ },
   "a missing image": { service: { image: "localhost:1/missing:1" }, says: /rolled back.*localhost:1/s },
   "a failing migration": {
     service: { command: server("bad"), pre_start: [{ command: ["false"] }] },
@@ -104,8 +99,8 @@ onRealHosts(...needs(["haproxy"], "bad releases of a site"), () => {
     "each fails, and $stack loses no request",
     { timeout: 900_000 },
     async ({ stack, replicas, volumes }, { expect }) => {
-      const deploy = ({ service, resources }: Partial<Release>) => {
-        const labels = { "skep.http": `http://${stack}.test:3000` };
+      const deploy = ({ service, resources, port = 3000 }: Partial<Release>) => {
+        const labels = { "skep.http": `http://${stack}.test:${port}` };
         const good = { image: nodeWeb.name, user: "1000", command: server("good"), volumes };
         const web = { ...good, ...service, deploy: { replicas, labels, resources } };
         return new Project(host, stack)
@@ -115,7 +110,6 @@ onRealHosts(...needs(["haproxy"], "bad releases of a site"), () => {
       const first = await deploy({});
       expect(first.code, first.stderr).toBe(0);
       for (const [what, release] of Object.entries(badReleases)) {
-        if (release.isForOneWriter && volumes.length === 0) continue;
         const stopFile = join(host.folder, `${stack} ${what}`);
         const [loaded, { code, stderr }] = await Promise.all([
           host.exec([process.execPath, "-e", load, host.address, `${stack}.test`, stopFile], { timeoutMs: 400_000 }),

@@ -1,50 +1,59 @@
-// An upgrade of data behind an open side port, as Gitea does it, on a real host.
+// Sites that migrate a real PostgreSQL, or only wait, before they listen.
 
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
-import { needs } from "../../support/programs.js";
-import { type Host, type Hosts, nodeWeb, startHosts } from "../support/index.js";
+import { needs, programPath } from "../../support/programs.js";
+import { postgres } from "../support/databases.js";
+import { busybox, type Image, layProgram } from "../support/images.js";
+import { type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { startSwarm } from "../support/swarm.js";
 
-/** A database whose statement takes as many milliseconds as it says. */
-const database = `net.createServer((socket) => socket.on("error", () => {})
-  .on("data", (ms) => setTimeout(() => socket.write("done"), Number(ms)))).listen(5432)`;
+const client: Image = {
+  ...busybox,
+  name: "psql:latest",
+  recipe: `psql-1-${busybox.recipe}`,
+  async fill(root) {
+    await busybox.fill(root);
+    await layProgram(root, join(dirname(programPath("postgres")), "psql"), "bin/psql");
+  },
+};
 
-/** Opens its side port, computes, sends some quick statements and one slow statement, and only then listens. */
-function application({ port = 3000, computeMs = 0, statementMs = 0 }): readonly string[] {
-  const code = `(async () => {
-    const log = (line) => fs.appendFileSync("/data/log", line + " ");
-    net.createServer().listen(2222);
-    log("start");
-    for (const end = Date.now() + ${computeMs}; Date.now() < end; await timers.promises.setTimeout(1000))
-      for (const { user } = process.cpuUsage(); process.cpuUsage().user - user < 30000; );
-    const db = net.connect(5432, "db").setKeepAlive(true, 15000);
-    for (const ms of [0, 0, 0, 0, ${statementMs}]) { db.write(String(ms)); await events.once(db, "data"); }
-    log("done");
-    http.createServer((_, res) => res.end(fs.readFileSync("/data/log"))).listen(${port});
-  })()`;
-  return ["node", "-e", code];
-}
+const untilDatabase = "until psql -c ''; do sleep 5; done";
+/** One request, whose first statement makes the server send a notice. The flag is that of a migration tool. */
+const migration = [
+  "psql -c 'create table migrations as select true as dirty'",
+  "psql -c 'drop index if exists old; select pg_sleep(360)'",
+  "psql -c 'update migrations set dirty = false'",
+].join("; ");
 
-onRealHosts(...needs(["haproxy"], "slow starts of a site"), () => {
+onRealHosts(...needs(["haproxy", "postgres"], "slow starts of a site"), () => {
   let hosts: Hosts;
   let host: Host;
 
   beforeAll(async () => {
-    hosts = await startHosts(1, { images: [nodeWeb] });
+    hosts = await startHosts(1, { images: [client, postgres] });
     host = hosts.host(1);
     await startSwarm(hosts);
-  });
+  }, 300_000);
 
   afterAll(() => hosts?.end());
 
-  function deploy(stack: string, release: Parameters<typeof application>[0]) {
-    const common = { image: nodeWeb.name, init: true, pull_policy: "never" };
-    const labels = { "skep.http": `http://${stack}.test:3000` };
-    const depends_on = ["db"];
-    const git = { ...common, command: application(release), volumes: ["data:/data"], depends_on, deploy: { labels } };
-    const services = { git, db: { ...common, command: ["node", "-e", database] } };
-    const input = JSON.stringify({ services, volumes: { data: {} } });
+  /** The site's page lists each start, and each end of `before`. */
+  function deploy(stack: string, { before = "true", route = 3000, db = "" }) {
+    const common = { init: true, pull_policy: "never", stop_grace_period: "1s" };
+    const log = (word: string) => `printf '${word} ' >> /data/index.html`;
+    const web = {
+      ...common,
+      image: client.name,
+      command: ["sh", "-ec", `${log("start")}; ${before}; ${log("done")}; exec httpd -f -p 3000 -h /data`],
+      environment: { PGHOST: "db", PGUSER: "postgres" },
+      volumes: ["data:/data"],
+      ...(db && { depends_on: ["db"] }),
+      deploy: { labels: { "skep.http": `http://${stack}.test:${route}` } },
+    };
+    const database = { ...common, image: postgres.name, command: ["sh", "-c", db], volumes: ["db:/data"] };
+    const input = JSON.stringify({ services: { web, ...(db && { db: database }) }, volumes: { data: {}, db: {} } });
     return host.skep(["stack", "deploy", "-c", "-", stack], { input, mayFail: true, timeoutMs: 480_000 });
   }
 
@@ -53,24 +62,45 @@ onRealHosts(...needs(["haproxy"], "slow starts of a site"), () => {
     return (await host.exec([process.execPath, "-e", get], { timeoutMs: 200_000 })).stdout;
   }
 
-  test.concurrent("an upgrade that works for 6 minutes finishes", { timeout: 900_000 }, async ({ expect }) => {
-    expect(await deploy("git", {})).toMatchObject({ code: 0 });
-    const { code, stderr } = await deploy("git", { computeMs: 180_000, statementMs: 180_000 });
-    expect([code, stderr]).toEqual([1, expect.stringMatching(/only on 2222\/tcp. It may be migrating its data/)]);
+  const long = { timeout: 900_000 };
+  const db = "exec /bin/start";
+
+  test.concurrent("a migration of 6 minutes that begins with a notice finishes", long, async ({ expect }) => {
+    expect(await deploy("shop", { db, before: untilDatabase })).toMatchObject({ code: 0 });
+    const { code, stdout, stderr } = await deploy("shop", { db, before: migration });
+    expect([code, stderr]).toEqual([1, expect.stringContaining("It may be migrating its data")]);
+    expect(stdout).toMatch(/connected to a server on port 5432.*'skep service rollback shop_web'/);
     const status = await host.skep(["system", "status"], { mayFail: true });
-    expect(status.stdout).toContain("skep service rollback git_git");
+    expect(status.stdout).toContain("skep service rollback shop_web");
     const state = async () =>
-      (await host.skep(["service", "inspect", "--format", "{{.UpdateStatus.State}}", "git_git"])).stdout;
-    await expect.poll(state, { timeout: 200_000, interval: 5_000 }).toBe("completed\n");
-    expect(await served("git")).toBe("start done start done ");
+      (await host.skep(["service", "inspect", "--format", "{{.UpdateStatus.State}}", "shop_web"])).stdout;
+    await expect.poll(state, { timeout: 200_000, interval: 10_000 }).toBe("completed\n");
+    expect(await served("shop")).toBe("start done start done ");
+    const logs = await host.skep(["service", "logs", "shop_web"]);
+    expect(logs.stdout + logs.stderr).toContain("NOTICE:");
+    const dirty = await host.skep(["service", "exec", "shop_web", "psql", "-Atc", "select dirty from migrations"]);
+    expect(dirty.stdout).toBe("f\n");
   });
 
-  test.concurrent("a wrong port is found although the program keeps its connection to the database", async ({
-    expect,
-  }) => {
-    expect(await deploy("typo", {})).toMatchObject({ code: 0 });
-    const { code, stderr } = await deploy("typo", { port: 4000 });
-    expect([code, stderr]).toEqual([1, expect.stringMatching(/rolled back: .*was idle for 20s, only on .*4000/)]);
-    expect(await served("typo")).toBe("start done start done start done ");
+  test.concurrent("a site waits for a database that the same deploy restarts", long, async ({ expect }) => {
+    expect(await deploy("both", { db, before: untilDatabase })).toMatchObject({ code: 0 });
+    expect(await deploy("both", { db: `sleep 50; ${db}`, before: `true; ${untilDatabase}` })).toMatchObject({
+      code: 0,
+    });
+    expect(await served("both")).toBe("start done start done ");
   });
+
+  test.concurrent(
+    "a sleep passes, a wrong port fails early, and a hang fails at the timeout",
+    long,
+    async ({ expect }) => {
+      expect(await deploy("nap", {})).toMatchObject({ code: 0 });
+      expect((await deploy("nap", { route: 4000 })).stderr).toMatch(
+        /rolled back: .*listen on 4000.* 20s, only on 3000/,
+      );
+      expect(await deploy("nap", { before: "sleep 30" })).toMatchObject({ code: 0 });
+      expect((await deploy("nap", { before: "sleep 1d" })).stderr).toMatch(/rolled back: .*within 300s/);
+      expect(await served("nap")).toMatch(/done start start done $/);
+    },
+  );
 });

@@ -7,7 +7,8 @@ import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { untilInterrupted } from "../../interrupt.js";
-import { Explainer } from "../../progress/explainer.js";
+import { fullHints } from "../../progress/hint-styles.js";
+import { HintWatcher } from "../../progress/hints.js";
 import { ProgressView } from "../../progress/render.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { repeatsText } from "./attempts-text.js";
@@ -46,12 +47,12 @@ export const run = verb({
 
 async function untilEnded(name: string, number: number, signal: AbortSignal, context: CommandContext): Promise<JobRun> {
   const { client, io } = context;
-  const explainer = new Explainer(segment(name), { ...context, view: new ProgressView(io.stdout) }, "");
+  const hints = new HintWatcher(fullHints(io), new ProgressView(io.stdout), context);
   for (const startMs = io.monotonic(); ; await io.sleep(pollMs, signal)) {
     const { Runs } = await retryDuringOutage(() => readHistory(name, client), io, signal);
     const found = Runs.find((each) => each.Number === number);
     if (found === undefined) throw new CliError(`run ${number} of ${name} is no longer in the job's history`);
     if (found.State !== "running") return found;
-    await explainer.explain(io.monotonic() - startMs, signal);
+    await hints.observeStall({ id: segment(name), name }, io.monotonic() - startMs, signal);
   }
 }

@@ -6,8 +6,9 @@ import { httpRoutes } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
-import { EarlyHints } from "../../progress/early-hints.js";
 import { DeployFailure, describeUnfinished, readExplanation } from "../../progress/failure.js";
+import { briefHints } from "../../progress/hint-styles.js";
+import { HintWatcher } from "../../progress/hints.js";
 import type { ProgressView } from "../../progress/render.js";
 import { type ServiceLine, ServiceLines } from "../../progress/service-lines.js";
 import { printEarlyUrls, waitForSites } from "../../progress/sites.js";
@@ -52,7 +53,7 @@ export class Deployment<Change extends DeployedChange> {
   readonly #successors: ReadonlyMap<string, readonly string[]>;
   readonly #lines: ServiceLines;
   readonly #view: ProgressView;
-  readonly #hints: EarlyHints;
+  readonly #hints: HintWatcher;
   readonly #printedUrls = new Set<string>();
   readonly #stop = new AbortController();
 
@@ -63,7 +64,7 @@ export class Deployment<Change extends DeployedChange> {
     this.#successors = routeSuccessors(options.detaches ? [] : options.changes);
     this.#lines = new ServiceLines(parts.io, options.isQuiet);
     this.#view = this.#lines.view;
-    this.#hints = new EarlyHints(this.#view, parts);
+    this.#hints = new HintWatcher(briefHints, this.#view, parts);
   }
 
   /**
@@ -109,7 +110,7 @@ export class Deployment<Change extends DeployedChange> {
       }
       this.#show();
       for (const { change, convergence } of this.#allMembers)
-        if (convergence) await this.#hints.consider(change.name, convergence, signal);
+        if (convergence) await this.#hints.observe(change.name, convergence, signal);
       await io.sleep(pollMs, signal);
     }
   }

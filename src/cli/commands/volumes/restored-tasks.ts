@@ -10,7 +10,7 @@ import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { fetchVolumeRecords } from "../node/plan.js";
 import { warn } from "./words.js";
 
-/** @limit Backups: timeout for a service to start after a restore */
+/** @limit Backups: timeout for a service to start after a restore, unless a task is within its own startup timeout */
 const startMaxMs = 5 * 60_000;
 /** @limit Backups: timeout for a service that makes no progress after a restore */
 const idleMaxMs = 20_000;
@@ -43,7 +43,8 @@ async function waitForService(
   for (const endMs = io.monotonic() + startMaxMs; ; await io.sleep(pollMs, signal)) {
     const [convergence] = (await retryDuringOutage(() => poller.poll(signal), io, signal)).values();
     if (convergence === undefined || !lacksTask(convergence)) return undefined;
-    if (convergence.IdleMs >= idleMaxMs || io.monotonic() >= endMs) return convergence;
+    const isOverdue = convergence.Start ? convergence.Start.LeftMs === 0 : io.monotonic() >= endMs;
+    if (convergence.IdleMs >= idleMaxMs || isOverdue) return convergence;
   }
 }
 

@@ -803,7 +803,7 @@ export interface ClosedPorts {
   readonly ports: readonly string[];
   /** Where the container listens instead: `3000/tcp`, or `127.0.0.1:80/tcp` for a loopback address. */
   readonly listening: readonly string[];
-  /** For managers of release 0.5: the container listens on no other port, and has done no work for 30 s. */
+  /** From agents of 0.5 and 0.6: the container listens on no other port, and has done no work for 30 s. */
   readonly isStalled?:
     | boolean
     | undefined;
@@ -811,8 +811,23 @@ export interface ClosedPorts {
   readonly isTlsOnly?:
     | boolean
     | undefined;
-  /** For how long the container has done no work, in steps of 10 s up to 90 s. Absent: the node cannot tell. */
-  readonly idleSeconds?: number | undefined;
+  /** For nodes of 0.6: how long the container has been idle, up to 90 s. */
+  readonly idleSeconds?:
+    | number
+    | undefined;
+  /** Only for routed ports. Absent: the agent is older than 0.7. */
+  readonly activity?: StartActivity | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** What a container does before it opens its routed ports. */
+export interface StartActivity {
+  /** It has used the CPU or the disk in the last 20 s. */
+  readonly isBusy: boolean;
+  /** The remote ports of its outgoing TCP connections in the last 20 s. */
+  readonly serverPorts: readonly number[];
+  /** The container's age when it was last busy or connected. Set once that is 90 s ago. */
+  readonly idleFromSeconds?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5684,6 +5699,7 @@ function createBaseClosedPorts(): ClosedPorts {
     isStalled: undefined,
     isTlsOnly: undefined,
     idleSeconds: undefined,
+    activity: undefined,
   };
 }
 
@@ -5703,6 +5719,9 @@ export const ClosedPorts = {
     }
     if (message.idleSeconds !== undefined) {
       writer.uint32(5440).uint32(message.idleSeconds);
+    }
+    if (message.activity !== undefined) {
+      StartActivity.encode(message.activity, writer.uint32(5922).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -5750,6 +5769,13 @@ export const ClosedPorts = {
 
           message.idleSeconds = reader.uint32();
           continue;
+        case 740:
+          if (tag !== 5922) {
+            break;
+          }
+
+          message.activity = StartActivity.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5770,6 +5796,90 @@ export const ClosedPorts = {
     message.isStalled = object.isStalled ?? undefined;
     message.isTlsOnly = object.isTlsOnly ?? undefined;
     message.idleSeconds = object.idleSeconds ?? undefined;
+    message.activity = (object.activity !== undefined && object.activity !== null)
+      ? StartActivity.fromPartial(object.activity)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseStartActivity(): StartActivity {
+  return { isBusy: false, serverPorts: [], idleFromSeconds: undefined };
+}
+
+export const StartActivity = {
+  encode(message: StartActivity, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.isBusy !== false) {
+      writer.uint32(8).bool(message.isBusy);
+    }
+    writer.uint32(18).fork();
+    for (const v of message.serverPorts) {
+      writer.uint32(v);
+    }
+    writer.ldelim();
+    if (message.idleFromSeconds !== undefined) {
+      writer.uint32(24).uint32(message.idleFromSeconds);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StartActivity {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStartActivity() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.isBusy = reader.bool();
+          continue;
+        case 2:
+          if (tag === 16) {
+            message.serverPorts.push(reader.uint32());
+
+            continue;
+          }
+
+          if (tag === 18) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.serverPorts.push(reader.uint32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.idleFromSeconds = reader.uint32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StartActivity>): StartActivity {
+    return StartActivity.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StartActivity>): StartActivity {
+    const message = createBaseStartActivity() as any;
+    copyUnknown(object, message);
+    message.isBusy = object.isBusy ?? false;
+    message.serverPorts = object.serverPorts?.map((e) => e) || [];
+    message.idleFromSeconds = object.idleFromSeconds ?? undefined;
     return message;
   },
 };

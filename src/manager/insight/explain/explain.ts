@@ -27,7 +27,7 @@ import { closedPortHints } from "../networks/closed-ports.js";
 import { explainNetworkWarnings } from "../networks/warnings.js";
 import { explainNotes } from "../notes.js";
 import { closedRouteOf } from "../sites/notes.js";
-import { dataStartOf } from "../slow-starts.js";
+import { dataStartOf, startProgressOf } from "../slow-starts.js";
 import { explainData } from "../volumes/data.js";
 import { failedTaskOfUpdate } from "./failed-update.js";
 import { failuresOf } from "./failures.js";
@@ -65,7 +65,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     isStopped(service) ? `The ${stoppedText(spec)}.` : [],
     ...closedPortHints(view, service),
     closedRouteOf(view, service, nowMs)?.text ?? [],
-    start?.isOverdue ? start.text : [],
+    start?.isOverdue ? start.text : (startProgressOf(view, service, nowMs)?.Notice ?? []),
     misplacedTraefikLabels(spec) ?? [],
   ].flat();
   return {

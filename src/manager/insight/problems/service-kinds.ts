@@ -11,7 +11,6 @@ import {
 import { NodeState, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
 import {
   activityOf,
-  closedRouteWaitOf,
   type HealthFault,
   healthPrefixes,
   isActive,
@@ -23,7 +22,6 @@ import {
   isOnNode,
   isScheduled,
   isStartingText,
-  isStartingWithData,
   isUnhealthy,
   isWanted,
   pausedError,
@@ -36,7 +34,7 @@ import {
   trafficNoteOf,
   unhealthyError,
 } from "../../../model/index.js";
-import { canRollBack, predecessorOf, taskSpecOf, type View } from "../../../store/index.js";
+import { canRollBack, predecessorOf, readinessOf, taskSpecOf, type View } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
 import { adminSocketOf } from "../access.js";
 import { certificateKinds } from "../certificates/problems.js";
@@ -438,8 +436,9 @@ function graceMsOf(view: View, task: Task, reason: string): number {
   // Otherwise its node is away, or lacks something.
   if (reason !== task.status?.message) return startGraceMs;
   const spec = taskSpecOf(view, task);
+  const readiness = readinessOf(view, task);
   // These starts have their own findings.
-  if (closedRouteWaitOf(task, spec) || isStartingWithData(task, spec)) return Number.POSITIVE_INFINITY;
+  if (readiness.kind === "starting" && (readiness.closed || readiness.mayBeMigrating)) return Number.POSITIVE_INFINITY;
   if (isStartingText(reason)) return stallLimitMs + millis(spec.task?.container?.healthcheck?.startPeriod);
   return reason === "preparing" || pullProgressIn(reason) !== undefined ? stallLimitMs : startGraceMs;
 }

@@ -1,25 +1,21 @@
 // What `plan`, `explain` and a waiting command say about the labels and the ports of sites.
 
-import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
-  closedRouteWaitOf,
   httpRoutes,
-  isStartingWithData,
   isUpdating,
-  isWanted,
   type Note,
   rollsBackOnFailure,
   routeUrl,
   siteClaimsOf,
-  stateOf,
   statusAtMs,
   tlsOnlyText,
 } from "../../../model/index.js";
 import { certificateFor, specOf, type View } from "../../../store/index.js";
-import { isUpToDate } from "../../control/index.js";
 import { bySlot, slotName } from "../names.js";
 import { closedPortRemedy } from "../networks/closed-ports.js";
+import { startsOf } from "../slow-starts.js";
 import { protectionForecast } from "./protection.js";
 
 /** `explain` names a closed port after this time. */
@@ -33,23 +29,21 @@ export interface ClosedRoute {
   readonly sinceMs: number;
 }
 
-/** Undefined: no task of the current spec has been waiting for a routed port for long. A task that works gets more time. */
+/** Undefined: no task of the current spec has been waiting for a routed port for long. */
 export function closedRouteOf(view: View, service: Service, nowMs: number): ClosedRoute | undefined {
   const spec = specOf(view, service);
   if (spec.sites === undefined) return undefined;
-  const isClosed = (task: Task): boolean =>
-    isWanted(task) && stateOf(task) === TaskState.STARTING && task.status?.container?.closedPorts !== undefined;
   // The update gives the task up at the same time, and a command waits for the rollback.
   const rollsBack = isUpdating(service) && !service.updateStatus?.canary && rollsBackOnFailure(service, spec);
-  const found = [...view.table("task").by("service", service.id)]
-    .filter((task) => isClosed(task) && isUpToDate(view, task) && nowMs - statusAtMs(task) >= tellAfterMs)
-    .sort(bySlot)
-    .flatMap((task) => {
-      const { ports = [], listening = [], isTlsOnly, idleSeconds } = task.status?.container?.closedPorts ?? {};
-      const waitMs = (closedRouteWaitOf(task, spec)?.waitMs ?? 0) + (rollsBack ? tellAfterMs : 0);
-      const isOverdue = nowMs - statusAtMs(task) >= waitMs;
-      // slow-starts.ts has the text for an overdue task with data.
-      if (isOverdue ? isStartingWithData(task, spec) : idleSeconds === 0) return [];
+  const found = startsOf(view, service)
+    .toSorted((a, b) => bySlot(a.task, b.task))
+    .flatMap(({ task, closed, evidence, timeoutMs, mayBeMigrating }) => {
+      const ageMs = nowMs - statusAtMs(task);
+      if (closed === undefined || ageMs < tellAfterMs) return [];
+      const { ports, listening, isTlsOnly } = closed;
+      const isOverdue = ageMs >= timeoutMs + (rollsBack ? tellAfterMs : 0);
+      // slow-starts.ts describes the tasks that may only be slow.
+      if (mayBeMigrating || (!isOverdue && evidence === undefined)) return [];
       const remedy =
         listening.length > 0 ? closedPortRemedy(ports, listening) : "The program is not listening on any port yet.";
       const cause = isTlsOnly

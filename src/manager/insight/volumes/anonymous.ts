@@ -12,7 +12,7 @@ import { portConflictWarnings } from "../networks/warnings.js";
 import { withProbation } from "../probation.js";
 import { keptFileWarnings } from "../project-files.js";
 import { closedRouteOf, idleHttpLabelText } from "../sites/notes.js";
-import { dataStartOf } from "../slow-starts.js";
+import { dataStartOf, startProgressOf } from "../slow-starts.js";
 import { unconfirmedWarnings } from "../unconfirmed.js";
 
 export function convergenceWithWarnings(view: View, service: Service, nowMs: number): Convergence {
@@ -28,7 +28,9 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
   const Hints = closedPortHints(view, service);
   const start = dataStartOf(view, service, nowMs);
   const Activity = activityOfService(view, service, nowMs);
+  const Start = startProgressOf(view, service, nowMs);
   const texts = {
+    ...(Start && { Start }),
     ...(Activity && { Activity }),
     ...(start && { StartsWithData: true }),
     ...(Warnings.length > 0 && { Warnings }),

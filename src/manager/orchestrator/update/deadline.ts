@@ -1,22 +1,21 @@
 // Bounds how long an update waits (R-412). A task of the update that makes no progress for ten minutes counts as one
 // failure. Every change of its status is progress: a new state, or a pull that advances.
-// A task with data that works on its start has no deadline.
+// Once the task is starting, its readiness sets the deadline. A task that may be migrating its data has none.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import {
-  closedRouteWaitOf,
   createdAtMs,
   effectiveUpdateConfig,
   fitsNoNode,
   httpRoutes,
-  isStartingWithData,
   isUnhealthy,
   isWanted,
   loopbackText,
   replacingReason,
   rollsBackOnFailure,
+  type Starting,
   siteDownWaitMs,
   stateOf,
   statusAtMs,
@@ -51,9 +50,15 @@ export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = fa
   if (!isWanted(task) || isDelayed || stateOf(task) >= TaskState.RUNNING) return undefined;
   const siteMs = siteDeadlineOf(context, task);
   if (siteMs === undefined) return deadlineLeftMs(context, task);
-  if (isStartingWithData(task, context.spec, context.isDown())) return siteRecheckMs;
+  if (startOf(context, task)?.mayBeMigrating) return siteRecheckMs;
   const sinceMs = task.status?.container?.closedPorts ? statusAtMs(task) : millis(task.meta?.updatedAt);
   return Math.min(siteRecheckMs, Math.max(0, siteMs - context.ageMs(task, sinceMs)));
+}
+
+function startOf(context: ServiceContext, task: Task): Starting | undefined {
+  // `isDown` reads all tasks of the service, and matters only for a closed port.
+  const readiness = context.readiness(task, task.status?.container?.closedPorts !== undefined && context.isDown());
+  return readiness.kind === "starting" ? readiness : undefined;
 }
 
 /** The shorter deadline of a site that can roll back, for a task on a wrong port or without a node. */
@@ -61,7 +66,7 @@ function siteDeadlineOf(context: ServiceContext, task: Task): number | undefined
   const { service, spec } = context;
   if (spec.sites === undefined || service.updateStatus?.canary || !rollsBackOnFailure(service, spec)) return undefined;
   const lacksNode = stateOf(task) === TaskState.PENDING && fitsNoNode(task.wait?.reason);
-  if (!lacksNode) return task.status?.container?.closedPorts && closedRouteWaitOf(task, spec, context.isDown())?.waitMs;
+  if (!lacksNode) return task.status?.container?.closedPorts && startOf(context, task)?.timeoutMs;
   // Under start-first the wait began while the old task still had the room.
   return effectiveUpdateConfig(spec, false, updatesReaders(service)).order === UpdateOrder.STOP_FIRST &&
     context.isDown()
@@ -78,7 +83,7 @@ function isMonitored(context: ServiceContext, task: Task): boolean {
 
 /** Milliseconds until a task that does not run has made no progress for too long. Undefined: it has no deadline. */
 export function deadlineLeftMs(context: ServiceContext, task: Task): number | undefined {
-  if (isStartingWithData(task, context.specOfTask(task))) return undefined;
+  if (startOf(context, task)?.mayBeMigrating) return undefined;
   return Math.max(0, deadlineOf(context, task) - context.ageMs(task, progressAtMs(task)));
 }
 
@@ -115,16 +120,15 @@ function siteFaultText(context: ServiceContext, task: Task, seconds: number, rea
   const loopback = loopbackText(closed);
   if (loopback !== undefined) return loopback;
   const instead = closed.listening.length > 0 ? `, only on ${closed.listening.join(", ")}` : "";
-  const idleSeconds = closedRouteWaitOf(task, context.spec, context.isDown())?.idleSeconds;
-  const isMeasured = closed.idleSeconds !== undefined || closed.isStalled;
-  const when = idleSeconds && isMeasured ? `and was idle for ${idleSeconds}s` : `within ${seconds}s`;
-  return `did not listen on ${closed.ports.join(", ")} ${when}${instead}: check the port of ${httpRoutes.name}, or give a slow-starting program a health check with a start period`;
+  return `did not listen on ${closed.ports.join(", ")} within ${seconds}s${instead}: check the port of ${httpRoutes.name}, or give a slow-starting program a health check with a start period`;
 }
 
 /** A task's time to make progress. It includes the start period, as a container is STARTING until it is healthy. */
 function deadlineOf(context: ServiceContext, task: Task): number {
   if (context.waitsForPull(task)) return pullDeadlineMs;
-  if (stateOf(task) < TaskState.STARTING) return progressDeadlineMs;
+  const start = startOf(context, task);
+  if (start?.closed === undefined) return start?.timeoutMs ?? progressDeadlineMs;
+  // A canary, or an update that would only pause, gains nothing from the shorter timeout of a closed port.
   return progressDeadlineMs + millis(context.specOfTask(task).task?.container?.healthcheck?.startPeriod);
 }
 

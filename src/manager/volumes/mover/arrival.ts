@@ -12,10 +12,10 @@ import {
   stateOf,
   statusAtMs,
 } from "../../../model/index.js";
-import { nodeNameById, slotKey, specOf, type View } from "../../../store/index.js";
+import { nodeNameById, slotKey, specOf, startTimeoutMsOf, type View } from "../../../store/index.js";
 import type { Group } from "./group.js";
 
-/** @limit Volumes: timeout for a task to start on its new home, before the data is moved back */
+/** @limit Volumes: timeout for a task to start on its new home, or its own startup timeout if longer, before the data is moved back */
 const startMaxMs = 10 * 60_000;
 
 export type ArrivalDecision = { readonly kind: "wait" | "over" } | { readonly kind: "return"; readonly reason: string };
@@ -57,8 +57,10 @@ function evaluateSlot(
   const { monitorMs } = effectiveUpdateConfig(specOf(view, service), false);
   if (running)
     return { kind: Math.abs(nowMs - statusAtMs(running)) >= Math.min(monitorMs, startMaxMs) ? "over" : "wait" };
-  if (Math.abs(nowMs - millis(at)) < startMaxMs) return { kind: "wait" };
-  return { kind: "return", reason: `${cannot} within ${startMaxMs / 60_000} minutes` };
+  // The same version starts on the old home, so a move back is safe even for a task that may be migrating its data.
+  const timeoutMs = Math.max(startMaxMs, ...there.filter(isWanted).map((task) => startTimeoutMsOf(view, task)));
+  if (Math.abs(nowMs - millis(at)) < timeoutMs) return { kind: "wait" };
+  return { kind: "return", reason: `${cannot} within ${Math.round(timeoutMs / 60_000)} minutes` };
 }
 
 /** Whether a program may have written to the copy on the group's home. */

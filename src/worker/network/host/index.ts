@@ -1,6 +1,5 @@
 import { countConnections } from "../../drain/host/connections.js";
 import { dialPort } from "../../host/dial-port.js";
-import { readConnections } from "../../listeners/host/read-connections.js";
 import { readSockets } from "../../listeners/host/read-sockets.js";
 import { Prober } from "../../probe/host/prober.js";
 import { readCounter } from "../../traffic/host/counter.js";
@@ -26,7 +25,6 @@ export function openHostNetwork(dataDir: string): HostNetwork {
   return {
     connections: countConnections,
     readSockets,
-    readConnections,
     runProbe: (request) => prober.run(request),
     dialPort,
     readCounter,

@@ -1,0 +1,79 @@
+// The two ways to word a hint: a line or two among the services of a stack, or all of `service explain` for one service.
+
+import type { Convergence, Explanation } from "../../docker/index.js";
+import { paintFor } from "../colour.js";
+import { briefOf, explanationText, healthcheckText } from "../commands/service/explain-text.js";
+import type { Io } from "../io.js";
+import type { ProgressView } from "./render.js";
+
+export interface HintStyle {
+  explainsStall(convergence: Convergence): boolean;
+  /** Of the hints with the same key, only the first is printed. */
+  stallHints(explanation: Explanation, subject: Subject): readonly { readonly key: string; readonly text: string }[];
+  /** Empty: nothing is worth saying. */
+  healthText(explanation: Explanation): string;
+  /** Makes way for a hint on a terminal. */
+  clear(view: ProgressView): void;
+}
+
+export interface Subject {
+  readonly id: string;
+  readonly name: string;
+  /** Whether the service's progress line already names the cause. */
+  readonly showsCause?: boolean;
+}
+
+/** Names only the mistakes that would cost minutes: a task that no node can run, and a health check that cannot run. */
+export const briefHints: HintStyle = {
+  explainsStall: ({ Reason }) =>
+    Reason === "unschedulable" || Reason === "data-unavailable" || Reason === "tasks-missing",
+  stallHints(explanation, { id, name, showsCause }) {
+    const { cause, fix } = briefOf(explanation);
+    return [
+      ...(cause && !showsCause ? [{ key: `cause ${id}`, text: `${name}: ${cause.line}\n` }] : []),
+      ...(fix ? [{ key: fix, text: `${fix}\n` }] : []),
+    ];
+  },
+  healthText: (explanation) => (hasBrokenCheck(explanation) ? healthcheckText(explanation) : ""),
+  clear: (view) => view.erase(),
+};
+
+/** Prints the whole explanation for each new set of causes, followed by `lastLine`. */
+export function fullHints(io: Io, lastLine = ""): HintStyle {
+  return {
+    explainsStall: ({ MonitorLeftMs }) => MonitorLeftMs === undefined,
+    stallHints(explanation) {
+      const key = causesKey(explanation);
+      if (key === "") return [];
+      return [{ key, text: `${explanationText(explanation, paintFor({ ...io, stdout: io.stderr }))}${lastLine}` }];
+    },
+    healthText: healthcheckText,
+    clear: (view) => view.leave(),
+  };
+}
+
+/** The exit codes of the engine and of a shell for a command that cannot run. */
+const cannotRunCodes = [-1, 126, 127];
+
+/** A check that only fails is normal while a program starts. `curl … || exit 1` hides the exit code of the shell. */
+function hasBrokenCheck({ Outputs = [] }: Explanation): boolean {
+  return Outputs.some(
+    ({ Healthcheck: check }) =>
+      check &&
+      (cannotRunCodes.includes(check.ExitCode) || check.Output.some((line) => /: (command )?not found$/.test(line))),
+  );
+}
+
+/** Leaves out times and counts, which change by themselves. "": nothing holds up the service. */
+function causesKey({ Waits, Failures, Lacking, Verdict }: Explanation): string {
+  // A task that keeps failing waits for its restart, and then for its node, again and again.
+  const isRestarting = Failures.length > 0 || Verdict?.Reason === "restarting";
+  const waits = Waits.filter(({ Stage }) => !isRestarting || (Stage !== "restart" && Stage !== "node"));
+  const causes = [
+    ...waits.map(({ Stage, Reason }) => `${Stage} ${Reason}`),
+    ...Failures.map(({ State, Error }) => `${State} ${Error}`),
+    ...(isRestarting ? ["restarting"] : []),
+    ...Lacking.map(({ Reason }) => Reason),
+  ];
+  return [...new Set(causes)].sort().join("\n");
+}

@@ -1,0 +1,92 @@
+// Whether a task is ready and, while it starts, how long it may take. Updates, moves, restores and problems share this.
+//
+// A migration can be silent for minutes, so silence never shortens the timeout. Only evidence of a wrong setting does.
+
+import { millis } from "../../base/index.js";
+import { type ClosedPorts, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { isOnLoopback } from "../sites/closed-routes.js";
+import { writtenDataOf } from "../volumes/uses.js";
+import { isStartingText } from "./starting.js";
+import { isTerminal, isUnhealthy, stateOf } from "./task.js";
+
+/** @limit Services: timeout for a started task to become healthy, plus its health check's start period */
+const healthTimeoutMs = 10 * 60_000;
+/** @limit Sites: timeout for a task to open its routed port, plus its health check's start period */
+const portTimeoutMs = 5 * 60_000;
+/** @limit Sites: the same if the update changed the routed port, and the task listens on another port */
+const changedPortTimeoutMs = 90_000;
+/**
+ * The proxy holds requests while a site is down, and the old release must be back before they time out.
+ * @limit Sites: the same while no other task serves the site, or if the port is open only on loopback or for TLS
+ */
+const shortTimeoutMs = 20_000;
+/** @limit Sites: time without CPU use, disk I/O or connections, after which a starting task counts as idle */
+export const idleAfterMs = 90_000;
+
+/** `pending`: the task has not reached STARTING. */
+export type Readiness = { readonly kind: "pending" | "ready" | "unhealthy" | "ended" } | Starting;
+
+export interface Starting {
+  readonly kind: "starting";
+  /** The routed ports that the task has not opened. Absent: it waits for something else, usually its health check. */
+  readonly closed?: ClosedPorts;
+  /** Why those ports will stay closed. */
+  readonly evidence?: "loopback" | "tls-only" | "changed-port";
+  /** Counted from the time of the task's status. */
+  readonly timeoutMs: number;
+  /** The old version may not be able to read half-migrated data, so after the timeout the user decides. */
+  readonly mayBeMigrating: boolean;
+}
+
+interface ReadinessFacts {
+  readonly spec: ServiceSpec;
+  /** The routed ports of the service's last good revision. */
+  readonly provenPorts: readonly number[];
+  readonly isSiteDown: boolean;
+}
+
+export function evaluateReadiness(task: Task, { spec, provenPorts, isSiteDown }: ReadinessFacts): Readiness {
+  const state = stateOf(task);
+  if (isTerminal(state)) return { kind: "ended" };
+  if (isUnhealthy(task)) return { kind: "unhealthy" };
+  if (state !== TaskState.STARTING) return { kind: state === TaskState.RUNNING ? "ready" : "pending" };
+  const startPeriodMs = millis(spec.task?.container?.healthcheck?.startPeriod);
+  // `health` is set if the task's probes cannot run, so it would never become ready.
+  const isStateful = writtenDataOf(spec).length > 0 && !task.status?.container?.health;
+  const closed = spec.sites && task.status?.container?.closedPorts;
+  if (closed === undefined) {
+    // A container that waits for another writer or for a backup has another message.
+    const mayBeMigrating = isStateful && isStartingText(task.status?.message);
+    return { kind: "starting", timeoutMs: startPeriodMs + healthTimeoutMs, mayBeMigrating };
+  }
+  const evidence = evidenceOf(closed, provenPorts);
+  if (evidence !== undefined) {
+    const waitMs = evidence === "changed-port" && !isSiteDown ? changedPortTimeoutMs : shortTimeoutMs;
+    return { kind: "starting", closed, evidence, timeoutMs: startPeriodMs + waitMs, mayBeMigrating: false };
+  }
+  const timeoutMs = startPeriodMs + portTimeoutMs;
+  return { kind: "starting", closed, timeoutMs, mayBeMigrating: isStateful && !isIdleBy(closed, timeoutMs) };
+}
+
+function evidenceOf(closed: ClosedPorts, provenPorts: readonly number[]): Starting["evidence"] {
+  // Some entrypoints run a temporary server on loopback while they migrate.
+  if (isBusy(closed)) return undefined;
+  if (closed.isTlsOnly) return "tls-only";
+  if (isOnLoopback(closed)) return "loopback";
+  const isProven = (socket: string): boolean => provenPorts.some((port) => socket === `${port}/tcp`);
+  if (closed.ports.every(isProven)) return undefined;
+  // Any port but the old one may be a side port, such as SSH, which opens before a migration.
+  const isUnconnected = closed.activity?.serverPorts.length === 0;
+  return closed.listening.some((socket) => isProven(socket) || isUnconnected) ? "changed-port" : undefined;
+}
+
+function isBusy({ activity, idleSeconds }: ClosedPorts): boolean {
+  // @compat 0.6: its agents report only `idleSeconds`.
+  return activity?.isBusy ?? (idleSeconds !== undefined && idleSeconds * 1000 < shortTimeoutMs);
+}
+
+/** A task that falls idle only after its timeout has already been left to the user. */
+function isIdleBy({ activity }: ClosedPorts, timeoutMs: number): boolean {
+  return activity?.idleFromSeconds !== undefined && activity.idleFromSeconds * 1000 + idleAfterMs <= timeoutMs;
+}
