@@ -1,5 +1,8 @@
 // Finds the endpoints of one network without a walk over all of them. `serving` and `remote` return the same object
 // until their answer changes, so a comparison of two tables can skip it.
+//
+// The endpoints of a Down node are *presumed* to exist, because only the leader may have lost that node. They keep
+// their connections until `isGone`, and get new ones only while no other task of the service is reachable.
 
 import { EndpointState, type NetworkEndpoint } from "../../gen/skep/v1/dispatcher.js";
 import { isSameSet } from "./collections.js";
@@ -7,23 +10,30 @@ import { isSameSet } from "./collections.js";
 export class EndpointIndex {
   readonly #byHost = new Groups();
   readonly #byService = new Groups();
+  /** The tasks that are presumed to serve, by service. */
+  readonly #presumed = new Groups();
   readonly #lost = new Set<NetworkEndpoint>();
   readonly #balancers = new Set<NetworkEndpoint>();
   readonly #nodes = new Set<NetworkEndpoint>();
   #nodesVersion = 0;
   #unreachable: ReadonlySet<string> = new Set();
+  #longUnreachable: ReadonlySet<string> = new Set();
   readonly #serving = new Map<string, readonly string[]>();
   #remote: { readonly local: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
 
   /** Replaces an endpoint. Without `before` it adds an endpoint, and without `after` it removes an endpoint. */
   replace(before: NetworkEndpoint | undefined, after: NetworkEndpoint | undefined): void {
     if (before?.ip !== after?.ip || before?.host !== after?.host) this.#remote = undefined;
-    if (before?.taskId === "" || after?.taskId === "") this.#nodesVersion += 1;
+    if (before?.taskId === "" || after?.taskId === "") {
+      this.#nodesVersion += 1;
+      for (const serviceId of this.#presumed.keys()) this.#serving.delete(serviceId);
+    }
     if (before) {
       this.#byHost.delete(before.host, before);
       this.#byService.delete(before.serviceId, before);
       this.#serving.delete(before.serviceId);
       this.#lost.delete(before);
+      this.#presumed.delete(before.serviceId, before);
       this.#balancers.delete(before);
       this.#nodes.delete(before);
     }
@@ -32,13 +42,37 @@ export class EndpointIndex {
       if (after.state === EndpointState.SERVING) this.#byService.add(after.serviceId, after);
       this.#serving.delete(after.serviceId);
       if (after.state === EndpointState.LOST) this.#lost.add(after);
+      if (after.presumedState === EndpointState.SERVING) this.#presumed.add(after.serviceId, after);
       if (after.state === EndpointState.SERVING && after.taskId === "") this.#balancers.add(after);
       if (after.taskId === "") this.#nodes.add(after);
     }
   }
 
+  /** The endpoints on nodes that are Down. */
   get lost(): Iterable<NetworkEndpoint> {
     return this.#lost;
+  }
+
+  /** Whether the connections to an endpoint of `lost` must be reset. */
+  isGone({ presumedState, host, serviceId }: NetworkEndpoint): boolean {
+    if (presumedState === undefined || this.#longUnreachable.has(host) || this.#hasRejoined(host)) return true;
+    if (serviceId === "" || !this.#unreachable.has(host)) return false;
+    // Clients that another task can serve need not wait as long.
+    for (const other of this.#byService.get(serviceId) ?? []) if (!this.#unreachable.has(other.host)) return true;
+    return false;
+  }
+
+  /** The balancers of the Down nodes that may still run. */
+  get presumedBalancers(): readonly NetworkEndpoint[] {
+    return [...this.#nodes].filter(
+      ({ presumedState, host }) => presumedState !== undefined && !this.#hasRejoined(host),
+    );
+  }
+
+  /** Whether the host of a Down node is up as another node. */
+  #hasRejoined(host: string): boolean {
+    for (const endpoint of this.on(host)) if (this.#balancers.has(endpoint)) return true;
+    return false;
   }
 
   /** The balancers of the nodes that are up. */
@@ -57,8 +91,9 @@ export class EndpointIndex {
   }
 
   /** True if these hosts differ from the hosts before. */
-  setUnreachable(hosts: ReadonlySet<string>): boolean {
-    if (isSameSet(hosts, this.#unreachable)) return false;
+  setUnreachable(hosts: ReadonlySet<string>, forLong: ReadonlySet<string> = new Set()): boolean {
+    if (isSameSet(hosts, this.#unreachable) && isSameSet(forLong, this.#longUnreachable)) return false;
+    this.#longUnreachable = forLong;
     this.#unreachable = hosts;
     this.#serving.clear();
     return true;
@@ -73,9 +108,9 @@ export class EndpointIndex {
    * if the service has no others, so a wrong probe cannot take a service down.
    */
   serving(serviceId: string): readonly string[] | undefined {
-    if (this.#byService.get(serviceId) && !this.#serving.has(serviceId)) {
+    if (!this.#serving.has(serviceId)) {
       const ips = this.servingEndpoints(serviceId).map(({ ip }) => ip);
-      this.#serving.set(serviceId, ips.sort());
+      if (ips.length > 0) this.#serving.set(serviceId, ips.sort());
     }
     return this.#serving.get(serviceId);
   }
@@ -84,7 +119,13 @@ export class EndpointIndex {
   servingEndpoints(serviceId: string): readonly NetworkEndpoint[] {
     const tasks = [...(this.#byService.get(serviceId) ?? [])];
     const reachable = tasks.filter(({ host }) => !this.#unreachable.has(host));
-    return reachable.length > 0 ? reachable : tasks;
+    return reachable.length > 0 ? reachable : this.#lastResort(serviceId, tasks);
+  }
+
+  #lastResort(serviceId: string, unreachable: readonly NetworkEndpoint[]): readonly NetworkEndpoint[] {
+    const presumed = [...(this.#presumed.get(serviceId) ?? [])].filter((each) => !this.isGone(each));
+    const reachable = presumed.filter(({ host }) => !this.#unreachable.has(host));
+    return [reachable, unreachable].find((each) => each.length > 0) ?? presumed;
   }
 
   /** The hosts beside `local` that have endpoints. */

@@ -3,7 +3,7 @@
 // and a daemon that restarts or is frozen raises no alarm.
 //
 // A peer is lost after three failed probes in a row, which try its networks in turn. A new path gets five probes. Two
-// answers in a row bring a peer back.
+// answers in a row bring a peer back. Peers that are Down are probed too, because their tasks may still serve.
 
 import { type Clock, getOrInsert, type Log, messageOf, sleep } from "../../base/index.js";
 import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
@@ -22,6 +22,8 @@ const goodMs = 9_000;
  * machine waits longer. A new path gets more, because the peer may still be setting up the network.
  */
 const needed = { toFail: 3, toFailNew: 5, toRecover: 2 };
+/** @limit Networks: failed probes, about 3 s each, before connections to an irreplaceable task on a Down node are reset */
+const giveUpProbes = 10;
 /**
  * The maximum number of paths in one round.
  * @limit Networks: paths to other nodes probed at once; more lost peers take longer than 30 s to show
@@ -74,6 +76,8 @@ interface Path {
   readonly udpPort: number;
   /** Set for a peer behind the tunnel. */
   readonly name: string | undefined;
+  /** Whether the leader has lost the peer. That is already a problem, so the path gets no warning. */
+  readonly isDown: boolean;
   /** The peer's balancer in each of those networks, the largest MTU first. */
   readonly targets: PathProbeTarget[];
 }
@@ -91,6 +95,8 @@ export class PathProbe {
   readonly #modules: PathProbeModules;
   /** By `keyOf`. */
   readonly #health = new Map<string, Health>();
+  /** The keys of the paths whose peers were Down in the last round. */
+  #down: ReadonlySet<string> = new Set();
   #errors = 0;
   #lastError = "";
 
@@ -99,7 +105,8 @@ export class PathProbe {
   }
 
   healthOf(host: string, isEncrypted: boolean): PathHealth | undefined {
-    return this.#health.get(keyOf(host, isEncrypted));
+    const key = keyOf(host, isEncrypted);
+    return this.#down.has(key) ? undefined : this.#health.get(key);
   }
 
   /** Runs until the signal is aborted. */
@@ -109,11 +116,27 @@ export class PathProbe {
       await sleep(clock, isBusy ? busyMs : idleMs, signal);
       const paths = pathsOf(networks(), local(), tunnelled?.());
       for (const key of this.#health.keys()) if (!paths.has(key)) this.#health.delete(key);
+      this.#noteDown(paths);
       await this.#probe(this.#due(paths).slice(0, pathsMax));
       signal.throwIfAborted();
       this.#report(paths);
-      isBusy = this.#due(paths).length > 0;
+      isBusy = this.#due(paths).some(([key]) => !this.#isGivenUp(key));
     }
+  }
+
+  /** A peer that went Down is probed now. A peer that is back starts as a new path. */
+  #noteDown(paths: ReadonlyMap<string, Path>): void {
+    const down = new Set([...paths].flatMap(([key, { isDown }]) => (isDown ? key : [])));
+    for (const [key, health] of this.#health) {
+      if (down.has(key) && !this.#down.has(key)) this.#health.set(key, { ...health, dueMs: 0 });
+      if (!down.has(key) && this.#down.has(key)) this.#health.delete(key);
+    }
+    this.#down = down;
+  }
+
+  #isGivenUp(key: string): boolean {
+    const health = this.#health.get(key);
+    return this.#down.has(key) && health?.latest === "none" && health.streak >= giveUpProbes;
   }
 
   /** The paths that have waited longest come first. */
@@ -152,21 +175,28 @@ export class PathProbe {
     for (const [key, path] of paths) {
       const { host, targets } = path;
       const state = this.#health.get(key)?.state;
-      if (state === "small") {
+      if (state === "small" && !path.isDown) {
         texts.push(`large packets to ${host} are lost: the path does not support an overlay MTU of ${targets[0]?.mtu}`);
       } else if (state === "none") {
         lost.push(path);
       }
     }
     const causes = new Map(
-      lost.map(({ host, udpPort, name }) => [lostPathWarning(host, udpPort, name), { lostPeer: host }]),
+      lost
+        .filter(({ isDown }) => !isDown)
+        .map(({ host, udpPort, name }) => [lostPathWarning(host, udpPort, name), { lostPeer: host }]),
     );
     warnings.set("path", [...texts, ...causes.keys()], causes);
-    const lostFor = ({ head }: NetworkRows): ReadonlySet<string> =>
+    const givenUp = [...paths].flatMap(([key, path]) => (this.#isGivenUp(key) ? path : []));
+    const hostsIn = ({ head }: NetworkRows, some: readonly Path[]): ReadonlySet<string> =>
       new Set(
-        lost.filter(({ udpPort, name }) => udpPort === udpPortOf(head, name !== undefined)).map(({ host }) => host),
+        some.filter(({ udpPort, name }) => udpPort === udpPortOf(head, name !== undefined)).map(({ host }) => host),
       );
-    if (networks().filter((network) => network.setUnreachable(lostFor(network))).length > 0) changed();
+    if (
+      networks().filter((network) => network.setUnreachable(hostsIn(network, lost), hostsIn(network, givenUp))).length >
+      0
+    )
+      changed();
   }
 }
 
@@ -177,12 +207,18 @@ function pathsOf(
 ): ReadonlyMap<string, Path> {
   const paths = new Map<string, Path>();
   for (const { head, index } of networks.toSorted((a, b) => b.head.mtu - a.head.mtu || a.head.vni - b.head.vni)) {
-    for (const { ip, host } of index.balancers) {
+    for (const { ip, host, presumedState } of [...index.balancers, ...index.presumedBalancers]) {
       if (host === local) continue;
       const name = tunnelled?.get(host);
       const key = keyOf(host, name !== undefined || isEncrypted(head));
       const udpPort = udpPortOf(head, name !== undefined);
-      const path = getOrInsert(paths, key, () => ({ host, udpPort, name, targets: [] }));
+      const path = getOrInsert(paths, key, () => ({
+        host,
+        udpPort,
+        name,
+        isDown: presumedState !== undefined,
+        targets: [],
+      }));
       path.targets.push({ ip, mtu: head.mtu, vni: head.vni });
     }
   }

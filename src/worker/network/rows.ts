@@ -111,8 +111,8 @@ export class NetworkRows {
   }
 
   /** The peers to which this node's packets are lost. True if they changed. */
-  setUnreachable(hosts: ReadonlySet<string>): boolean {
-    const isChanged = this.index.setUnreachable(hosts);
+  setUnreachable(hosts: ReadonlySet<string>, forLong?: ReadonlySet<string>): boolean {
+    const isChanged = this.index.setUnreachable(hosts, forLong);
     if (isChanged) this.#version += 1;
     return isChanged;
   }

@@ -1,7 +1,7 @@
 // The feeds of all networks. Each is made when the first node needs it, then committed changes keep it up to date.
 
 import { type Address, type Network, type Node, type Service, type Task } from "../../../gen/skep/v1/objects.js";
-import { deepEqual, portStateOf, roleOf } from "../../../model/index.js";
+import { deepEqual, isWanted, portStateOf, roleOf } from "../../../model/index.js";
 import { type RowChange, specOf, type View } from "../../../store/index.js";
 import { NetworkFeed } from "./feed.js";
 import { endpointRow, ipOf, isPlaced, isServing, serviceRow } from "./rows.js";
@@ -170,6 +170,7 @@ function endpointChanged(task: Task | undefined, previous: Task | undefined): bo
   if ((task ?? previous)?.networkIds.length === 0) return false;
   if (task === undefined || previous === undefined) return true;
   if (isPlaced(task) !== isPlaced(previous) || isServing(task) !== isServing(previous)) return true;
+  if (isWanted(task) !== isWanted(previous)) return true;
   if ((roleOf(task) === "canary") !== (roleOf(previous) === "canary")) return true;
   // The container's id is one of its names.
   return task.status?.container?.containerId !== previous.status?.container?.containerId;
@@ -184,7 +185,8 @@ function serviceChanged(service: Service | undefined, previous: Service | undefi
 function nodeEndpointChanged(node: Node | undefined, previous: Node | undefined): boolean {
   const now = node?.description;
   const before = previous?.description;
-  if (node?.status?.state !== previous?.status?.state) return true;
+  if (node?.status?.state !== previous?.status?.state || node?.status?.hasLeft !== previous?.status?.hasLeft)
+    return true;
   if (now?.overlay?.wireguardKey !== before?.overlay?.wireguardKey) return true;
   if (!deepEqual(now?.overlay?.legacyBridges, before?.overlay?.legacyBridges)) return true;
   if (!deepEqual(node?.addressing, previous?.addressing)) return true;

@@ -114,7 +114,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     ...tunnelFieldsOf(view, address, node),
     ...returnPathOf(view, address, node, task),
     ...routesOf(view, address, task),
-    state: endedAt ? EndpointState.ENDED : endpointState(node, task),
+    ...(endedAt ? { state: EndpointState.ENDED } : endpointState(node, task)),
     taskId: owner.$case === "taskId" ? owner.value : "",
     // The row of an ended address must not depend on its task, whose row may be deleted at any time.
     serviceId: endedAt ? "" : (task?.serviceId ?? ""),
@@ -198,7 +198,7 @@ function attachedEndpoint(view: View, address: Address, attachmentId: string): N
   return {
     ip: ipOf(address),
     host,
-    state: endedAt ? EndpointState.ENDED : endpointState(node, undefined),
+    ...(endedAt ? { state: EndpointState.ENDED } : endpointState(node, undefined)),
     taskId: spec?.containerId || attachmentId,
     serviceId: "",
     names: spec?.running ? spec.names : [],
@@ -219,9 +219,12 @@ export function ipOf({ id, networkId }: Address): string {
   return id.slice(networkId.length + 1);
 }
 
-function endpointState(node: Node, task: Task | undefined): EndpointState {
-  if (node.status?.state === NodeState.DOWN) return EndpointState.LOST;
-  return task === undefined || isServing(task) ? EndpointState.SERVING : EndpointState.IDLE;
+/** A node that is Down may still run its containers. So each sender decides for itself until the task is replaced. */
+function endpointState({ status }: Node, task: Task | undefined): Pick<NetworkEndpoint, "state" | "presumedState"> {
+  const state = task === undefined || isServing(task) ? EndpointState.SERVING : EndpointState.IDLE;
+  if (status?.state !== NodeState.DOWN) return { state };
+  const isGone = status.hasLeft || (task !== undefined && !isWanted(task));
+  return { state: EndpointState.LOST, ...(!isGone && { presumedState: state }) };
 }
 
 /** The settings that nodes get. The network must have a subnet. */

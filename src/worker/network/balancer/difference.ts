@@ -31,6 +31,7 @@ function ruleChanges(from: BalancerRules | undefined, to: BalancerRules | undefi
 function isSameRules(a: BalancerRules, b: BalancerRules): boolean {
   return (
     isSameSet(a.lost, b.lost) &&
+    isSameSet(a.avoided ?? new Set(), b.avoided ?? new Set()) &&
     isSameSet(a.gateways ?? new Set(), b.gateways ?? new Set()) &&
     clientSetNames.every((name) => isSameSet(a.clients?.[name] ?? new Set(), b.clients?.[name] ?? new Set())) &&
     changedFrontends(a.frontends, b.frontends).length === 0

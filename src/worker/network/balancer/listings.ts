@@ -82,10 +82,12 @@ function rulesOf(ruleset: readonly Listed[]): BalancerRules | undefined {
   const isIntact = !backends.includes("") && backends.length === entries + frontends.size;
   if (!isIntact || !areRulesOf(balancerChains, fixed)) return undefined;
   const gateways = new Set(elementsIn<string>(ruleset, "gateways"));
+  const avoided = new Set(elementsIn<string>(ruleset, "avoided"));
   const clients = clientSetsIn(ruleset);
   return {
     frontends,
     lost: new Set(elementsIn<string>(ruleset, "lost")),
+    ...(avoided.size > 0 && { avoided }),
     ...(gateways.size > 0 && { gateways }),
     ...(clients && { clients }),
   };

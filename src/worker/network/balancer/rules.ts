@@ -19,6 +19,7 @@ const sets = [
   "map addresses { type ifname . ipv4_addr : verdict; }",
   "map ports { type inet_proto . inet_service : verdict; }",
   "set lost { type ipv4_addr; }",
+  "set avoided { type ipv4_addr; }",
   "set gateways { type ipv4_addr; }",
   ...clientSetTypes,
 ];
@@ -50,6 +51,7 @@ export const balancerChains: readonly BaseChain[] = [
     hook: "filter hook forward priority 0",
     rules: [
       `ip daddr @lost oifname != "${balancerUplink}" meta l4proto tcp reject with tcp reset`,
+      `ip daddr @avoided oifname != "${balancerUplink}" tcp flags & (syn | ack) == syn reject with tcp reset`,
       "ct status dnat accept",
       "ct direction reply accept",
       outboundRule,
@@ -86,6 +88,7 @@ export function balanceText(from: BalancerRules | undefined, to: BalancerRules):
   return [
     frontendsText(table, from.frontends, to.frontends),
     setText("lost", from.lost, to.lost),
+    setText("avoided", from.avoided, to.avoided),
     setText("gateways", from.gateways, to.gateways),
     ...clientSetNames.map((name) => setText(name, from.clients?.[name], to.clients?.[name])),
   ].join("");

@@ -43,8 +43,10 @@ export interface InterfaceLink {
 
 export interface BalancerRules {
   readonly frontends: Frontends;
-  /** The addresses of tasks on lost nodes. Connections to them are reset. */
+  /** The addresses of tasks that are gone with their nodes. Connections to them are reset. */
   readonly lost: ReadonlySet<string>;
+  /** Other former backends on Down nodes. Only pending handshakes are reset, so that clients retry. Absent: none. */
+  readonly avoided?: ReadonlySet<string>;
   /** The addresses among `vips` that are gateways. Absent: none. */
   readonly gateways?: ReadonlySet<string>;
   /** Absent: the balancer is not in the ingress network. */

@@ -11,7 +11,7 @@ import { type ClientSets, senderElement } from "../client-address/rules.js";
 import { type KeptClients, keptClients } from "../client-address/wanted.js";
 import type { KnownNetwork } from "../rows.js";
 import { hiddenFrontends } from "./hidden-ports.js";
-import { addressFrontend, type Balancer, type BalancerInterface, interfaceName } from "./tables.js";
+import { addressFrontend, type Balancer, type BalancerInterface, type BalancerRules, interfaceName } from "./tables.js";
 import { taskPortsOf } from "./task-ports.js";
 
 type Frontend = readonly [frontend: string, backends: readonly string[]];
@@ -20,7 +20,6 @@ type Frontend = readonly [frontend: string, backends: readonly string[]];
 export function wantedBalancer(networks: readonly KnownNetwork[], local: string): Balancer {
   const interfaces = new Map<number, BalancerInterface>();
   const frontends = new Map<string, readonly string[]>();
-  const lost = new Set<string>();
   let clients: ClientSets | undefined;
   for (const network of networks) {
     const own = [...network.index.on(local)];
@@ -31,9 +30,25 @@ export function wantedBalancer(networks: readonly KnownNetwork[], local: string)
     interfaces.set(network.head.vni, kept?.senders.size ? { ...iface, senders: kept.senders } : iface);
     if (kept) clients = clientSetsOf(kept, network.head.vni);
     for (const [frontend, backends] of frontendsOf(network, relays)) frontends.set(frontend, backends);
-    for (const each of network.index.lost) if (each.host !== local && !isBalancer(each)) lost.add(each.ip);
   }
-  return { interfaces, rules: { frontends, lost, ...(clients && { clients }) } };
+  const refused = refusedAddresses(
+    networks.filter(({ head }) => interfaces.has(head.vni)),
+    local,
+  );
+  return { interfaces, rules: { frontends, ...refused, ...(clients && { clients }) } };
+}
+
+function refusedAddresses(networks: readonly KnownNetwork[], local: string): Pick<BalancerRules, "lost" | "avoided"> {
+  const lost = new Set<string>();
+  const avoided = new Set<string>();
+  for (const { index } of networks) {
+    for (const each of index.lost) {
+      if (each.host === local || isBalancer(each)) continue;
+      if (index.isGone(each)) lost.add(each.ip);
+      else if (!index.serving(each.serviceId)?.includes(each.ip)) avoided.add(each.ip);
+    }
+  }
+  return { lost, ...(avoided.size > 0 && { avoided }) };
 }
 
 function clientSetsOf({ ports, senders }: KeptClients, vni: number): ClientSets {

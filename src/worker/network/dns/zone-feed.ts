@@ -70,10 +70,10 @@ function stackInName(name: string, aliases: readonly string[]): string {
 
 function endpointOf(
   head: NetworkHead,
-  { ip, taskId, serviceId, names, state }: NetworkEndpoint,
+  { ip, taskId, serviceId, names, state, presumedState }: NetworkEndpoint,
   isServing: boolean,
 ): ZoneEndpoint {
-  const isGone = state === EndpointState.ENDED || state === EndpointState.LOST;
+  const isGone = state === EndpointState.ENDED || (state === EndpointState.LOST && presumedState === undefined);
   const ip6 = ipv6Of(head, ip);
   return {
     ip,
