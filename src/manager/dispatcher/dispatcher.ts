@@ -21,6 +21,7 @@ import {
   slotKeyOf,
   type TableName,
 } from "../../store/index.js";
+import { graceMinMs } from "./grace.js";
 import { Liveness } from "./liveness.js";
 import { type LogRequests, noLogs } from "./log-requests.js";
 import { AttachmentReports } from "./networks/attachments.js";
@@ -64,7 +65,10 @@ export class Dispatcher {
   readonly sites: SiteFeed;
   readonly #modules: DispatcherModules;
   readonly #wakeup = new Wake();
-  readonly #liveness = new Liveness(() => reconnectSpreadMs(this.#modules.store));
+  readonly #liveness: Liveness = new Liveness(
+    () => reconnectSpreadMs(this.#modules.store),
+    (nodeId) => graceMinMs(this.#modules.store, nodeId, this.#liveness.origins.get(nodeId)),
+  );
   readonly #rows: NodeRows;
   readonly #reports: StatusReports;
   readonly #states: SessionStates;

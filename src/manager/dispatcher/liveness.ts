@@ -41,6 +41,8 @@ export class Liveness {
   readonly clocks = new ClockOffsets();
   /** The disks of each node that has reported to this leader. */
   readonly diskSpaces = new Map<string, readonly DiskSpace[]>();
+  /** The address from which the latest session of each node came. */
+  readonly origins = new Map<string, string>();
   readonly #nodes = new Map<string, Presence>();
   readonly #diskFaults = new Map<string, string>();
   /** The time at which the last expected node came. */
@@ -48,9 +50,14 @@ export class Liveness {
   /** No node is lost before this time, because the agents are looking for this leader again. */
   #reconnectedMs = Number.NEGATIVE_INFINITY;
   readonly #spreadMs: () => number;
+  readonly #graceMinMs: (nodeId: string) => number;
 
-  /** `spreadMs` gives the time over which the nodes of this swarm spread their reconnects. */
-  constructor(spreadMs: () => number = () => 0) {
+  /**
+   * `spreadMs` gives the time over which the nodes of this swarm spread their reconnects. `graceMinMs` gives the
+   * silence that a node is allowed whatever the heartbeat period.
+   */
+  constructor(spreadMs: () => number = () => 0, graceMinMs: (nodeId: string) => number = () => 0) {
+    this.#graceMinMs = graceMinMs;
     this.#spreadMs = spreadMs;
   }
 
@@ -123,6 +130,7 @@ export class Liveness {
     this.#nodes.delete(nodeId);
     this.#diskFaults.delete(nodeId);
     this.diskSpaces.delete(nodeId);
+    this.origins.delete(nodeId);
     this.clocks.forget(nodeId);
   }
 
@@ -157,7 +165,7 @@ export class Liveness {
     for (const [nodeId, presence] of this.#nodes) {
       if (presence.kind === "lost") continue;
       const engineMs = presence.kind === "present" ? presence.engine?.downAtMs : undefined;
-      const dueMs = this.#dueMs(presence);
+      const dueMs = this.#dueMs(nodeId, presence, nowMs);
       if (dueMs <= nowMs) {
         this.#nodes.set(nodeId, lost(presence));
         changed.push(nodeId);
@@ -185,8 +193,15 @@ export class Liveness {
     return Math.max(massFailureGraceMs, 2 * usualMs) + spreadsPerReconnect * this.#spreadMs();
   }
 
+  /** Looks up a node's own grace only when the usual one is over, which is rare. */
+  #dueMs(nodeId: string, presence: Exclude<Presence, { readonly kind: "lost" }>, nowMs: number): number {
+    const dueMs = this.#usualDueMs(presence);
+    if (dueMs > nowMs || !isHeartbeating(presence)) return dueMs;
+    return Math.max(dueMs, presence.lastBeatMs + this.#graceMinMs(nodeId));
+  }
+
   /** While nodes still come to a new leader one after the other, the waiting ones are not lost. */
-  #dueMs(presence: Exclude<Presence, { readonly kind: "lost" }>): number {
+  #usualDueMs(presence: Exclude<Presence, { readonly kind: "lost" }>): number {
     const dueMs = Math.max(presence.dueMs, this.#reconnectedMs);
     if (presence.kind !== "expected") return dueMs;
     const longestMs = Math.max(massFailureGraceMs, this.#nodes.size * reconnectPerNodeMs);
@@ -213,8 +228,9 @@ export class Liveness {
 
   #firstDue(nowMs: number): Heartbeating | undefined {
     let first: Heartbeating | undefined;
-    for (const presence of this.#nodes.values()) {
-      if (!isHeartbeating(presence) || presence.hasExtendedGrace || this.#dueMs(presence) > nowMs) continue;
+    for (const [nodeId, presence] of this.#nodes) {
+      if (!isHeartbeating(presence) || presence.hasExtendedGrace || this.#dueMs(nodeId, presence, nowMs) > nowMs)
+        continue;
       if (!first || presence.lastBeatMs < first.lastBeatMs) first = presence;
     }
     return first;

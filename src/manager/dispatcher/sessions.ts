@@ -154,7 +154,7 @@ export class Sessions {
     signal: AbortSignal,
   ): AsyncGenerator<ManagerMessage, void, void> {
     const { log } = this.#modules;
-    const session = this.#admit(peer.nodeId, open);
+    const session = this.#admit(peer, open);
     try {
       await this.#welcome(session, peer, open);
       void this.#read(session, messages);
@@ -195,10 +195,11 @@ export class Sessions {
   }
 
   /** no session, or an older one → this one. From now on the node is present. */
-  #admit(nodeId: string, open: AgentOpen): Session {
+  #admit({ nodeId, address }: SessionPeer, open: AgentOpen): Session {
     const { store, clock, random, states, logs, liveness, feeds, detach, sites } = this.#modules;
     this.#byNode.get(nodeId)?.refuse(superseded);
     liveness.open(nodeId, clock.monotonic(), heartbeatPeriodMs(store), open.engine);
+    liveness.origins.set(nodeId, address);
     this.#noteDisks(nodeId, open.disks);
     const session = new Session(newId(random), nodeId, open, {
       view: store,
