@@ -10,6 +10,7 @@ import { autoscaleLabels } from "./autoscale.js";
 import { backupLabels } from "./backups.js";
 import { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
 import { cronLabels } from "./cron.js";
+import { placementGroup, sidecarLabel, volumesFrom } from "./groups.js";
 import type { SkepLabel } from "./label.js";
 import { placementLabels } from "./placement.js";
 import { siteRuleLabels } from "./site-rules.js";
@@ -19,6 +20,7 @@ import { backupUnsaved } from "./unsaved.js";
 export { type Autoscaling, autoscaleTolerance, autoscalingOf } from "./autoscale.js";
 export * from "./backups.js";
 export { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
+export * from "./groups.js";
 export * from "./placement.js";
 export * from "./site-rules.js";
 export * from "./sites.js";
@@ -44,6 +46,9 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   ...backupLabels,
   backupUnsaved,
   ...placementLabels,
+  placementGroup,
+  sidecarLabel,
+  volumesFrom,
   ...autoscaleLabels,
 ];
 
@@ -53,5 +58,6 @@ export const internalLabels: readonly string[] = [
   "skep.stack.client",
   "skep.stack.defaults",
   "skep.stack.pull",
+  "skep.stack.members",
   "skep.sim",
 ];

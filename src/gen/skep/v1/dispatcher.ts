@@ -547,7 +547,11 @@ export interface TaskAssignment {
     | boolean
     | undefined;
   /** The task will take the place of one that serves on another node. */
-  readonly takesOver?: boolean | undefined;
+  readonly takesOver?:
+    | boolean
+    | undefined;
+  /** Absent: the task depends on no other task of its node. */
+  readonly ties?: TaskTies | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -883,6 +887,24 @@ export interface MeshPort {
 /** The published ports of a task whose clients must never appear to be in one of its subnets. */
 export interface StrictPorts {
   readonly ports: readonly MeshPort[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** How a task depends on other tasks of its node. */
+export interface TaskTies {
+  /** Only for a sidecar. */
+  readonly ownerTaskId: string;
+  /** The names of the services whose sidecars must run before this task counts as running. */
+  readonly awaitedSidecars: readonly string[];
+  readonly volumesFrom: readonly VolumeSource[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A service whose anonymous volumes another task mounts. */
+export interface VolumeSource {
+  readonly serviceId: string;
+  readonly serviceName: string;
+  readonly readOnly: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4157,6 +4179,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     routed: undefined,
     keepsUnnamed: undefined,
     takesOver: undefined,
+    ties: undefined,
   };
 }
 
@@ -4230,6 +4253,9 @@ export const TaskAssignment = {
     }
     if (message.takesOver !== undefined) {
       writer.uint32(5760).bool(message.takesOver);
+    }
+    if (message.ties !== undefined) {
+      TaskTies.encode(message.ties, writer.uint32(6562).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4406,6 +4432,13 @@ export const TaskAssignment = {
 
           message.takesOver = reader.bool();
           continue;
+        case 820:
+          if (tag !== 6562) {
+            break;
+          }
+
+          message.ties = TaskTies.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4466,6 +4499,7 @@ export const TaskAssignment = {
       : undefined;
     message.keepsUnnamed = object.keepsUnnamed ?? undefined;
     message.takesOver = object.takesOver ?? undefined;
+    message.ties = (object.ties !== undefined && object.ties !== null) ? TaskTies.fromPartial(object.ties) : undefined;
     return message;
   },
 };
@@ -6945,6 +6979,144 @@ export const StrictPorts = {
     const message = createBaseStrictPorts() as any;
     copyUnknown(object, message);
     message.ports = object.ports?.map((e) => MeshPort.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseTaskTies(): TaskTies {
+  return { ownerTaskId: "", awaitedSidecars: [], volumesFrom: [] };
+}
+
+export const TaskTies = {
+  encode(message: TaskTies, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.ownerTaskId !== "") {
+      writer.uint32(10).string(message.ownerTaskId);
+    }
+    for (const v of message.awaitedSidecars) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.volumesFrom) {
+      VolumeSource.encode(v!, writer.uint32(26).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TaskTies {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTaskTies() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.ownerTaskId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.awaitedSidecars.push(reader.string());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.volumesFrom.push(VolumeSource.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<TaskTies>): TaskTies {
+    return TaskTies.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TaskTies>): TaskTies {
+    const message = createBaseTaskTies() as any;
+    copyUnknown(object, message);
+    message.ownerTaskId = object.ownerTaskId ?? "";
+    message.awaitedSidecars = object.awaitedSidecars?.map((e) => e) || [];
+    message.volumesFrom = object.volumesFrom?.map((e) => VolumeSource.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseVolumeSource(): VolumeSource {
+  return { serviceId: "", serviceName: "", readOnly: false };
+}
+
+export const VolumeSource = {
+  encode(message: VolumeSource, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.serviceId !== "") {
+      writer.uint32(10).string(message.serviceId);
+    }
+    if (message.serviceName !== "") {
+      writer.uint32(18).string(message.serviceName);
+    }
+    if (message.readOnly !== false) {
+      writer.uint32(24).bool(message.readOnly);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): VolumeSource {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseVolumeSource() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.serviceId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.serviceName = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.readOnly = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<VolumeSource>): VolumeSource {
+    return VolumeSource.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<VolumeSource>): VolumeSource {
+    const message = createBaseVolumeSource() as any;
+    copyUnknown(object, message);
+    message.serviceId = object.serviceId ?? "";
+    message.serviceName = object.serviceName ?? "";
+    message.readOnly = object.readOnly ?? false;
     return message;
   },
 };

@@ -677,7 +677,15 @@ export interface Task {
     | number
     | undefined;
   /** The task was told to stop while it was still delayed, so it has changed no data. */
-  readonly neverStarted?: boolean | undefined;
+  readonly neverStarted?:
+    | boolean
+    | undefined;
+  /** Only in a sidecar: the task beside which it runs. That row may be gone. */
+  readonly ownerTaskId?:
+    | string
+    | undefined;
+  /** Counts the node changes of the task's group. The members follow the task with the highest count. */
+  readonly groupEpoch?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -865,7 +873,11 @@ export interface RestartRecord {
 export interface TaskWait {
   readonly stage: WaitStage;
   readonly reason: string;
-  readonly since: Timestamp | undefined;
+  readonly since:
+    | Timestamp
+    | undefined;
+  /** The sidecar does not fit beside its owner, but both fit on another node. */
+  readonly fitsElsewhere?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4628,6 +4640,8 @@ function createBaseTask(): Task {
     earlierFailures: undefined,
     earlierAttempts: undefined,
     neverStarted: undefined,
+    ownerTaskId: undefined,
+    groupEpoch: undefined,
   };
 }
 
@@ -4701,6 +4715,12 @@ export const Task = {
     }
     if (message.neverStarted !== undefined) {
       writer.uint32(5440).bool(message.neverStarted);
+    }
+    if (message.ownerTaskId !== undefined) {
+      writer.uint32(6562).string(message.ownerTaskId);
+    }
+    if (message.groupEpoch !== undefined) {
+      writer.uint32(6568).uint64(message.groupEpoch);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4874,6 +4894,20 @@ export const Task = {
 
           message.neverStarted = reader.bool();
           continue;
+        case 820:
+          if (tag !== 6562) {
+            break;
+          }
+
+          message.ownerTaskId = reader.string();
+          continue;
+        case 821:
+          if (tag !== 6568) {
+            break;
+          }
+
+          message.groupEpoch = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4920,6 +4954,8 @@ export const Task = {
     message.earlierFailures = object.earlierFailures ?? undefined;
     message.earlierAttempts = object.earlierAttempts ?? undefined;
     message.neverStarted = object.neverStarted ?? undefined;
+    message.ownerTaskId = object.ownerTaskId ?? undefined;
+    message.groupEpoch = object.groupEpoch ?? undefined;
     return message;
   },
 };
@@ -6059,7 +6095,7 @@ export const RestartRecord = {
 };
 
 function createBaseTaskWait(): TaskWait {
-  return { stage: 0, reason: "", since: undefined };
+  return { stage: 0, reason: "", since: undefined, fitsElsewhere: undefined };
 }
 
 export const TaskWait = {
@@ -6072,6 +6108,9 @@ export const TaskWait = {
     }
     if (message.since !== undefined) {
       Timestamp.encode(message.since, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.fitsElsewhere !== undefined) {
+      writer.uint32(6560).bool(message.fitsElsewhere);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6105,6 +6144,13 @@ export const TaskWait = {
 
           message.since = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 820:
+          if (tag !== 6560) {
+            break;
+          }
+
+          message.fitsElsewhere = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6125,6 +6171,7 @@ export const TaskWait = {
     message.since = (object.since !== undefined && object.since !== null)
       ? Timestamp.fromPartial(object.since)
       : undefined;
+    message.fitsElsewhere = object.fitsElsewhere ?? undefined;
     return message;
   },
 };

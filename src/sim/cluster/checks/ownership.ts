@@ -93,6 +93,8 @@ const owners: Readonly<
       replacement: ["orchestrator"],
       wait: ["allocator", "scheduler", "orchestrator"],
       filledFolders: ["scheduler"],
+      ownerTaskId: ["scheduler"],
+      groupEpoch: ["scheduler"],
       localFolders: ["scheduler"],
       assignedGeneric: ["scheduler"],
       networkIds: ["allocator"],
