@@ -100,7 +100,7 @@ export async function openHostModules(
   void syncedDirectories.pruneRecords();
   return {
     ...shared,
-    ...openHostNetwork(dataDir),
+    ...openHostNetwork(dataDir, log),
     engineKind: "local",
     payloadFolder,
     roleSockets,

@@ -362,6 +362,7 @@ export class Networks {
       tunnelled: () => this.#paths.tunnelled,
       networks: () => [...this.rows.values()].filter((network) => this.#reconciler.hasInterface(network)),
       changed: () => {
+        this.#paths.invalidate();
         this.#names.changed();
         // The cause may be in this node's own kernel, so the round is a sweep.
         this.#reconciler.invalidate();

@@ -10,6 +10,7 @@ import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
 import { isEncrypted, lostPathWarning } from "../../model/index.js";
 import type { NetworkRows } from "./rows.js";
 import { defaultUdpPort } from "./tables.js";
+import { searchMtus } from "./tunnel/mtu-search.js";
 import type { Warnings } from "./warnings.js";
 
 /** Time between two rounds while all paths work, and otherwise. */
@@ -31,6 +32,8 @@ const giveUpProbes = 10;
 const pathsMax = 256;
 /** After this many rounds in which nothing could be sent, the results no longer count. */
 const errorsMax = 10;
+/** An MTU search starts after `streak` probes lost only their large packets. It takes about 50 sockets for each path. */
+const search = { streak: 2, pathsMax: 4, againMs: 30_000 };
 
 export interface PathProbeTarget {
   /** The address of another node's balancer. */
@@ -51,6 +54,8 @@ export type OnRoundTrip = (target: PathProbeTarget, ms: number) => void;
 export interface PathHealth {
   /** Undefined: the path is new. */
   readonly state: Answered | undefined;
+  /** The largest VXLAN packet that passes the tunnel, if the latest round has searched for it. */
+  readonly tunnelMtu?: number;
   /** Of the latest probe, if it was answered. */
   readonly roundTripMs?: number | undefined;
 }
@@ -63,7 +68,7 @@ export interface PathProbeModules {
   readonly local: () => string;
   /** The names of the peers whose frames all go through the tunnel, by host. */
   readonly tunnelled?: () => ReadonlyMap<string, string>;
-  /** The rows got other unreachable peers. */
+  /** The rows got other unreachable peers, or a search has found an MTU. */
   readonly changed: () => void;
   readonly warnings: Pick<Warnings, "set">;
   readonly clock: Clock;
@@ -97,6 +102,8 @@ export class PathProbe {
   readonly #health = new Map<string, Health>();
   /** The keys of the paths whose peers were Down in the last round. */
   #down: ReadonlySet<string> = new Set();
+  /** When each path was last searched for its MTU. */
+  readonly #searchedMs = new Map<string, number>();
   #errors = 0;
   #lastError = "";
 
@@ -118,6 +125,7 @@ export class PathProbe {
       for (const key of this.#health.keys()) if (!paths.has(key)) this.#health.delete(key);
       this.#noteDown(paths);
       await this.#probe(this.#due(paths).slice(0, pathsMax));
+      await this.#searchMtus(paths);
       signal.throwIfAborted();
       this.#report(paths);
       isBusy = this.#due(paths).some(([key]) => !this.#isGivenUp(key));
@@ -166,6 +174,25 @@ export class PathProbe {
       this.#errors += 1;
       if (this.#errors >= errorsMax) this.#health.clear();
     }
+  }
+
+  async #searchMtus(paths: ReadonlyMap<string, Path>): Promise<void> {
+    const { sendProbes, clock, changed } = this.#modules;
+    const nowMs = clock.monotonic();
+    for (const [key, atMs] of this.#searchedMs) if (nowMs >= atMs + search.againMs) this.#searchedMs.delete(key);
+    const narrow = [...this.#health]
+      .filter(([, { latest, streak }]) => latest === "small" && streak >= search.streak)
+      .filter(([key]) => key === keyOf(paths.get(key)?.host ?? "", true) && !this.#searchedMs.has(key))
+      .slice(0, search.pathsMax);
+    const targets = narrow.flatMap(([, { answeredBy }]) => answeredBy ?? []);
+    // The next round reports probes that cannot be sent.
+    const found = await searchMtus(targets, sendProbes).catch(() => undefined);
+    for (const [key, health] of narrow) {
+      this.#searchedMs.set(key, nowMs);
+      const tunnelMtu = health.answeredBy && found?.get(health.answeredBy);
+      if (tunnelMtu) this.#health.set(key, { ...health, tunnelMtu, streak: 0 });
+    }
+    if (found?.size) changed();
   }
 
   #report(paths: ReadonlyMap<string, Path>): void {

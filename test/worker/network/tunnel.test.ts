@@ -8,9 +8,12 @@ import { abilityOf, type HostNetwork } from "../../../src/worker/network/ability
 import type { Batch } from "../../../src/worker/network/batch.js";
 import type { Answered } from "../../../src/worker/network/path-probe.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
+import { wantedTables } from "../../../src/worker/network/tables.js";
 import { addDevice, setTunnel } from "../../../src/worker/network/tunnel/commands.js";
-import { Paths, type SavedPairs } from "../../../src/worker/network/tunnel/paths.js";
+import type { SavedPairs } from "../../../src/worker/network/tunnel/pair.js";
+import { Paths } from "../../../src/worker/network/tunnel/paths.js";
 import type { Tunnel } from "../../../src/worker/network/tunnel/tables.js";
+import { withTunnel } from "../../../src/worker/network/tunnel/wanted.js";
 import { aHead } from "./support.js";
 
 const key = (byte: number): string => Buffer.alloc(32, byte).toString("base64");
@@ -36,7 +39,7 @@ const [cloud1, cloud2] = [1, 2].map((n) => node(n, `172.31.0.${n}`, { outsideAdd
 
 async function start(
   endpoints: readonly Partial<NetworkEndpoint>[],
-  disk = { pairs: {} as SavedPairs },
+  disk: { pairs: SavedPairs; isRebooted?: boolean } = { pairs: {} },
   encrypted = false,
 ) {
   const clock = new VirtualClock();
@@ -48,9 +51,13 @@ async function start(
     endpoint: "",
     received: 0,
     isHeardBeforeTurns: false,
+    resets: 0,
+    measured: {} as { tunnelMtu?: number },
     reported: [] as readonly string[],
   };
-  const call = async ({ command }: Batch): Promise<string> => {
+  const call = async ({ command }: Batch): Promise<string | undefined> => {
+    if (command[0] === "ip") return disk.isRebooted ? undefined : "skw0";
+    if (command.includes("remove")) Object.assign(fixture, { resets: fixture.resets + 1, received: 0 });
     if (command[1] === "set" && fixture.isHeardBeforeTurns) fixture.received += 1;
     if (command[1] === "set") fixture.endpoint = command.at(-1) ?? "";
     const peer = paths.plan.tunnel?.peers.get(key(2));
@@ -70,7 +77,7 @@ async function start(
     networks: () => [rows],
     dataPathAddr: () => endpoints[0]?.host ?? "",
     publicKey: () => key(1),
-    healthOf: () => ({ state: fixture.probes }),
+    healthOf: () => ({ state: fixture.probes, ...fixture.measured }),
     isRefused: () => fixture.isRefused,
     pairFile: { load: async () => disk.pairs, save: async (pairs) => void (disk.pairs = pairs) },
   });
@@ -87,7 +94,7 @@ async function start(
     await clock.advance(ms);
     return paths.plan.destinations?.get(endpoints[1]?.host ?? "");
   };
-  return { paths, fixture, put, after, disk };
+  return { paths, fixture, put, after, disk, rows };
 }
 
 describe("a pair on the internet", () => {
@@ -188,6 +195,105 @@ describe("a pair with private addresses", () => {
     Object.assign(fixture, { answersAt: "203.0.113.2:4790", probes: "none" });
     expect([await after(600_000), fixture.endpoint]).toEqual(["172.31.0.2", "172.31.0.2:4790"]);
   });
+});
+
+describe("under `always`, a pair", () => {
+  const always = { encryption: "always" };
+  const strict1 = node(1, "203.0.113.1", always);
+  const strict2 = node(2, "203.0.113.2", always);
+  const inRack = (facts = {}) => [1, 2].map((n) => node(n, `10.30.0.${n}`, { isExposed: false, ...facts }));
+
+  test("waits for its handshake, however long that takes", async () => {
+    const { after, paths, fixture, disk } = await start([strict1, strict2]);
+    for (const ms of [0, 20_000, 600_000])
+      expect([await after(ms), paths.plan.tunnel?.sealed.size]).toEqual(["240.0.0.2", 1]);
+    fixture.answersAt = "203.0.113.2:4790";
+    await after(3_000);
+    expect(disk.pairs["n2"]?.state).toBe("encrypted");
+  });
+
+  test.each([
+    ["the peer lacks WireGuard", [strict1, { ...strict2, wireguardKey: undefined }], false],
+    ["the peer runs 0.5", [strict1, node(2, "203.0.113.2", "old")], false],
+    ["this node's row has no addresses yet", [node(1, "203.0.113.1", "old"), { ...strict2, wireguardKey: "" }], false],
+    ["this node has no row yet", [{ ...strict1, taskId: "task" }, strict2], false],
+    ["the kernel refuses the tunnel", [strict1, strict2], true],
+  ])("neither sends nor accepts frames if %s", async (_, nodes, isRefused) => {
+    const { after, paths, fixture, rows } = await start(nodes);
+    fixture.isRefused = isRefused;
+    await after(20_000);
+    const { networks, firewall } = withTunnel(wantedTables([rows], paths.local), paths.plan);
+    expect([networks.get(4097)?.remote, firewall?.peers]).toEqual([new Map(), new Set()]);
+  });
+
+  test("that was private moves into the tunnel without a gap", async () => {
+    const { after, put, paths, fixture } = await start(inRack());
+    put(...inRack(always));
+    expect(await after(5_000)).toBe("10.30.0.2");
+    fixture.answersAt = "10.30.0.2:4790";
+    expect([await after(1_000), paths.plan.tunnel?.sealed.size]).toEqual(["240.0.0.2", 0]);
+    expect([await after(75_000), paths.plan.tunnel?.sealed.size]).toEqual(["240.0.0.2", 1]);
+  });
+
+  test("that was private is cut off without a handshake, also after a boot, until the mode is `auto` again", async () => {
+    const { after, put, disk } = await start(inRack());
+    put(...inRack(always));
+    expect(await after(18_000)).toBe("240.0.0.2");
+    expect(await (await start(inRack(always), { ...disk })).after(0)).toBe("240.0.0.2");
+    put(...inRack());
+    expect(await after(0)).toBe("10.30.0.2");
+  });
+});
+
+test("unencrypted frames from another cloud's private address are refused, until the peer proves to be there", async () => {
+  const { after, paths, fixture } = await start([cloud1, cloud2]);
+  fixture.answersAt = "203.0.113.2:4790";
+  for (const ms of [0, 10_000, 600_000])
+    expect([await after(ms), paths.plan.tunnel?.sealed]).toEqual(["240.0.0.2", new Set(["172.31.0.2"])]);
+  // The other end has decided on `private`, so its responses to the probes are dropped.
+  Object.assign(fixture, { answersAt: "172.31.0.2:4790", probes: "none" });
+  expect([await after(30_000), paths.plan.tunnel?.sealed]).toEqual(["240.0.0.2", new Set()]);
+});
+
+describe("a peer with private addresses in another region", () => {
+  const nodes = [1, 2].map((n) => {
+    const host = `203.0.113.${n}`;
+    return node(n, host, { ownAddrs: [host, `10.1${n}.0.5`, `10.11${n}.0.2`, `10.20${n}.0.2`] });
+  });
+
+  test("is tried at its advertised address second", async () => {
+    const { after, fixture } = await start(nodes);
+    await after(5_000);
+    expect(fixture.endpoint).toBe("203.0.113.2:4790");
+  });
+
+  test("gets no unencrypted frames before each address has had its turn", async () => {
+    const { after } = await start(nodes);
+    expect([await after(21_000), await after(6_000)]).toEqual(["240.0.0.2", "203.0.113.2"]);
+  });
+});
+
+test.each([
+  ["is up and silent is reset once", public2, "", 1],
+  ["is down is not reset", down2, "", 0],
+  ["only loses its probes is not reset", public2, "203.0.113.2:4790", 0],
+])("the session of a peer that %s", async (_, row, answersAt, resets) => {
+  const { after, put, fixture } = await start([public1, public2]);
+  fixture.answersAt = "203.0.113.2:4790";
+  await after(60_000);
+  put(row);
+  Object.assign(fixture, { answersAt, probes: "none" });
+  expect([await after(15_000), fixture.resets]).toEqual(["240.0.0.2", 0]);
+  for (const ms of [30_000, 600_000]) expect([await after(ms), fixture.resets]).toEqual(["240.0.0.2", resets]);
+});
+
+test("a measured MTU outlasts a restart of the daemon, and is measured again after a boot", async () => {
+  const mtusOf = ({ paths: { plan } }: { paths: Paths }) => [plan.mtu, plan.tunnel?.peers.get(key(2))?.mtu];
+  const { fixture, after, disk } = await start([public1, public2]);
+  Object.assign(fixture, { answersAt: "203.0.113.2:4790", measured: { tunnelMtu: 1328 } });
+  await after(1_000);
+  expect(mtusOf(await start([public1, public2], disk))).toEqual([1328, 1328]);
+  expect(mtusOf(await start([public1, public2], { ...disk, isRebooted: true }))).toEqual([1390, undefined]);
 });
 
 test("the tunnel keeps an address that it has learnt, and tries it first after a boot", async () => {

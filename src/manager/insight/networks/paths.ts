@@ -73,6 +73,14 @@ export function isLostBehindNat(node: Node, { lostPeer, isProxyBlocked }: Networ
   );
 }
 
+/** The fixes for lost paths that `--traffic-encryption always` blocks, because one end cannot encrypt. */
+export function encryptionRemedies(node: Node, swarm: SwarmFacts): readonly string[] {
+  if (swarm.view.cluster?.spec?.trafficEncryption !== "always") return [];
+  const peers = linksOf(swarm).lost.get(node);
+  const blockers = (peers ? [node, ...peers] : []).flatMap((each) => blockerOf(each) ?? []);
+  return blockers.slice(0, namesMax).map(({ remedy }) => `${remedy}: the swarm's traffic encryption is 'always'`);
+}
+
 function readableFinding(node: Node, peers: readonly Node[], view: View): ProblemReport {
   const name = nodeName(node);
   const port = tunnelPortOf(view);
@@ -114,6 +122,7 @@ function ownPeersOf(node: Node, links: Links, rank: (node: Node) => number): rea
 
 interface SwarmLinks {
   readonly readable: Links;
+  readonly lost: Links;
   readonly behindNat: Links;
 }
 
@@ -142,6 +151,7 @@ function linksOf({ view }: SwarmFacts): SwarmLinks {
       ({ description }) => description?.overlay?.readable?.hosts ?? [],
       () => true,
     ),
+    lost: linked(lostPeersOf, () => true),
     behindNat: linked(lostPeersOf, isBehindNat),
   };
   cache.set(view, links);

@@ -5,12 +5,13 @@ import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
 import {
   diskFaultOf,
   diskPressureOf,
+  isExposed,
   lostAddressOf,
   networkFaults,
   nodeName,
   overlayFault,
 } from "../../../model/index.js";
-import { isLostBehindNat, pathKinds } from "../networks/paths.js";
+import { encryptionRemedies, isLostBehindNat, pathKinds } from "../networks/paths.js";
 import { proxyKinds } from "../sites/problems.js";
 import { clockSkewFinding } from "./clock-skew.js";
 import { type ProblemKinds, type ProblemReport, startGraceMs } from "./kind.js";
@@ -29,11 +30,12 @@ export const nodeKinds = {
       if (state === NodeState.READY) return undefined;
       if (!isDown(node) && Math.abs(nowMs - statusSinceMs(node)) <= startGraceMs) return undefined;
       const name = nodeName(node);
+      const moved = isExposed(node) ? [`'skep swarm join' on ${name} if a manager has a new address`] : [];
       const removal = `${node.manager ? `'skep node demote ${name}' and ` : ""}'skep node rm ${name}'`;
       return {
         severity: "failure",
         message: `${name} is ${isDown(node) ? "down" : "unknown"}.${message && ` Status: ${message}.`}`,
-        remedies: [`start the daemon and the engine of ${name}`, `${removal} if it is permanently gone`],
+        remedies: [`start the daemon and the engine of ${name}`, ...moved, `${removal} if it is permanently gone`],
         sinceMs: statusSinceMs(node),
       };
     },
@@ -127,6 +129,7 @@ export const nodeKinds = {
         message: `The network on ${nodeName(node)} has a problem: ${all.slice(0, warningsShownMax).join("; ")}${more}.`,
         remedies: [
           `'skep node inspect --pretty ${nodeName(node)}', and see 'Node warnings' in docs/guides/networks.md`,
+          ...encryptionRemedies(node, swarm),
         ],
         sinceMs: changedAtMs(node),
       };

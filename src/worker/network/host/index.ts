@@ -1,3 +1,4 @@
+import type { Log } from "../../../base/index.js";
 import { countConnections } from "../../drain/host/connections.js";
 import { dialPort } from "../../host/dial-port.js";
 import { readSockets } from "../../listeners/host/read-sockets.js";
@@ -16,12 +17,12 @@ import { Resolvers } from "./resolvers.js";
 import { TunnelFiles } from "./tunnel-files.js";
 
 /** The network of the host on which this process runs. Opening it changes nothing. */
-export function openHostNetwork(dataDir: string): HostNetwork {
+export function openHostNetwork(dataDir: string, log: Log): HostNetwork {
   const relay = new Relay({ target: balancerAddress, source: uplinkAddress });
   const resolvers = new Resolvers();
   const probes = new PathProbeSockets();
   const prober = new Prober();
-  const pairFile = new TunnelFiles(`${dataDir}/wireguard`);
+  const pairFile = new TunnelFiles(`${dataDir}/wireguard`, log);
   return {
     connections: countConnections,
     readSockets,

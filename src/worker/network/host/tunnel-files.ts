@@ -2,23 +2,34 @@
 
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { PairFile, SavedPairs } from "../tunnel/paths.js";
+import { getOrInsert, type Log, messageOf, ProblemLog } from "../../../base/index.js";
+import type { SavedPairs } from "../tunnel/pair.js";
+import type { PairFile } from "../tunnel/paths.js";
+
+const writeTexts = {
+  // @log After a reboot, this node could fall back to unencrypted traffic. Free some space. Skep retries automatically.
+  failureMessage: "cannot save the tunnel's state",
+  recoveryMessage: "the tunnel's state is saved again",
+};
 
 /** Two files, so that the key is written only once. */
 export class TunnelFiles implements PairFile {
   readonly #folder: string;
+  readonly #log: Log;
+  readonly #writeLogs = new Map<string, ProblemLog>();
   readonly #saved = new Map<string, string>();
   #key: string | undefined;
   #last: Promise<void> = Promise.resolve();
 
-  constructor(folder: string) {
+  constructor(folder: string, log: Log) {
+    this.#log = log;
     this.#folder = folder;
   }
 
   /** "": there is none. */
   loadKey(): Promise<string> {
     this.#saved.clear();
-    return this.#read("private.key");
+    return this.#read("private.key", (text) => text, "");
   }
 
   saveKey(key: string): Promise<void> {
@@ -26,13 +37,12 @@ export class TunnelFiles implements PairFile {
     return this.#write("private.key", key);
   }
 
-  async load(): Promise<SavedPairs> {
-    try {
-      const all = Object.entries(JSON.parse(await this.#read("peers.json")) as SavedPairs);
+  load(): Promise<SavedPairs> {
+    const parse = (text: string): SavedPairs => {
+      const all = Object.entries(JSON.parse(text) as SavedPairs);
       return Object.fromEntries(all.filter(([, { worked }]) => Array.isArray(worked)));
-    } catch {
-      return {};
-    }
+    };
+    return this.#read("peers.json", parse, {});
   }
 
   async save(pairs: SavedPairs): Promise<void> {
@@ -40,8 +50,16 @@ export class TunnelFiles implements PairFile {
     await this.#write("peers.json", JSON.stringify(pairs));
   }
 
-  #read(name: string): Promise<string> {
-    return readFile(`${this.#folder}/${name}`, "utf8").catch(() => "");
+  async #read<T>(name: string, parse: (text: string) => T, empty: T): Promise<T> {
+    const path = `${this.#folder}/${name}`;
+    try {
+      return parse(await readFile(path, "utf8"));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return empty;
+      // @log The node sets up its paths as if it were new. Check the disk, and the paths in `node inspect --pretty`.
+      this.#log.warn("cannot read the tunnel's state", { path, error: messageOf(error) });
+      return empty;
+    }
   }
 
   /** A bad disk must not hold up the network. The next call repeats a failure. */
@@ -49,14 +67,19 @@ export class TunnelFiles implements PairFile {
     if (text === this.#saved.get(name)) return this.#last;
     this.#saved.set(name, text);
     const path = `${this.#folder}/${name}`;
+    const writeLog = getOrInsert(this.#writeLogs, name, () => new ProblemLog(writeTexts, this.#log));
     this.#last = this.#last
       .then(async () => {
         if (text !== this.#saved.get(name)) return;
         await mkdir(dirname(path), { recursive: true, mode: 0o700 });
         await writeFile(`${path}.new`, text, { mode: 0o600, flush: true });
         await rename(`${path}.new`, path);
+        writeLog.recovered({ path });
       })
-      .catch(() => void this.#saved.delete(name));
+      .catch((error: unknown) => {
+        writeLog.failed({ path, error: messageOf(error) });
+        if (text === this.#saved.get(name)) this.#saved.delete(name);
+      });
     return this.#last;
   }
 }

@@ -18,6 +18,7 @@ import {
   type TunnelListings,
   tunnelOf,
 } from "../tunnel/commands.js";
+import { hasMtuRule, listMtuRoutes } from "../tunnel/mtu-routes.js";
 import { isKey } from "../tunnel/peers.js";
 import { type Tunnel, tunnelName } from "../tunnel/tables.js";
 import { execute, firstLine, output } from "./programs.js";
@@ -56,7 +57,8 @@ export class WireGuard {
       this.#keys ? output(listPeers) : "",
       output(listRouting),
     ]);
-    return tunnelOf({ ...host, rules, dump, routing }, this.#keys?.public ?? "");
+    const mtuRoutes = hasMtuRule(routing) ? await output(listMtuRoutes) : "";
+    return tunnelOf({ ...host, rules, dump, routing, mtuRoutes }, this.#keys?.public ?? "");
   }
 
   /** Adds the tunnel's commands to the other commands. The tunnel comes before its ports, and goes after them. */

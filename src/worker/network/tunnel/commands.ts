@@ -16,6 +16,7 @@ import {
   tableText,
 } from "../nft.js";
 import { setSysctls } from "../sysctls.js";
+import { mtusIn, removeMtuRule, setMtuRoutes } from "./mtu-routes.js";
 import { isSameDevice, type Tunnel, tunnelName } from "./tables.js";
 
 const table = "inet skep";
@@ -48,14 +49,12 @@ export function setTunnel(from: Tunnel | undefined, to: Tunnel, privateKey: stri
   const isKept = from !== undefined && isSameDevice(from, to);
   const changed = [...to.peers]
     .filter(([key, { allowed }]) => !isKept || have.get(key)?.allowed !== allowed)
-    .map(([key, { allowed, endpoint }]) => [
-      ...["peer", key, "allowed-ips", allowed, "persistent-keepalive", keepaliveSeconds],
-      ...(endpoint && !have.has(key) ? ["endpoint", endpoint] : []),
-    ]);
+    .map(([key, { allowed, endpoint }]) => peerWords(key, allowed, have.has(key) ? undefined : endpoint));
   const sealed = elementsText("add", `${table} sealed`, to.sealed);
   return [
     nft(tableText(table, ["set sealed { type ipv4_addr; }"], chainsOf(to.udpPort, to.vnis)) + sealed),
     ...(isKept ? lines("ip", [`link set ${tunnelName} mtu ${to.mtu}`]) : setDevice(from, to, privateKey, add)),
+    ...setMtuRoutes(from, to),
     // A peer comes last, so a handshake shows that this end takes frames.
     ...setPeers([...gone, ...changed]),
   ];
@@ -96,9 +95,27 @@ function setDevice(from: Tunnel | undefined, to: Tunnel, privateKey: string, add
 
 const removeAliasRule = `rule del pref ${aliasTable} lookup ${aliasTable}`;
 
-/** Lets the tunnel try these peers at other addresses: public key → address with port. */
-export function setEndpoints(endpoints: ReadonlyMap<string, string>): readonly Batch[] {
-  return setPeers([...endpoints].map(([key, endpoint]) => ["peer", key, "endpoint", endpoint])).map(optional);
+/** A new attempt to reach a silent peer. */
+export interface Retry {
+  readonly key: string;
+  readonly allowed: string;
+  /** An address with port. "": none is known. */
+  readonly endpoint: string;
+  /** Whether the peer is removed and added again, so that WireGuard forgets its handshakes. */
+  readonly isReset: boolean;
+}
+
+export function retryPeers(retries: readonly Retry[]): readonly Batch[] {
+  const removed = retries.filter(({ isReset }) => isReset).map(({ key }) => ["peer", key, "remove"]);
+  const changed = retries.map(({ key, allowed, endpoint, isReset }) =>
+    isReset ? peerWords(key, allowed, endpoint) : ["peer", key, "endpoint", endpoint],
+  );
+  return [...setPeers(removed), ...setPeers(changed)].map(optional);
+}
+
+function peerWords(key: string, allowed: string, endpoint: string | undefined): readonly string[] {
+  const at = endpoint ? ["endpoint", endpoint] : [];
+  return ["peer", key, "allowed-ips", allowed, "persistent-keepalive", keepaliveSeconds, ...at];
 }
 
 function setPeers(peers: readonly (readonly string[])[]): readonly Batch[] {
@@ -112,7 +129,7 @@ export function removeTunnel(from: Tunnel | undefined, isOurs: boolean): readonl
   const peers = setPeers([...(from?.peers.keys() ?? [])].map((key) => ["peer", key, "remove"]));
   const device = isOurs ? [removeDevice] : [...peers, ...lines("ip", [`link set ${tunnelName} down`])];
   const rules = [`-D ${jump}`, `-F ${chain}`, `-X ${chain}`].map(iptables);
-  const all = [...device, ...lines("ip", [removeAliasRule]), ...rules, ...rules.map(forIpv6)];
+  const all = [...device, ...lines("ip", [removeAliasRule, removeMtuRule]), ...rules, ...rules.map(forIpv6)];
   return [...all.map(optional), nft(noTableText(table))];
 }
 
@@ -125,10 +142,11 @@ export interface TunnelListings {
   /** The output of `ip -j addr show` and `iptables -S`. */
   readonly links: string;
   readonly filter: string;
-  /** The output of `listRules`, `listPeers` and `listRouting`. */
+  /** The output of `listRules`, `listPeers`, `listRouting` and `listMtuRoutes`. */
   readonly rules: string;
   readonly dump: string;
   readonly routing: string;
+  readonly mtuRoutes: string;
 }
 
 /** Whether the host may have a part of a tunnel. */
@@ -166,12 +184,13 @@ export function sessionsIn(dump: string): ReadonlyMap<string, Session> {
 }
 
 export function tunnelOf(
-  { links, filter, rules, dump, routing }: TunnelListings,
+  { links, filter, rules, dump, routing, mtuRoutes }: TunnelListings,
   publicKey: string,
 ): Tunnel | undefined {
   const device = parseList<Device>(links).find(({ ifname }) => ifname === tunnelName);
   const [, ownKey, port = "0"] = dump.split("\t");
-  const peers = sessionsIn(dump);
+  const mtuOf = mtusIn(mtuRoutes);
+  const peers = new Map(Array.from(sessionsIn(dump), ([key, { allowed }]) => [key, { allowed, mtu: mtuOf(allowed) }]));
   if (rules === "" && peers.size === 0 && !filter.includes(chain)) return undefined;
   const objects = parseListed(rules);
   const listed = rulesIn(objects);

@@ -4,6 +4,8 @@
 //    ├──────────► private      a handshake at the peer's private address
 //    └► plain ──► encrypted    no handshake in time, or a peer of an earlier release; and later a handshake
 //         └─────► private      plain frames reach the peer's private address
+//
+// Under `always`, no pair becomes plain. One that was unencrypted before returns to `new` unless a handshake follows soon.
 
 import { isInnerAddress, isPrivateAddress } from "../../../model/index.js";
 import type { Peer } from "./peers.js";
@@ -17,13 +19,25 @@ export interface Pair {
   readonly isForced?: true;
 }
 
+export interface SavedPair extends Pair {
+  /** The addresses with port at which the tunnel has reached the peer, the latest first. */
+  readonly worked: readonly string[];
+  /** The largest packet that the tunnel carries to the peer. Absent: no size is known to fail. */
+  readonly mtu?: number | undefined;
+}
+
+/** The pairs by the peer's node id, or by its host while the rows have no id. */
+export type SavedPairs = Readonly<Record<string, SavedPair>>;
+
 export interface PairEvidence {
   /** The address at which the tunnel has had a handshake with the peer. */
   readonly handshakeAt: string | undefined;
   /** What became of the path probes in plain frames. */
   readonly plainPath: "answers" | "lost" | undefined;
-  /** Whether the peer has been up for long enough to have a handshake. */
+  /** Whether the peer has been up for long enough to have a handshake at each of its addresses. */
   readonly isOverdue: boolean;
+  /** Whether `always` has just been set. Running traffic then gets time to move into the tunnel without loss. */
+  readonly isSwitching: boolean;
 }
 
 export function nextPair(before: Pair | undefined, own: Peer, peer: Peer, evidence: PairEvidence): Pair {
@@ -31,20 +45,24 @@ export function nextPair(before: Pair | undefined, own: Peer, peer: Peer, eviden
   const fixed = fixedStateOf(own, peer);
   if (fixed) return { state: fixed, addresses };
   const isLocal = mayShareNetwork(own, peer);
-  const mayBePrivate = isLocal && own.facts?.encryption !== "always";
+  const allowsPrivate = mayBePrivate(own, peer);
   let state = before?.state ?? "new";
   if (before?.state === "encrypted") {
-    if (!before.isForced || !mayBePrivate) return before;
+    if (!before.isForced || !allowsPrivate) return before;
     state = "plain";
   }
-  if (state === "private" && (!mayBePrivate || addresses !== before?.addresses)) state = isLocal ? "plain" : "new";
+  if (state === "private" && (!allowsPrivate || addresses !== before?.addresses)) state = isLocal ? "plain" : "new";
   if (state === "private") return { state, addresses };
-  if (state === "plain" && mayBePrivate && evidence.plainPath !== "lost")
+  if (state === "plain" && allowsPrivate && evidence.plainPath !== "lost")
     return { state: evidence.plainPath === "answers" ? "private" : state, addresses };
   if (evidence.handshakeAt !== undefined) {
     const isNear = isLocal && evidence.handshakeAt === peer.host;
-    if (isNear && mayBePrivate) return { state: "private", addresses };
+    if (isNear && allowsPrivate) return { state: "private", addresses };
     return { state: "encrypted", addresses, ...(isNear && { isForced: true }) };
+  }
+  if (isStrict(own) || isStrict(peer)) {
+    const maySwitch = evidence.isSwitching && own.key && peer.key && peer.isUp;
+    return { state: maySwitch ? state : "new", addresses };
   }
   const hasNoHope = evidence.isOverdue || !own.key || !peer.key;
   return { state: state === "new" && hasNoHope && mayBePlain(own, peer) ? "plain" : state, addresses };
@@ -57,11 +75,12 @@ export function ownHostOf({ addresses }: Pair): string | undefined {
 
 /** The state of a pair that needs no tunnel to decide. */
 export function fixedStateOf(own: Peer, peer: Peer): "plain" | "private" | undefined {
+  if (isStrict(own) || isStrict(peer)) return undefined;
   if (!own.facts || !peer.facts) return "plain";
   const { encryption } = own.facts;
   const isPublic = ({ host }: Peer): boolean => !isPrivateAddress(host) && !isInnerAddress(host);
   if (!mayShareNetwork(own, peer)) return encryption === "off" && isPublic(own) && isPublic(peer) ? "plain" : undefined;
-  return encryption === "always" || own.facts.isExposed || peer.facts.isExposed ? undefined : "private";
+  return own.facts.isExposed || peer.facts.isExposed ? undefined : "private";
 }
 
 /** Whether the user should know that the pair's frames are plain. */
@@ -73,6 +92,15 @@ export function isReadable({ state }: Pair, own: Peer, peer: Peer): boolean {
 
 export function isTunnelled({ state }: Pair): boolean {
   return state === "new" || state === "encrypted";
+}
+
+/** Whether the node's row has the mode `always`. */
+export function isStrict({ facts }: Peer): boolean {
+  return facts?.encryption === "always";
+}
+
+export function mayBePrivate(own: Peer, peer: Peer): boolean {
+  return mayShareNetwork(own, peer) && !isStrict(own) && !isStrict(peer);
 }
 
 export function mayShareNetwork(own: Peer, peer: Peer): boolean {

@@ -59,12 +59,15 @@ export function candidatesOf(own: Peer, peer: Peer, port: number, worked: readon
   const inVpn = mine.some(isOnVpn) && [own.host, peer.host].some(isOnVpn) ? ownAddrs.filter(isOnVpn) : [];
   const far = [...outsideAddrs, ...ownAddrs.filter((address) => !isPrivateAddress(address)), peer.host];
   // A node reports its own addresses, and this node writes them into commands.
-  const listed = [...inVpn, ...near, ...far]
-    .filter(
-      (address) => isAddress(address) && !/%/.test(address) && !isInnerAddress(address) && !mine.includes(address),
-    )
-    .filter((address) => mine.some((each) => isIpv6(each) === isIpv6(address)))
-    .map((address) => joinAddress(address, port));
+  const isUsable = (address: string): boolean =>
+    isAddress(address) &&
+    !/%/.test(address) &&
+    !isInnerAddress(address) &&
+    !mine.includes(address) &&
+    mine.some((each) => isIpv6(each) === isIpv6(address));
+  // A private address may belong to another network, so only one of them is tried before the advertised address.
+  const best = [near, far].flatMap((addresses) => addresses.find(isUsable) ?? []);
+  const listed = [...inVpn, ...best, ...near, ...far].filter(isUsable).map((address) => joinAddress(address, port));
   const isNear = (endpoint: string): boolean => near.includes(hostOfEndpoint(endpoint));
   return [...new Set([...worked.filter(isNear), ...worked, ...listed])];
 }

@@ -30,15 +30,17 @@ export interface TunnelPeer {
   readonly allowed: string;
   /** Where a new peer is tried first. WireGuard and paths.ts change it later, so it is not compared. */
   readonly endpoint?: string | undefined;
+  /** Set if the path to this peer needs a lower MTU than the device has. */
+  readonly mtu?: number | undefined;
 }
 
 export function isSameTunnel(a: Tunnel | undefined, b: Tunnel | undefined): boolean {
   if (!a || !b) return a === b;
   if (!isSameDevice(a, b) || a.mtu !== b.mtu || !isSameSet(a.vnis, b.vnis) || !isSameSet(a.sealed, b.sealed))
     return false;
-  return (
-    a.peers.size === b.peers.size && [...a.peers].every(([key, peer]) => b.peers.get(key)?.allowed === peer.allowed)
-  );
+  const isInB = ([key, { allowed, mtu }]: readonly [string, TunnelPeer]): boolean =>
+    b.peers.get(key)?.allowed === allowed && b.peers.get(key)?.mtu === mtu;
+  return a.peers.size === b.peers.size && [...a.peers].every(isInB);
 }
 
 export function isSameDevice(a: Tunnel, b: Tunnel): boolean {

@@ -1,5 +1,6 @@
 // Adds the tunnel to the tables that the kernel should have.
 
+import { without } from "../collections.js";
 import type { NetworkTable, Tables } from "../kernel.js";
 import { type Tunnel, vxlanBytes } from "./tables.js";
 
@@ -9,16 +10,24 @@ export interface PathPlan {
   readonly tunnel: Omit<Tunnel, "udpPort" | "vnis" | "isIntact"> | undefined;
   /** The destination of each host's frames. A host that is missing gets none. Undefined: each host is its own. */
   readonly destinations: ReadonlyMap<string, string> | undefined;
+  /** The hosts that need the tunnel and cannot have it. None of their frames are accepted. */
+  readonly blocked: ReadonlySet<string>;
   /** The largest VXLAN packet that fits all paths. */
   readonly mtu: number;
 }
 
-export const plainPaths: PathPlan = { tunnel: undefined, destinations: undefined, mtu: Number.POSITIVE_INFINITY };
+export const plainPaths: PathPlan = {
+  tunnel: undefined,
+  destinations: undefined,
+  blocked: new Set(),
+  mtu: Number.POSITIVE_INFINITY,
+};
 
 const noPeers = { mtu: 0, inner: "", isAliased: false, sealed: new Set<string>(), peers: new Map() };
 
 /** Also leads the frames for each host to its destination. */
-export function withTunnel(tables: Tables, { tunnel, destinations }: PathPlan): Tables {
+export function withTunnel(all: Tables, { tunnel, destinations, blocked }: PathPlan): Tables {
+  const tables = withoutPeers(all, blocked);
   const encrypted = [...tables.networks].filter(([, { port }]) => port.isEncrypted);
   const needed = tunnel ?? (encrypted.length > 0 ? noPeers : undefined);
   const networks = new Map([...tables.networks].map(([vni, table]) => [vni, redirected(table, destinations)]));
@@ -26,6 +35,11 @@ export function withTunnel(tables: Tables, { tunnel, destinations }: PathPlan): 
   const mtu = Math.max(needed.mtu, ...encrypted.map(([, { port }]) => port.mtu + vxlanBytes));
   const vnis = new Set(encrypted.map(([vni]) => vni));
   return { ...tables, networks, tunnel: { ...needed, udpPort: tables.firewall.udpPort, mtu, vnis, isIntact: true } };
+}
+
+function withoutPeers(tables: Tables, hosts: ReadonlySet<string>): Tables {
+  if (!tables.firewall || hosts.size === 0) return tables;
+  return { ...tables, firewall: { ...tables.firewall, peers: new Set(without(tables.firewall.peers, hosts)) } };
 }
 
 /** Keeps the results, because a comparison of two tables skips a map that is the same object. */

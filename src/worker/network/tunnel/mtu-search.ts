@@ -1,0 +1,43 @@
+// Finds the MTU of a tunnel path that silently drops large packets. The probes and their responses travel inside the
+// tunnel, so the search needs no ICMP from the routers on the way.
+
+import type { PathProbeTarget, SendProbes } from "../path-probe.js";
+import { vxlanBytes } from "./tables.js";
+
+/** WireGuard pads each packet to a multiple of this size. */
+const stepBytes = 16;
+/** @limit Networks: smallest MTU that the tunnel adapts to; WireGuard's headers add 60 or 80 */
+const mtuMin = 640;
+/** A path that drops jumbo frames is assumed to be Ethernet at best. */
+const mtuMax = 1_440;
+/** A size is too large only if it fails in this many rounds, so random packet loss does not lower the MTU. */
+const rounds = 3;
+
+/**
+ * Returns the largest VXLAN packet that reaches each target. A target is left out if its own size passes, or if the
+ * results are inconclusive. All sizes are sent at once, so a latency spike affects them equally.
+ */
+export async function searchMtus(
+  targets: readonly PathProbeTarget[],
+  sendProbes: SendProbes,
+): Promise<ReadonlyMap<PathProbeTarget, number>> {
+  const passed = new Map<PathProbeTarget, number>();
+  let open = targets;
+  for (let round = 0; round < rounds && open.length > 0; round += 1) {
+    const probes = open.flatMap((target) =>
+      sizesOf(target).flatMap((size) => (size >= (passed.get(target) ?? 0) ? { target, size } : [])),
+    );
+    const answers = await sendProbes(probes.map(({ target, size }) => ({ ...target, mtu: size - vxlanBytes })));
+    passed.clear();
+    for (const [at, { target, size }] of probes.entries()) if (answers[at] === "all") passed.set(target, size);
+    for (const [target, size] of passed) if (size === target.mtu + vxlanBytes) passed.delete(target);
+    open = [...passed.keys()];
+  }
+  return passed;
+}
+
+/** In ascending order. The last is the target's own size. */
+function sizesOf({ mtu }: PathProbeTarget): readonly number[] {
+  const steps = Array.from({ length: (mtuMax - mtuMin) / stepBytes + 1 }, (_, at) => mtuMin + at * stepBytes);
+  return [...steps.filter((size) => size < mtu + vxlanBytes), mtu + vxlanBytes];
+}

@@ -1,0 +1,244 @@
+// The state machine of the paths to all peers. A step advances each session (watch.ts) and each pair (pair.ts), and
+// derives the plan for the kernel (plan.ts). Pure: paths.ts makes the observations and carries out the effects.
+
+import type { PathHealth } from "../path-probe.js";
+import { defaultUdpPort } from "../tables.js";
+import type { Retry, Session } from "./commands.js";
+import { fixedStateOf, isStrict, mayShareNetwork, nextPair, type SavedPair, type SavedPairs } from "./pair.js";
+import { candidatesOf, hostOfEndpoint, type Peer } from "./peers.js";
+import { isSamePlan, type Link, planOf } from "./plan.js";
+import { type PathPlan, plainPaths } from "./wanted.js";
+import { handshakeMs, hasHadTime, isSilent, needsReset, newWatch, turned, type Watch, withSession } from "./watch.js";
+
+/** By this time after a handshake, a peer that sent unencrypted frames uses the tunnel too. */
+const sealMs = 60_000;
+/** Time between two reads of the sessions: while a handshake is awaited, while a peer is silent, and otherwise. */
+const pollMs = { eager: 500, busy: 2_000, idle: 10_000 };
+/** An unused tunnel that cannot be set up is tried again after this time. Under `always`, traffic waits for it. */
+const pauseMs = { usual: 300_000, strict: 30_000 };
+/** @limit Networks: known-good addresses that a node remembers per peer */
+const workedMax = 4;
+/** @limit Networks: absent peers that a node remembers as having had an encrypted path */
+const absentMax = 1_000;
+
+export interface PathsState {
+  /** This node's own row. It is kept while a large network is sent in parts. */
+  readonly own: Peer | undefined;
+  readonly links: readonly Link[];
+  /** The part that is saved for the next boot. It includes absent peers. */
+  readonly pairs: SavedPairs;
+  /** The same object until its content changes. */
+  readonly plan: PathPlan;
+  readonly udpPort: number;
+  /** Set while this node acts as if it could not encrypt. */
+  readonly pausedUntilMs?: number | undefined;
+  /** When this process first saw the mode `always`. */
+  readonly strictSinceMs?: number | undefined;
+  /** The time until the next read of the sessions. */
+  readonly pollMs: number;
+}
+
+export interface Observations {
+  readonly nowMs: number;
+  readonly nodeId: string | undefined;
+  readonly dataPathAddr: string;
+  /** Undefined: this node cannot encrypt. */
+  readonly publicKey: string | undefined;
+  /** The nodes in this node's networks, including itself. Undefined: it has no network. */
+  readonly nodes: readonly Peer[] | undefined;
+  readonly udpPort: number;
+  /** By public key. Undefined: they were not read for this step. */
+  readonly sessions: ReadonlyMap<string, Session> | undefined;
+  /** Whether the kernel refuses to set up the tunnel. */
+  readonly isRefused: boolean;
+  readonly healthOf: (host: string, isEncrypted: boolean) => PathHealth | undefined;
+  /** The addresses at which this node has reached a manager. */
+  readonly managerHosts: ((nodeId: string) => readonly string[]) | undefined;
+}
+
+export interface Step {
+  readonly state: PathsState;
+  /** Only a step with `sessions` has any. */
+  readonly retries: readonly Retry[];
+  /** Whether a session has vanished from the kernel. */
+  readonly isAltered: boolean;
+  /** The links that this step has encrypted, and those whose MTU it has lowered. */
+  readonly encrypted: readonly Link[];
+  readonly narrowed: readonly Link[];
+}
+
+export function initialState(pairs: SavedPairs): PathsState {
+  return { own: undefined, links: [], pairs, plan: plainPaths, udpPort: defaultUdpPort, pollMs: pollMs.idle };
+}
+
+export function step(before: PathsState, seen: Observations): Step {
+  const { nowMs, udpPort, sessions, nodes = [] } = seen;
+  const strictSinceMs = nodes.some(isStrict) ? (before.strictSinceMs ?? nowMs) : undefined;
+  const pausedUntilMs = nextPause(before, seen);
+  const row = ownRowOf(seen) ?? (seen.nodes && before.own);
+  const own = row && { ...row, key: pausedUntilMs === undefined ? seen.publicKey : undefined };
+  const isSwitching = strictSinceMs !== undefined && nowMs < strictSinceMs + handshakeMs;
+  const { links, retries } = own ? nextLinks(before, { ...seen, own, isSwitching }) : { links: [], retries: [] };
+  const plan = own ? planOf(own, links, nowMs) : planWithoutOwnRow(nodes);
+  const saved = ({ peer }: Link): SavedPair | undefined => savedPairOf(before, peer);
+  return {
+    state: {
+      own,
+      links,
+      udpPort,
+      pausedUntilMs,
+      strictSinceMs,
+      pairs: own ? pairsToSave(before.pairs, links) : before.pairs,
+      plan: isSamePlan(plan, before.plan) ? before.plan : plan,
+      pollMs: pollMsOf(links, seen),
+    },
+    retries,
+    isAltered: before.links.some(({ peer, watch }) => watch?.session && sessions && !sessions.has(peer.key ?? "")),
+    encrypted: links.filter((link) => link.pair.state === "encrypted" && saved(link)?.state !== "encrypted"),
+    narrowed: links.filter((link) => link.pair.mtu !== saved(link)?.mtu),
+  };
+}
+
+/** Takes the sessions right after the retries. A packet that came before a retry says nothing about the new address. */
+export function afterRetries(
+  state: PathsState,
+  retries: readonly Retry[],
+  sessions: ReadonlyMap<string, Session>,
+): PathsState {
+  const retried = new Map(retries.map(({ key }) => [key, sessions.get(key)]));
+  const links = state.links.map((link) => {
+    const session = retried.get(link.peer.key ?? "");
+    return link.watch && session ? { ...link, watch: { ...link.watch, session } } : link;
+  });
+  return { ...state, links };
+}
+
+function nextPause({ links, pausedUntilMs, strictSinceMs }: PathsState, seen: Observations): number | undefined {
+  const isInUse = ({ peer, pair }: Link): boolean => pair.state === "encrypted" || peer.hasEncryptedNetwork;
+  if (seen.sessions && seen.isRefused && !links.some(isInUse))
+    return seen.nowMs + (strictSinceMs === undefined ? pauseMs.usual : pauseMs.strict);
+  return pausedUntilMs !== undefined && seen.nowMs < pausedUntilMs ? pausedUntilMs : undefined;
+}
+
+function ownRowOf({ nodes = [], nodeId, dataPathAddr }: Observations): Peer | undefined {
+  return (
+    nodes.find(({ facts }) => facts && facts.nodeId === nodeId) ??
+    nodes.find(({ host, facts }) => !facts && host === dataPathAddr)
+  );
+}
+
+function planWithoutOwnRow(nodes: readonly Peer[]): PathPlan {
+  if (!nodes.some(isStrict)) return plainPaths;
+  return { ...plainPaths, destinations: new Map(), blocked: new Set(nodes.map(({ host }) => host)) };
+}
+
+interface Context extends Observations {
+  readonly own: Peer;
+  readonly isSwitching: boolean;
+}
+
+function nextLinks(before: PathsState, context: Context): { links: readonly Link[]; retries: readonly Retry[] } {
+  const { own, nodes = [], nowMs } = context;
+  const watches = new Map(before.links.flatMap(({ peer, watch }) => (watch ? [[peer.key, watch]] : [])));
+  const keys = new Set([own.key]);
+  const links: Link[] = [];
+  const retries: Retry[] = [];
+  for (const peer of nodes.filter(({ host }) => host !== own.host)) {
+    const saved = savedPairOf(before, peer);
+    const isWanted = (peer.hasEncryptedNetwork && own.hasEncryptedNetwork) || !fixedStateOf(own, peer);
+    if (!isWanted || !own.key || !peer.key || keys.has(peer.key)) {
+      links.push(nextLink(peer, saved, undefined, context));
+      continue;
+    }
+    keys.add(peer.key);
+    const { watch, retry } = nextWatch(peer, saved, watches.get(peer.key) ?? newWatch(nowMs), context);
+    links.push(nextLink(peer, saved, watch, context));
+    if (retry) retries.push(retry);
+  }
+  return { links, retries };
+}
+
+/** Reads the peer's session, and turns to its next address if it is silent. */
+function nextWatch(
+  peer: Peer,
+  pair: SavedPair | undefined,
+  before: Watch,
+  context: Context,
+): { readonly watch: Watch; readonly retry?: Retry } {
+  const { sessions, nowMs } = context;
+  if (!sessions) return { watch: before };
+  const { key = "", isUp } = peer;
+  const session = sessions.get(key);
+  const read = withSession(before, session, isUp, nowMs);
+  if (!session || nowMs < read.turnAtMs || !isSilent(read, isLost(peer, context), nowMs)) return { watch: read };
+  const watch = turned(read, nowMs);
+  const candidates = endpointsOf(peer, pair, context);
+  const endpoint = candidates[watch.turns % candidates.length] ?? session.endpoint;
+  const isReset = needsReset(watch, nowMs);
+  if (!isReset && endpoint === session.endpoint) return { watch };
+  return { watch, retry: { key, endpoint, isReset, allowed: session.allowed } };
+}
+
+function nextLink(peer: Peer, before: SavedPair | undefined, watch: Watch | undefined, context: Context): Link {
+  const { own, nowMs, healthOf, isSwitching } = context;
+  const heard = watch?.heard;
+  const plain = healthOf(peer.host, false)?.state;
+  const next = nextPair(before, own, peer, {
+    handshakeAt: heard && hostOfEndpoint(heard),
+    plainPath: plain && (plain === "none" ? "lost" : "answers"),
+    isOverdue: before?.state === "new" && watch !== undefined && isOverdue(peer, before, watch, context),
+    isSwitching,
+  });
+  const worked = [...new Set([...(heard ? [heard] : []), ...(before?.worked ?? [])])].slice(0, workedMax);
+  const mtus = [before?.mtu, healthOf(peer.host, true)?.tunnelMtu].filter((mtu) => mtu !== undefined);
+  const pair = { ...next, worked, ...(mtus.length > 0 && { mtu: Math.min(...mtus) }) };
+  const isChangingOver = pair.state === "encrypted" && (before?.state === "plain" || before?.state === "private");
+  return {
+    peer,
+    pair,
+    watch: watch && isChangingOver ? { ...watch, sealAtMs: nowMs + sealMs } : watch,
+    endpoint: watch && endpointsOf(peer, pair, context)[0],
+  };
+}
+
+function isOverdue(peer: Peer, pair: SavedPair, watch: Watch, context: Context): boolean {
+  if (!peer.isUp || !hasHadTime(watch, context.nowMs)) return false;
+  return watch.turns - watch.tried.turns >= endpointsOf(peer, pair, context).length;
+}
+
+function endpointsOf(peer: Peer, pair: SavedPair | undefined, context: Context): readonly string[] {
+  const { own, healthOf, managerHosts } = context;
+  const port = context.udpPort + 1;
+  // Two nodes that use their private network must not move to the internet.
+  const isPlainHere = pair?.state === "plain" && healthOf(peer.host, false)?.state !== "none";
+  if (pair?.state === "private" || (isPlainHere && mayShareNetwork(own, peer))) return [`${peer.host}:${port}`];
+  const dialled = (peer.facts && managerHosts?.(peer.facts.nodeId)) ?? [];
+  const facts = peer.facts && { ...peer.facts, outsideAddrs: [...peer.facts.outsideAddrs, ...dialled] };
+  return candidatesOf(own, { ...peer, facts }, port, pair?.worked ?? []);
+}
+
+function pollMsOf(links: readonly Link[], seen: Observations): number {
+  const silent = links.flatMap(({ peer, watch }) =>
+    peer.isUp && watch && isSilent(watch, isLost(peer, seen), seen.nowMs) ? watch : [],
+  );
+  if (silent.some(({ tried }) => seen.nowMs < tried.sinceMs + handshakeMs)) return pollMs.eager;
+  return silent.length > 0 ? pollMs.busy : pollMs.idle;
+}
+
+function isLost({ host }: Peer, { healthOf }: Observations): boolean {
+  return healthOf(host, true)?.state === "none";
+}
+
+function pairsToSave(before: SavedPairs, links: readonly Link[]): SavedPairs {
+  const present = Object.fromEntries(links.map(({ peer, pair }) => [idOf(peer), pair]));
+  const absent = Object.entries(before).filter(([id, { state }]) => state === "encrypted" && !(id in present));
+  return { ...Object.fromEntries(absent.slice(-absentMax)), ...present };
+}
+
+function savedPairOf({ pairs }: PathsState, peer: Peer): SavedPair | undefined {
+  return pairs[idOf(peer)] ?? pairs[peer.host];
+}
+
+function idOf({ host, facts }: Peer): string {
+  return facts?.nodeId ?? host;
+}
