@@ -1,7 +1,7 @@
 // Reads a host's links and routes. Pure.
 import { type Cidr, parseRange, startsIn } from "../../base/index.js";
 import { isPrivateAddress } from "../../model/index.js";
-import type { Host, Route, SystemFacts } from "./facts.js";
+import type { Context, Host, Route, SystemFacts } from "./facts.js";
 
 /** Whether every address of `inner` lies in `outer`. Each is a subnet or an address. */
 export function contains(outer: string, inner: string): boolean {
@@ -47,4 +47,8 @@ export function mtuOf(host: Host): number {
 /** Whether the host uses a public address, so that its traffic with the other hosts goes through the tunnel. */
 export function isPublic({ dataPathAddress, address }: Host): boolean {
   return ![dataPathAddress, address].every((each) => each === "" || isPrivateAddress(each));
+}
+
+export function needsTunnel(host: Host, { trafficEncryption }: Context): boolean {
+  return trafficEncryption === "always" || (trafficEncryption !== "off" && isPublic(host));
 }

@@ -64,7 +64,7 @@ export async function checkHosts(
 async function probe(reached: readonly Reached[], options: CheckOptions): Promise<Context> {
   const setting = settingOf(reached, options);
   const machines = new Map(setting.hosts.map((host, at) => [host, (reached[at] as Reached).target.machine]));
-  return { ...setting, probes: await probePorts(machines, setting.udpPort) };
+  return { ...setting, probes: await probePorts(machines, setting.udpPort, setting.trafficEncryption === "always") };
 }
 
 /** For a daemon behind TCP, whose host runs no command for the caller. */

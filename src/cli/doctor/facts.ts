@@ -56,6 +56,8 @@ export interface SystemFacts {
   readonly savedFastPaths: readonly string[];
   /** Skep's firewall lets only these peers send to this UDP port. */
   readonly guard: { readonly port: number; readonly peers: readonly string[] } | undefined;
+  /** The peers whose frames this host accepts only through the tunnel. */
+  readonly tunnelPeers?: readonly string[];
   /** The host's clock is ahead of the caller's by a time between these two. */
   readonly clockAheadMs: readonly [min: number, max: number];
   readonly isClockSynchronized: boolean | undefined;
@@ -97,7 +99,7 @@ export interface Path {
   /** `filtered`: the packets reached the host's device, and its firewall dropped them. */
   readonly tcp: "open" | "filtered" | "lost" | undefined;
   readonly udp: "open" | "filtered" | "lost";
-  /** The way to the tunnel's port. Absent: both hosts have private addresses. */
+  /** The way to the tunnel's port. Absent: the hosts need no tunnel. */
   readonly tunnel?: "open" | "filtered" | "lost";
   /** The largest packet that arrived, with its IP header. */
   readonly largestBytes: number;

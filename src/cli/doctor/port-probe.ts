@@ -15,7 +15,12 @@ const sizeMax = 65_535;
 /** The listeners of an interrupted check end after this time. */
 const listenSeconds = { base: 120, forEachHost: 3 };
 
-export async function probePorts(machines: ReadonlyMap<Host, Machine>, udpPort: number): Promise<PortProbes> {
+/** `isStrict`: hosts with private addresses use the tunnel too. */
+export async function probePorts(
+  machines: ReadonlyMap<Host, Machine>,
+  udpPort: number,
+  isStrict: boolean,
+): Promise<PortProbes> {
   const all = [...machines.keys()];
   const token = randomBytes(8).toString("hex");
   const skipped = new Map<Host, string>();
@@ -49,6 +54,7 @@ export async function probePorts(machines: ReadonlyMap<Host, Machine>, udpPort: 
     const targets = [
       ...peers.map(({ dataPathAddress }) => `udp:${dataPathAddress}:${udpPort}`),
       ...peers.filter(isPublic).map(({ address }) => `udp:${address}:${udpPort + 1}`),
+      ...(isStrict ? peers : []).map(({ dataPathAddress }) => `udp:${dataPathAddress}:${udpPort + 1}`),
       ...peers.filter(({ isManager }) => isManager).map((peer) => `tcp:${managerAddress(host, peer)}`),
       ...others(host).map((address) => `tcp:${address}`),
     ];
@@ -68,7 +74,7 @@ export async function probePorts(machines: ReadonlyMap<Host, Machine>, udpPort: 
       .filter((from) => from !== to)
       .map((from) => {
         const dial = dialsOf.get(from)?.get(managerAddress(from, to));
-        return pathOf({ from, to, number: all.indexOf(from), udpPort }, dial, arrivals);
+        return pathOf({ from, to, number: all.indexOf(from), udpPort, isStrict }, dial, arrivals);
       });
   });
   const dials = able().flatMap((from) =>
@@ -123,8 +129,16 @@ export function readArrivals(stdout: string): ReadonlyMap<string, number> {
   return arrivals;
 }
 
+interface Probed {
+  readonly from: Host;
+  readonly to: Host;
+  readonly number: number;
+  readonly udpPort: number;
+  readonly isStrict?: boolean;
+}
+
 export function pathOf(
-  { from, to, number, udpPort }: { readonly from: Host; readonly to: Host; readonly number: number; udpPort: number },
+  { from, to, number, udpPort, isStrict }: Probed,
   dial: Dial | undefined,
   arrivals: ReadonlyMap<string, number>,
 ): Path {
@@ -146,6 +160,6 @@ export function pathOf(
     tcp: to.isManager ? tcp : undefined,
     udp,
     largestBytes,
-    ...([from, to].some(isPublic) && { tunnel }),
+    ...((isStrict || [from, to].some(isPublic)) && { tunnel }),
   };
 }

@@ -61,6 +61,7 @@ if [ "$(id -u)" = 0 ]; then
     part saved-fast-path sh -c "grep -Rls '^table netdev skep-fast-' /etc/nftables.conf /etc/nftables /etc/nftables.d /etc/sysconfig/nftables.conf; true"
   part guard nft list chain ip skep c_guard
   part peers nft list set ip skep peers
+  part sealed nft list set inet skep sealed
   if has ip && has unshare; then
     trial namespaces true
     trial vxlan ip link add trial type vxlan id 1 dstport 4789
@@ -130,6 +131,7 @@ export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): 
     nft: text("nft"),
     savedFastPaths: linesOf(text("saved-fast-path")),
     guard: guardedPort === undefined ? undefined : { port: Number(guardedPort), peers },
+    tunnelPeers: text("sealed")?.match(/\d+(\.\d+){3}/g) ?? [],
     // `date` drops the fraction of a second.
     clockAheadMs: [end * 1_000 - endedMs, (start + 1) * 1_000 - startedMs],
     isClockSynchronized: parts.has("synchronized") ? text("synchronized") === "yes" : undefined,

@@ -200,6 +200,41 @@ describe("several hosts", () => {
     expect(faultsOf([p1, p2], { paths: [path(p1, p2, there), path(p2, p1, back)] })).toEqual(matching(faults));
   });
 
+  test.each([
+    ["open", "filtered", []],
+    ["lost", "open", [/h1 failure udp-blocked.*4790\/udp/, /h2 failure udp-blocked/]],
+  ] as const)("under `always`, only the tunnel's port counts: %s", (tunnel, udp, faults) => {
+    for (const [a, b] of [
+      [p1, p2],
+      [h1, goodHost(2)],
+    ] as const) {
+      const paths = [path(a, b, { tunnel, udp }), path(b, a, { tunnel, udp })];
+      expect(faultsOf([a, b], { paths, trafficEncryption: "always" })).toEqual(matching([...faults]));
+    }
+  });
+
+  test("a narrow path is no finding if the tunnel adapts to it", () => {
+    const paths = [path(p1, p2, { tunnel: "open", largestBytes: 1400 })];
+    expect(faultsOf([p1, p2], { paths })).toEqual([]);
+    expect(faultsOf([p1, p2], { paths, trafficEncryption: "off" })).toEqual(matching([/mtu-path/]));
+  });
+
+  test.each([
+    [{ meta: { key: "iifname" } }, "skw0", []],
+    [{ payload: { protocol: "udp", field: "dport" } }, 4789, []],
+    [{ payload: { protocol: "udp", field: "dport" } }, 4790, [/h1 failure tunnel-closed.*inet own in.*"skw0" accept/]],
+    [{ payload: { protocol: "tcp", field: "dport" } }, 4789, [/tunnel-closed/]],
+  ])("the tunnel and an input chain that accepts only %j %s", (left, right, faults) => {
+    const place = { family: "inet", table: "own" };
+    const nftables = [
+      { chain: { ...place, name: "in", hook: "input", policy: "drop" } },
+      { rule: { ...place, chain: "in", expr: [{ match: { op: "==", left, right } }, { accept: null }] } },
+    ];
+    const nft = JSON.stringify({ nftables });
+    expect(faultsOf([{ ...p1, nft }, p2])).toEqual(matching(faults));
+    expect(faultsOf([{ ...h1, nft }, goodHost(2)]), "a private network needs no tunnel").toEqual([]);
+  });
+
   test("eleven senders make one finding", () => {
     const senders = Array.from({ length: 11 }, (_, at) => goodHost(at + 2));
     const paths = senders.map((from) => path(from, h1, { udp: "lost", largestBytes: 0 }));

@@ -1,9 +1,10 @@
-// Nodes on the internet, whose firewalls open only the ports in docs/guides/providers.md. So 4789/udp is closed.
+// Nodes on the internet, whose firewalls open only the ports in docs/guides/networks.md. So 4789/udp is closed.
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import type { Diagnostic } from "../../../src/cli/doctor/diagnostic.js";
 import { needs } from "../../support/programs.js";
 import { documentedPorts, sh, startFirewalld, startUfw } from "../support/firewalls.js";
-import { web } from "../support/index.js";
+import { type Host, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { docker, page, soon, taskOn } from "../support/plain-containers.js";
 import { startTopology, type Topology } from "../support/topologies/index.js";
@@ -13,6 +14,7 @@ const programs = ["ufw", "firewalld", "dbus-daemon", "wireguard-go", "wg"];
 
 onRealHosts(...needs(programs, "the tunnel between a manager with ufw and a worker with firewalld"), () => {
   let topology: Topology;
+  let restartFirewalld: () => Promise<void>;
   const manager = () => topology.host(1);
   const worker = () => topology.host(2);
 
@@ -29,7 +31,7 @@ onRealHosts(...needs(programs, "the tunnel between a manager with ufw and a work
     topology = await startTopology([{ kind: "public" }, { kind: "public" }], { images: [web("1")] });
     // At boot, the firewall starts before the engine.
     await Promise.all(topology.all.map((host) => host.engine.stop()));
-    await Promise.all([
+    [, restartFirewalld] = await Promise.all([
       startUfw(manager(), documentedPorts("manager", "internet")),
       startFirewalld(worker(), documentedPorts("worker", "internet")),
     ]);
@@ -49,11 +51,43 @@ onRealHosts(...needs(programs, "the tunnel between a manager with ufw and a work
     await untilTrafficPasses();
   });
 
-  test("passes a user's nftables input chain that has the guide's rule", async () => {
-    const rule = 'iifname "skw0" accept';
-    const own = "iifname lo accept; ct state established,related accept; udp dport 4790 accept";
-    const chain = `chain input { type filter hook input priority 0; policy drop; ${own}; ${rule}; }`;
-    await sh(worker(), `nft 'table inet own { ${chain}; }'`);
+  test("carries it after a restart of firewalld, which forgets Skep's interfaces", async () => {
+    await restartFirewalld();
     await untilTrafficPasses();
+    for (const host of topology.all) expect(await firewallFindings(host)).toEqual([]);
+  });
+
+  test("doctor finds the tunnel in a closed zone, and its fix works", async () => {
+    await sh(worker(), "firewall-cmd --zone=public --change-interface=skw0");
+    const findings = await firewallFindings(worker());
+    expect(findings).toMatchObject([{ Code: "tunnel-closed" }]);
+    await sh(worker(), findings[0]?.Remedy?.replace("Run: ", "") ?? "");
+    await untilTrafficPasses();
+    expect(await firewallFindings(worker())).toEqual([]);
+  });
+
+  test("passes a default-drop nftables ruleset with the guide's rules, and doctor names a missing one", async () => {
+    const chain = (hook: string, rules: string) =>
+      `chain ${hook} { type filter hook ${hook} priority 0; policy drop; ${rules}; };`;
+    const input = chain("input", "iifname lo accept; ct state established,related accept; udp dport 4790 accept");
+    const forward = chain(
+      "forward",
+      'iifname "skep0" accept; oifname "skep0" accept; iifname "skn*" oifname "skn*" accept',
+    );
+    await sh(worker(), `nft 'table inet own { ${input} ${forward} }'`);
+    const rule = 'iifname "skw0" accept';
+    expect(await firewallFindings(worker())).toMatchObject([{ Remedy: `Add this rule to that chain: ${rule}` }]);
+    await sh(worker(), `nft 'add rule inet own input ${rule}'`);
+    await untilTrafficPasses();
+    expect(await firewallFindings(worker())).toEqual([]);
   });
 });
+
+async function firewallFindings(host: Host): Promise<readonly Diagnostic[]> {
+  const { stdout } = await host.skep(["doctor", "--format", "json"], { mayFail: true });
+  const findings = stdout
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line) as Diagnostic);
+  return findings.filter(({ Check, Severity }) => Check === "firewall" && Severity !== "ok");
+}

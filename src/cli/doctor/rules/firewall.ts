@@ -1,8 +1,10 @@
 // The rules for a host's firewall. The probes show whether it lets the ports in.
 import { closedNftChains, plural } from "../../../base/index.js";
+import { needsTunnel } from "../addresses.js";
 import { type CheckResult, failure, orOk, warning } from "../diagnostic.js";
 import type { Context, Host } from "../facts.js";
 import { iptablesRules, isUsersTable, nftRules } from "./firewall-listings.js";
+import { chainsThatDrop } from "./inbound.js";
 import { overlayRules } from "./overlay-rules.js";
 
 export function firewall(host: Host, context: Context): readonly CheckResult[] {
@@ -13,7 +15,7 @@ export function firewall(host: Host, context: Context): readonly CheckResult[] {
   try {
     if (host.nft === undefined) problems.push(unread("nft list ruleset"));
     rules.push(...nftRules(host.nft ?? ""));
-    problems.push(...closedChains(host.nft ?? ""));
+    problems.push(...closedChains(host.nft ?? ""), ...closedToTunnel(host, context));
   } catch {
     problems.push(unread("nft -j list ruleset"));
   }
@@ -60,6 +62,22 @@ function closedChains(listing: string): readonly CheckResult[] {
       const message = `The nft chain ${chain} drops forwarded packets, so published ports and outbound connections fail`;
       return failure("forward-closed", message, `Add these rules to that chain: ${nftAccepts}`);
     });
+}
+
+/** The input chains that drop decrypted frames, which enter the host again on the tunnel's device and the VXLAN port. */
+function closedToTunnel({ nft = "", tunnelPeers = [] }: Host, context: Context): readonly CheckResult[] {
+  const { hosts, udpPort } = context;
+  const isInUse = tunnelPeers.length > 0;
+  if (!isInUse && !(hosts.length > 1 && hosts.some((each) => needsTunnel(each, context)))) return [];
+  // Skep opens iptables itself, and firewalld once the node has joined.
+  return chainsThatDrop({ iptables: "", nft }, { protocol: "udp", port: udpPort, device: "skw0" }).flatMap((chain) => {
+    const isFirewalld = chain.includes(" firewalld ");
+    if (isFirewalld && !isInUse) return [];
+    const remedy = isFirewalld
+      ? "Run: firewall-cmd --permanent --zone=trusted --change-interface=skw0 && firewall-cmd --reload"
+      : 'Add this rule to that chain: iifname "skw0" accept';
+    return failure("tunnel-closed", `Traffic from the WireGuard tunnel is dropped by ${chain}`, remedy);
+  });
 }
 
 /** The command that opens a port such as `2377/tcp` in this host's kind of firewall. */

@@ -1,8 +1,10 @@
-// Follows a stranger's first TCP packet through the input chains of a host. A probe cannot do that on a single host.
+// Follows a stranger's first packet through the input chains of a host. A probe cannot do that on a single host.
 // Where a rule is not understood, the packet gets the benefit of the doubt.
 import { getOrInsert, isRecord, parseOutput } from "../../../base/index.js";
 
 export interface Packet {
+  /** TCP when absent. */
+  readonly protocol?: "tcp" | "udp";
   readonly port: number;
   readonly device: string;
 }
@@ -23,6 +25,7 @@ interface Rule {
 type Chains = ReadonlyMap<string, readonly Rule[]>;
 
 const depthMax = 30;
+const protocolNumbers: Readonly<Record<string, number>> = { tcp: 6, udp: 17 };
 
 /** The chains that drop the packet, as a user finds them. Throws if `nft` is no JSON. */
 export function chainsThatDrop(
@@ -73,10 +76,10 @@ function iptablesDrops(listing: string, packet: Packet): readonly string[] {
   return (verdictOf(chains, "INPUT") ?? policy) === "drop" ? ["the iptables chain INPUT"] : [];
 }
 
-function optionHolds(flag: string, value: string, { port, device }: Packet): Holds {
+function optionHolds(flag: string, value: string, { protocol = "tcp", port, device }: Packet): Holds {
   const values = value.split(",");
   if (["-m", "--comment", "-s", "--syn"].includes(flag)) return flag === "-s" ? undefined : true;
-  if (flag === "-p") return value === "tcp" || value === "6";
+  if (flag === "-p") return value === protocol || Number(value) === protocolNumbers[protocol];
   if (flag === "-i") return value.endsWith("+") ? device.startsWith(value.slice(0, -1)) : value === device;
   if (flag === "--ctstate" || flag === "--state") return values.includes("NEW");
   if (flag === "--dst-type") return values.includes("LOCAL");
@@ -138,15 +141,15 @@ function nftRulesOf(table: string, expr: readonly unknown[], packet: Packet): re
   ];
 }
 
-function matchHolds(key: string, right: unknown, { port, device }: Packet): Holds {
-  if (/^(udp|sctp|icmp|icmpv6|igmp|ip6) /.test(key)) return false;
+function matchHolds(key: string, right: unknown, { protocol = "tcp", port, device }: Packet): Holds {
+  if (/^(tcp|udp|sctp|icmp|icmpv6|igmp|ip6) /.test(key) && !key.startsWith(protocol)) return false;
   const values: Readonly<Record<string, string | number>> = {
-    "tcp dport": port,
+    [`${protocol} dport`]: port,
     "th dport": port,
     "meta iifname": device,
     "meta iif": device,
-    "meta l4proto": "tcp",
-    "ip protocol": "tcp",
+    "meta l4proto": protocol,
+    "ip protocol": protocol,
     "meta nfproto": "ipv4",
     "ct state": "new",
     "ct status": "",
@@ -161,7 +164,7 @@ function includes(right: unknown, value: string | number): boolean {
   if (Array.isArray(set)) return set.some((each) => includes(each, value));
   if (Array.isArray(range)) return range[0] <= value && value <= range[1];
   if (typeof right === "string" && right.endsWith("*")) return String(value).startsWith(right.slice(0, -1));
-  return right === value || (value === "tcp" && right === 6);
+  return right === value || (typeof right === "number" && right === protocolNumbers[value]);
 }
 
 function keyOf(left: unknown): string {

@@ -1,7 +1,7 @@
 // The rules for the ways between hosts: ports that are taken or blocked, and packets that are too large.
 import { plural } from "../../../base/index.js";
 import { isPrivateAddress } from "../../../model/index.js";
-import { isPublic, mtuOf } from "../addresses.js";
+import { isPublic, mtuOf, needsTunnel } from "../addresses.js";
 import { type CheckResult, failure, ok, orOk, someOf, warning } from "../diagnostic.js";
 import { type Context, type Host, isMember, noIpv4Text, type Path } from "../facts.js";
 import { openPortText } from "./firewall.js";
@@ -12,7 +12,7 @@ export function ports(host: Host, context: Context): readonly CheckResult[] {
   const inbound = probes.paths.filter(({ to }) => to === host);
   const dials = probes.dials.filter(({ from }) => from === host);
   const isEncrypted = context.trafficEncryption !== "off";
-  const udp = isEncrypted && isPublic(host) ? udpPort + 1 : udpPort;
+  const udp = needsTunnel(host, context) ? udpPort + 1 : udpPort;
   const own = [...(host.isManager ? [`${host.tcpPort}/tcp`] : []), `${udp}/udp`];
   // With a public host among them, two hosts with private addresses may be in different networks.
   const isApart = ({ from, udp: result }: Path): boolean =>
@@ -21,14 +21,19 @@ export function ports(host: Host, context: Context): readonly CheckResult[] {
     context.hosts.some(isPublic) &&
     !isPublic(from) &&
     !isPublic(host);
-  const plain = inbound.filter((path) => (path.tunnel === undefined || !isEncrypted) && !isApart(path));
+  const plain = inbound.filter(
+    (path) =>
+      (path.tunnel === undefined || !isEncrypted) &&
+      !isApart(path) &&
+      !host.tunnelPeers?.includes(path.from.dataPathAddress),
+  );
   const problems = [
     ...(isMember(host)
       ? []
       : [...new Set([...own, `${udpPort}/udp`])].filter((port) => host.boundPorts.has(port)).map(taken)),
     ...blocked("tcp", `${host.address}:${host.tcpPort}`, host, inbound),
     ...blocked("udp", `${host.dataPathAddress}:${udpPort}`, host, plain),
-    ...(isEncrypted && isPublic(host) ? tunnelBlocked(host, context) : []),
+    ...(needsTunnel(host, context) ? tunnelBlocked(host, context, isApart) : []),
     ...dials.flatMap(({ address, isOpen }) => {
       const remedy = "Check that the manager is running, and open that port in its firewall and in the network";
       return isOpen ? [] : failure("tcp-blocked", `${host.name} cannot reach the manager at ${address}/tcp`, remedy);
@@ -52,8 +57,12 @@ export function ports(host: Host, context: Context): readonly CheckResult[] {
   return orOk(problems, results.join(". ") || `${alone}No other host was probed`);
 }
 
-/** The tunnel needs only one open direction. A pair whose plain frames arrive works without it, unencrypted. */
-function tunnelBlocked(host: Host, { probes, udpPort }: Context): readonly CheckResult[] {
+/** The tunnel needs only one open direction. Under `auto`, a pair whose plain frames arrive works without it. */
+function tunnelBlocked(
+  host: Host,
+  { probes, udpPort, trafficEncryption }: Context,
+  isApart: (path: Path) => boolean,
+): readonly CheckResult[] {
   const back = ({ from }: Path): Path | undefined =>
     probes.paths.find((path) => path.from === host && path.to === from);
   const closed = probes.paths.filter(
@@ -65,6 +74,11 @@ function tunnelBlocked(host: Host, { probes, udpPort }: Context): readonly Check
   const readable = closed.filter((path) => !cut.includes(path) && !sharesRange(path.from, host));
   const address = `${host.address}:${udpPort + 1}`;
   const asUdp = (path: Path): Path => ({ ...path, udp: path.tunnel ?? "lost" });
+  if (trafficEncryption === "always") {
+    // A private address says nothing about the way from another network.
+    const tested = closed.filter((path) => isPublic(host) || !(isPublic(path.from) || isApart(path)));
+    return blocked("udp", address, host, tested.map(asUdp));
+  }
   return [
     ...blocked("udp", address, host, failed.map(asUdp)),
     ...blocked("udp", address, host, readable.map(asUdp)).map(({ Message, Remedy = "" }) =>
@@ -105,13 +119,16 @@ function blocked(
   });
 }
 
-export function mtu(host: Host, { hosts, probes }: Context): readonly CheckResult[] {
+export function mtu(host: Host, { hosts, probes, trafficEncryption }: Context): readonly CheckResult[] {
   const own = mtuOf(host);
   if (own === 0) return [];
   const problems: CheckResult[] = [];
   // New networks get the smallest MTU of all nodes.
   const wanted = Math.min(...hosts.map(mtuOf).filter(Boolean));
-  const open = probes.paths.filter(({ to, udp }) => to === host && udp === "open");
+  // The tunnel finds the MTU of its paths itself.
+  const isTunnelled = ({ from, tunnel }: Path): boolean =>
+    tunnel === "open" && trafficEncryption !== "off" && (trafficEncryption === "always" || !sharesRange(from, host));
+  const open = probes.paths.filter((path) => path.to === host && path.udp === "open" && !isTunnelled(path));
   const narrow = open.filter(({ largestBytes }) => largestBytes < wanted);
   if (narrow.length > 0) {
     const largest = Math.min(...narrow.map(({ largestBytes }) => largestBytes));

@@ -48,7 +48,7 @@ function memberResults({ status, info, nodes }: SkepFacts, listed?: readonly Pro
     );
   }
   if (Member !== undefined && Member.Leader === undefined) {
-    const remedy = `Check that the managers are running at ${Member.Managers.join(", ")}`;
+    const remedy = `Check that the managers are running at ${Member.Managers.join(", ")}. If one has a new address, run 'skep swarm join' with that address`;
     problems.push(failure("no-session", "The node is not connected to a manager", remedy));
   }
   // The node knows these before its manager does.
