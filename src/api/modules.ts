@@ -187,6 +187,8 @@ export interface SwarmNode {
   init(options: InitOptions): Promise<string>;
   /** Resolves when the node has its certificate and its first session. */
   join(options: JoinOptions): Promise<void>;
+  /** Whether this node is a member without a session. `join` then tells it a manager's new address. */
+  isStranded?(): boolean;
   /** The volumes and folders whose home this node is. */
   onlyCopies?(): readonly string[];
   /** Leaves the swarm and deletes its data. The API has already refused what needs force. */

@@ -1,12 +1,13 @@
 // One membership in a swarm while it runs: the worker always, and the manager runtime while the node is a manager. That
 // depends on the certificate's role, which follows the role that the leader reports.
 
-import type { SwarmNodeState } from "../api/index.js";
+import type { JoinOptions, SwarmNodeState } from "../api/index.js";
 import { timeoutSignal } from "../base/host/index.js";
 import { deferred, type Environment, messageOf, Scope, SwarmError, settledWithin } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
+import { type Pki, parseJoinToken } from "../manager/ca/index.js";
 import type { Control } from "../manager/control/index.js";
 import type { Manager } from "../manager/index.js";
 import {
@@ -47,6 +48,8 @@ const handOverMs = 1_000;
 const removeTimeoutMs = 60_000;
 /** How long a manager that leaves asks the others to remove it. */
 const leaveTimeoutMs = 5_000;
+/** How long a manager may take to respond at an address that the user has given. */
+const newAddressMs = 8_000;
 
 export interface MemberOptions {
   readonly bootId: string;
@@ -57,6 +60,7 @@ export interface MemberOptions {
 export interface MemberModules extends Environment, Partial<WorkerHost> {
   readonly record: MembershipRecord;
   readonly identity: NodeIdentity;
+  readonly pki: Pick<Pki, "digest">;
   readonly connector: Connector;
   readonly interfaces: Interfaces;
   /** Already started if the node is a manager. */
@@ -185,6 +189,31 @@ export class Member {
 
   get identity(): NodeIdentity {
     return this.#modules.identity;
+  }
+
+  /** Whether a join names this swarm at an address that the node does not dial yet, and changes no address of its own. */
+  onlyAddsAddress({ joinToken, remoteAddrs, advertiseAddr, dataPathAddr }: JoinOptions): boolean {
+    const { identity, connector, pki } = this.#modules;
+    const { root } = identity.current;
+    // During a root rotation, a node trusts two roots.
+    const digests = [root, ...root.split(/(?=-----BEGIN )/)].map((pem) => pki.digest(pem));
+    const dialled = connector.managers.map((addr) => identity.alternateAddresses.get(addr) ?? addr);
+    return (
+      digests.includes(parseJoinToken(joinToken).digest) &&
+      remoteAddrs.some((addr) => !dialled.includes(addr)) &&
+      ["", this.membership.advertiseAddr].includes(advertiseAddr) &&
+      ["", this.membership.dataPathAddr].includes(dataPathAddr)
+    );
+  }
+
+  /** Saves the address, if another manager of this swarm presents its certificate there. */
+  async addManagerAddress(addr: string, signal: AbortSignal): Promise<boolean> {
+    const { identity, connector, record } = this.#modules;
+    const nodeId = await managerAt(addr, identity.current, AbortSignal.any([signal, timeoutSignal(newAddressMs)]));
+    if (nodeId === undefined || nodeId === this.membership.nodeId) return false;
+    if (!this.#alternateAddresses.use(nodeId, addr)) connector.add(addr);
+    await record.write();
+    return true;
   }
 
   /** Resolves after the first session. */

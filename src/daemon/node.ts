@@ -28,6 +28,9 @@ import type { State, SwarmMembership } from "./storage/state.js";
  * @limit Requests: timeout for `swarm join`, which then continues in the background
  */
 const joinWaitMs = 20_000;
+/** @limit Nodes: manager addresses that a member tries for one `swarm join` */
+const newAddressesMax = 8;
+const sessionPollMs = 100;
 /** The first wait between two tries to start the node as a member. */
 const retryFirstMs = 100;
 const retryMaxMs = 30_000;
@@ -35,6 +38,8 @@ const retryMaxMs = 30_000;
 const texts = {
   alreadyMember:
     'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.',
+  noSessionYet:
+    "The manager's address was saved, but no leader has accepted this node yet. It keeps trying: see 'skep system status'.",
   notMember: "This node is not part of a swarm",
   notLocked: "swarm is not locked",
   notManager: "This node is not a manager: only a manager can force a new cluster.",
@@ -83,6 +88,10 @@ export class LocalNode implements SwarmNode {
 
   onlyCopies(): readonly string[] {
     return this.member?.onlyCopies ?? [];
+  }
+
+  isStranded(): boolean {
+    return this.member?.isConnected === false;
   }
 
   async relayTask(taskId: string, request: ForwardedRequest): Promise<ApiResponse> {
@@ -233,6 +242,9 @@ export class LocalNode implements SwarmNode {
    * certificate. If that or its first session takes longer than the caller waits, the attempt continues.
    */
   async join(options: JoinOptions): Promise<void> {
+    const { member } = this;
+    if (member && !member.isConnected && member.onlyAddsAddress(options))
+      return this.#reconnect(member, options.remoteAddrs);
     this.#becomePending(options.advertiseAddr);
     const { clock, log } = this.#modules;
     const { signal } = this.#attempt;
@@ -248,6 +260,24 @@ export class LocalNode implements SwarmNode {
       if (hasTimedOut && !signal.aborted) log.error("joining the swarm failed", { error: messageOf(error) });
     });
     await Promise.race([joined, timeout]);
+  }
+
+  /** Tells a member without a session where a manager is now, and waits for the session. Nothing restarts. */
+  async #reconnect(member: Member, addrs: readonly string[]): Promise<void> {
+    const { clock } = this.#modules;
+    const { signal } = this.#attempt;
+    const deadlineMs = clock.monotonic() + joinWaitMs;
+    const tried = addrs.slice(0, newAddressesMax);
+    const added = await Promise.all(tried.map((addr) => member.addManagerAddress(addr, signal)));
+    if (!added.includes(true)) {
+      const cause = `No manager of this swarm responds at ${tried.join(", ")}: check the address and the firewall.`;
+      throw new SwarmError("Unavailable", `${cause} ${texts.alreadyMember}`);
+    }
+    while (!member.isConnected) {
+      if (this.#phase.kind === "error") throw new SwarmError("Unavailable", this.#phase.error);
+      if (clock.monotonic() >= deadlineMs) throw new SwarmError("Unavailable", texts.noSessionYet);
+      await sleep(clock, sessionPollMs, signal);
+    }
   }
 
   async #join(options: JoinOptions, isInBackground: () => boolean): Promise<void> {

@@ -161,8 +161,9 @@ function addressPool(body: Reader): Pick<InitOptions, "defaultAddressPool" | "su
 
 async function join(call: Call): Promise<ApiResponse> {
   const body = readBody(call.request, "JoinRequest");
-  refuseMember(call);
-  await call.shared.modules.node.join(joinOptions(body, call));
+  const { node } = call.shared.modules;
+  if (!node.isStranded?.()) refuseMember(call);
+  await node.join(joinOptions(body, call));
   return done();
 }
 

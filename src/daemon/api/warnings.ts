@@ -21,9 +21,11 @@ export function withoutManagers(managers: readonly string[], network: readonly N
   const hosts = managers.map(hostOf);
   const mayBeDown = network.some(({ lostPeer }) => lostPeer !== undefined && hosts.includes(lostPeer));
   const check = `Check that a manager is running at ${managers.join(", ")}, and that this node can reach it.`;
+  const moved =
+    "If a manager has a new address, run 'skep swarm join --token TOKEN NEW-ADDRESS' here, which restarts nothing.";
   const recovery =
     "If every manager is permanently lost, run 'skep swarm leave --force' here, which keeps the volumes, and 'skep system restore' with a backup.";
-  return [`${check} ${recovery}`, ...(mayBeDown ? [] : network.map(({ text }) => text))];
+  return [`${check} ${moved} ${recovery}`, ...(mayBeDown ? [] : network.map(({ text }) => text))];
 }
 
 function taskStatusText(summary: TaskSummary | undefined): string {

@@ -65,6 +65,17 @@ export class AlternateAddresses {
     if (this.#isDue) this.#wake.notify();
   }
 
+  /** Dials the manager at this address from now on. False: the manager is unknown. */
+  use(nodeId: string, address: string): boolean {
+    const manager = this.#known.find((known) => known.nodeId === nodeId);
+    if (!manager) return false;
+    this.#modules.log.info("reaching a manager at another address", { manager: manager.addr, address });
+    const isDetoured = address !== manager.addr;
+    const worked = [...new Set([...(isDetoured ? [address] : []), ...manager.worked])].slice(0, workedMax);
+    this.#store(this.#known.map((known) => (known === manager ? { ...known, isDetoured, worked } : known)));
+    return true;
+  }
+
   /** Runs until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, record, isConnected } = this.#modules;
@@ -80,7 +91,7 @@ export class AlternateAddresses {
 
   /** Takes the first address that answers, so a node returns to the advertised address. */
   async #check({ nodeId, addr, otherAddrs, worked }: ManagerAddresses, signal: AbortSignal): Promise<void> {
-    const { alternateAddresses, managerAt, tunnelHostsOf, log } = this.#modules;
+    const { alternateAddresses, managerAt, tunnelHostsOf } = this.#modules;
     const learnt = tunnelHostsOf(nodeId).map((host) => joinAddress(host, splitAddress(addr).port));
     const all = [...new Set([addr, ...worked, ...(this.#unlisted ? [this.#unlisted] : []), ...otherAddrs, ...learnt])];
     const answers = async (each: string): Promise<boolean> =>
@@ -90,16 +101,8 @@ export class AlternateAddresses {
     const tries = all.map((each) => ({ each, answer: answers(each) }));
     for (const { each, answer } of tries) {
       if (!(await answer)) continue;
-      if (each === current) return;
-      log.info("reaching a manager at another address", { manager: addr, address: each });
-      const isDetoured = each !== addr;
-      const found = {
-        isDetoured,
-        worked: [...new Set([...(isDetoured ? [each] : []), ...worked])].slice(0, workedMax),
-      };
-      this.#store(
-        this.#known.map((known) => (known.nodeId === nodeId && known.addr === addr ? { ...known, ...found } : known)),
-      );
+      const isStillListed = this.#known.some((known) => known.nodeId === nodeId && known.addr === addr);
+      if (each !== current && isStillListed) this.use(nodeId, each);
       return;
     }
   }

@@ -80,6 +80,12 @@ export class Connector {
     if (this.#last !== undefined && addr === "") this.#moveToEnd(this.#last);
   }
 
+  /** Adds a manager that this node has not heard of. The leader's next list replaces it. */
+  add(addr: string): void {
+    this.#managers = [...new Set([addr, ...this.#managers])].slice(0, managersMax);
+    this.#modules.changed(this.#managers);
+  }
+
   /** The leader sent its state. */
   follow({ managers, reconnectSpreadMs = 0 }: Pick<SessionState, "managers" | "reconnectSpreadMs">): void {
     this.#spreadMs = reconnectSpreadMs;
