@@ -53,6 +53,11 @@ onRealHosts("servers at several providers", () => {
         await untilProblems(topology, []);
       });
 
+      test("large orders pass a path that silently drops large packets", async () => {
+        await topology.internet.narrow(home, 1_400);
+        await order(topology, manager);
+      });
+
       test("with encryption off, the worker at home stays in the tunnel, because nothing else reaches it", async () => {
         await skep(manager, "swarm update --traffic-encryption off");
         expect(await isReadable(topology, manager)).toBe(false);

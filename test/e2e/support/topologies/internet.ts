@@ -88,6 +88,18 @@ export class Internet extends Switch {
     return this.#writeFirewall();
   }
 
+  /** Drops larger UDP packets from and to the host's public IPv4 address, and sends no ICMP. */
+  narrow(host: Host, bytesMax: number): Promise<void> {
+    const rule = (end: string) => `ip ${end} ${this.publicAddress(host)} ip protocol udp ip length > ${bytesMax} drop;`;
+    this.#closed.set(`${host.name} mtu`, ["saddr", "daddr"].map(rule));
+    return this.#writeFirewall();
+  }
+
+  /** The router to which the host's eth0 leads. */
+  routerOf(host: Host): Namespaces {
+    return this.#endsOf(host.number)[0]?.router ?? this.namespaces;
+  }
+
   /** From now on, drops this share of the packets between hosts. The result counts the dropped packets. */
   async losePackets(percent: number): Promise<() => Promise<number>> {
     this.isSlow = true;
