@@ -1,7 +1,6 @@
 // Finds the MTU of a tunnel path that silently drops large packets. The probes and their responses travel inside the
 // tunnel, so the search needs no ICMP from the routers on the way.
 
-import type { PathProbeTarget, SendProbes } from "../path-probe.js";
 import { vxlanBytes } from "./tables.js";
 
 /** WireGuard pads each packet to a multiple of this size. */
@@ -17,15 +16,15 @@ const rounds = 3;
  * Returns the largest VXLAN packet that reaches each target. A target is left out if its own size passes, or if the
  * results are inconclusive. All sizes are sent at once, so a latency spike affects them equally.
  */
-export async function searchMtus(
-  targets: readonly PathProbeTarget[],
-  sendProbes: SendProbes,
-): Promise<ReadonlyMap<PathProbeTarget, number>> {
-  const passed = new Map<PathProbeTarget, number>();
+export async function searchMtus<Target extends { readonly mtu: number }>(
+  targets: readonly Target[],
+  sendProbes: (targets: readonly Target[]) => Promise<readonly ("all" | "small" | "none")[]>,
+): Promise<ReadonlyMap<Target, number>> {
+  const passed = new Map<Target, number>();
   let open = targets;
   for (let round = 0; round < rounds && open.length > 0; round += 1) {
     const probes = open.flatMap((target) =>
-      sizesOf(target).flatMap((size) => (size >= (passed.get(target) ?? 0) ? { target, size } : [])),
+      sizesOf(target.mtu).flatMap((size) => (size >= (passed.get(target) ?? 0) ? { target, size } : [])),
     );
     const answers = await sendProbes(probes.map(({ target, size }) => ({ ...target, mtu: size - vxlanBytes })));
     passed.clear();
@@ -37,7 +36,7 @@ export async function searchMtus(
 }
 
 /** In ascending order. The last is the target's own size. */
-function sizesOf({ mtu }: PathProbeTarget): readonly number[] {
+function sizesOf(mtu: number): readonly number[] {
   const steps = Array.from({ length: (mtuMax - mtuMin) / stepBytes + 1 }, (_, at) => mtuMin + at * stepBytes);
   return [...steps.filter((size) => size < mtu + vxlanBytes), mtu + vxlanBytes];
 }
