@@ -41,9 +41,9 @@ export function daemonPage(): string {
   );
 }
 
-function nounBlocks({ name, about, details, verbs }: Noun): readonly string[] {
+function nounBlocks({ name, about, details, verbs, flags }: Noun): readonly string[] {
   const blocks = verbs.toSorted(byName).flatMap((verb) => verbBlocks("###", `skep ${name}`, verb));
-  return [`## skep ${name}`, summary(about), fenced("text", details), ...blocks];
+  return [`## skep ${name}`, summary(about), fenced("text", details), flags ? flagsTable(flags) : "", ...blocks];
 }
 
 function verbBlocks(level: string, parent: string, verb: Verb): readonly string[] {

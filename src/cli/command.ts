@@ -66,6 +66,12 @@ export interface Noun {
   /** Follows `about` on the command's own help page. It is not wrapped. */
   readonly details?: string;
   readonly verbs: readonly Verb[];
+  /** They come before the verb, which gets them with its own flags. */
+  readonly flags?: FlagTable;
+  /** Replaces 125. */
+  readonly flagErrorCode?: number;
+  /** What to use in place of an unsupported `VERB`, `--FLAG` or `VERB --FLAG`. */
+  readonly alternatives?: ReadonlyMap<string, string>;
 }
 
 type Declared<F extends FlagTable> = Omit<Verb, "flags" | "run"> & {

@@ -10,7 +10,7 @@ import { chooseClient } from "./context.js";
 import { CliError, FlagError, UnknownFlagError } from "./errors.js";
 import { list, text, toggle } from "./flags/basic.js";
 import type { FlagValues } from "./flags/flag.js";
-import { parseLine } from "./flags/parse.js";
+import { type ParseOptions, parseLine } from "./flags/parse.js";
 import { refuseUnknownToDaemon } from "./flags/since.js";
 import { commandsPage, helpPage, usageLine } from "./help.js";
 import { defaultHost, namedHost } from "./host.js";
@@ -62,7 +62,9 @@ async function dispatch(argv: readonly string[], io: Io): Promise<number> {
       [didYouMean(suggestions), dockerCommand(first, resolveHost(values, io))],
     );
   }
-  return runNoun(noun, rest, values, io);
+  return runNoun(noun, rest, values, io).catch((error: unknown) => {
+    throw error instanceof FlagError && noun.flagErrorCode ? new CliError(error.message, noun.flagErrorCode) : error;
+  });
 }
 
 /** The hidden command for the shells' scripts. Flags such as `-H` count if the line contains them. */
@@ -81,15 +83,25 @@ function parseGlobal(argv: readonly string[]): ReturnType<typeof parseLine<typeo
 
 async function runNoun(noun: Noun, argv: readonly string[], globals: Globals, io: Io): Promise<number> {
   const path = [program, noun.name];
-  const { args } = withUsage({ path: path.join(" "), use: "" }, () => parseLine({}, argv, { stopAtArgument: true }));
+  const refuseUnsupported = (use: string): void => {
+    const instead = noun.alternatives?.get(use);
+    if (instead) throw new CliError(`'${path.join(" ")} ${use}' is not supported. ${instead}.`);
+  };
+  const { values, args } = withUsage({ path: path.join(" "), use: "" }, () =>
+    parseLine(noun.flags ?? {}, argv, { stopAtArgument: true, onUnknown: refuseUnsupported }),
+  );
   const [first, ...rest] = args;
   if (first === undefined) return print(io, nounPage(noun, path.join(" ")));
   const found = findVerb(noun.verbs, first);
   if (found === undefined) {
+    refuseUnsupported(first);
     const docker = dockerCommand(`${noun.name} ${first}`, resolveHost(globals, io));
     throw unknownCommand([...path, first], path, [didYouMean(nearest(first, commandNames(noun.verbs))), docker]);
   }
-  return runVerb(found, [...path, found.name], rest, globals, io);
+  return runVerb(found, [...path, found.name], rest, globals, io, {
+    values,
+    onUnknown: (flag) => refuseUnsupported(`${found.name} ${flag}`),
+  });
 }
 
 async function runVerb(
@@ -98,6 +110,7 @@ async function runVerb(
   argv: readonly string[],
   globals: Globals,
   io: Io,
+  { values, ...options }: ParseOptions & { readonly values?: object } = {},
 ): Promise<number> {
   if (verb.raw !== undefined) return verb.raw(argv, io);
   const page = {
@@ -114,13 +127,15 @@ async function runVerb(
     },
     usage: usageLine(page),
   };
-  const line = withUsage(page, () => parseLine(verb.flags, argv, { stopAtArgument: verb.stopAtArgument ?? false }));
+  const line = withUsage(page, () =>
+    parseLine(verb.flags, argv, { ...options, stopAtArgument: verb.stopAtArgument ?? false }),
+  );
   if (line.help) return print(io, help.page);
   checkArity(verb.args, line.args.length, page);
   const client = await chooseClient(globals, io);
   if (verb.anyEngine !== true) await requireSkep(client, io);
   await refuseUnknownToDaemon(path.slice(1).join(" "), Object.keys(line.values), client);
-  return (await verb.run({ flags: line.values, args: line.args, io, client, help })) ?? 0;
+  return (await verb.run({ flags: { ...values, ...line.values }, args: line.args, io, client, help })) ?? 0;
 }
 
 function resolveHost({ host }: Globals, { env }: Io): string {
@@ -195,9 +210,11 @@ function topPage(io: Io): string {
 }
 
 function nounPage(noun: Noun, path: string): string {
-  return commandsPage({ path, about: description(noun) }, [
-    { title: "Commands", commands: noun.verbs.toSorted(byName) },
-  ]);
+  return commandsPage(
+    { path, about: description(noun) },
+    [{ title: "Commands", commands: noun.verbs.toSorted(byName) }],
+    noun.flags,
+  );
 }
 
 function description({ about, details }: Noun | Verb): string {

@@ -4,19 +4,7 @@ import type { Noun } from "./command.js";
 
 /** Commands of docker 28 for things that Skep leaves to the engine. They work on Skep's socket. */
 const dockerOnlyCommands = new Set([
-  ...[
-    "attach",
-    "build",
-    "builder",
-    "buildx",
-    "checkpoint",
-    "commit",
-    "compose",
-    "container",
-    "context",
-    "cp",
-    "create",
-  ],
+  ...["attach", "build", "builder", "buildx", "checkpoint", "commit", "container", "context", "cp", "create"],
   ...["diff", "events", "exec", "export", "history", "image", "images", "import", "inspect", "kill", "load", "login"],
   ...["logout", "logs", "manifest", "pause", "plugin", "port", "ps", "pull", "push", "rename", "restart", "rm", "rmi"],
   ...["run", "save", "search", "start", "stats", "stop", "tag", "top", "trust", "unpause", "update", "wait"],

@@ -1,6 +1,6 @@
 /**
  * Parses and merges Compose files according to the Compose specification, and converts them to swarm objects. Files and
- * variables are passed in as arguments. The CLI loads this area only for `skep stack`.
+ * variables are passed in as arguments. The CLI loads this area only for `skep stack` and `skep compose`.
  *
  * Invariants:
  * Y1  Every error and warning about a file gives the file, line and key.
@@ -21,5 +21,6 @@ export type { StackService } from "./convert/service.js";
 export { convertStack, type Stack } from "./convert/stack.js";
 export { type LoadOptions, loadProject, type Project } from "./load.js";
 export { ComposeError, Warnings } from "./messages.js";
+export { outlineOf, type ServiceOutline } from "./outline.js";
 export { printProject } from "./print.js";
 export { analyzeTakeover, type Takeover } from "./takeover.js";

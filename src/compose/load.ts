@@ -1,15 +1,26 @@
 // From the command line to one merged Compose file: finds the files, the variables, the name and the profiles.
 import { Budget } from "./budget.js";
 import { ComposeError, quoted, refuse, suggestion, Warnings } from "./messages.js";
-import { folderOf, resolvePath } from "./paths.js";
 import { type Quirk, withoutIgnoredKeys } from "./quirks.js";
-import { mergeDocuments, parseFiles, type ReadContext, readDotenvFiles, withDotenv } from "./read/documents.js";
+import { mergeDocuments, parseFiles, type ReadContext, readDotenvFiles } from "./read/documents.js";
 import { Files, type ReadFile } from "./read/files.js";
 import { Includes } from "./read/includes.js";
-import { interpolate, type Lookup } from "./read/interpolate.js";
+import { interpolate } from "./read/interpolate.js";
+import { locateProject } from "./read/locate.js";
 import { normalize } from "./read/normalize.js";
 import { checkSources } from "./schema/project.js";
-import { child, entriesOf, itemsOf, mapChildren, scalarText, type Tree, withKeys } from "./tree.js";
+import {
+  child,
+  entriesOf,
+  itemsOf,
+  mapChildren,
+  mapTexts,
+  type Plain,
+  scalarText,
+  type Tree,
+  toTree,
+  withKeys,
+} from "./tree.js";
 
 export interface LoadOptions {
   /** Empty: `COMPOSE_FILE`, otherwise the usual file names in the working folder. */
@@ -20,6 +31,13 @@ export interface LoadOptions {
   readonly envFiles?: readonly string[] | undefined;
   readonly profiles?: readonly string[] | undefined;
   readonly skipsInterpolation?: boolean | undefined;
+  /** Follows Docker Compose: searches the parent directories, and names the project after its directory. */
+  readonly findsProject?: boolean;
+  readonly projectFolder?: string | undefined;
+  /** Services that the command line names. Their profiles are enabled. */
+  readonly targets?: readonly string[];
+  /** Keys from flags, by service. They are merged like a last file. */
+  readonly overrides?: ReadonlyMap<string, Plain>;
 }
 
 export interface ReloadOptions {
@@ -32,6 +50,7 @@ export interface Project {
   readonly name: string | undefined;
   /** In the long form, with only the services that the profiles switch on. */
   readonly tree: Tree;
+  readonly allServices: Tree | undefined;
   /** The keys of the other services. */
   readonly inactive: readonly string[];
   /** Those of them that have `build`, which another build may use. */
@@ -65,15 +84,11 @@ export async function loadProject(
     includes: new Includes(again?.parsed),
     isActive: () => true,
   };
-  const sourceOf = (path: string) => ({ path: path === "-" ? path : resolvePath(workingFolder, path) });
-  const envFiles = (options.envFiles ?? []).map(sourceOf);
-  const paths = options.paths.length > 0 ? options.paths : await defaultPaths(await withDotenv(envFiles, start), start);
-  const sources = paths.map(sourceOf);
-  const folder = folderOf(resolvePath(workingFolder, paths[0] ?? "-"));
-  const lookup = await withDotenv(envFiles, { ...start, folder });
+  const { paths, override, sources, envFiles, folder, lookup } = await locateProject(options, start);
   const documents = await parseFiles(sources, start);
-  const name = options.name ?? (lookup("COMPOSE_PROJECT_NAME") || projectNameIn(documents, { ...start, lookup }));
-  const profiles = options.profiles ?? lookup("COMPOSE_PROFILES")?.match(/[^\s,]+/g) ?? [];
+  const named = options.name ?? (lookup("COMPOSE_PROJECT_NAME") || projectNameIn(documents, { ...start, lookup }));
+  const name = named ?? (options.findsProject ? fittedName(folder.split("/").at(-1) ?? "") : undefined);
+  const profiles = [...(options.profiles ?? lookup("COMPOSE_PROFILES")?.match(/[^\s,]+/g) ?? [])];
   const reading: ReadContext = {
     ...start,
     folder,
@@ -81,7 +96,13 @@ export async function loadProject(
     lookup: (variable) => (variable === "COMPOSE_PROJECT_NAME" ? name : lookup(variable)),
     isActive: (service) => isActive(activeProfiles(service), profiles),
   };
-  const merged = await mergeDocuments(documents, reading);
+  let merged = await mergeDocuments(documents, reading);
+  const { targets = [], overrides = new Map<string, Plain>() } = options;
+  const needed = [...targets, ...overrides.keys()]
+    .map((key) => serviceIn(merged, key))
+    .filter((service) => !reading.isActive(service));
+  profiles.push(...needed.flatMap(activeProfiles));
+  if (needed.length + overrides.size > 0) merged = await mergeDocuments([...documents, documentOf(overrides)], reading);
   // `docker stack config` prints a file of version 3 without this check.
   if (child(merged, "version") === undefined) checkSources(merged);
   warnOfUnknown(profiles, merged, warnings);
@@ -91,7 +112,6 @@ export async function loadProject(
   const inactive = entriesOf(all).flatMap(([key]) => (child(services, key) ? [] : [key]));
   const inactiveBuilds =
     all && mapChildren(all, (each) => (child(each, "build") && !reading.isActive(each) ? each : undefined));
-  const override = options.paths.length === 0 && overrideNames.includes(paths[1] ?? "") ? paths[1] : undefined;
   const reload = (rereading: ReloadOptions): Promise<Project> =>
     loadProject(
       { ...options, paths: rereading.skipsOverride ? paths.filter((path) => path !== override) : paths },
@@ -101,6 +121,7 @@ export async function loadProject(
   return {
     name,
     tree: normalize(withKeys(merged, { services }), name),
+    allServices: all,
     inactive,
     inactiveBuilds,
     reading,
@@ -109,20 +130,15 @@ export async function loadProject(
   };
 }
 
-const defaultFileNames = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
-const overrideNames = defaultFileNames.map((name) => name.replace(".", ".override."));
+function serviceIn(project: Tree, key: string): Tree {
+  const service = child(child(project, "services"), key);
+  if (service === undefined) throw new ComposeError(`no such service: ${key}`);
+  return service;
+}
 
-async function defaultPaths(lookup: Lookup, { files, folder }: ReadContext): Promise<readonly string[]> {
-  const listed = lookup("COMPOSE_FILE");
-  if (listed) return listed.split(":");
-  const firstOf = async (names: readonly string[]): Promise<readonly string[]> => {
-    for (const name of names) if (await files.exists(resolvePath(folder, name))) return [name];
-    return [];
-  };
-  const main = await firstOf(defaultFileNames);
-  if (main.length === 0)
-    throw new ComposeError(`${folder} has no compose.yaml: specify a Compose file with --compose-file`);
-  return [...main, ...(await firstOf(overrideNames))];
+function documentOf(overrides: ReadonlyMap<string, Plain>): Tree {
+  const tree = toTree({ file: "the command line", line: 0, key: "" }, { services: Object.fromEntries(overrides) });
+  return mapTexts(tree, (text) => text.split("$").join("$$"));
 }
 
 function projectNameIn(documents: readonly Tree[], reading: ReadContext): string | undefined {
@@ -130,12 +146,15 @@ function projectNameIn(documents: readonly Tree[], reading: ReadContext): string
   const name = given && interpolate(scalarText(given) ?? "", given.place, reading);
   if (given === undefined || !name) return undefined;
   if (/^[a-zA-Z0-9][\w-]*$/.test(name)) return name;
-  // Compose makes the same name, so the stack finds the volumes of the project.
-  const fitted = name
+  return fittedName(name) || refuse(given.place, `must consist of letters, digits, _ and -, not ${quoted(name)}`);
+}
+
+/** Compose makes the same name, so the stack finds the volumes of the project. */
+function fittedName(name: string): string {
+  return name
     .toLowerCase()
     .replace(/[^\w-]/g, "")
     .replace(/^[_-]+/, "");
-  return fitted || refuse(given.place, `must consist of letters, digits, _ and -, not ${quoted(name)}`);
 }
 
 const activeProfiles = (service: Tree): string[] =>

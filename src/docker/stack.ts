@@ -5,6 +5,21 @@ export { stackLabel } from "../model/index.js";
 /** The image of a service as its Compose file names it. */
 export const stackImageLabel = "com.docker.stack.image";
 
+export const composeProjectLabel = "com.docker.compose.project";
+export const composeServiceLabel = "com.docker.compose.service";
+/** A container label with the `container_name` of its Compose file. */
+export const containerNameLabel = "skep.stack.container-name";
+
+/** The name that Docker Compose would give the container. Undefined: it is not in a Compose project. */
+export function containerNameOf(
+  labels: Readonly<Record<string, string>> | null | undefined,
+  slot: number,
+): string | undefined {
+  const { [composeProjectLabel]: project, [composeServiceLabel]: service, [containerNameLabel]: own } = labels ?? {};
+  if (project === undefined || service === undefined) return undefined;
+  return own !== undefined && slot <= 1 ? own : `${project}-${service}-${Math.max(1, slot)}`;
+}
+
 /** One node in the response of `/skep/v1/stacks/{name}/volumes/prune`. */
 export interface NodeVolumesReport {
   readonly NodeID: string;

@@ -1,4 +1,4 @@
-import type { RunStatus } from "../../../src/docker/index.js";
+import type { RunStatus, ServiceSpec } from "../../../src/docker/index.js";
 import "../operations.js";
 
 interface CreatedExec {
@@ -33,6 +33,12 @@ declare module "../operations.js" {
         /** Lets the command write to data that running tasks write. */
         ShareData?: boolean;
       };
+      answer: { ID: string; ReadOnly: string[] };
+      status: 201;
+    };
+    /** Like `run`, with the same fields, but takes the job's settings from `Spec`. The service does not change. */
+    "POST /services/{id}/run-spec": {
+      body: { Spec: ServiceSpec; Cmd?: string[] };
       answer: { ID: string; ReadOnly: string[] };
       status: 201;
     };

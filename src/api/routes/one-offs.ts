@@ -1,33 +1,57 @@
 // /skep/v1/services/{id}/run and /skep/v1/runs/{id}/…: a command in a fresh task. Its streams are those of an exec.
 
 import { SwarmError } from "../../base/index.js";
-import { toJson } from "../../docker/index.js";
+import { toJson, withoutCleared } from "../../docker/index.js";
 import { ExecCommand } from "../../gen/skep/v1/exec.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findService, readOnlyPathsOf, runSpecOf, specOf, validateRunData } from "../../manager/control/index.js";
-import { acceptFindings, permissionDenied } from "../../model/index.js";
-import { changesService, runsCommand, startsTasks } from "../access/deployer-rules.js";
+import { acceptFindings, isTerminal, permissionDenied, stateOf, validateService } from "../../model/index.js";
+import { changesService, type DeployerRule, runsCommand, startsTasks } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
+import { readBody } from "../decode/body.js";
 import { decodeRun, decodeSize } from "../decode/exec.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
+import { invalid } from "../texts.js";
 import { leaderPart } from "../to-leader.js";
 import { withNodeFacts } from "../volumes/validation.js";
 import { createExec, ownerOf } from "./exec.js";
+import { specOfRequest } from "./services.js";
+
+const runsSpec: DeployerRule = {
+  ...changesService,
+  specs: (call) => ({ stored: startsTasks.specs?.(call).stored ?? [], asked: specIn(call) }),
+};
 
 export const oneOffRoutes: readonly Route[] = [
+  atLeader("POST", "/skep/v1/services/{id}/run-spec", ["run", "service", "deploy", runsSpec], (call) =>
+    create(call, specIn(call)),
+  ),
   atLeader("POST", "/skep/v1/services/{id}/run", ["run", "service", "exec", startsTasks], create),
   atLeader("POST", "/skep/v1/runs/{id}/renew", ["stream", "service", "exec", changesService], renew),
   atLeader("POST", "/skep/v1/runs/{id}/attach", ["stream", "service", "exec", runsCommand], attach),
   atLeader("DELETE", "/skep/v1/runs/{id}", ["stream", "service", "exec", changesService], remove),
 ];
 
-async function create(call: LeaderCall): Promise<ApiResponse> {
+function specIn({ request, version }: LeaderCall): ServiceSpec {
+  const body = readBody(request, "ExecConfig").object("Spec");
+  if (!body) throw invalid("Spec is required");
+  const spec = withoutCleared(specOfRequest(request, version, body));
+  validateService(spec);
+  return spec;
+}
+
+async function create(call: LeaderCall, given?: ServiceSpec): Promise<ApiResponse> {
   const { control, request, id } = call;
   const command = decodeRun(request);
-  const spec = runSpecOf(control.view, findService(control.view, id));
-  acceptFindings(await withNodeFacts(call, (facts) => validateRunData(spec, command, facts)));
-  const ID = await control.services.run(request.id, id, command, ownerOf(request.caller));
+  const service = findService(control.view, id);
+  const spec = given ?? runSpecOf(control.view, service);
+  // A tool that only ever runs on demand has no task whose data its default command could corrupt.
+  const isAlone =
+    given && ![...control.view.table("task").by("service", service.id)].some((task) => !isTerminal(stateOf(task)));
+  if (!isAlone) acceptFindings(await withNodeFacts(call, (facts) => validateRunData(spec, command, facts)));
+  const ID = await control.services.run(request.id, id, command, ownerOf(request.caller), given);
   return jsonText(toJson({ ID, ReadOnly: readOnlyPathsOf(control.view, ID) }), 201);
 }
 

@@ -7,6 +7,7 @@ import { access } from "./access/index.js";
 import { audit } from "./audit.js";
 import { backup } from "./backups/index.js";
 import { completion } from "./completion.js";
+import { compose } from "./compose/index.js";
 import { daemon } from "./daemon.js";
 import { doctor } from "./doctor.js";
 import { image } from "./images/index.js";
@@ -31,6 +32,7 @@ export const nouns: readonly Noun[] = [
   access,
   backup,
   completion,
+  compose,
   config,
   image,
   job,
@@ -55,6 +57,7 @@ export const commonCommands: readonly CommandLine[] = [
   { name: "doctor", about: "Check that a host is ready to run Skep" },
   { name: "swarm init", about: "Create a swarm on this host" },
   { name: "node add", about: "Add hosts to the swarm over SSH" },
+  { name: "compose up", about: "Run a project that was written for Docker Compose" },
   { name: "stack deploy", about: "Deploy or update a stack from a Compose file" },
   { name: "stack rollback", about: "Roll back a stack to an earlier release" },
   { name: "service ls", about: "List services" },

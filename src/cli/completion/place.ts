@@ -40,8 +40,8 @@ export function completeWords(tree: CommandTree, words: readonly string[]): Comp
 
 const help: Candidate = { word: "help", about: "Help about any command" };
 
-function completeNoun({ verbs }: Noun, words: readonly string[]): Completion {
-  const line = walk({}, words, true);
+function completeNoun({ verbs, flags = {} }: Noun, words: readonly string[]): Completion {
+  const line = walk(flags, words, true);
   if ("next" in line) return line.next;
   return line.args.length === 1 ? { candidates: commandsIn(verbs) } : completeVerb(verbs, line.args);
 }

@@ -12,6 +12,8 @@ export interface ParsedLine<F extends FlagTable> {
 export interface ParseOptions {
   /** Flags end at the first argument, because the rest belongs to the container. */
   readonly stopAtArgument?: boolean;
+  /** Gets `--name` or `-n`, and may throw a more helpful error. */
+  readonly onUnknown?: (flag: string) => void;
 }
 
 /** @throws FlagError with docker's text */
@@ -20,21 +22,21 @@ export function parseLine<F extends FlagTable>(
   argv: readonly string[],
   options: ParseOptions = {},
 ): ParsedLine<F> {
-  return new LineParser(table, argv, options.stopAtArgument ?? false).parse() as ParsedLine<F>;
+  return new LineParser(table, argv, options).parse() as ParsedLine<F>;
 }
 
 class LineParser {
   private readonly table: FlagTable;
   private readonly rest: string[];
-  private readonly stopAtArgument: boolean;
+  private readonly options: ParseOptions;
   private readonly values: Record<string, unknown> = {};
   private readonly args: string[] = [];
   private help = false;
 
-  constructor(table: FlagTable, argv: readonly string[], stopAtArgument: boolean) {
+  constructor(table: FlagTable, argv: readonly string[], options: ParseOptions) {
     this.table = table;
     this.rest = [...argv];
-    this.stopAtArgument = stopAtArgument;
+    this.options = options;
   }
 
   parse(): ParsedLine<FlagTable> {
@@ -44,7 +46,7 @@ class LineParser {
       else if (word.startsWith("-") && word !== "-") this.readShort(word.slice(1), word);
       else {
         this.args.push(word);
-        if (this.stopAtArgument) break;
+        if (this.options.stopAtArgument) break;
       }
     }
     this.args.push(...this.rest);
@@ -56,6 +58,7 @@ class LineParser {
     if (name === "" || name.startsWith("-")) throw new FlagError(`bad flag syntax: --${word}`);
     const found = Object.hasOwn(this.table, name) ? this.table[name] : undefined;
     if (found === undefined) {
+      this.options.onUnknown?.(`--${name}`);
       if (name !== "help") throw new UnknownFlagError(name, [...Object.keys(this.table), "help"]);
       this.help = true;
     } else if (after.length > 0) this.set(name, found, after.join("="));
@@ -68,6 +71,7 @@ class LineParser {
     const after = letters.slice(1);
     const [name, found] = Object.entries(this.table).find(([, { short }]) => short === letter) ?? [];
     if (name === undefined || found === undefined) {
+      this.options.onUnknown?.(`-${letter}`);
       if (letter !== "h") throw new FlagError(`unknown shorthand flag: '${letter}' in ${word}`);
       this.help = true;
       return;

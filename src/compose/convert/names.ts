@@ -1,4 +1,10 @@
 // The names of a stack's objects in the swarm. Compose allows names that a swarm refuses.
+import {
+  type ContainerSpec,
+  composeProjectLabel,
+  composeServiceLabel,
+  containerNameLabel,
+} from "../../docker/index.js";
 import { networkRowHash } from "../../model/index.js";
 import { resourceName, type Scope } from "./scope.js";
 import type { Value } from "./value.js";
@@ -12,6 +18,18 @@ export const payloadNameOf = (payload: Value): string =>
   toValidName(resourceName(payload).replace(/[^\w.-]/g, "-"), 64);
 
 export const dnsLabel = (name: string): string => toValidName(name.replace(/[^\w-]/g, "-"), 63);
+
+/** Docker Compose ignores containers without its config-hash and oneoff labels, so those are never set. */
+export function withComposeLabels(
+  container: ContainerSpec,
+  key: string,
+  { name, root, defaults }: Scope,
+): ContainerSpec {
+  if (defaults !== "compose") return container;
+  const own = root.at("services").at(key).at("container_name").text;
+  const labels = { [composeProjectLabel]: name, [composeServiceLabel]: key, ...(own && { [containerNameLabel]: own }) };
+  return { ...container, Labels: { ...container.Labels, ...labels } };
+}
 
 const hashLength = 8;
 

@@ -11,7 +11,7 @@ import {
 import { restartConditions } from "../schema/deploy.js";
 import { convertContainer } from "./container.js";
 import type { Dependency } from "./dependencies.js";
-import { serviceNameOf } from "./names.js";
+import { serviceNameOf, withComposeLabels } from "./names.js";
 import { convertAttachments } from "./networks.js";
 import { convertPorts, type TakenPorts } from "./ports.js";
 import type { PullPolicy } from "./pull-policy.js";
@@ -28,6 +28,8 @@ export interface StackService {
   readonly spec: ServiceSpec;
   readonly dependencies: readonly Dependency[];
   readonly pullPolicy?: PullPolicy | undefined;
+  /** A spec with the build of its tag that the service gets, in place of the one that it runs. */
+  readonly currentBuild?: ServiceSpec;
   /** Set when a build has decided the image, so that no registry is asked. */
   readonly isPinned?: boolean;
   /** Only for the job of a `pre_start` step: the service that waits for it. */
@@ -49,7 +51,7 @@ export async function convertService(key: string, role: Role, scope: Scope): Pro
   const service = scope.root.at("services").at(key);
   const deploy = service.at("deploy");
   const logging = service.at("logging");
-  const container = await convertContainer(key, service, scope);
+  const container = withComposeLabels(await convertContainer(key, service, scope), key, scope);
   const Mode = convertMode(service, role);
   const isJob = Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
   const Networks = convertAttachments(service, role, scope);

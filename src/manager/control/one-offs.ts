@@ -16,6 +16,7 @@ import {
   replicasOf,
   satisfiesAll,
   stableRevisionOf,
+  stackOf,
   stagedWarning,
   withPlainSlashes,
   writtenDataOf,
@@ -26,11 +27,20 @@ import { revisionOf, specOf, taskSpecOf, type View } from "../../store/index.js"
 const oneOffsMax = 50;
 
 /** The spec of the job. */
-export function specOfRun(view: View, service: Service, jobId: string, command: OneOffCommand): ServiceSpec {
+export function specOfRun(
+  view: View,
+  service: Service,
+  jobId: string,
+  command: OneOffCommand,
+  given?: ServiceSpec,
+): ServiceSpec {
   if (isStaged(service)) throw new SwarmError("FailedPrecondition", stagedWarning(service.name));
   if ([...view.table("service").all()].filter(({ oneOffOf }) => oneOffOf).length >= oneOffsMax)
     throw new SwarmError("ResourceExhausted", `${oneOffsMax} runs are in progress: try again later`);
-  const spec = runSpecOf(view, service);
+  const own = runSpecOf(view, service);
+  if (given && (given.annotations?.name !== service.name || stackOf(given) !== stackOf(own)))
+    throw new SwarmError("InvalidArgument", `Spec must have the name and the stack of service ${service.name}`);
+  const spec = given ?? own;
   const nodeId = nodeWithMounts(view, service, spec);
   return oneOffSpec(spec, command, { jobId, serviceId: service.id, nodeId, busyData: busyData(view) });
 }

@@ -128,13 +128,19 @@ export class Services {
     return id;
   }
 
-  /** Makes the job of a `service run`, and returns its id. */
-  run(requestId: string, input: string, command: OneOffCommand, oneOffOwner: string): Promise<string> {
+  /** Makes the job of a `service run`, and returns its id. `given` replaces the service's spec. */
+  run(
+    requestId: string,
+    input: string,
+    command: OneOffCommand,
+    oneOffOwner: string,
+    given?: ServiceSpec,
+  ): Promise<string> {
     const id = newId(this.#modules.random);
     return this.#modules.writes.once(requestId, (tx) => {
       const service = findService(tx, input);
       deployerOf(tx)?.requireService(service);
-      const spec = specOfRun(tx, service, id, command);
+      const spec = specOfRun(tx, service, id, command, given);
       validateService(spec);
       const job = findService(tx, createService(tx, id, spec, this.#now()));
       // The nodes check a deployer's mounts, also when an admin runs the command.

@@ -58,6 +58,8 @@ export const internalLabels: readonly string[] = [
   "skep.stack.client",
   "skep.stack.defaults",
   "skep.stack.pull",
+  "skep.stack.container-name",
+  "skep.stack.record",
   "skep.stack.members",
   "skep.sim",
 ];

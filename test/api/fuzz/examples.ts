@@ -102,6 +102,10 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
     /\/services\/.*\/run$/,
     () => ({ body: { Cmd: ["-l"], Entrypoint: ["sh"], Env: ["A=b"], Tty: true, AttachStdin: true } }),
   ],
+  [
+    /\/run-spec$/,
+    () => ({ body: { Cmd: ["sh"], Spec: { Name: "web", TaskTemplate: { ContainerSpec: { Image: "a" } } } } }),
+  ],
   [/\/runs\//, () => ({ query: { h: "24", w: "80", stdin: "1" } })],
   [/\/services\/.*\/(port-forward|connect)$/, () => ({ query: { port: "5432" } })],
   [/\/stacks\/.*\/(stop|start|restart)$/, ({ random }) => ({ body: some(random, { Services: ["site"] }) })],

@@ -11,6 +11,7 @@ import type { Screen } from "./screen.js";
 // A command imports these files. That must take little real time, because the virtual clock runs on.
 import "../../../src/cli/images/index.js";
 import "../../../src/cli/commands/stack/mounts/contents.js";
+import "../../../src/cli/commands/compose/verbs.js";
 import "../../../src/cli/top/run.js";
 
 export interface CommandOptions {

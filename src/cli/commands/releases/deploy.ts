@@ -72,7 +72,7 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
       .catch(async (error: unknown) => {
         throw error instanceof CliError ? await afterFailure(error, lock, options, context) : error;
       });
-    await lock.release(hasConverged ? "converged" : undefined);
+    await lock.release(hasConverged && !prepared.changes.unselected?.length ? "converged" : undefined);
     return prepared;
   } finally {
     await lock.release();

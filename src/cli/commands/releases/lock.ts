@@ -70,20 +70,22 @@ export class StackLock {
   }
 
   /** Tells the leader what the deploy will send. So the leader can evaluate the release without this process. */
-  async announce({ services, orphans }: StackChanges, prunes: boolean): Promise<void> {
+  async announce({ services, orphans, unselected = [] }: StackChanges, prunes: boolean): Promise<void> {
     const isUnchanged = services.every(({ action }) => action === "keep") && !(prunes && orphans.length > 0);
     if (isUnchanged && !this.answer.NeedsRelease) return;
-    if (services.length + orphans.length > releasedServicesMax)
+    if (services.length + unselected.length + orphans.length > releasedServicesMax)
       return this.#io.stderr.write(
         "WARNING: " +
           `no release is recorded in the history, because the stack has more than ${releasedServicesMax} services\n`,
       );
     const body: DeployStartRequest = {
-      Services: services.map(({ name, action, dependencies }) => ({
-        Name: name,
-        After: dependencies.flatMap(({ service, isRequired }) => (isRequired ? service : [])),
-        Pending: action !== "keep",
-      })),
+      Services: [...services, ...unselected.map((each) => ({ ...each, action: "keep" }))].map(
+        ({ name, action, dependencies }) => ({
+          Name: name,
+          After: dependencies.flatMap(({ service, isRequired }) => (isRequired ? service : [])),
+          Pending: action !== "keep",
+        }),
+      ),
     };
     await this.client
       .post(stackPath(this.#stack, "deploy"), { body })

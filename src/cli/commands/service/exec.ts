@@ -1,6 +1,6 @@
 // `skep service exec`: runs a command in a task, on any node. Its defaults are those of `docker compose exec`.
 import { segment } from "../../client.js";
-import { verb } from "../../command.js";
+import { type CommandContext, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { list, text, toggle } from "../../flags/basic.js";
 import { checkEnv } from "../../flags/checks.js";
@@ -32,17 +32,25 @@ export const exec = verb({
   stopAtArgument: true,
   flags: commandFlags,
   async run({ flags, args: [target = "", ...words], client, io }) {
-    const { terminal, env } = io;
-    const body = await commandBody(flags, words, io);
-    const { rows: h, columns: w } = terminal.size();
-    const query = { h, w, by: env["SUDO_USER"] ?? env["USER"] };
-    if (target === "") throw new CliError("the service name must not be empty");
-    const created = await client
-      .post<NewExec>(`/skep/v1/services/${segment(target)}/exec`, { body, query })
-      .catch(needsNewerManagers("service exec"));
-    return runExec({ ...created, hasInput: body.AttachStdin, hasTty: body.Tty }, { client, io });
+    return execIn(target, await commandBody(flags, words, io), { client, io });
   },
 });
+
+/** Resolves with the command's exit code. */
+export async function execIn(
+  target: string,
+  body: Awaited<ReturnType<typeof commandBody>>,
+  { client, io }: CommandContext,
+): Promise<number> {
+  const { terminal, env } = io;
+  const { rows: h, columns: w } = terminal.size();
+  const query = { h, w, by: env["SUDO_USER"] ?? env["USER"] };
+  if (target === "") throw new CliError("the service name must not be empty");
+  const created = await client
+    .post<NewExec>(`/skep/v1/services/${segment(target)}/exec`, { body, query })
+    .catch(needsNewerManagers("service exec"));
+  return runExec({ ...created, hasInput: body.AttachStdin, hasTty: body.Tty }, { client, io });
+}
 
 export async function commandBody(flags: FlagValues<typeof commandFlags>, words: readonly string[], io: Io) {
   const { stdin, stdout } = io;

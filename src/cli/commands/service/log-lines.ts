@@ -14,6 +14,8 @@ export interface LineOptions {
   readonly details: boolean;
   /** The number of digits in the highest slot. */
   readonly slotDigits: number;
+  /** Replaces the usual prefix, and comes before the timestamp. */
+  readonly prefixOf?: ((serviceId: string, slot: string) => string) | undefined;
 }
 
 const labels = {
@@ -40,6 +42,7 @@ export class LogLines {
     const timestamp = timestamps ? `${parts.shift() ?? ""} ` : "";
     const context = parseDetails(parts.shift() ?? "");
     const line = parts.join(" ");
+    if (this.options.prefixOf) return `${await this.prefix(context)}${timestamp}${line}`;
     const shown = details ? `${otherDetails(context)} ` : "";
     return `${timestamp}${await this.prefix(context)}    | ${shown}${line}`;
   }
@@ -57,7 +60,8 @@ export class LogLines {
   }
 
   private async makePrefix(nodeId: string, serviceId: string, taskId: string, keptSlot?: string): Promise<string> {
-    const { resolves, truncates, taskIds, slotDigits } = this.options;
+    const { resolves, truncates, taskIds, slotDigits, prefixOf } = this.options;
+    if (prefixOf) return prefixOf(serviceId, keptSlot ?? (await this.slotOf(taskId)));
     const node = resolves ? await nodeName(this.client, nodeId) : nodeId;
     const service = resolves ? await serviceName(this.client, serviceId) : serviceId;
     const slot = keptSlot ?? (await this.slotOf(taskId));

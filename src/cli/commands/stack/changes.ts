@@ -59,6 +59,9 @@ export interface StackChanges {
   readonly services: readonly ServiceChange[];
   /** Services of the stack that the file no longer has. */
   readonly orphans: readonly Service[];
+  /** Services of the file and of the swarm that this deploy leaves alone. */
+  readonly unselected?: readonly StackService[];
+  readonly leftBehind: ProjectFiles["leftBehind"];
   readonly takeover: Takeover;
   /** By the name of each service. */
   readonly mounts: ReadonlyMap<string, readonly PlannedMount[]>;
@@ -71,9 +74,14 @@ type ChangeOptions = FlagValues<typeof changeFlags> & {
   readonly expires?: number | undefined;
   readonly quiet?: boolean | undefined;
   readonly isPlan?: boolean;
+  /** Whether the file has this service, although the deploy does not include it. */
+  readonly spares?: (service: Service) => boolean;
+  /** Returns a further reason to replace the service's tasks. */
+  readonly restartCause?: (service: Service, convergence: Convergence | undefined) => string | undefined;
 };
 
 interface StackFacts {
+  readonly restartCause: ChangeOptions["restartCause"];
   readonly client: Client;
   readonly resources: ResourceChanges;
   /** The ports that this deploy frees, each with the name of its service. */
@@ -113,24 +121,27 @@ export async function stackChanges(
     parts,
   );
   const withCopies = await files.withCopies(stack);
-  const { denial, ...validated } = await validateData(withCopies, members, flags.prune === true, parts);
+  const covered = members.filter((service) => !flags.spares?.(service));
+  const prunesAll = flags.prune === true && covered.length === members.length;
+  const { denial, ...validated } = await validateData(withCopies, members, prunesAll, parts);
   const kept = await files.withSyncedFiles(validated.stack);
   const warnings = validated.warnings.filter((text) => !files.isSynced(validated.newFolders?.get(text)));
   const candidates = await Promise.all(kept.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
-  const changing = members.filter((service) => flags.prune === true || wanted.has(objectName(service)));
+  const changing = covered.filter((service) => flags.prune === true || wanted.has(objectName(service)));
   const convergences = await new ConvergencePoller({ stack: stack.name }, parts).poll();
   const facts: StackFacts = {
     client,
     resources,
     convergences,
     freed: freedPorts(changing, wanted),
+    restartCause: flags.restartCause,
     earlier: new Map(),
     unsentFiles: files.unsent,
   };
   for (const candidate of candidates) facts.earlier.set(candidate.name, await planServiceChange(candidate, facts));
   if (denial) throw denial;
-  const orphans = members.filter((service) => !wanted.has(objectName(service)));
+  const orphans = covered.filter((service) => !wanted.has(objectName(service)));
   const pruned = flags.prune === true ? orphans : [];
   for (const orphan of pruned) await requireRightToRemove(orphan, client);
   const rotated = resources.payloads.flatMap(({ action, name }) => (action === "rotate" ? name : []));
@@ -147,6 +158,7 @@ export async function stackChanges(
     services,
     orphans,
     mounts: files.mounts,
+    leftBehind: files.leftBehind,
     warnings: [...warnings, ...losses, ...dropped],
   };
 }
@@ -169,7 +181,7 @@ async function toCandidate(
   const owner = precedes?.sharesImage ? known.get(precedes.service) : present;
   const { spec: pinned, ...faults } = service.isPinned
     ? { spec: service.spec }
-    : await images.choose(service, present?.Spec, owner?.Spec);
+    : await images.choose(service, present?.Spec, service.currentBuild ?? owner?.Spec);
   const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
   const spec = present ? keepEquivalentValues(pinned, present.Spec, RunningTasks >= DesiredTasks) : pinned;
   // The mark alone is no reason for an update.
@@ -247,6 +259,8 @@ function restartCauses({ present, dependencies }: Candidate, facts: StackFacts):
   const causes = dependencies
     .filter(({ service, restarts }) => restarts && facts.earlier.get(service)?.plan.Rollout)
     .map(({ service }) => `${service} gets new tasks`);
+  const requested = present && facts.restartCause?.(present, facts.convergences.get(present.ID));
+  if (requested) return [...causes, requested];
   const hasGivenUp = present && !isJob(present.Spec) && facts.convergences.get(present.ID)?.Outcome === "failed";
   return hasGivenUp ? [...causes, "its tasks have failed, and its restart policy starts no more"] : causes;
 }

@@ -65,12 +65,7 @@ export const deploy = verb({
     const prepare = async (parts: CommandContext): Promise<Prepared> => {
       const stack = await withBuiltImages(await withFallbackBuilds(read, flags, parts), flags, parts);
       const changes = await stackChanges(stack, flags, parts);
-      warn(changes.warnings, io);
-      const missing = detaches ? undefined : missingImagesError(changes.services);
-      if (missing !== undefined) throw new FailedRelease(missing);
-      const refusal = flags.force === true ? undefined : capacityLossError(changes, prunes);
-      if (refusal !== undefined) throw new CliError(refusal);
-      warn([...missingImageLines(changes.services), ...newDigestWarnings(changes.services)], io);
+      requireDeployable(changes, { detaches, prunes, isForced: flags.force === true }, io);
       return { stack, changes, options };
     };
     const release = {
@@ -93,19 +88,36 @@ export const deploy = verb({
   },
 });
 
-interface Prepared {
-  readonly stack: ReadStack;
-  readonly changes: StackChanges;
-  readonly options: Omit<DeploymentOptions<never>, "changes" | "verb" | "send"> & { readonly prunes: boolean };
+/** Prints the warnings of a deploy, and refuses one that would fail or lose tasks. */
+export function requireDeployable(
+  changes: StackChanges,
+  { detaches, prunes, isForced }: Readonly<Record<"detaches" | "prunes" | "isForced", boolean>>,
+  io: CommandContext["io"],
+): void {
+  warn(changes.warnings, io);
+  const missing = detaches ? undefined : missingImagesError(changes.services);
+  if (missing !== undefined) throw new FailedRelease(missing);
+  const refusal = isForced ? undefined : capacityLossError(changes, prunes);
+  if (refusal !== undefined) throw new CliError(refusal);
+  warn([...missingImageLines(changes.services), ...newDigestWarnings(changes.services)], io);
 }
 
-async function apply(
+export interface Prepared {
+  readonly stack: ReadStack;
+  readonly changes: StackChanges;
+  readonly options: Omit<DeploymentOptions<never>, "changes" | "verb" | "send"> & {
+    readonly prunes: boolean;
+    readonly pruneFlag?: string;
+  };
+}
+
+export async function apply(
   { stack, changes, options }: Prepared,
   parts: CommandContext,
   lost?: AbortSignal,
 ): Promise<boolean> {
   const { client, io } = parts;
-  const { prunes } = options;
+  const { prunes, pruneFlag = "--prune" } = options;
   const { resources, services, orphans } = changes;
   const ids = await applyResources(resources, stack, parts);
   for (const orphan of prunes ? orphans : []) {
@@ -115,8 +127,12 @@ async function apply(
   const [first, ...others] = prunes ? [] : orphans.map(objectName);
   const likewise = others.length === 0 ? "" : `. The same applies to: ${others.join(", ")}`;
   if (first)
-    io.stderr.write(`WARNING: the service ${first} is not in the Compose file: use --prune to remove it${likewise}\n`);
-  const sent = services.map((change) => ({ ...change, spec: withPayloadIds(change.spec, ids) }));
+    io.stderr.write(
+      `WARNING: the service ${first} is not in the Compose file: use ${pruneFlag} to remove it${likewise}\n`,
+    );
+  const sent = services.map((change) =>
+    change.isFinal ? change : { ...change, spec: withPayloadIds(change.spec, ids) },
+  );
   const send = (change: ServiceChange, context: CommandContext) => sendService(change, context, changes.warnings);
   return new Deployment({ ...options, changes: sent, verb: "deploy", send }, parts).run(lost);
 }

@@ -28,6 +28,8 @@ export interface DeploymentOptions<Change> {
   readonly detaches: boolean;
   readonly isQuiet: boolean;
   readonly timeoutMs: number | undefined;
+  /** Ends the wait before convergence, once it holds for every service. The leader then evaluates the release. */
+  readonly suffices?: ((convergence: Convergence) => boolean) | undefined;
 }
 
 interface Member<Change = DeployedChange> {
@@ -76,7 +78,7 @@ export class Deployment<Change extends DeployedChange> {
     const forget = this.#context.io.onInterrupt(() => this.#stop.abort());
     try {
       await this.#converge();
-      return this.#allMembers.every(({ convergence }) => convergence?.State === "converged");
+      return this.#allMembers.every(({ change, convergence }) => convergence?.State === "converged" && !change.isIdle);
     } catch (error) {
       cancelled?.throwIfAborted();
       throw this.#stop.signal.aborted ? await this.#failure("was interrupted", interruptedCode) : error;
@@ -96,7 +98,8 @@ export class Deployment<Change extends DeployedChange> {
       this.#record(await retryDuringOutage(() => poller.poll(signal), io, signal));
       for (const { convergence } of this.#allMembers) if (convergence) warn(convergence);
       await this.#sendReady();
-      if (this.#allMembers.every(({ convergence }) => isDeployed(convergence))) {
+      const { suffices = isDeployed } = this.#options;
+      if (this.#allMembers.every(({ convergence }) => convergence && suffices(convergence))) {
         this.#show(true);
         this.#printHints();
         await this.#awaitSites(poller, startMs);
@@ -135,6 +138,14 @@ export class Deployment<Change extends DeployedChange> {
 
   #successText(): string {
     const { stack } = this.#options;
+    const open = this.#allMembers.filter(({ convergence }) => !isDeployed(convergence));
+    const failing = open.flatMap(({ change, convergence }) =>
+      convergence?.Error ? `${change.name}: ${statusText(convergence)}` : [],
+    );
+    if (open.length > 0)
+      return [`Stack ${stack} started${failing.length > 0 ? ", but has failing services:" : ""}`, ...failing].join(
+        "\n  ",
+      );
     const names = this.#allMembers.flatMap(({ change, convergence }) =>
       convergence?.State === "waiting" ? change.name : [],
     );
@@ -180,8 +191,11 @@ export class Deployment<Change extends DeployedChange> {
   }
 
   /** The dependencies whose gate has this state. */
-  #dependenciesAt({ action, dependencies, present }: DeployedChange, gate: "closed" | "waived"): readonly string[] {
-    if (action === "keep" && !present?.Stopped) return [];
+  #dependenciesAt(
+    { action, dependencies, present, isIdle }: DeployedChange,
+    gate: "closed" | "waived",
+  ): readonly string[] {
+    if (action === "keep" && !present?.Stopped && !isIdle) return [];
     return dependencies.flatMap((dependency) => {
       const other = this.#members.get(dependency.service);
       return other && dependencyGate(dependency, other.convergence) === gate ? [dependency.service] : [];
@@ -195,6 +209,10 @@ export class Deployment<Change extends DeployedChange> {
       if (sent === undefined) continue;
       const convergence = convergences.get(sent.id);
       if (convergence === undefined) throw new CliError(`service ${change.name} was removed during the deploy`);
+      if (change.isIdle) {
+        member.convergence = { ...convergence, State: "converged", Sites: [] };
+        continue;
+      }
       if (convergence.Reason === "stopped")
         throw new StoppedMeanwhile(`service ${change.name} was stopped by another command`);
       const update = convergence.Update?.State;

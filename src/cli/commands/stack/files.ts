@@ -31,26 +31,35 @@ export interface ReadStack extends Compose.Stack {
   readonly takeover: (present: readonly ServiceSpec[]) => Promise<Compose.Takeover>;
 }
 
+type DefaultsChoice = Compose.Defaults | ((stack: string) => Promise<Compose.Defaults>);
+
 export function readStack(
   given: string | undefined,
   flags: FileValues,
   io: Io,
-  defaults: Compose.Defaults | ((stack: string) => Promise<Compose.Defaults>),
+  defaults: DefaultsChoice,
 ): Promise<ReadStack> {
-  return withProject(given, flags, io, async (project, { convertStack, checkRoutes, analyzeTakeover }) => {
-    const { name } = project;
-    if (name === undefined)
-      throw new CliError('the stack needs a name: pass it as an argument, or set "name" in the Compose file');
-    checkStackName(name);
-    const stack = await convertStack(
-      project,
-      name,
-      flags.build,
-      typeof defaults === "string" ? defaults : await defaults(name),
-    );
-    checkRoutes(stack.services);
-    return { ...stack, takeover: (present) => analyzeTakeover(project, stack, present) };
-  });
+  return withProject(given, flags, io, (project, compose) => convertProject(project, flags.build, defaults, compose));
+}
+
+export async function convertProject(
+  project: Compose.Project,
+  buildsAll: boolean | undefined,
+  defaults: DefaultsChoice,
+  { convertStack, checkRoutes, analyzeTakeover }: typeof Compose,
+): Promise<ReadStack> {
+  const { name } = project;
+  if (name === undefined)
+    throw new CliError('the stack needs a name: pass it as an argument, or set "name" in the Compose file');
+  checkStackName(name);
+  const stack = await convertStack(
+    project,
+    name,
+    buildsAll,
+    typeof defaults === "string" ? defaults : await defaults(name),
+  );
+  checkRoutes(stack.services);
+  return { ...stack, takeover: (present) => analyzeTakeover(project, stack, present) };
 }
 
 export function checkStackName(name: string): void {
@@ -63,6 +72,7 @@ export async function withProject<T>(
   flags: FileValues,
   io: Io,
   use: (project: Compose.Project, compose: typeof Compose) => Promise<T>,
+  more: Partial<Compose.LoadOptions> = {},
 ): Promise<T> {
   const compose = await import("../../../compose/index.js");
   const warnings = new compose.Warnings();
@@ -74,6 +84,7 @@ export async function withProject<T>(
     skipsInterpolation: flags["skip-interpolation"],
     workingFolder: resolve(),
     env: io.env,
+    ...more,
   };
   try {
     return await use(await compose.loadProject(options, { read: (path) => read(path, io), warnings }), compose);

@@ -3,12 +3,13 @@
 import { type Clock, MergedStream } from "../../../base/index.js";
 import type { Service } from "../../../docker/index.js";
 import type { CallOptions, Client } from "../../client.js";
-import { someArguments, verb } from "../../command.js";
+import { type CommandContext, someArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
+import type { FlagValues } from "../../flags/flag.js";
 import { untilInterrupted } from "../../interrupt.js";
 import type { Io } from "../../io.js";
 import { type LogFrame, logFrames } from "../service/log-frames.js";
-import { LogLines } from "../service/log-lines.js";
+import { type LineOptions, LogLines } from "../service/log-lines.js";
 import { isSearch, lineOptions, logFlags, logQuery, openLogs, warnOfPatterns } from "../service/logs.js";
 import { listStackObjects, objectName } from "./members.js";
 
@@ -39,38 +40,54 @@ export const logs = verb({
   offers: { names: ["stack", "service"] },
   flags: logFlags,
   async run({ flags, args: [stack = "", ...names], client, io }) {
-    const services = await chosenServices(stack, names, client);
-    warnOfPatterns(flags, io);
-    const query = logQuery({ ...flags, timestamps: true }, io.now());
-    const windowMs = flags.follow ? followWindowMs : isSearch(query) ? searchWindowMs : historyWindowMs;
-    const merged = new MergedStream<Line>(
-      { windowMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf: ({ text }) => text.length },
-      ioClock(io),
-    );
-    let exitCode = 0;
-    await untilInterrupted(io, async (signal) => {
-      // The logs of a large stack would take all shared connections, and leave none to look up names.
-      const call = { query, signal, headers: { Connection: "close" } };
-      const readings = services.map((service) =>
-        merged.attach(service.ID, serviceLogLines(service, call, client)).catch(({ message }: Error) => {
-          if (signal.aborted) return;
-          io.stderr.write(`${objectName(service)}: ${message}\n`);
-          exitCode = 1;
-        }),
-      );
-      merged.finish();
-      const lines = new LogLines(lineOptions(flags, 1), client);
-      for await (const batch of merged.read(signal)) {
-        for (const { stream, timestamp, text } of batch) {
-          const line = flags.timestamps === true ? `${timestamp} ${text}` : text;
-          io[stream].write(`${flags.raw === true ? line : await lines.format(line)}\n`);
-        }
-      }
-      await Promise.all(readings);
-    });
-    return exitCode;
+    return printLogs(await chosenServices(stack, names, client), flags, { client, io });
   },
 });
+
+interface LogStyle extends Pick<LineOptions, "prefixOf"> {
+  /** Takes the lines of both streams. */
+  readonly stream?: Line["stream"];
+  readonly until?: AbortSignal | undefined;
+}
+
+/** Resolves with the exit code. */
+export async function printLogs(
+  services: readonly Service[],
+  flags: FlagValues<typeof logFlags>,
+  { client, io }: CommandContext,
+  style: LogStyle = {},
+): Promise<number> {
+  warnOfPatterns(flags, io);
+  const query = logQuery({ ...flags, timestamps: true }, io.now());
+  const windowMs = flags.follow ? followWindowMs : isSearch(query) ? searchWindowMs : historyWindowMs;
+  const merged = new MergedStream<Line>(
+    { windowMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf: ({ text }) => text.length },
+    ioClock(io),
+  );
+  let exitCode = 0;
+  await untilInterrupted(io, async (interrupted) => {
+    const signal = style.until ? AbortSignal.any([interrupted, style.until]) : interrupted;
+    // The logs of a large stack would take all shared connections, and leave none to look up names.
+    const call = { query, signal, headers: { Connection: "close" } };
+    const readings = services.map((service) =>
+      merged.attach(service.ID, serviceLogLines(service, call, client)).catch(({ message }: Error) => {
+        if (signal.aborted) return;
+        io.stderr.write(`${objectName(service)}: ${message}\n`);
+        exitCode = 1;
+      }),
+    );
+    merged.finish();
+    const lines = new LogLines({ ...lineOptions(flags, 1), prefixOf: style.prefixOf }, client);
+    for await (const batch of merged.read(signal)) {
+      for (const { stream, timestamp, text } of batch) {
+        const line = flags.timestamps === true ? `${timestamp} ${text}` : text;
+        io[style.stream ?? stream].write(`${flags.raw === true ? line : await lines.format(line)}\n`);
+      }
+    }
+    await Promise.all(readings);
+  });
+  return exitCode;
+}
 
 async function chosenServices(stack: string, names: readonly string[], client: Client): Promise<readonly Service[]> {
   const all = await listStackObjects(stack, "services", client);

@@ -54,7 +54,7 @@ export const rm = verb({
 });
 
 /** Waits for a deploy or a rollback of the stack, and lets the next deploy wait until `work` has ended. */
-async function whileLocked(
+export async function whileLocked(
   stack: string,
   auto: number | undefined,
   work: (lock: StackLock | undefined) => Promise<void>,
@@ -72,13 +72,19 @@ async function whileLocked(
   }
 }
 
-/** Returns the number of removed objects. */
-async function removeStack(stack: string, detaches: boolean, parts: CommandContext): Promise<number> {
+/** Returns the number of removed objects. `spared`: the title of a config that stays. */
+export async function removeStack(
+  stack: string,
+  detaches: boolean,
+  parts: CommandContext,
+  spared = "",
+): Promise<number> {
   const { client, io } = parts;
   const services = await objectPaths(stack, ["service"], parts);
   const others = await objectPaths(stack, ["secret", "config"], parts);
   for (const { Name, Id } of await listStackObjects(stack, "networks", client))
     others.set(`network ${Name}`, `/networks/${Id}`);
+  others.delete(spared);
   await removeAll(services, parts);
   try {
     if (!detaches) await withSlowNotice(`the tasks of ${stack} to stop`, untilStopped(stack, parts), io);
@@ -89,7 +95,7 @@ async function removeStack(stack: string, detaches: boolean, parts: CommandConte
 }
 
 /** Returns the number of removed volumes. */
-async function removeVolumes(stack: string, { client, io }: CommandContext): Promise<number> {
+export async function removeVolumes(stack: string, { client, io }: CommandContext): Promise<number> {
   const request = client.post<NodeVolumesReport[]>(`/skep/v1/stacks/${segment(stack)}/volumes/prune`);
   const nodes = await withSlowNotice(`the nodes to remove the volumes of ${stack}`, request, io);
   nodes.sort((a, b) => compareNatural(a.Hostname, b.Hostname));
@@ -119,7 +125,7 @@ async function objectPaths(
   return paths;
 }
 
-function removeAll(paths: ReadonlyMap<string, string>, { client, io }: CommandContext): Promise<void> {
+export function removeAll(paths: ReadonlyMap<string, string>, { client, io }: CommandContext): Promise<void> {
   return forEach([...paths.keys()], async (title) => {
     io.stdout.write(`Removing ${title}\n`);
     await client.delete(paths.get(title) ?? "").catch((error: Error) => {

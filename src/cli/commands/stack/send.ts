@@ -24,6 +24,7 @@ export async function sendService(
   const request = { body: withClientLabel(spec), headers: auth === undefined ? {} : { "X-Registry-Auth": auth } };
   const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
     Warnings?.filter((text) => !said.includes(text)).forEach((text) => io.stderr.write(`${text}\n`));
+  if (present && change.isIdle) return present.ID;
   if (present?.Stopped && action === "keep") {
     // An update would run a completed job again.
     io.stdout.write(`Starting service ${name}\n`);
@@ -38,7 +39,7 @@ export async function sendService(
   }
   if (present && action === "update") {
     io.stdout.write(`Updating service ${name} (id: ${present.ID})\n`);
-    warn(await withErrorOrigin(change, update(present.ID, request, client)));
+    warn(await withErrorOrigin(change, updateService(present.ID, request, client)));
     return present.ID;
   }
   if (present) {
@@ -70,7 +71,7 @@ async function acceptRollback({ ID, Spec, Version, UpdateStatus }: Service, clie
 /** A running update changes the version of its service. */
 const updateTries = 5;
 
-async function update(id: string, request: object, client: Client): Promise<ServiceUpdateResponse> {
+export async function updateService(id: string, request: object, client: Client): Promise<ServiceUpdateResponse> {
   for (let attempt = 1; ; attempt++) {
     const { Version } = await client.get<Service>(`/services/${id}`);
     try {

@@ -17,6 +17,10 @@ export interface ServiceChange extends Candidate {
   readonly plan: Plan;
   /** True: the plan does not know the other changes, and one of them may give its unplaced tasks a node. */
   readonly mayFitLater?: boolean;
+  /** The spec comes from the swarm, so it already has the IDs of its secrets and configs. */
+  readonly isFinal?: boolean;
+  /** The deploy waits for the service's dependencies, but neither starts nor awaits the service. */
+  readonly isIdle?: boolean;
   /** Reasons for an update that the plan's fields do not show. */
   readonly causes: readonly string[];
   /** Services that must give up a port before this service can have it. */
@@ -24,4 +28,7 @@ export interface ServiceChange extends Candidate {
 }
 
 /** The part of a change that decides when it is sent. */
-export type DeployedChange = Pick<ServiceChange, "name" | "action" | "spec" | "present" | "dependencies" | "after">;
+export type DeployedChange = Pick<
+  ServiceChange,
+  "name" | "action" | "spec" | "present" | "dependencies" | "after" | "isIdle"
+>;

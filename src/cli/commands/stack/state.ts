@@ -33,17 +33,7 @@ export const stop = verb({
   async run({ flags, args: [stack = ""], client, io }) {
     const context = { client, io };
     if (flags.detach) return send("stop", stack, [], context);
-    const waves = inWaves(await membersOf("stop", stack, context), (member, other) => dependsOn(other, member));
-    for (const wave of waves) {
-      const names = wave.map(({ Name }) => Name);
-      const ids = new Set(wave.map(({ ID }) => ID));
-      // The last request covers the whole stack, because a deploy may have come between.
-      const isLast = wave === waves.at(-1);
-      await send("stop", stack, isLast ? [] : names, context);
-      for (const name of names) io.stdout.write(`Stopping service ${name}\n`);
-      const isAwaited = (task: Task): boolean => mayRun(task) && (isLast || ids.has(task.ServiceID ?? ""));
-      await withSlowNotice(`the tasks of ${stack} to stop`, untilStopped(stack, context, isAwaited), io);
-    }
+    await stopInOrder(stack, context);
     io.stdout.write(`Stack ${stack} stopped\n`);
   },
 });
@@ -74,6 +64,26 @@ export const restart = verb({
       : bringUp("restart", stack, flags.quiet === true, { client, io }),
 });
 
+/** `only`: the names of the services to stop, by default all. */
+export async function stopInOrder(stack: string, context: CommandContext, only?: readonly string[]): Promise<void> {
+  const { io } = context;
+  const waves = stopWaves((await membersOf("stop", stack, context)).filter(({ Name }) => only?.includes(Name) ?? true));
+  for (const wave of waves.filter(({ length }) => length > 0 || !only)) {
+    const names = wave.map(({ Name }) => Name);
+    const ids = new Set(wave.map(({ ID }) => ID));
+    // The last request covers the whole stack, because a deploy may have come between.
+    const isLast = !only && wave === waves.at(-1);
+    await send("stop", stack, isLast ? [] : names, context);
+    for (const name of names) io.stdout.write(`Stopping service ${name}\n`);
+    const isAwaited = (task: Task): boolean => mayRun(task) && (isLast || ids.has(task.ServiceID ?? ""));
+    await withSlowNotice(`the tasks of ${stack} to stop`, untilStopped(stack, context, isAwaited), io);
+  }
+}
+
+export function stopWaves(members: readonly Member[]): readonly (readonly Member[])[] {
+  return inWaves(members, (member, other) => dependsOn(other, member));
+}
+
 /** Starts or restarts wave after wave, and waits as a deploy does. Only a restart ends at a service that fails. */
 async function bringUp(action: "start" | "restart", stack: string, isQuiet: boolean, context: CommandContext) {
   const isRestart = action === "restart";
@@ -96,12 +106,12 @@ async function bringUp(action: "start" | "restart", stack: string, isQuiet: bool
   await new Deployment(options, context).run();
 }
 
-async function send(action: Action, stack: string, Services: readonly string[], { client, io }: CommandContext) {
+export async function send(action: Action, stack: string, Services: readonly string[], { client, io }: CommandContext) {
   const request = () => client.post(stackPath(stack, action), { body: { Services } });
   await whenUnlocked(stack, request, undefined, io).catch(needsNewerManagers(`stack ${action}`));
 }
 
-async function membersOf(action: Action, stack: string, { client }: CommandContext): Promise<readonly Member[]> {
+export async function membersOf(action: Action, stack: string, { client }: CommandContext): Promise<readonly Member[]> {
   const services = new Map((await listStackObjects(stack, "services", client)).map((each) => [each.ID, each]));
   if (services.size === 0) throw new CliError(`nothing found in stack: ${stack}`);
   const history = await client

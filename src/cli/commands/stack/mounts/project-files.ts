@@ -96,6 +96,17 @@ export class ProjectFiles {
     return new Map(read.services.map(({ name, spec }) => [name, mountsOf(spec).map((mount) => describe(name, mount))]));
   }
 
+  /** The mounted paths with files that this checkout has, and that tasks may lack. */
+  get leftBehind() {
+    return this.#all.flatMap(({ plan, contents, state }) => {
+      const { path, shown, services } = state.path;
+      const names = plan.isLeftBehind ? [shown] : (contents?.leftBehind ?? []);
+      return names.length === 0
+        ? []
+        : { path, shown, names, isUntracked: !plan.isLeftBehind, services: services.map(({ name }) => name) };
+    });
+  }
+
   get #all(): readonly Resolved[] {
     return [...this.#resolved.values()];
   }

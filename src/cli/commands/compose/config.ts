@@ -1,0 +1,31 @@
+// `skep compose config` and `version`, which need no daemon.
+import { checkStack, convertStack, outlineOf, printProject } from "../../../compose/index.js";
+import { cliVersion } from "../../version.js";
+import type { ComposeCall, configFlags, versionFlags } from "./flags.js";
+import { loadWith } from "./project.js";
+
+/** Install scripts compare this with the oldest Docker Compose that they support. */
+const composeVersion = "2.40.0";
+
+export function config(call: ComposeCall<typeof configFlags>): Promise<void> {
+  const { flags, io } = call;
+  return loadWith(call, { skipsInterpolation: flags["no-interpolate"] }, async (project) => {
+    const list = (["services", "volumes", "networks", "profiles", "images"] as const).find((name) => flags[name]);
+    if (list)
+      return io.stdout.write(
+        outlineOf(project)
+          .names[list].map((name) => `${name}\n`)
+          .join(""),
+      );
+    if (!flags["no-interpolate"]) checkStack(await convertStack(project, project.name ?? "", false, "compose"));
+    if (!flags.quiet) io.stdout.write(printProject(project, flags.format ?? "yaml"));
+  });
+}
+
+export function version({ flags, io }: ComposeCall<typeof versionFlags>): void {
+  const long =
+    flags.format === "json"
+      ? JSON.stringify({ version: `v${composeVersion}`, skep: cliVersion })
+      : `Skep version ${cliVersion}, with the commands of Docker Compose v${composeVersion}`;
+  io.stdout.write(`${flags.short ? composeVersion : long}\n`);
+}

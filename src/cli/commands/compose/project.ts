@@ -1,0 +1,117 @@
+// Finds the project of a command line: its files, its name, and its services in the swarm.
+import { type LoadOptions, outlineOf, type Project, type ServiceOutline } from "../../../compose/index.js";
+import { composeServiceLabel, type Service, type ServiceSpec, stackLabel } from "../../../docker/index.js";
+import type { Client } from "../../client.js";
+import { CliError } from "../../errors.js";
+import type { Io } from "../../io.js";
+import { checkStackName, convertProject, type ReadStack, withProject } from "../stack/files.js";
+import { byName, listStackObjects } from "../stack/members.js";
+import type { ComposeCall } from "./flags.js";
+
+type Source = Pick<ComposeCall, "flags" | "io">;
+
+export interface ProjectOutline {
+  readonly name: string;
+  /** By key, including those of inactive profiles. Undefined: only the project's name was given. */
+  readonly services: ReadonlyMap<string, ServiceOutline> | undefined;
+  readonly isSet: (variable: string) => boolean;
+}
+
+export interface ReadProject extends ProjectOutline {
+  readonly services: ReadonlyMap<string, ServiceOutline>;
+  readonly stack: ReadStack;
+}
+
+export function loadWith<T>(
+  { flags, io }: Source,
+  options: Partial<LoadOptions>,
+  use: Parameters<typeof withProject<T>>[3],
+) {
+  const files = { ...flags, "compose-file": flags.file ?? [] };
+  const all = { ...options, findsProject: true, projectFolder: flags["project-directory"] };
+  return withProject(flags["project-name"] || undefined, files, io, use, all);
+}
+
+/** Converts the files. Naming a service in `targets` enables its profile. */
+export function readProject(source: Source, options: Pick<LoadOptions, "targets" | "overrides">): Promise<ReadProject> {
+  return loadWith(source, options, async (project, compose) => ({
+    ...describe(project),
+    stack: await convertProject(project, false, "compose", compose),
+  }));
+}
+
+/** For commands that act on what already runs. As in Compose, a project name without --file needs no files. */
+export async function findProject({ flags, io }: Source): Promise<ProjectOutline> {
+  const byNameAlone = (name: string): ProjectOutline => {
+    checkStackName(name);
+    return { name, services: undefined, isSet: () => false };
+  };
+  if (flags["project-name"] && !flags.file) return byNameAlone(flags["project-name"]);
+  const fallback = flags.file ? undefined : io.env["COMPOSE_PROJECT_NAME"];
+  return loadWith({ flags, io: withoutWarnings(io) }, {}, async (project) => describe(project)).catch(
+    (error: unknown) => (fallback && error instanceof CliError ? byNameAlone(fallback) : Promise.reject(error)),
+  );
+}
+
+export const withoutWarnings = (io: Io): Io => ({ ...io, stderr: { ...io.stderr, write: () => {} } });
+
+function describe(project: Project) {
+  const { name = "", reading } = project;
+  checkStackName(name);
+  const isSet = (variable: string): boolean => /^(1|true|y)$/i.test(reading.lookup(variable) ?? "");
+  return { name, services: outlineOf(project).services, isSet };
+}
+
+export async function listMembers(project: string, client: Client): Promise<readonly Service[]> {
+  return byName(await listStackObjects(project, "services", client, { status: true })).filter(
+    ({ OneOffOf }) => !OneOffOf,
+  );
+}
+
+/** The service's name in the Compose file. */
+export function keyOf({ Name = "", Labels, TaskTemplate }: ServiceSpec): string {
+  return TaskTemplate.ContainerSpec?.Labels?.[composeServiceLabel] ?? Name.slice(`${Labels?.[stackLabel]}_`.length);
+}
+
+/** The members with these keys, or else those that the file and its active profiles have. */
+export function chooseMembers({ services }: ProjectOutline, members: readonly Service[], keys: readonly string[]) {
+  const unknown = keys.find((key) => !services?.has(key) && !members.some(({ Spec }) => keyOf(Spec) === key));
+  if (unknown !== undefined) throw new CliError(`no such service: ${unknown}`);
+  const isChosen = (key: string) => (keys.length > 0 ? keys.includes(key) : !services || services.get(key)?.isActive);
+  return members.filter(({ Spec }) => isChosen(keyOf(Spec)) || isChosen(ownerKeyOf(Spec)));
+}
+
+/** A `pre_start` step belongs to its service. */
+export const ownerKeyOf = (spec: ServiceSpec): string => keyOf(spec).replace(/-pre-start-\d+$/, "");
+
+/** Adds every key that `next` reaches from them. */
+export function closureOf(
+  keys: readonly string[],
+  next: (key: string) => readonly string[] | undefined,
+): readonly string[] {
+  const all = new Set(keys);
+  for (const key of all) for (const other of next(key) ?? []) all.add(other);
+  return [...all];
+}
+
+/** The part of the stack with these services. No keys means all of them. */
+export function selectServices(
+  { stack, services: all }: ReadProject,
+  keys: readonly string[],
+  withDependencies: boolean,
+): ReadStack {
+  if (keys.length === 0) return stack;
+  const chosen = withDependencies ? closureOf(keys, (key) => all.get(key)?.dependencies) : keys;
+  const names = stack.services.flatMap(({ name, spec }) => (chosen.includes(keyOf(spec)) ? name : []));
+  return {
+    ...stack,
+    services: stack.services.filter(({ name, precedes }) => names.includes(precedes?.service ?? name)),
+  };
+}
+
+export function warnOfTimeout(timeout: number | undefined, io: Io): void {
+  if (timeout !== undefined)
+    io.stderr.write(
+      "WARNING: --timeout is ignored. Each task gets the stop_grace_period of its service, 10s by default\n",
+    );
+}

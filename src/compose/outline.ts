@@ -1,0 +1,51 @@
+// What commands need to know about a project without converting it.
+import type { Project } from "./load.js";
+import { child, entriesOf, itemsOf, scalarText, type Tree, textAt } from "./tree.js";
+
+export interface ServiceOutline {
+  /** False: none of its profiles is enabled. */
+  readonly isActive: boolean;
+  readonly isAlwaysBuilt: boolean;
+  readonly dependencies: readonly string[];
+  /** The dependencies that must be healthy or complete. */
+  readonly awaits: readonly string[];
+  /** The dependencies with `restart: true`. */
+  readonly restartsWith: readonly string[];
+}
+
+export function outlineOf({ name, tree, allServices }: Project) {
+  const active = child(tree, "services");
+  const keysOf = (section: string) => entriesOf(child(tree, section)).map(([key]) => key);
+  const all = entriesOf(allServices);
+  return {
+    services: new Map(
+      all.map(([key, service]) => [
+        key,
+        serviceOutline(child(active, key) ?? service, child(active, key) !== undefined),
+      ]),
+    ),
+    names: {
+      services: keysOf("services"),
+      volumes: keysOf("volumes"),
+      networks: keysOf("networks"),
+      profiles: [
+        ...new Set(
+          all.flatMap(([, service]) => itemsOf(child(service, "profiles")).flatMap((each) => scalarText(each) ?? [])),
+        ),
+      ].sort(),
+      images: entriesOf(active).map(([key, service]) => textAt(service, "image") ?? `${name}-${key}`),
+    },
+  };
+}
+
+function serviceOutline(service: Tree, isActive: boolean): ServiceOutline {
+  const where = (test: (entry: Tree) => boolean) =>
+    entriesOf(child(service, "depends_on")).flatMap(([key, entry]) => (test(entry) ? key : []));
+  return {
+    isActive,
+    isAlwaysBuilt: textAt(service, "pull_policy") === "build",
+    dependencies: where(() => true),
+    awaits: where((entry) => (textAt(entry, "condition") ?? "service_started") !== "service_started"),
+    restartsWith: where((entry) => textAt(entry, "restart") === "true"),
+  };
+}

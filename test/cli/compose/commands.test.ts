@@ -1,0 +1,260 @@
+// `skep compose` on a cluster in memory. test/e2e/clients compares it with Docker Compose.
+import { describe, expect, test } from "vitest";
+import { specOf } from "../../../src/store/index.js";
+import { startProject } from "./support.js";
+
+const db = "db: {image: db}";
+const web = "web: {image: app, depends_on: [db]}";
+const tool = "tool: {image: app, profiles: [tools]}";
+const seed = "seed: {image: app, command: echo seeded}";
+const awaitsSeed = "web: {image: app, depends_on: {seed: {condition: service_completed_successfully}}}";
+
+describe("up", () => {
+  // https://github.com/containerd/nerdctl/issues/4547
+  test("starts a service with its dependencies, and leaves running ones alone", async () => {
+    const { ok, services, tasks } = await startProject(db, web, tool, "cache: {image: cache}");
+    await ok("up -d db");
+    const before = tasks("db");
+    await ok("up -d web", "up -d --force-recreate web");
+    expect([services(), tasks("db"), before.length]).toEqual([["db", "web"], before, 1]);
+    await ok("up -d --force-recreate");
+    expect(tasks("db")).not.toEqual(before);
+  });
+
+  // https://github.com/docker/compose/pull/11204
+  test("--remove-orphans spares unnamed services and inactive profiles", async () => {
+    const { ok, skep, services, state } = await startProject(db, web, tool, "old: {image: a}");
+    await ok("up -d", "up -d tool");
+    state.lines = [db, web, tool];
+    expect((await skep("compose up -d db")).err).toBe(
+      "WARNING: the service shop_old is not in the Compose file: use --remove-orphans to remove it\n",
+    );
+    await ok("up -d --remove-orphans db");
+    expect(services()).toEqual(["db", "tool", "web"]);
+    expect(await ok("stop")).toBe("Stopping service shop_web\nStopping service shop_db\n");
+  });
+
+  // https://github.com/docker/compose/issues/9093
+  test("--scale with --no-recreate adds replicas, and replaces none", async () => {
+    const { ok, tasks, state } = await startProject(db);
+    await ok("up -d");
+    const [first] = tasks("db");
+    state.lines = ["db: {image: other}"];
+    await ok("up -d --scale db=3 --no-recreate");
+    expect(tasks("db")).toHaveLength(3);
+    expect(tasks("db")).toContain(first);
+  });
+
+  // https://github.com/docker/compose/issues/10596, https://github.com/docker/compose/issues/9273
+  test.each([db, awaitsSeed])("runs a finished service once per command, beside %s", async (other) => {
+    const { ok, allTasks, cluster } = await startProject(seed, other);
+    const seen = new Set<string>();
+    const counts: number[] = [];
+    for (const command of ["up --wait", "up -d", "start", "restart", "stop", "up -d", "stop", "start"]) {
+      await ok(command);
+      await cluster.advance(20_000);
+      for (const id of allTasks("seed")) seen.add(id);
+      counts.push(seen.size);
+    }
+    expect(counts).toEqual([1, 2, 3, 4, 4, 5, 5, 6]);
+  });
+
+  test("-d does not wait for health, and --wait does", async () => {
+    const { skep, ok, cluster } = await startProject("db: {image: db, healthcheck: {test: 'false', interval: 30s}}");
+    const startMs = cluster.clock.now();
+    await ok("up -d");
+    expect(cluster.clock.now() - startMs).toBeLessThan(5_000);
+    expect(await ok("ps --format {{.Health}}")).toBe("starting\n");
+    expect((await skep("compose up --wait")).exit).toBe(1);
+    expect(await ok("ps --format {{.Health}}")).toBe("unhealthy\n");
+  });
+
+  test("-d names a service that has crashed, and fails if another one needs it", async () => {
+    const { skep, ok, state, cluster } = await startProject("seed: {image: app, command: 'false'}");
+    expect(await ok("up -d")).toMatch(/failing services:\n {2}shop_seed: .*non-zero exit \(1\)/);
+    await cluster.advance(10_000);
+    state.lines = [...state.lines, awaitsSeed];
+    expect((await skep("compose up -d")).exit).toBe(1);
+  });
+
+  test("follows the logs until all services exit, and Ctrl-C only detaches", async () => {
+    const { skep, ok, state, tasks } = await startProject(seed);
+    expect(await ok("up")).toContain("seed-1  | seeded\n");
+    state.lines = [seed, db];
+    expect(await skep("compose up", { interruptAtMs: 60_000 })).toMatchObject({
+      exit: 130,
+      err: expect.stringContaining("Detached"),
+    });
+    expect(tasks("db")).toHaveLength(1);
+  });
+
+  test("makes releases that can be rolled back, and follows --auto", async () => {
+    const { skep, ok, state, cluster } = await startProject(db, web);
+    await ok("up -d --auto 2");
+    await cluster.advance(20_000);
+    state.lines = [db, web.replace("app", "next")];
+    expect(await ok("up -d --auto 1")).toMatch(/^Skipped/);
+    await ok("up --wait --no-deps web");
+    await cluster.advance(20_000);
+    expect((await skep("stack history --format {{.Result}} shop")).out).toBe("converged\nconverged\n");
+    expect((await skep("stack rollback shop")).exit).toBe(0);
+    expect(await ok("ps --format {{.Image}}")).toBe("db\napp\n");
+  });
+
+  test("lists the changes to an older stack first, and stack deploy then changes nothing", async () => {
+    const { skep, ok, tasks, state } = await startProject(db);
+    await skep("stack deploy");
+    state.lines = ["db: {image: db, environment: {PASSWORD: hush}}"];
+    const out = await ok("up --wait");
+    expect(out).toMatch(/Compose's.*update service shop_db.*on-failure.*Updating service/s);
+    expect(out).not.toContain("hush");
+    const before = tasks("db");
+    expect((await skep("stack deploy")).out).toContain("shop_db is up to date");
+    expect(tasks("db")).toEqual(before);
+  });
+
+  test("stops before it creates a service with an unsupported key, and remembers the answer", async () => {
+    const { skep, ok, services } = await startProject(db, "web: {image: app, post_start: [{command: setup}]}");
+    expect(await skep("compose up -d")).toMatchObject({
+      exit: 1,
+      err: expect.stringMatching(/services.web.post_start.*--ignore-unsupported/s),
+    });
+    expect(services()).toEqual([]);
+    await ok("up -d db", "up -d --ignore-unsupported", "down", "up -d");
+  });
+});
+
+describe("a tag with a newer build", () => {
+  // https://github.com/containers/podman-compose/issues/466, https://github.com/containers/podman-compose/issues/850
+  test.each([
+    ["up -d --force-recreate", "1"],
+    ["pull, restart", "1"],
+    ["down, up -d", "1"],
+    ["pull, up -d", "2"],
+    ["pull, down, up -d", "2"],
+    ["down, pull, up -d", "2"],
+    ["down, up -d --pull always", "2"],
+    ["down --rmi all, up -d", "2"],
+  ])("after '%s', the service runs build %s", async (commands, build) => {
+    const { ok, state, buildOf } = await startProject(db);
+    await ok("up -d");
+    state.build = "2";
+    await ok(...commands.split(", "));
+    expect(buildOf("db")).toBe(build);
+  });
+
+  test("an old pull does not undo a later deploy, and a new service gets the build of its siblings", async () => {
+    const { ok, skep, state, buildOf } = await startProject(db);
+    await ok("up -d", "pull");
+    state.build = "2";
+    await skep("stack deploy --resolve-image always");
+    Object.assign(state, { build: "3", lines: [db, "copy: {image: db}"] });
+    await ok("up -d");
+    expect([buildOf("db"), buildOf("copy")]).toEqual(["2", "2"]);
+  });
+
+  test("run uses the pulled build before up, and leaves the service alone", async () => {
+    const { ok, skep, state, buildOf, cluster, tasks } = await startProject(db, web);
+    // The embedded engine cannot attach, so the run ends once its task is ready.
+    const run = async () => {
+      const images = new Set<string | undefined>();
+      const look = (): void => {
+        for (const each of cluster.store.table("service").all())
+          if (each.oneOffOf) images.add(specOf(cluster.store, each).task?.container?.image.at(-1));
+        timer = cluster.clock.after(50, look);
+      };
+      let timer = cluster.clock.after(0, look);
+      const { out, err } = await skep("compose run --rm web migrate");
+      timer.cancel();
+      expect([out, images.size], err).toEqual(["", 1]);
+      return [...images].join();
+    };
+    expect([await run(), tasks("db").length, tasks("web")]).toEqual(["1", 1, []]);
+    await ok("up -d");
+    state.build = "2";
+    await ok("pull web");
+    expect([await run(), buildOf("web"), buildOf("db")]).toEqual(["2", "1", "1"]);
+    await ok("stop");
+    expect([await run(), tasks("db").length, tasks("web")]).toEqual(["2", 1, []]);
+  });
+});
+
+test("ps and ls follow stop, start and down", async () => {
+  const { ok, cluster } = await startProject("db: {image: db, container_name: pg}", web);
+  const states = "ps -a --format {{.Name}}:{{.State}}";
+  expect(await ok("up -d", "stop web", states)).toBe("pg:running\nshop-web-1:exited\n");
+  expect(await ok("ls -a --format json")).toBe('[{"Name":"shop","Status":"exited(1), running(1)"}]\n');
+  expect(await ok("stop", "start web", "-p shop ps --services")).toBe("db\nweb\n");
+  expect(await ok("down")).toMatch(/shop_web\n.*shop_db\n.*network/);
+  expect(await ok("down -v", states)).toBe("");
+  expect(cluster.store.table("config").size).toBe(0);
+});
+
+test("down -v deletes nothing while a service would stay", async () => {
+  const { ok, skep, services } = await startProject(db, tool);
+  await ok("--profile tools up -d");
+  for (const line of ["down -v", "down -v db"]) expect((await skep(`compose ${line}`)).err).toContain("including tool");
+  expect(services()).toEqual(["db", "tool"]);
+  await ok("--profile * down -v");
+  expect(services()).toEqual([]);
+});
+
+test("a deployer reaches only its own project", async () => {
+  const { deployerOf, cluster, ok } = await startProject(db);
+  const owner = await deployerOf("shop");
+  const other = await deployerOf("blog");
+  for (const line of ["pull", "up -d", "logs", "restart", "stop", "start", "down", "up --wait"])
+    expect(await owner(`compose ${line}`), line).toMatchObject({ exit: 0 });
+  const denied = { exit: 1, err: expect.stringContaining("permission denied") };
+  const rows = () => [...cluster.store.table("service").all(), ...cluster.store.table("config").all()];
+  await ok("down", "up --wait");
+  const before = rows();
+  for (const line of ["up -d", "down", "down -v", "stop", "restart", "logs", "exec db sh", "run db sh"])
+    expect(await other(`compose ${line}`), line).toMatchObject(denied);
+  expect(rows()).toEqual(before);
+  await ok("stop");
+  expect(await other("compose start")).toMatchObject(denied);
+  await ok("down -v");
+  expect(await other("compose pull")).toMatchObject(denied);
+});
+
+test("wrong and unsupported command lines exit with 1, and say what to do", async () => {
+  const { skep, services } = await startProject(db);
+  for (const [line, text] of Object.entries({
+    "up -d nope": "no such service: nope",
+    "up --scale nope=2": "no such service: nope",
+    "up --scale db": "must be SERVICE=NUMBER",
+    "up --pull often": "must be one of",
+    "stop nope": "no such service: nope",
+    "exec db sh": 'service "db" is not running',
+    "run -p 80:80 db": "'skep compose run -p' is not supported. A one-off task",
+    "--dry-run up": "skep stack plan",
+    kill: "Use 'skep compose stop'",
+  }))
+    expect(await skep(`compose ${line}`)).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
+  expect(services()).toEqual([]);
+});
+
+test("the project's name and files follow Compose's rules", async () => {
+  const { skep } = await startProject();
+  const file = "services: {a: {image: 'a:$TAG'}}";
+  const files = {
+    "/p/My App/docker-compose.yml": file,
+    "/p/My App/.env": "TAG=1",
+    "/p/b.yml": file,
+    "/p/e": "TAG=2\nCOMPOSE_PROJECT_NAME=e",
+    "/q/compose.yml": file,
+  };
+  const read = async (flags: string, env = {}) => {
+    const { name, services } = JSON.parse(
+      (await skep(`compose ${flags}config --format json`, { files, env: { ...env } })).out,
+    );
+    return `${name} ${services.a.image}`;
+  };
+  expect(await read("", { COMPOSE_FILE: "/p/My App/docker-compose.yml,/p/b.yml", COMPOSE_PATH_SEPARATOR: "," })).toBe(
+    "myapp a:1",
+  );
+  expect(await read("-f /p/b.yml ", { COMPOSE_ENV_FILES: "/p/e" })).toBe("e a:2");
+  expect(await read("-f /p/b.yml --env-file /p/e -p x ")).toBe("x a:2");
+  expect(await read("--project-directory /q/sub ", { TAG: "3" })).toBe("sub a:3");
+});
