@@ -35,7 +35,7 @@ function loadArchive(path, { first = "./index.js", compilerFor = () => compileFu
   return load(first);
 
   function load(name) {
-    if (deferred.includes(name)) return new Proxy({}, { get: (_, key) => require(name)[key] });
+    if (deferred.includes(name)) return deferredModule(name);
     if (!name.startsWith("./")) return require(name);
     if (loaded.has(name)) return loaded.get(name);
     const run = compile(readChunk(name), ["exports", "require", "__dirname"], {
@@ -50,6 +50,17 @@ function loadArchive(path, { first = "./index.js", compilerFor = () => compileFu
     }
     return loaded.get(name);
   }
+}
+
+/** The bundle reads a named import at each use. For `import()`, it copies the module's own properties. */
+function deferredModule(name) {
+  const get = (_, key) => require(name)[key];
+  const ownKeys = () => Reflect.ownKeys(require(name));
+  const getOwnPropertyDescriptor = (_, key) => {
+    const descriptor = Reflect.getOwnPropertyDescriptor(require(name), key);
+    return descriptor && { ...descriptor, configurable: true };
+  };
+  return new Proxy({}, { get, ownKeys, getOwnPropertyDescriptor });
 }
 
 /** Returns the digest, and a function that reads the source of a chunk. */

@@ -23,7 +23,7 @@ void (argv[0] === "daemon" ? runDaemon() : loadCli().main(argv, loadDaemon));
 function loadCli() {
   return loadArchive(cli, {
     compilerFor: require("./code-cache.js").cachingCompiler,
-    // These are slow to load, and most commands need none of them. Only their named imports work.
+    // These are slow to load, and most commands need none of them.
     deferred: ["node:child_process", "node:crypto", "node:https"],
   });
 }

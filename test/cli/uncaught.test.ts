@@ -37,3 +37,8 @@ test("a connection gets 2 s for each address of a name", () => {
   const main = 'console.error(require("node:net").getDefaultAutoSelectFamilyAttemptTimeout());';
   expect(run(main)).toEqual({ status: 0, stderr: "2000\n" });
 });
+
+test("a deferred built-in module has all its exports", () => {
+  const main = 'console.error(typeof { ...require("node:crypto") }.createHash, typeof require("node:https").request);';
+  expect(run(main)).toEqual({ status: 0, stderr: "function function\n" });
+});
