@@ -3,7 +3,7 @@
 
 import type { JoinOptions, SwarmNodeState } from "../api/index.js";
 import { timeoutSignal } from "../base/host/index.js";
-import { deferred, type Environment, messageOf, Scope, SwarmError, settledWithin } from "../base/index.js";
+import { deferred, type Environment, messageOf, newId, Scope, SwarmError, settledWithin } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import type { SessionState } from "../gen/skep/v1/dispatcher.js";
 import { NodeRole } from "../gen/skep/v1/specs.js";
@@ -232,6 +232,8 @@ export class Member {
 
   state(): SwarmNodeState {
     const { nodeId, advertiseAddr } = this.membership;
+    const { duplicateError } = this.membership;
+    if (duplicateError !== undefined) return { local: "error", nodeId, nodeAddr: "", error: duplicateError };
     const known = this.#state?.managers ?? [];
     const nodeAddr = hostOf(advertiseAddr) || (this.#state?.node?.status?.addr ?? "");
     const addrs = this.#modules.connector.managers;
@@ -300,7 +302,7 @@ export class Member {
 
   async #leaveConsensus(): Promise<void> {
     const { runtime } = this.supervisor;
-    if (runtime === undefined || runtime.isAlone) return;
+    if (runtime === undefined || runtime.isAlone || this.membership.duplicateError !== undefined) return;
     await runtime.leave(timeoutSignal(leaveTimeoutMs));
   }
 
@@ -310,10 +312,17 @@ export class Member {
   }
 
   #newWorker({ bootId, name, version }: MemberOptions): Worker {
-    const { workerState: state, identity, connector } = this.#modules;
-    const { nodeId, clusterId, advertiseAddr } = this.membership;
+    const { workerState: state, identity, connector, random } = this.#modules;
+    const { nodeId, clusterId, advertiseAddr, duplicateError } = this.membership;
     return new Worker(
-      { nodeId, clusterId, bootId, advertiseAddr: advertiseAddr === "" ? "" : hostOf(advertiseAddr) },
+      {
+        nodeId,
+        clusterId,
+        bootId,
+        instanceId: newId(random),
+        duplicateError,
+        advertiseAddr: advertiseAddr === "" ? "" : hostOf(advertiseAddr),
+      },
       {
         ...this.#modules,
         state,
@@ -331,8 +340,17 @@ export class Member {
         stateChanged: (next) => this.#stateChanged(next),
         leaderIs: (addr) => connector.leaderIs(addr),
         removed: (message) => this.#notifyEnded(new SwarmError("PermissionDenied", message)),
+        duplicated: (message) => this.#becomeDuplicate(message),
       },
     );
+  }
+
+  /** member → duplicate: nothing here acts for the node any more. `swarm leave` ends this state. */
+  #becomeDuplicate(duplicateError: string): void {
+    this.#state = undefined;
+    // If the disk is full, the leader refuses the next daemon again.
+    this.#modules.record.change((known) => ({ ...known, duplicateError })).catch(() => undefined);
+    this.supervisor.onDuplicated();
   }
 
   /** Handles a new role: gets a certificate for it, and then starts or ends the manager runtime. */

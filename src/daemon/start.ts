@@ -7,6 +7,7 @@ import { type Metrics, messageOf, newId, SwarmError, settledWithin } from "../ba
 import type { Engine } from "../engine/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { ManagerHost } from "../manager/index.js";
+import { duplicateError } from "../model/index.js";
 import type { ForwardHandler, RelayHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
 import type { ApiSocket, WorkerHost } from "../worker/index.js";
@@ -18,7 +19,7 @@ import { type Interfaces, newAddressOf } from "./connection/own-address.js";
 import { adopt, type IdentityModules, joinSwarm, loadIdentity, type NodeIdentity } from "./identity/index.js";
 import { KeyRing, sealerFor } from "./keys/index.js";
 import { loadManager } from "./load-manager.js";
-import { type Bootstrap, ManagerSupervisor, newRaftId } from "./managing/index.js";
+import { type Bootstrap, findOriginal, ManagerSupervisor, newRaftId } from "./managing/index.js";
 import { isManager, Member, type MemberModules, type MemberOptions } from "./member.js";
 import { sha256 } from "./storage/digest.js";
 import { MembershipRecord, withAdvertiseAddr } from "./storage/membership-record.js";
@@ -104,8 +105,14 @@ export class MemberStarter {
     const dataPathAddr = options.dataPathAddr || membership.dataPathAddr;
     const addresses = { listenAddr, advertiseAddr, dataPathAddr };
     const others = { managers: [advertiseAddr], peers: [], isForcing: true, followedDevice: undefined };
-    const record = this.#newRecord({ ...membership, ...addresses, ...others });
+    const record = this.#newRecord({ ...membership, ...addresses, ...others, duplicateError: undefined });
     const stored = await this.#loadStoredIdentity();
+    const original = membership.duplicateError && (await findOriginal(membership, stored.identity.current, signal));
+    if (original)
+      throw new SwarmError(
+        "FailedPrecondition",
+        `this manager is still running at ${original}: shut that host down first`,
+      );
     // After a crash from here on, the next start continues this. Otherwise the other managers would be accepted again.
     await record.write();
     return this.#startAsLeader({ record, ...stored }, undefined, signal);
@@ -182,6 +189,10 @@ export class MemberStarter {
     if (membership.raftId === undefined && !isManager(identity.role)) await this.#modules.state.removeManager();
     signal.throwIfAborted();
     const record = this.#newRecord(membership);
+    if (membership.raftId !== undefined && membership.bootId !== this.#options.bootId)
+      await markIfDuplicate(record, identity, signal);
+    if (record.current.duplicateError !== undefined)
+      return this.#startMember(this.#createParts({ record, identity, keyRing }));
     const advertiseAddr = this.#options.advertiseAddr ?? this.#followedAddress(membership);
     if (advertiseAddr) await record.change((known) => withAdvertiseAddr(known, advertiseAddr));
     // The user's address may be behind NAT, and so on no device.
@@ -253,7 +264,7 @@ export class MemberStarter {
   }
 
   #newRecord(membership: SwarmMembership): MembershipRecord {
-    return new MembershipRecord(this.#modules.state, membership);
+    return new MembershipRecord(this.#modules.state, { ...membership, bootId: this.#options.bootId });
   }
 
   /** Makes the parts of a membership, and connects them with each other. */
@@ -308,6 +319,18 @@ export class MemberStarter {
       throw error;
     }
   }
+}
+
+/** Looks for the manager on other hosts, and stores the result, so that a restart in the same boot need not wait. */
+async function markIfDuplicate(record: MembershipRecord, identity: NodeIdentity, signal: AbortSignal): Promise<void> {
+  const { nodeId, managers } = record.current;
+  const addr = await findOriginal(record.current, identity.current, signal);
+  const mark = addr && {
+    duplicateError: duplicateError(nodeId, hostOf(addr)),
+    managers: [...new Set([addr, ...managers])],
+  };
+  // If the disk is full, the next daemon looks again.
+  await record.change((known) => ({ ...known, ...mark })).catch(() => undefined);
 }
 
 /** The parts of a membership that are stored on disk. */

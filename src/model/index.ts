@@ -73,6 +73,7 @@ export {
 } from "./networks/warnings.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./nodes/allowances.js";
 export * from "./nodes/disk-limit.js";
+export { duplicateError, duplicateFix } from "./nodes/duplicate.js";
 export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./nodes/engine-needs.js";
 export { clockSkewMinMs, diskFaultOf, diskFaultPrefix, hasDiskFault, storedDiskFault } from "./nodes/faults.js";
 export { heartbeatMsOf, reconnectSpreadMsOf, slackMsOf } from "./nodes/heartbeat.js";

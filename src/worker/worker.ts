@@ -6,7 +6,7 @@ import { GoodbyeReason, type MigrationState, type SessionState } from "../gen/sk
 import type { NodeDescription } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
 import { lostAddressIn, type NetworkAttacher, type NetworkFault, networkFaultsIn, slackMsOf } from "../model/index.js";
-import { Agent } from "./agent/agent.js";
+import { Agent, type AgentOptions } from "./agent/agent.js";
 import { type DaemonFacts, describeNode } from "./agent/description.js";
 import { LeaderContact } from "./agent/leader-contact.js";
 import { Reporter } from "./agent/reporter.js";
@@ -35,9 +35,7 @@ import { UsageSampler } from "./usage/sampler.js";
 import { AnonymousKeeper } from "./volumes/anonymous/keeper.js";
 import { TransferJobs } from "./volumes/transfer/jobs.js";
 
-export interface WorkerOptions extends Omit<TasksOptions, "name"> {
-  /** The address at which other nodes reach this one; empty: the address that a manager sees. */
-  readonly advertiseAddr: string;
+export interface WorkerOptions extends Omit<TasksOptions, "name">, AgentOptions {
   /** The maximum number of creates and starts at once. Absent: as many as the engine has processors, but at least 2. */
   readonly startsMax?: number;
 }
@@ -61,6 +59,8 @@ export interface WorkerModules extends Environment, Partial<WorkerHost> {
   readonly leaderIs: (addr: string) => void;
   /** The node was removed from the cluster and its containers are gone. */
   readonly removed: (message: string) => void;
+  /** The leader refused this host as a duplicate. Later workers must get the message as `duplicateError`. */
+  readonly duplicated?: (message: string) => void;
 }
 
 export class Worker {
@@ -84,11 +84,13 @@ export class Worker {
   readonly #agent: Agent;
   readonly #usage: UsageSampler;
   readonly #awaitingClient: AwaitingClient = new Map();
+  readonly #duplicateError: string | undefined;
   #runSignal: AbortSignal | undefined;
   #removal: Promise<void> = Promise.resolve();
 
   constructor(options: WorkerOptions, modules: WorkerModules) {
     this.#modules = modules;
+    this.#duplicateError = options.duplicateError;
     this.#reporter = new Reporter(modules.clock);
     const isEngineShared = (): boolean => this.#dockerGuard.migration !== undefined;
     this.#engineWatch = new EngineWatch({ ...modules, isEngineShared, onChange: () => this.#engineChanged() });
@@ -245,6 +247,12 @@ export class Worker {
         if (assignments.firstSetComplete) this.#networks.confirm();
       },
       removed: (message) => this.#removed(message),
+      duplicated: (message) => {
+        modules.duplicated?.(message);
+        this.#stopAsDuplicate(message);
+      },
+      contested: () => this.#tasks.postponeResume(),
+      isRebooted: () => this.#tasks.isRebooted,
     });
     this.#usage = new UsageSampler({
       ...modules,
@@ -307,6 +315,7 @@ export class Worker {
     this.#dockerGuard.setMigration(content.migration);
     this.#networks.recall(content.networks);
     this.#tasks.restore(content);
+    if (this.#duplicateError !== undefined) this.#stopAsDuplicate(this.#duplicateError);
     await Promise.all([
       this.#engineWatch.run(signal),
       this.#engineWatch.firstCheck.then(() => this.#diskWatch.run(signal)),
@@ -402,6 +411,14 @@ export class Worker {
       this.#networks.engineBack();
     }
     this.#agent.reportEngine();
+  }
+
+  /** member → duplicate: the tunnel ends first, because it takes the other host's traffic. Volumes stay. */
+  #stopAsDuplicate(reason: string): void {
+    // @log Another host with the same node identity was running first. Follow `reason`.
+    this.#modules.log.error("this host is a duplicate of another node: stopping its containers", { reason });
+    this.#networks.closeTunnel();
+    if (this.#runSignal) this.#removal = this.removeAll(this.#runSignal).catch(() => undefined);
   }
 
   /** member → removed: this node's work must stop. */

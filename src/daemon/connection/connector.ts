@@ -245,7 +245,7 @@ function localConnection(
   signal.addEventListener("abort", () => end(signal.reason), { once: true, signal: closed.signal });
   return {
     send: async (message) => toManager.push(message),
-    messages: dispatcher.session({ nodeId, role, address }, toManager, closed.signal),
+    messages: dispatcher.session({ nodeId, role, address, isLeader: true }, toManager, closed.signal),
     publish: (batches, until) => logs.publish(nodeId, batches, AbortSignal.any([until, closed.signal])),
     attach: (reports) => execs.attach(nodeId, reports),
     pipe: (jobId, outgoing) => transfers.attach(nodeId, jobId, outgoing),

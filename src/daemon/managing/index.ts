@@ -8,5 +8,7 @@
  *
  * Start at supervisor.ts (when they run), then runtime.ts (what runs) and announce.ts (how other managers find out).
  */
+
+export { findOriginal } from "./original.js";
 export type { Bootstrap, ManagerRuntime } from "./runtime.js";
 export { ManagerSupervisor, newRaftId } from "./supervisor.js";

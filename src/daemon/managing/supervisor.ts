@@ -95,8 +95,17 @@ export class ManagerSupervisor {
 
   /** The values of NodeState. */
   get state(): "no" | "starting" | "ready" {
-    if (!this.#shouldRun) return "no";
+    if (!this.#shouldRun || this.#isDuplicate) return "no";
     return this.#runtime?.isReady ? "ready" : "starting";
+  }
+
+  /** Ends the runtime, because the record now says that this host is a duplicate. Its files stay on disk. */
+  onDuplicated(): void {
+    this.#wake.notify();
+  }
+
+  get #isDuplicate(): boolean {
+    return this.#modules.record.current.duplicateError !== undefined;
   }
 
   /** The first start. Its failure goes to the caller. */
@@ -164,6 +173,10 @@ export class ManagerSupervisor {
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
+    if (this.#isDuplicate) {
+      this.#resetFailures();
+      return this.stop();
+    }
     if (!this.#shouldRun || this.#isReplaced) await this.#removeManager();
     if (!this.#shouldRun) return;
     if (this.#failure !== undefined) await this.stop();

@@ -27,6 +27,10 @@ export interface SwarmMembership {
   readonly dataPathAddr: string;
   /** In a swarm of one: the network device whose address the node advertises, also after that address changes. */
   readonly followedDevice?: string | undefined;
+  /** The boot in which the member last started. */
+  readonly bootId?: string;
+  /** Set once another host was found running as this node. The data here is stale from then on, so the mark stays. */
+  readonly duplicateError?: string | undefined;
   /** The managers known at the last session, the most recent first; empty on the first manager. */
   readonly managers: readonly string[];
   /** The managers known at the last session, with all their addresses. */

@@ -9,7 +9,7 @@
  *     Reconnects, elections and lost state are therefore handled alike, and nothing queues up for a slow agent.
  * DP3 A status is stored only if it is for one of the node's own tasks and does not move backwards. It is acknowledged
  *     once committed.
- * DP4 A node has one session; the newer one wins.
+ * DP4 A node has one session; the newer one wins, unless it comes from another host while the first still responds.
  * DP5 A node's status is computed inside the transaction that writes it, so a stale decision cannot win.
  * DP6 A node receives a task's overlay networks and addresses before the task. Both sides compute a digest of each
  *     network's rows, and a mismatch triggers a resend.

@@ -3,6 +3,7 @@
 import type { DiskSpace, EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { ClockOffsets } from "./clock-offsets.js";
+import { Duplicates } from "./duplicates.js";
 import {
   conditionOf,
   engineOutage,
@@ -39,6 +40,7 @@ const massFailureNodesMin = 4;
 
 export class Liveness {
   readonly clocks = new ClockOffsets();
+  readonly duplicates = new Duplicates();
   /** The disks of each node that has reported to this leader. */
   readonly diskSpaces = new Map<string, readonly DiskSpace[]>();
   /** The address from which the latest session of each node came. */
@@ -64,6 +66,7 @@ export class Liveness {
   /** For a new leader: the status in the node's row is trusted until the node's grace is over. */
   expect(node: Node, now: { readonly ms: number; readonly wallMs: number }, periodMs: number): void {
     const { status } = node;
+    if (status?.duplicate) this.duplicates.note(node.id, status.duplicate.addr, now.ms);
     if (this.#nodes.has(node.id) || status?.state !== NodeState.READY) return;
     const graceMs = this.#reconnectGraceMs(periodMs);
     const presence = isRestarting(status)
@@ -160,7 +163,7 @@ export class Liveness {
    */
   evaluate(nowMs: number): { readonly changed: readonly string[]; readonly nextMs: number } {
     if (this.#isMassFailure(nowMs)) this.#extendGrace(nowMs);
-    const changed: string[] = [];
+    const changed = [...this.duplicates.expire(nowMs)];
     let nextMs = Number.POSITIVE_INFINITY;
     for (const [nodeId, presence] of this.#nodes) {
       if (presence.kind === "lost") continue;
@@ -177,6 +180,12 @@ export class Liveness {
       else nextMs = Math.min(nextMs, engineMs);
     }
     return { changed, nextMs };
+  }
+
+  /** Whether the node has been silent for the usual grace period. It may have a longer one before it is lost. */
+  isOverdue(nodeId: string, nowMs: number): boolean {
+    const presence = this.#nodes.get(nodeId);
+    return presence !== undefined && (presence.kind === "lost" || this.#usualDueMs(presence) <= nowMs);
   }
 
   isLost(nodeId: string): boolean {

@@ -42,7 +42,8 @@ export class NodeRows {
     const node = view.table("node").get(nodeId);
     if (this.#deferred.has(nodeId)) return true;
     const condition = this.#condition(nodeId);
-    return node !== undefined && condition !== undefined && this.#status(view, node, condition, {}) !== node.status;
+    if (node === undefined || (condition === undefined && !node.status?.duplicate)) return false;
+    return this.#status(view, node, condition, {}) !== node.status;
   }
 
   /** Resolves once the row is up to date; it writes only if needed. True if the row exists. */
@@ -84,7 +85,11 @@ export class NodeRows {
     const offsetMs = this.#modules.liveness.clocks.of(node.id);
     const timed = evaluated && offsetMs !== undefined ? withClockOffset(evaluated, offsetMs, now) : evaluated;
     const bounds = diskBounds(view.cluster?.spec?.diskLimit);
-    const status = timed && withDiskPressure(timed, this.#modules.liveness.diskSpaces.get(node.id), bounds, now);
+    const { diskSpaces, duplicates } = this.#modules.liveness;
+    const measured = timed && withDiskPressure(timed, diskSpaces.get(node.id), bounds, now);
+    // @compat 0.6
+    const status =
+      measured && mayWrite(view, "node.status.duplicate") ? duplicates.appliedTo(node.id, measured, now) : measured;
     return status && addr !== undefined && addr !== status.addr ? { ...status, addr } : status;
   }
 

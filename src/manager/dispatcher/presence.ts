@@ -221,6 +221,7 @@ export function withCondition(status: NodeStatus | undefined, condition: NodeCon
     ...condition,
     addr: status?.addr ?? "",
     since: now,
+    ...(status?.duplicate && { duplicate: status.duplicate }),
     ...(status?.clockSkew && { clockSkew: status.clockSkew }),
     ...(status?.diskPressure && { diskPressure: status.diskPressure }),
   };

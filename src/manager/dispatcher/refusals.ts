@@ -8,6 +8,7 @@ import {
   RefusalKind,
 } from "../../gen/skep/v1/dispatcher.js";
 import type { NodeDescription } from "../../gen/skep/v1/objects.js";
+import { duplicateError } from "../../model/index.js";
 import { oldestRunningLevel, tooOldText, type View } from "../../store/index.js";
 
 /** The version of the protocol that this leader uses. */
@@ -53,6 +54,18 @@ export function nodeStatesFor(
 export const superseded = refusal(
   RefusalKind.SUPERSEDED,
   "another session of this node took over: is the same node running twice?",
+);
+
+/** The refusal of a host while another one runs as its node. */
+export function duplicateRefusal(nodeId: string, { instanceId }: AgentOpen, view: View): Refusal {
+  // @compat 0.6: its agent knows no such refusal, and keeps trying.
+  const kind = instanceId === undefined ? RefusalKind.SUPERSEDED : RefusalKind.DUPLICATE;
+  return refusal(kind, duplicateError(nodeId, view.table("node").get(nodeId)?.status?.addr ?? "another address"));
+}
+
+export const undecided = refusal(
+  RefusalKind.SUPERSEDED,
+  "waiting to see whether this node is still running at its previous address",
 );
 
 export const notLeading = refusal(RefusalKind.NOT_LEADER, "this manager does not lead the swarm any more");

@@ -56,6 +56,7 @@ type SessionEnd =
 export class Session implements Sender {
   readonly id: string;
   readonly nodeId: string;
+  readonly instanceId: string | undefined;
   readonly sites: SiteSet;
   readonly #context: SessionContext;
   readonly #tasks: TaskSet;
@@ -80,6 +81,7 @@ export class Session implements Sender {
   constructor(id: string, nodeId: string, open: AgentOpen, context: SessionContext) {
     this.id = id;
     this.nodeId = nodeId;
+    this.instanceId = open.instanceId;
     this.#context = context;
     this.sites = new SiteSet(open.hasSites ?? false);
     this.#networks = new NetworkSet(nodeId, open.networks, context.feeds);

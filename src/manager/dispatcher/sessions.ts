@@ -25,6 +25,7 @@ import {
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { isNodeAnswer, reportedDisksMax, type SessionPeer } from "../../model/index.js";
 import { type LoopModules, NotLeader } from "../../store/index.js";
+import { Claims } from "./claims.js";
 import { neededImages } from "./images.js";
 import type { Liveness } from "./liveness.js";
 import type { LogRequests } from "./log-requests.js";
@@ -35,7 +36,17 @@ import { lostVisitors } from "./networks/visitors.js";
 import type { NodeCalls } from "./node-calls.js";
 import type { NodeRows } from "./node-rows.js";
 import { heartbeatFailure } from "./presence.js";
-import { nodeRefusal, nodeStatesFor, notLeading, refusalFor, releaseRefusal, superseded, tooOld } from "./refusals.js";
+import {
+  duplicateRefusal,
+  nodeRefusal,
+  nodeStatesFor,
+  notLeading,
+  refusalFor,
+  releaseRefusal,
+  superseded,
+  tooOld,
+  undecided,
+} from "./refusals.js";
 import { SendLimiter } from "./send-limiter.js";
 import { Session } from "./session.js";
 import { heartbeatPeriodMs, type SessionStates } from "./session-state.js";
@@ -74,6 +85,7 @@ export class Sessions {
   readonly #assignments: Counter;
   readonly #lateHeartbeats: Counter;
   readonly #limiter: SendLimiter;
+  readonly #claims: Claims;
   #streams = 0;
   #isClosed = false;
 
@@ -82,6 +94,7 @@ export class Sessions {
   constructor(modules: SessionsModules) {
     this.#modules = modules;
     this.#rejectionLog = new ThrottledLog(modules);
+    this.#claims = new Claims({ ...modules, sessionOf: (nodeId) => this.of(nodeId) });
     const { metrics, clock } = modules;
     this.#limiter = new SendLimiter(clock, () => this.#byNode.size);
     modules.logs.onChange((nodeId) => this.#byNode.get(nodeId)?.touchLogs());
@@ -136,7 +149,8 @@ export class Sessions {
     try {
       if (this.#streams > sessionsMax) throw tooMany();
       const open = await this.#readOpen(messages);
-      const refusal = this.#refusalFor(peer, open);
+      let refusal = open.isDuplicate ? await this.#noteDuplicate(peer, open) : this.#refusalFor(peer, open);
+      if (!refusal && this.#claims.isContested(peer, open)) refusal = await this.#refusalOfClaim(peer, open, signal);
       if (refusal === tooOld) await this.#noteTooOld(peer.nodeId, open);
       if (refusal) yield { message: { $case: "refusal", value: refusal } };
       else yield* this.#serveNode(peer, open, messages, signal);
@@ -175,6 +189,26 @@ export class Sessions {
     // @log The cluster refused a node. `reason` gives the cause.
     if (refusal) this.#rejectionLog.warn("session refused", { node: nodeId, address, reason: refusal.message });
     return refusal;
+  }
+
+  async #refusalOfClaim(peer: SessionPeer, open: AgentOpen, signal: AbortSignal): Promise<Refusal | undefined> {
+    const result = await this.#claims.decide(peer, open, signal);
+    if (result === "granted") return this.#refusalFor(peer, open);
+    if (result === "undecided") return undecided;
+    // @compat 0.6: its agent does not report that it is a duplicate.
+    if (open.instanceId === undefined) return this.#noteDuplicate(peer, open);
+    // The problem waits for the host's report, because this claim may be a late message of a daemon that has ended.
+    return duplicateRefusal(peer.nodeId, open, this.#modules.store);
+  }
+
+  async #noteDuplicate({ nodeId, address }: SessionPeer, open: AgentOpen): Promise<Refusal> {
+    const { liveness, clock, store, rows } = this.#modules;
+    if (this.#isClosed) return notLeading;
+    // @log The host at `address` has the files of a running node. `skep system status` there shows the fix.
+    this.#rejectionLog.warn("duplicate of a node refused", { node: nodeId, address });
+    liveness.duplicates.note(nodeId, address, clock.monotonic());
+    await rows.write(nodeId);
+    return duplicateRefusal(nodeId, open, store);
   }
 
   /** Notes a refused agent. Its node keeps its tasks while it keeps trying, so that no second copy starts. */

@@ -1,9 +1,9 @@
 // Answers managers that ask the leader to let them join or leave the consensus. It only changes the rows;
 // role-manager.ts then changes the members.
 
-import { SwarmError, sleep } from "../../base/index.js";
+import { SwarmError, sleep, splitHostPort } from "../../base/index.js";
 import type { JoinMembersRequest, JoinMembersResponse } from "../../gen/skep/v1/members.js";
-import type { Node } from "../../gen/skep/v1/objects.js";
+import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeRole, NodeSpec } from "../../gen/skep/v1/specs.js";
 import { isDesiredManager } from "../../model/index.js";
 import {
@@ -122,7 +122,18 @@ function joinError({ nodeId, node, raftId, addr, level = 1 }: JoinCandidate, vie
   }
   if (level < oldestRunningLevel) return new SwarmError("FailedPrecondition", tooOldText);
   const isTooOld = levelTooLowError(view.cluster, level, `node ${nodeId}`);
-  return isTooOld ?? raftIdError(nodeId, raftId, view) ?? memberLimitError(node, view);
+  return isTooOld ?? raftIdError(nodeId, raftId, view) ?? memberLimitError(node, view) ?? moveError(node, addr);
+}
+
+/**
+ * Lets a member move only to the host that has the node's session. Raft sends a member's messages only to its stored
+ * address, so a clone gets no entry to acknowledge and no request for its vote.
+ */
+function moveError({ id, manager, status }: Node, addr: string): SwarmError | undefined {
+  if (manager === undefined || status?.state !== NodeState.READY) return undefined;
+  const host = splitHostPort(addr, 0)?.host;
+  if (host === status.addr || host === splitHostPort(manager.addr, 0)?.host) return undefined;
+  return new SwarmError("Unavailable", `node ${id} is still running at ${status.addr}`);
 }
 
 function raftIdError(nodeId: string, raftId: number, view: View): SwarmError | undefined {

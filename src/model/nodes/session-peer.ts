@@ -8,4 +8,6 @@ export interface SessionPeer {
   readonly role: NodeRole;
   /** IP address the session comes from. */
   readonly address: string;
+  /** Set for the agent in the leader's own process. */
+  readonly isLeader?: true;
 }

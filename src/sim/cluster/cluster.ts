@@ -200,6 +200,11 @@ export class SimCluster {
     return this.#machines.addHost({ name, nodeId, clusterId }, engine);
   }
 
+  /** Makes a host at a new address from a disk snapshot. `startDaemon` boots it. It has no manager part. */
+  clone(name: string): Promise<SimHost> {
+    return this.do(this.#machines.clone(this.host(name), this.newHostName()));
+  }
+
   /** `swarm leave` on a worker, and then `node rm`. */
   async leave(host: SimHost): Promise<void> {
     if (await host.leave()) await this.user.removeNode(host.nodeId, true);

@@ -135,6 +135,7 @@ export class SimHost {
   readonly #connector: SimConnector;
   readonly #state = new MemoryState();
   #daemon: Daemon | undefined;
+  #duplicateError: string | undefined;
   #isPowered = true;
   #boots = 1;
   #starts = 0;
@@ -191,6 +192,28 @@ export class SimHost {
 
   get networkWarnings(): readonly string[] {
     return this.#daemon?.worker.networkFaults.map(({ text }) => text) ?? [];
+  }
+
+  /** Whether a leader has refused it as a duplicate of its node. */
+  get isDuplicate(): boolean {
+    return this.#duplicateError !== undefined;
+  }
+
+  /** Fills the disk of this new host from a snapshot: the tasks, their volumes, and the containers without networks. */
+  async copyDiskOf(original: SimHost): Promise<void> {
+    const { bootId = "", tasks } = await original.#state.load();
+    await this.#state.write([{ kind: "boot", bootId }]);
+    for (const { assignment, status } of tasks) {
+      await this.#state.write([{ kind: "assignment", assignment }]);
+      if (status) await this.#state.write([{ kind: "status", taskId: assignment.id, status }]);
+    }
+    const { signal } = new AbortController();
+    for (const { name, config } of original.engine.containers.filter((each) => !each.config.NetworkingConfig)) {
+      await this.engine.pull(config.Image, "", () => {}, signal);
+      await this.engine.create(name, config, signal);
+    }
+    for (const { name } of this.engine.namedVolumes.describe([]))
+      Object.assign(this.disk?.folderOf(name) ?? {}, original.disk?.folderOf(name));
   }
 
   get isPowered(): boolean {
@@ -396,7 +419,14 @@ export class SimHost {
     const state = this.#state;
     const refuse = () => Promise.reject(new Error(this.diskFault === "full" ? "ENOSPC" : "EIO"));
     return new Worker(
-      { nodeId, clusterId, bootId: `${this.name} boot ${this.#boots}`, advertiseAddr: address },
+      {
+        nodeId,
+        clusterId,
+        bootId: `${this.name} boot ${this.#boots}`,
+        advertiseAddr: address,
+        instanceId: `${this.name} start ${this.#starts}`,
+        duplicateError: this.#duplicateError,
+      },
       {
         engine: engineSeenBy(program, this.engine, onEngineCall),
         kernel: this.kernel.seenBy(program, this.clock),
@@ -454,6 +484,9 @@ export class SimHost {
         },
         leaderIs: (address) => this.#connector.leaderIs(address),
         removed: () => {},
+        duplicated: (message) => {
+          this.#duplicateError = message;
+        },
       },
     );
   }

@@ -13,7 +13,7 @@ import { SimBackupTarget } from "./backup-target.js";
 import type { Checks } from "./checks/checks.js";
 import type { Instant } from "./checks/slots.js";
 import type { SimData } from "./data/data.js";
-import { SimHost } from "./host.js";
+import { SimHost, type SimHostOptions } from "./host.js";
 import { watchedLog } from "./log.js";
 import { SimManager } from "./manager.js";
 import { SimManagers } from "./managers.js";
@@ -47,6 +47,8 @@ export interface MachinesModules {
   readonly data: SimData | undefined;
 }
 
+type HostIdentity = Pick<SimHostOptions, "name" | "nodeId" | "clusterId">;
+
 const managerPort = 2377;
 /** The worker's log text when it finds its overlay networks altered. */
 const repairText = "repairing overlay networks";
@@ -68,6 +70,7 @@ export class Machines {
   readonly #modules: MachinesModules;
   readonly #pki = simPki();
   readonly #hosts = new Map<string, SimHost>();
+  readonly #clones = new Map<string, SimHost>();
   readonly #clocks = new Map<string, OwnClock>();
 
   constructor(options: MachinesOptions, modules: MachinesModules) {
@@ -124,10 +127,22 @@ export class Machines {
   }
 
   /** Adds a host. Its daemon starts at once. */
-  addHost(
-    of: { readonly name: string; readonly nodeId: string; readonly clusterId: string },
-    engine?: EmbeddedOptions,
-  ) {
+  addHost(of: HostIdentity, engine?: EmbeddedOptions): SimHost {
+    const host = this.#newHost(of, engine);
+    this.#hosts.set(of.name, host);
+    host.startDaemon();
+    return host;
+  }
+
+  /** Makes a host from a snapshot of another. It is not among `hosts`, and its daemon does not run yet. */
+  async clone(original: SimHost, name: string): Promise<SimHost> {
+    const host = this.#newHost({ name, nodeId: original.nodeId, clusterId: this.managers.store?.cluster?.id ?? "" });
+    this.#clones.set(name, host);
+    await host.copyDiskOf(original);
+    return host;
+  }
+
+  #newHost(of: HostIdentity, engine?: EmbeddedOptions): SimHost {
     const { name } = of;
     const { clock, random, checks, trace } = this.#modules;
     const host: SimHost = new SimHost(
@@ -172,8 +187,6 @@ export class Machines {
         wrong: (what) => checks.add("the protocol is kept", `${name}: ${what}`),
       },
     );
-    this.#hosts.set(name, host);
-    host.startDaemon();
     return host;
   }
 
@@ -224,7 +237,8 @@ export class Machines {
   }
 
   /**
-   * The log of all parts. An error in the log of a part is a violation. Only removed nodes and managers without their
+   * The log of all parts. An error in the log of a part is a violation. Only removed nodes, refused clones and
+   * managers without their
    * disk or leadership may log errors.
    */
   get #log(): Log {
@@ -237,6 +251,7 @@ export class Machines {
       this.#options.log,
       (message, fields) => {
         const host = this.#hosts.get(String(fields["program"]));
+        if (this.#clones.get(String(fields["program"]))?.isDuplicate) return;
         const isRemoved = host && (!host.isMember || !this.managers.store?.table("node").get(host.nodeId));
         if (!isRemoved && !isExpectedError.test(String(fields["error"])))
           this.#modules.checks.add("no part fails", `${message} ${JSON.stringify(fields)}`);
@@ -246,7 +261,7 @@ export class Machines {
   }
 
   #flushLinks(): void {
-    for (const { link } of this.#hosts.values()) link.flush();
+    for (const { link } of [...this.#hosts.values(), ...this.#clones.values()]) link.flush();
   }
 }
 

@@ -37,6 +37,9 @@ export const agentFormat = 1;
 /** The leader ends the session once it has stored a goodbye. The agent waits no longer than this. */
 const goodbyeTimeoutMs = 500;
 
+/** How often a duplicate tells the leader that it still exists. */
+const duplicateReportMs = 15_000;
+
 /** The level of the first release whose leader answers `askVisitors`. */
 const firstVisitorLevel = 6;
 
@@ -71,11 +74,21 @@ export interface AgentModules extends Omit<Environment, "metrics"> {
   readonly leaderIs: (addr: string) => void;
   /** The node was removed from the cluster. */
   readonly removed: (message: string) => void;
+  /** Another host may be running as this node. */
+  readonly contested?: () => void;
+  /** Another host runs as this node. Called once. */
+  readonly duplicated?: (message: string) => void;
+  /** Whether the host has rebooted since the previous daemon ran. */
+  readonly isRebooted?: () => boolean;
 }
 
 export interface AgentOptions {
   /** The address at which other nodes reach this one; empty: the address that a manager sees. */
   readonly advertiseAddr: string;
+  /** Differs at each start of the daemon. */
+  readonly instanceId?: string;
+  /** Set if the host is known to be a duplicate of its node. It then never gets a session. */
+  readonly duplicateError?: string | undefined;
 }
 
 export class Agent {
@@ -93,12 +106,15 @@ export class Agent {
   /** The last report that the current session has carried. */
   #sentDisks: DiskReport | undefined;
   #isStopped = false;
+  #isDuplicate: boolean;
+  #hasHadSession = false;
   readonly #disconnectLog: ProblemLog;
   readonly #retry = new ReconnectPolicy();
 
   constructor(options: AgentOptions, modules: AgentModules) {
     this.#options = options;
     this.#modules = modules;
+    this.#isDuplicate = options.duplicateError !== undefined;
     const texts = {
       level: "info",
       failureMessage: "session with the manager lost",
@@ -123,7 +139,11 @@ export class Agent {
       const error = await this.#runSession(signal);
       signal.throwIfAborted();
       const livedMs = this.#acceptedAtMs === undefined ? 0 : clock.monotonic() - this.#acceptedAtMs;
-      const waitMs = this.#retry.after(this.#handleSessionError(error), livedMs, random);
+      const hasReported =
+        this.#isDuplicate && error instanceof SessionRefused && error.refusal.kind === RefusalKind.DUPLICATE;
+      const waitMs = hasReported
+        ? duplicateReportMs
+        : this.#retry.after(this.#handleSessionError(error), livedMs, random);
       this.#disconnectLog.failed({ error: messageOf(error), retryMs: Math.round(waitMs) });
       await sleep(clock, waitMs, signal);
     }
@@ -225,6 +245,7 @@ export class Agent {
       onMessage: () => this.#modules.contact?.onMessage(),
       onWelcome: ({ sessionId }) => {
         this.#isAccepted = true;
+        this.#hasHadSession = true;
         this.#acceptedAtMs = clock.monotonic();
         if (this.#hasUnreportedChange) this.reportEngine();
         this.reportDisks();
@@ -278,6 +299,9 @@ export class Agent {
       networks: this.#modules.networks.known,
       disks: this.#sentDisks,
       ...(this.#modules.sites?.hasAny && { hasSites: true }),
+      ...(this.#options.instanceId && { instanceId: this.#options.instanceId }),
+      ...(!this.#hasHadSession && this.#modules.isRebooted?.() && { isRebooted: true }),
+      ...(this.#isDuplicate && { format: 0, isDuplicate: true }),
     };
   }
 
@@ -293,9 +317,14 @@ export class Agent {
         this.#isStopped = true;
         this.#modules.removed(message);
         return "redirected";
-      case RefusalKind.UNSPECIFIED:
-      case RefusalKind.SUPERSEDED:
       case RefusalKind.DUPLICATE:
+        this.#isDuplicate = true;
+        this.#modules.duplicated?.(message);
+        return "redirected";
+      case RefusalKind.SUPERSEDED:
+        this.#modules.contested?.();
+        return "failed";
+      case RefusalKind.UNSPECIFIED:
       case RefusalKind.PROTOCOL:
       case RefusalKind.NODE_UNKNOWN:
         return "failed";

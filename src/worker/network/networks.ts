@@ -23,6 +23,7 @@ import { NetworkSet } from "./network-set.js";
 import { PathProbe, type SendProbes } from "./path-probe.js";
 import { Reconciler, type ReconcilerModules } from "./reconciler.js";
 import type { NetworkRows } from "./rows.js";
+import { TunnelGate } from "./tunnel/gate.js";
 import { Paths, type PathsModules } from "./tunnel/paths.js";
 
 /** Time until a node that has networks and lacks a program for them checks again. */
@@ -70,6 +71,7 @@ export class Networks {
   readonly #reconciler: Reconciler;
   readonly #names: Names;
   readonly #paths: Paths;
+  readonly #tunnelGate: TunnelGate;
   readonly #pathProbe: PathProbe | undefined;
   #ability: OverlayAbility = unable(notProbedText);
   readonly #kernelProbed = deferred();
@@ -86,11 +88,16 @@ export class Networks {
     this.#set = new NetworkSet(modules);
     this.#paths = this.#newPaths();
     this.#pathProbe = this.#newPathProbe();
+    this.#tunnelGate = new TunnelGate({
+      clock: modules.clock,
+      hasMoved: () => this.#hasMoved,
+      changed: () => this.#reconciler.schedule(),
+    });
     this.#reconciler = new Reconciler({
       ...modules,
       networks: this.rows,
       local: () => this.#paths.local,
-      paths: () => this.#paths.plan,
+      paths: ({ tunnel }) => this.#tunnelGate.allowed(this.#paths.plan, tunnel),
       publishers: () => this.#publishers,
       bridgesSeen: () => this.#noteLegacyBridges(),
     });
@@ -168,6 +175,8 @@ export class Networks {
    * manager's afterwards: the next session then gets them whole.
    */
   apply(change: NetworkChange, onApplied: () => void): void {
+    // Only a leader that has accepted this host sends changes.
+    this.#tunnelGate.open();
     const unequal = this.#set.apply(change.parts);
     this.#paths.rowsChanged();
     this.#modules.rowsChanged?.();
@@ -216,7 +225,13 @@ export class Networks {
 
   /** Notes that a leader has sent all networks of this node. */
   confirm(): void {
+    this.#tunnelGate.open();
     this.#reconciler.confirm();
+  }
+
+  /** Ends all traffic through the tunnel, because another host uses its key. */
+  closeTunnel(): void {
+    this.#tunnelGate.close();
   }
 
   /** Has the bridges listed again. The engine is back, and its bridges may have changed meanwhile. */
@@ -268,12 +283,14 @@ export class Networks {
       this.#pathProbe?.run(signal),
       this.#paths.run(signal),
       this.#followAddresses(signal),
+      this.#tunnelGate.run(signal),
       served,
     ]);
   }
 
   /** Removes all networks because the node left the swarm. Call it once its containers are gone. */
   async removeAll(signal: AbortSignal): Promise<void> {
+    await this.kernelProbed;
     this.#set.clear();
     this.#paths.rowsChanged();
     this.#names.changed();
@@ -316,6 +333,12 @@ export class Networks {
       this.#reconciler.schedule();
       abilityChanged?.();
     }
+  }
+
+  get #hasMoved(): boolean {
+    const nodes = [...this.rows.values()].flatMap(({ index }) => [...index.nodes]);
+    const saved = nodes.find(({ peer }) => peer?.nodeId === this.#modules.nodeId)?.peer;
+    return saved !== undefined && !saved.ownAddrs.includes(this.#ability.dataPathAddr);
   }
 
   get #dataPath(): DataPath {

@@ -35,7 +35,7 @@ export interface ReconcilerModules extends Environment {
   readonly networks: ReadonlyMap<string, NetworkRows>;
   /** The address by which the rows name this host. */
   readonly local: () => string;
-  readonly paths: () => PathPlan;
+  readonly paths: (have: Tables) => PathPlan;
   readonly warnings: Pick<Warnings, "set">;
   /** The containers with published ports. Undefined: the engine has not listed them yet. */
   readonly publishers: () => readonly Publisher[] | undefined;
@@ -302,7 +302,7 @@ export class Reconciler {
       this.bridges.isListed ? this.bridges.isLegacy(id) : !have.gateways.bridges.has(head.vni);
     const bridged = [...networks.values()].filter(hasBridge);
     const routed = bridged.filter((network) => !isLegacy(network));
-    const paths = this.#modules.paths();
+    const paths = this.#modules.paths(have);
     const known = withGateways(this.#withAllowedPorts(withTunnel(wantedTables(bridged, local()), paths), have), routed);
     const heads = routed.map(({ head }) => head);
     this.#fastPath?.want(routed, known, local(), paths.mtu);

@@ -100,7 +100,10 @@ export class Tasks {
   readonly #abortFanOut = new AbortFanOut();
   /** Rejects after a fatal error. */
   readonly #fatalError = deferred<never>();
+  /** Whether the host has rebooted since the previous daemon ran. */
+  isRebooted = false;
   #order = 0;
+  #resumeAtMs = Number.NEGATIVE_INFINITY;
   #hasFirstSet = false;
   /**
    * Set when everything is removed. A leader that does not know it yet may still assign tasks, and they are not
@@ -188,8 +191,8 @@ export class Tasks {
   /** Loads what the node remembers. Call it before anything else. */
   restore(content: LocalContent): void {
     const { bootId } = content;
-    const isRebooted = Boolean(bootId) && this.#options.bootId !== "" && bootId !== this.#options.bootId;
-    for (const task of this.#statuses.trusted(content)) this.#restoreTask(task, isRebooted);
+    this.isRebooted = Boolean(bootId) && this.#options.bootId !== "" && bootId !== this.#options.bootId;
+    for (const task of this.#statuses.trusted(content)) this.#restoreTask(task, this.isRebooted);
     // The same batch marks the tasks that the reboot interrupted.
     if (this.#options.bootId !== "") this.journal.write({ kind: "boot", bootId: this.#options.bootId });
   }
@@ -213,6 +216,11 @@ export class Tasks {
     this.#taskGauge.set(this.#runs.size);
   }
 
+  /** Keeps the tasks that a reboot interrupted waiting, because a leader suspects that they run on another host. */
+  postponeResume(): void {
+    this.#resumeAtMs = this.#modules.clock.monotonic() + 2 * rebootWaitMs;
+  }
+
   /** Lists the containers and retries all tasks, because the engine is back. */
   engineBack(): void {
     this.#containers.refresh();
@@ -231,6 +239,7 @@ export class Tasks {
       this.#modules.reporter.forget(run.task.id);
       run.task.remove();
     }
+    this.#resume();
     this.#containers.refresh();
     await this.payloads.removeStrays();
     while (this.#runs.size > 0) await sleep(this.#modules.clock, 50, signal);
@@ -384,7 +393,9 @@ export class Tasks {
 
   async #resumeWithoutLeader(signal: AbortSignal): Promise<void> {
     if (this.#interrupted.length === 0) return;
-    await sleep(this.#modules.clock, rebootWaitMs, signal);
+    const { clock } = this.#modules;
+    await sleep(clock, rebootWaitMs, signal);
+    while (clock.monotonic() < this.#resumeAtMs) await sleep(clock, rebootWaitMs, signal);
     this.#resume();
   }
 

@@ -94,6 +94,13 @@ export const rows = {
     cause: (scene) =>
       changeWorker(scene, { status: { state: NodeState.READY, suspended: true, message: "engine does not answer" } }),
   },
+  "node-duplicated": {
+    says: "the swarm uses the host at 10.0.0.2, and refuses the host at 10.0.0.9.",
+    cause: (scene) =>
+      changeWorker(scene, {
+        status: { state: NodeState.READY, addr: "10.0.0.2", duplicate: { addr: "10.0.0.9", since: { seconds: 1 } } },
+      }),
+  },
   "disk-unusable": {
     says: "h2 cannot accept new tasks, because Skep's directory /var/lib/skep is full.",
     cause(scene) {

@@ -6,6 +6,7 @@ import {
   diskFaultOf,
   diskPressureOf,
   isExposed,
+  duplicateFix,
   lostAddressOf,
   networkFaults,
   nodeName,
@@ -50,6 +51,24 @@ export const nodeKinds = {
         message: `${nodeName(node)} cannot accept new tasks: ${node.status.message}.`,
         remedies: [`'skep doctor' on ${nodeName(node)}`],
         sinceMs: statusSinceMs(node),
+      };
+    },
+  },
+  "node-duplicated": {
+    about:
+      "A second host has the identity of a node, for example because it was booted from that node's disk snapshot.",
+    find(node) {
+      if (!node.status?.duplicate) return undefined;
+      const { addr, since } = node.status.duplicate;
+      const name = nodeName(node);
+      return {
+        severity: "failure",
+        message: `Two hosts have the identity of ${name}: the swarm uses the host at ${node.status.addr}, and refuses the host at ${addr}.`,
+        remedies: [
+          `to make the host at ${addr} a new node, ${duplicateFix}`,
+          "if the refused host has the newer data, see 'Cloned hosts' in docs/guides/operating.md",
+        ],
+        sinceMs: millis(since),
       };
     },
   },

@@ -1,0 +1,23 @@
+// Finds out whether a manager is already running on another host. No leader would refuse the clone of a swarm's only
+// manager, because it elects itself.
+
+import { timeoutSignal } from "../../base/host/index.js";
+import { type Credentials, managerAt } from "../../rpc/index.js";
+import type { SwarmMembership } from "../storage/state.js";
+
+/** @limit Nodes: time that a manager looks for itself at its previous addresses after a boot */
+const searchMs = 2_000;
+
+/** The address at which this node's certificate responds. Call it while this daemon's own port is closed. */
+export async function findOriginal(
+  { nodeId, advertiseAddr, managerAddresses }: SwarmMembership,
+  credentials: Credentials,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const listed = managerAddresses?.find((manager) => manager.nodeId === nodeId);
+  const addrs = [...new Set([advertiseAddr, ...(listed ? [listed.addr, ...listed.otherAddrs] : [])])];
+  const bounded = AbortSignal.any([signal, timeoutSignal(searchMs)]);
+  const found = await Promise.all(addrs.map((addr) => managerAt(addr, credentials, bounded).catch(() => undefined)));
+  signal.throwIfAborted();
+  return addrs[found.indexOf(nodeId)];
+}

@@ -1,0 +1,51 @@
+// Keeps the tunnel without peers after a boot, until it is clear that this host is the node. WireGuard follows a key to
+// its latest address, so one packet from a clone would draw the original's traffic to the clone.
+
+import { type Clock, sleep } from "../../../base/index.js";
+import type { Tunnel } from "./tables.js";
+import type { PathPlan } from "./wanted.js";
+
+/** A host that still has its address waits this long for a leader, as its tasks do. */
+const leaderWaitMs = 5_000;
+
+interface TunnelGateModules {
+  readonly clock: Clock;
+  /** Whether the host lacks the address that the saved rows have for this node. */
+  readonly hasMoved: () => boolean;
+  readonly changed: () => void;
+}
+
+export class TunnelGate {
+  readonly #modules: TunnelGateModules;
+  #state: "waiting" | "leaderless" | "open" | "closed" = "waiting";
+
+  constructor(modules: TunnelGateModules) {
+    this.#modules = modules;
+  }
+
+  /** The part of the plan that may be programmed. `running`: the kernel's tunnel, which outlives a daemon. */
+  allowed(plan: PathPlan, running: Tunnel | undefined): PathPlan {
+    if (!plan.tunnel) return plan;
+    if (running?.peers.size || (this.#state === "leaderless" && !this.#modules.hasMoved())) this.open();
+    return this.#state === "open" ? plan : { ...plan, tunnel: { ...plan.tunnel, peers: new Map() } };
+  }
+
+  /** waiting → leaderless. */
+  async run(signal: AbortSignal): Promise<void> {
+    await sleep(this.#modules.clock, leaderWaitMs, signal);
+    if (this.#state !== "waiting") return;
+    this.#state = "leaderless";
+    this.#modules.changed();
+  }
+
+  /** waiting, leaderless → open. */
+  open(): void {
+    if (this.#state !== "closed") this.#state = "open";
+  }
+
+  /** any → closed, for good. */
+  close(): void {
+    this.#state = "closed";
+    this.#modules.changed();
+  }
+}

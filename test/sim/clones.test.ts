@@ -1,0 +1,126 @@
+// Boots clones of a database's node. The cluster checks that no task starts on fewer writes than were confirmed.
+
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { Claims } from "../../src/manager/dispatcher/claims.js";
+import { Liveness } from "../../src/manager/dispatcher/liveness.js";
+import type { SimHost } from "../../src/sim/cluster/host.js";
+import { SimCluster } from "../../src/sim/cluster/index.js";
+import { addressOf } from "../../src/sim/cluster/network.js";
+import { SeededRandom } from "../../src/sim/index.js";
+import { newestLevel } from "../../src/store/index.js";
+import { Tasks } from "../../src/worker/tasks/tasks.js";
+
+const seeds = Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 1) }, (_, at) => at + 1);
+const lostWrites = "no task starts on fewer writes than were confirmed";
+
+afterEach(() => void vi.restoreAllMocks());
+
+async function withDatabase(home = "w1", managers = 1, seed = 1): Promise<SimCluster> {
+  const cluster = await SimCluster.start({
+    seed,
+    managers,
+    hosts: 1,
+    areManagersHosts: true,
+    hasData: true,
+    isSilent: true,
+  });
+  await cluster.do(cluster.user.create({ name: "db", volume: "data", constraints: [`node.hostname==${home}`] }));
+  await cluster.advance(6_000);
+  expect(cluster.spread("db")).toEqual({ [home]: 1 });
+  return cluster;
+}
+
+/** What happens just before the clones boot. */
+const events = {
+  nothing: async () => {},
+  "a broken session": async (_, original) => original.link.reset(),
+  "a restart of the original's daemon": async (cluster, original) => {
+    await cluster.do(original.stopDaemon());
+    cluster.clock.after(12_000, () => original.startDaemon());
+  },
+  "an election": async (cluster) => {
+    const leader = cluster.host(cluster.managers.leader?.name ?? "");
+    leader.killDaemon();
+    cluster.clock.after(500, () => leader.startDaemon());
+  },
+} satisfies Record<string, (cluster: SimCluster, original: SimHost) => Promise<void>>;
+type EventName = keyof typeof events;
+
+async function bootClones(event: EventName, managers = 1, seed = 1): Promise<void> {
+  const random = new SeededRandom(seed);
+  const home = managers > 1 && random.chance(0.5) ? "m2" : "w1";
+  const cluster = await withDatabase(home, managers, seed);
+  const before = cluster.running("db");
+  const clones = [await cluster.clone(home), await cluster.clone(home)];
+  await cluster.advance(random.int(3_000));
+  await events[event](cluster, cluster.host(home));
+  for (const clone of clones) cluster.clock.after(random.int(1_000), () => clone.startDaemon());
+  await cluster.advance(25_000);
+  for (const { isDuplicate, engine } of clones) expect([isDuplicate, engine.containers]).toEqual([true, []]);
+  expect(cluster.running("db")).toEqual(before);
+  expect(clones.map(({ name }) => addressOf(name))).toContain(cluster.node(home).status?.duplicate?.addr);
+  expect(cluster.node(home).description?.hostname).toBe(home);
+}
+
+test.each(
+  seeds.flatMap((seed) =>
+    [1, 3].flatMap((managers) => Object.keys(events).map((event) => ({ seed, managers, event }))),
+  ),
+)("clones that boot after $event lose no write: seed $seed, $managers managers", ({ event, managers, seed }) =>
+  bootClones(event as EventName, managers, seed),
+);
+
+test("a refused clone stays refused while the original is off, and is listed until it is gone", async () => {
+  const cluster = await withDatabase();
+  const clone = await cluster.clone("w1");
+  const isListed = () => cluster.node("w1").status?.duplicate !== undefined;
+  clone.startDaemon();
+  await cluster.eventually("it is listed", isListed, 1_000);
+  cluster.host("w1").powerOff();
+  clone.powerOff();
+  clone.powerOn();
+  await cluster.throughout("it is refused", () => isListed() && !clone.isConnected, 70_000);
+  expect(clone.disk?.folderOf("data")?.content.count).toBeGreaterThan(0);
+  clone.powerOff();
+  await cluster.restartManager();
+  await cluster.eventually("a new leader forgets it", () => !isListed(), 46_000);
+});
+
+test("a host that moved returns at once, and the previous host is then the duplicate", async () => {
+  const cluster = await withDatabase();
+  const earlier = await cluster.clone("w1");
+  cluster.host("w1").powerOff();
+  await cluster.advance(3_000);
+  const moved = await cluster.clone("w1");
+  moved.startDaemon();
+  await cluster.eventually("it has a session", () => moved.isConnected, 200);
+  earlier.startDaemon();
+  await cluster.eventually("the other is refused", () => earlier.isDuplicate, 200);
+});
+
+test("a manager's clone cannot take its place in Raft", async () => {
+  const cluster = await withDatabase("m2", 3);
+  const { id, manager } = cluster.node("m2");
+  const request = { raftId: manager?.raftId ?? 0, addr: "10.0.0.99:2377", level: newestLevel };
+  await expect(cluster.do(Promise.resolve(cluster.leading?.members.join(id, request)))).rejects.toThrow(
+    "is still running at 10.0.9.2",
+  );
+  expect(cluster.node("m2").manager).toEqual(manager);
+});
+
+describe("the check finds", () => {
+  test("a leader that lets the newest session win", async () => {
+    vi.spyOn(Claims.prototype, "isContested").mockReturnValue(false);
+    await expect(bootClones("nothing")).rejects.toThrow(lostWrites);
+  });
+
+  test("a leader that does not wait for the original", async () => {
+    vi.spyOn(Liveness.prototype, "isOverdue").mockReturnValue(true);
+    await expect(bootClones("a restart of the original's daemon")).rejects.toThrow(lostWrites);
+  });
+
+  test("a clone that starts its tasks while the leader waits", async () => {
+    vi.spyOn(Tasks.prototype, "postponeResume").mockReturnValue();
+    await expect(bootClones("a restart of the original's daemon")).rejects.toThrow(lostWrites);
+  });
+});
