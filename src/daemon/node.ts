@@ -91,7 +91,7 @@ export class LocalNode implements SwarmNode {
   }
 
   isStranded(): boolean {
-    return this.member?.isConnected === false;
+    return this.member?.isConnected === false && this.member.membership.duplicateError === undefined;
   }
 
   async relayTask(taskId: string, request: ForwardedRequest): Promise<ApiResponse> {
@@ -243,7 +243,7 @@ export class LocalNode implements SwarmNode {
    */
   async join(options: JoinOptions): Promise<void> {
     const { member } = this;
-    if (member && !member.isConnected && member.onlyAddsAddress(options))
+    if (member && this.isStranded() && member.onlyAddsAddress(options))
       return this.#reconnect(member, options.remoteAddrs);
     this.#becomePending(options.advertiseAddr);
     const { clock, log } = this.#modules;

@@ -5,8 +5,8 @@ import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
 import {
   diskFaultOf,
   diskPressureOf,
-  isExposed,
   duplicateFix,
+  isExposed,
   lostAddressOf,
   networkFaults,
   nodeName,
