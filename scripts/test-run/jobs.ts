@@ -50,6 +50,9 @@ export function releaseJobs(files: readonly TestFile[]): readonly Job[] {
     { name: ".ci/run", command: [".ci/run"], isExclusive: true },
     { name: ".ci/packages", command: ["sh", "-c", packagesScript], isExclusive: true },
     jobOf({ file: "test/seeds", projectName: "fast" }, { SIM_SEEDS: "100" }),
+    ...["cut-links", "clones"].map((name) =>
+      jobOf({ file: `test/sim/${name}.test.ts`, projectName: "simulation" }, { SIM_SEEDS: "25" }),
+    ),
     ...files.filter(({ projectName }) => projectName.startsWith("long")).map((file) => jobOf(file)),
     ...variantJobs(hostVariants, files),
   ];

@@ -6,6 +6,8 @@ import { needs } from "../../support/programs.js";
 import type { Host } from "../support/index.js";
 import { skep } from "../support/network-health.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
+import { bootClone, duplicates, patiently } from "../support/outages.js";
+import { nodeStates } from "../support/swarm.js";
 import { startTopology, type Topology } from "../support/topologies/index.js";
 import {
   deployShop,
@@ -68,6 +70,22 @@ onRealHosts("servers at several providers", () => {
         await cloud.reboot("power cut");
         await order(topology, manager, cloud);
         expect(await rowsOf(topology)).toContain(marker);
+      });
+
+      test("the database serves on while its node is Down", async () => {
+        await cloud.killDaemon();
+        await expect.poll(() => nodeStates(manager), patiently).toMatchObject({ h2: "Down Active" });
+        await order(topology, manager);
+        await cloud.startDaemon();
+        await expect.poll(() => nodeStates(manager), patiently).toMatchObject({ h2: "Ready Active" });
+      });
+
+      test("a clone of the database's host is refused", async () => {
+        const before = await cloud.containers();
+        await bootClone(cloud, home);
+        await expect.poll(() => duplicates(manager), patiently).toContain("refuses the host at 203.0.113.3");
+        await expect.poll(() => home.containers(), patiently).toEqual([]);
+        expect(await cloud.containers()).toEqual(before);
       });
     },
   );

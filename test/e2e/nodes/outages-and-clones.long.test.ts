@@ -62,7 +62,7 @@ onRealHosts("a database across the internet", () => {
     });
 
     test("through an outage in which its node is Down", async () => {
-      await setHeartbeat(manager, "1s");
+      await skep(manager, "swarm update --dispatcher-heartbeat 2s");
       await db.linkDown();
       await untilState(db, "Down");
       await sleep(3_000);
@@ -135,6 +135,18 @@ onRealHosts("a database across the internet", () => {
       await expect.poll(async () => (await managerStates(manager))["h2"], patiently).toBe("Reachable");
       await ledger.untilWriting();
       expect((await ledger.missingOn(spare)).filter((line) => line !== "reset")).toEqual([]);
+    });
+
+    test("and the former host is refused when it returns, until it joins in place of the new one", async () => {
+      await db.powerOn();
+      await db.startEngine();
+      await db.startDaemon();
+      await expect.poll(() => duplicates(manager), patiently).toContain(`refuses the host at ${db.address}`);
+      expect(await raftAddress()).toBe(`${spare.address}:2377`);
+      await spare.shutDown("orderly");
+      await skep(db, "swarm leave");
+      await join(db, manager, "worker");
+      await expect.poll(() => db.containers(), patiently).toHaveLength(1);
     });
   });
 });

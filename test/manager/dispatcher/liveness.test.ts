@@ -1,7 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { wallTime } from "../../../src/base/index.js";
-import { NodeState, type NodeStatus } from "../../../src/gen/skep/v1/objects.js";
+import { Node, NodeState, type NodeStatus } from "../../../src/gen/skep/v1/objects.js";
+import { graceMinMs } from "../../../src/manager/dispatcher/grace.js";
 import { Liveness } from "../../../src/manager/dispatcher/liveness.js";
+import type { View } from "../../../src/store/index.js";
 import { aNode } from "../../support/memory.js";
 
 const periodMs = 1_000;
@@ -33,6 +35,21 @@ function every(stepMs: number, fromMs: number, toMs: number): number[] {
 }
 
 describe("a silent node", () => {
+  test.each([
+    ["in a rack", "10.0.0.2", "10.0.0.2", 0, 3_000],
+    ["on a public address", "203.0.113.2", "203.0.113.2", 0, 20_000],
+    ["that advertises a public address, and reaches the leader privately", "203.0.113.2", "10.0.0.2", 0, 3_000],
+    ["on a public address, with a period that the user set", "203.0.113.2", "203.0.113.2", 1, 3_000],
+  ])("%s has its own grace period", (_, addr, origin, seconds, graceMs) => {
+    const overlay = { dataPathAddr: addr, own: { addresses: [addr, origin] } };
+    const nodes = new Map([["a", Node.fromPartial({ status: { addr }, description: { overlay } })]]);
+    const cluster = { spec: { dispatcher: { heartbeatPeriod: { seconds, nanos: 0 } } } };
+    const view = { cluster, table: () => nodes } as unknown as View;
+    const liveness = new Liveness(undefined, (id) => graceMinMs(view, id, origin));
+    liveness.open("a", 0, periodMs, undefined);
+    expect(lostAt(liveness, every(500, 0, 30_000))).toEqual({ a: graceMs });
+  });
+
   test("is lost exactly three periods after its last heartbeat", () => {
     const liveness = liveNodes("a");
     beatAll(liveness, 700, "a");
