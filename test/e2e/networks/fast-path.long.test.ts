@@ -60,6 +60,12 @@ onRealHosts("the fast path", () => {
     await untilFast(open[0], address);
   });
 
+  test("loses no fragmented datagram after a pause", async () => {
+    const ip6 = /fd00:1:[\w:]+/.exec(await inside(open[1], "ip -6 addr show"))?.[0] ?? "";
+    for (const address of [open[1].ip, ip6])
+      expect(await inside(open[0], `busybox ping -q -c3 -W10 -s 3000 ${address}`)).toContain(" 0% packet loss");
+  });
+
   test.each([
     ["a task with a network of its own", 8001],
     ["a task with only the ingress network", 8002],

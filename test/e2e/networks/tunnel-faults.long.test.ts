@@ -62,7 +62,10 @@ onRealHosts(...needs(["wireguard-go", "wg", "tcpdump"], "the tunnel"), () => {
       await skep(h1, "swarm update --traffic-encryption always --dispatcher-heartbeat 10s");
       await skep(h2, await printedJoin());
       await deployShop(topology, { web: h2, db: h1 });
-      expect(await untilProblems(topology, ["network-warning", "network-warning"])).toContain("port 4790 is open");
+      await within("both nodes report the port", async () => {
+        const text = await untilProblems(topology, ["network-warning", "network-warning"]);
+        expect(text.match(/port 4790 is open/g)).toHaveLength(2);
+      });
       expect((await capture.stop()).includes(ingressHeader)).toBe(false);
       for (const host of topology.all) await topology.internet.openPort(host, "4790/udp");
       expect(await isReadable(topology, h1)).toBe(false);
@@ -76,7 +79,8 @@ onRealHosts(...needs(["wireguard-go", "wg", "tcpdump"], "the tunnel"), () => {
       await topology.internet.narrow(h2, bytesMax);
       await untilMtu(mtu);
       await order(topology, h1, h2);
-      await docker(h2, `exec -u 0 ${await taskOn(h2, "shop_web")} ping -c3 -W5 -s 3000 tasks.db`);
+      const ping = `exec -u 0 ${await taskOn(h2, "shop_web")} ping -c3 -W10 -s 3000 tasks.db`;
+      expect(await docker(h2, ping)).toContain(" 0% packet loss");
       await untilProblems(topology, []);
     });
 

@@ -42,6 +42,11 @@ const learnRemote =
   "ether saddr != @own ether saddr & ff:ff:00:00:00:00 == 02:42:00:00:00:00 add @remote { ether saddr : iif }";
 const toLocal = "fwd to ether daddr map @local";
 const toRemote = "fwd to ether daddr map @remote";
+/**
+ * With br_netfilter, the bridge holds a fragment until it has the whole datagram. So all fragments must take the same
+ * way as the one that teaches an address. IPv6's fragment header has the number 44.
+ */
+const bridgeFragments = ["ip frag-off & 0x3fff != 0 accept", "ip6 nexthdr 44 accept"];
 
 /** The rules by their chain. A frame from another node never goes back out, so no frame can circle. */
 export function chainsOf(
@@ -52,7 +57,10 @@ export function chainsOf(
   // Without this rule the kernel asks the sender for smaller packets by ICMP, which a client's firewall may drop.
   const clamp = segmentMax === undefined ? [] : [`tcp flags syn tcp option maxseg size set ${segmentMax}`];
   const c_peer = [...clamp, ...(chains.c_peer ?? [])];
-  return new Map([["c_send", [toLocal, toRemote]], ...Object.entries({ ...chains, c_peer })]);
+  const ofPorts = Object.entries({ ...chains, c_peer }).map(
+    ([name, rules]) => [name, [...bridgeFragments, ...rules]] as const,
+  );
+  return new Map<string, readonly string[]>([["c_send", [toLocal, toRemote]], ...ofPorts]);
 }
 
 const fromLocal = [...["ip", "ip6"].map((type) => `ether type ${type} ether saddr @heard goto c_send`), learnLocal];

@@ -13,7 +13,7 @@ import { chainFor, chainsOf, declarations, setNames } from "./rules.js";
 /** The hyphen keeps the firewall watch from taking the removal of a port's chain for a reload. */
 export const tablePrefix = "skep-fast-";
 /** Marks the rules. When their text changes, the mark must change, too. */
-const ruleMark = "skep fast 1";
+const ruleMark = "skep fast 2";
 
 /** The headers of IP and TCP. */
 const headerBytes = { ipv4: 40, ipv6: 60 };
