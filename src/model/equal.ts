@@ -3,6 +3,7 @@
 import { parseImage } from "../base/index.js";
 import { type Network, type Node, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { EndpointMode, type Mount, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
+import { strictPortsOf } from "./networks/client-address.js";
 import { parseConstraints, satisfiesAll } from "./placement/constraints.js";
 import { effectiveRestartPolicy } from "./services/policy.js";
 import { routedPortsOf } from "./sites/sites.js";
@@ -86,6 +87,7 @@ function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
       differs(normalizedTaskSpec) ||
       differs(normalizedEndpoint) ||
       differs(routedPortsOf) ||
+      differs((spec) => strictPortsOf(spec).length) ||
       gathersReplicas(taskSpec, current),
   };
 }
@@ -101,7 +103,7 @@ function normalizedTaskSpec(spec: ServiceSpec): unknown {
     secrets: sorted(task.container.secrets, ({ file }) => file?.name ?? ""),
     configs: sorted(task.container.configs, ({ file }) => file?.name ?? ""),
   };
-  const networks = task?.networks.map((network) => ({ ...network, aliases: [] }));
+  const networks = task?.networks.map((network) => ({ ...network, aliases: [], ipv4Address: undefined }));
   return { ...task, container, networks, restart: effectiveRestartPolicy(task?.restart), placement: undefined };
 }
 

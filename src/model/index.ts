@@ -42,6 +42,7 @@ export * from "./labels/index.js";
 export * from "./networks/addressing.js";
 export * from "./networks/attachments.js";
 export * from "./networks/client-address.js";
+export * from "./networks/fixed-address.js";
 export {
   checkPortConflicts,
   dynamicPorts,

@@ -1,7 +1,17 @@
-// How full an overlay network is.
+// How full an overlay network is, and which of its addresses a service has.
 
-import type { Network } from "../gen/skep/v1/objects.js";
-import { ipv4Config, isInSubnet, parseStoredIpv4, parseSubnet, subnetLast, subnetSize } from "../model/index.js";
+import { millis } from "../base/index.js";
+import type { Address, Network } from "../gen/skep/v1/objects.js";
+import {
+  fixedAddressOf,
+  ipv4Config,
+  isInSubnet,
+  parseStoredIpv4,
+  parseSubnet,
+  subnetLast,
+  subnetSize,
+} from "../model/index.js";
+import { specOf } from "./joins.js";
 import type { View } from "./view.js";
 
 /** The number of addresses that the allocator may give. It is 0 until the network has a subnet. */
@@ -22,4 +32,16 @@ export function usesAtLeastAddresses(view: View, networkId: string, count: numbe
   let left = count;
   for (const _ of addresses.by("network", networkId)) if (--left <= 0) break;
   return left <= 0;
+}
+
+/** The service's name resolves to the first address. That is its fixed address, or else its oldest. */
+export function virtualAddressesOf(view: View, serviceId: string, networkId: string): readonly Address[] {
+  const rows = [...view.table("address").by("owner", serviceId)].filter(
+    (row) => row.networkId === networkId && !row.endedAt,
+  );
+  const service = view.table("service").get(serviceId);
+  if (rows.length < 2 || service === undefined) return rows;
+  const fixedId = `${networkId}/${fixedAddressOf(specOf(view, service), networkId)}`;
+  const rank = ({ id, meta }: Address): number => (id === fixedId ? -1 : millis(meta?.createdAt));
+  return rows.sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1));
 }

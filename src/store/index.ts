@@ -13,7 +13,7 @@
  */
 
 export { confinementOf, serviceConfinement } from "./access.js";
-export { addressCapacity, usesAtLeastAddresses } from "./addresses.js";
+export { addressCapacity, usesAtLeastAddresses, virtualAddressesOf } from "./addresses.js";
 export {
   type AgentFeature,
   type AgentRequirement,
@@ -39,6 +39,7 @@ export {
 export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";
+export { addressConflictsOf, addressConflictWarnings } from "./fixed-addresses.js";
 export {
   asStored,
   clusterLevel,

@@ -4,6 +4,7 @@ import type { NetworkAttachmentConfig, NetworkCreateRequest } from "../../docker
 import { parseSubnet, subnetText } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
+import { auxiliaryAddresses, convertFixedAddress } from "./fixed-addresses.js";
 import { dnsLabel, networkNameOf } from "./names.js";
 import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
 import { definedFieldsIfAny, sortedBy, type Value } from "./value.js";
@@ -52,13 +53,13 @@ function networkRequest(network: Value, scope: Scope): NetworkCreateRequest {
   const ipam = network.at("ipam");
   // A bridge ends at its host. An overlay network gives the services the same names and ports.
   const isBridge = driver.text === "bridge";
-  const pools = ipam.at("config").items.flatMap(
+  const pools = usedPools(network).flatMap(
     (pool) =>
       definedFieldsIfAny({
         Subnet: normalizeSubnet(pool.at("subnet").text),
         IPRange: normalizeSubnet(pool.at("ip_range").text),
         Gateway: pool.at("gateway").text,
-        AuxiliaryAddresses: pool.at("aux_addresses").record,
+        AuxiliaryAddresses: auxiliaryAddresses(pool, network, scope),
       }) ?? [],
   );
   const ipv4 = network.at("enable_ipv4");
@@ -78,6 +79,13 @@ function networkRequest(network: Value, scope: Scope): NetworkCreateRequest {
       Config: pools[0] && pools,
     }),
   });
+}
+
+/** Like the engine, skips an IPv6 subnet while IPv6 is off. Files often switch it with a variable. */
+function usedPools(network: Value): readonly Value[] {
+  const hasIpv6 = network.at("enable_ipv6").flag;
+  const pools = network.at("ipam").at("config").items;
+  return pools.flatMap((pool) => (hasIpv6 || !pool.at("subnet").text?.includes(":") ? pool : (pool.accept() ?? [])));
 }
 
 /** Clears the host bits of a subnet. Older engines take `172.20.0.1/16` for `172.20.0.0/16`. */
@@ -154,7 +162,8 @@ function requestedAttachments(
     const Target = networkNameOf(network);
     if (engineNetworks.includes(Target)) return { Target };
     const Aliases = [...(isPeer ? [] : (options.at("aliases").texts ?? [])), ...names];
-    return { Target, Aliases, ...definedFields({ DriverOpts: options.at("driver_opts").record }) };
+    const IPv4Address = isPeer ? undefined : convertFixedAddress(options.at("ipv4_address"), owner, network, scope);
+    return { Target, Aliases, ...definedFields({ IPv4Address, DriverOpts: options.at("driver_opts").record }) };
   });
   return sortedBy(attachments, ({ Target }) => Target);
 }

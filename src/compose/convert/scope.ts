@@ -3,6 +3,7 @@ import { type Labels, stackLabel } from "../../docker/index.js";
 import type { TemplateChecker } from "../../model/index.js";
 import type { ReadContext } from "../read/documents.js";
 import type { Defaults } from "./defaults.js";
+import type { FixedAddress } from "./fixed-addresses.js";
 import type { Value } from "./value.js";
 
 export interface Scope {
@@ -16,6 +17,8 @@ export interface Scope {
   readonly used: Set<Value>;
   /** The top-level secrets that a build uses. They reach the swarm only if a service uses them too. */
   readonly buildSecrets: Set<Value>;
+  /** By the network's name and the address. */
+  readonly fixedAddresses: Map<string, FixedAddress>;
   readonly templates: TemplateChecker;
   /** The texts whose `{{` is meant for the application. */
   readonly literals: Set<string>;

@@ -59,6 +59,7 @@ export async function convertStack(
     used: new Set(),
     buildSecrets: new Set(),
     templates: new TemplateChecker(),
+    fixedAddresses: new Map(),
     literals: new Set(),
   };
   const services = await convertServices(scope);

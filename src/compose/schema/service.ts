@@ -118,15 +118,14 @@ const logging: Shape = {
   },
 };
 
-const chosenAddress = ignored("the swarm chooses the address of each task. Reach the service by its name");
 const chosenMac = ignored("each task gets a MAC address of its own");
 const chosenInterface = ignored("the engine names and orders the interfaces");
 
 const attachment = struct({
   aliases: texts,
   driver_opts: pairs,
-  ipv4_address: chosenAddress,
-  ipv6_address: chosenAddress,
+  ipv4_address: text,
+  ipv6_address: ignored("a service has no virtual IPv6 address. Reach it by its name, or set ipv4_address"),
   link_local_ips: ignored("tasks cannot have additional addresses", texts),
   mac_address: chosenMac,
   interface_name: chosenInterface,

@@ -217,6 +217,8 @@ export class Allocator extends LeaderLoop {
     const isSameSpec = row !== undefined && row.revision === previous?.revision;
     if (!isSameSpec || !deepEqual(row.endpoint, previous?.endpoint)) this.#wake(freePort);
     if (isSameSpec) return;
+    // The service may have yielded the fixed address that another one waits for.
+    for (const { networkId } of this.modules.store.table("address").by("owner", id)) this.#wake(networkId);
     const service = this.modules.store.table("service").get(id);
     if ((service && this.#joinsNetworks(service)) || this.#hasAddress(id)) this.#queue.add("service", id);
   }
@@ -252,6 +254,8 @@ export class Allocator extends LeaderLoop {
     if (row === undefined) this.#pools.markReleased(address);
     else if (previous === undefined) this.#pools.markTaken(row);
     if (row?.owner?.value !== previous?.owner?.value) this.#slotAddresses.forget(id);
+    if (row && previous?.owner?.$case === "serviceId" && row.owner?.value !== previous.owner.value)
+      this.#enqueueOwner(previous);
     if (row?.endedAt === undefined) this.#quarantine.delete(id);
     else this.#quarantineAddress(id);
     // A node that has its address no longer needs a reserved address, so a waiting task may get that address.

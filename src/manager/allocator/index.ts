@@ -11,6 +11,7 @@
  * AL5 An ingress port belongs to one service. Nodes are attached to the ingress network only while such a port exists.
  * AL6 In an exhausted network, a replacement reuses its slot's address. An unschedulable task yields its addresses to
  *     owners that can use them, and returns to NEW.
+ * AL7 A service gets its fixed address as soon as that is free, and has another virtual IP until then.
  *
  * Start at allocator.ts. reconcile.ts determines what each row needs; subnets.ts, ports.ts and grant.ts decide (pure);
  * pool.ts finds free addresses. slot-addresses.ts and unplaced.ts handle exhausted networks.

@@ -84,13 +84,29 @@ export class Ipam {
     this.given.push(row);
   }
 
+  /** Takes a service's fixed address. It is free, or another service has yielded it. */
+  allocateFixed(network: Network, ip: string, owner: Owner): void {
+    const id = `${network.id}/${ip}`;
+    const before = this.#tx.table("address").get(id);
+    // The count of free addresses stays, because a fixed address is usually not in the pool.
+    if (!before) this.#put(Address.fromPartial({ id, networkId: network.id, owner }));
+    else if (before.endedAt || before.owner?.value !== owner.value) this.#put({ ...before, owner, endedAt: undefined });
+  }
+
   /**
    * Gives the owner an address in each of these networks, and ends its addresses in others. Returns the networks that
-   * are full.
+   * are full. The rows in `kept` stay, even if two are in one network.
    */
-  setNetworks(owner: Owner, networks: readonly Network[], endedOn = ""): readonly Network[] {
+  setNetworks(
+    owner: Owner,
+    networks: readonly Network[],
+    endedOn = "",
+    kept: readonly Address[] = [],
+  ): readonly Network[] {
     const missing = new Map(networks.map((network) => [network.id, network]));
+    for (const { networkId } of kept) missing.delete(networkId);
     for (const row of [...this.#tx.table("address").by("owner", owner.value)]) {
+      if (kept.some(({ id }) => id === row.id)) continue;
       const isWanted = missing.delete(row.networkId);
       if (isWanted && row.endedAt) this.#put({ ...row, endedAt: undefined, endedOn: "" });
       else if (!isWanted && !row.endedAt) this.#put({ ...row, endedAt: this.#now, endedOn });

@@ -11,6 +11,8 @@ export class AddressPool {
   readonly #first: number;
   readonly #size: number;
   readonly #taken: Uint32Array;
+  /** Never given, even after a service has had one as its fixed address. */
+  readonly #excluded: ReadonlySet<number | undefined>;
   #free: number;
   /** The address given last. */
   #last: number;
@@ -27,7 +29,8 @@ export class AddressPool {
     this.#taken = new Uint32Array(Math.ceil(this.#size / wordBits));
     this.#last = range.first;
     const kept = [allocation?.gateway ?? "", ...Object.values(asked?.auxiliaryAddresses ?? {})];
-    for (const address of [subnet.first, subnetLast(subnet), ...kept.map(parseStoredIpv4)]) {
+    this.#excluded = new Set([subnet.first, subnetLast(subnet), ...kept.map(parseStoredIpv4)]);
+    for (const address of this.#excluded) {
       if (address !== undefined && isInSubnet(address, range)) this.#set(address, true);
     }
   }
@@ -51,7 +54,7 @@ export class AddressPool {
   }
 
   release(address: number): void {
-    this.#set(address, false);
+    if (!this.#excluded.has(address)) this.#set(address, false);
   }
 
   /** The next free address after `after`; at the end of the subnet the search continues at its start. */

@@ -2,8 +2,8 @@
 
 import { millis } from "../../base/index.js";
 import type { Address, Network } from "../../gen/skep/v1/objects.js";
-import { parseIpv4 } from "../../model/index.js";
-import type { View } from "../../store/index.js";
+import { fixedAddressOf, parseIpv4 } from "../../model/index.js";
+import { specOf, type View } from "../../store/index.js";
 import { AddressPool } from "./pool.js";
 
 export class AddressPools {
@@ -49,8 +49,10 @@ export class AddressPools {
     this.#pools.clear();
   }
 
-  /** Whether a user chose the address with `--ip`. That user probably wants the following addresses too. */
-  #isFixed({ owner }: Address): boolean {
+  /** Whether a user chose the address with `--ip` or `ipv4_address`. That user probably wants the following addresses too. */
+  #isFixed({ owner, networkId }: Address): boolean {
+    const service = owner?.$case === "serviceId" ? this.#view.table("service").get(owner.value) : undefined;
+    if (service) return fixedAddressOf(specOf(this.#view, service), networkId) !== undefined;
     const spec = owner?.$case === "attachmentId" ? this.#view.table("attachment").get(owner.value)?.spec : undefined;
     return Boolean(spec?.ip || spec?.ip6);
   }

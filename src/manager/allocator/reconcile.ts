@@ -1,18 +1,9 @@
 // Checks one row inside a transaction: gives what it lacks, and ends the addresses it no longer needs.
 
 import { type WallTime } from "../../base/index.js";
-import { type Network, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { EndpointMode } from "../../gen/skep/v1/specs.js";
+import { type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isOnNode, isTerminal, isWanted, networkUnsupportedReason, stateOf, usesMesh } from "../../model/index.js";
-import {
-  ingressOf,
-  isMeshUsed,
-  networkIdsOf,
-  specOf,
-  type Transaction,
-  taskSpecOf,
-  type View,
-} from "../../store/index.js";
+import { ingressOf, isMeshUsed, specOf, type Transaction, taskSpecOf, type View } from "../../store/index.js";
 import { attachedNetworkIds, reconcileAttachment } from "./attach.js";
 import type { ReconcileContext } from "./context.js";
 import { allocatorWait, grant, pendingStatus } from "./grant.js";
@@ -21,6 +12,7 @@ import type { Ipam } from "./ipam.js";
 import { publish } from "./publish.js";
 import { allocationOf } from "./subnets.js";
 import { allocationGroupOf } from "./unplaced.js";
+import { reconcileVirtualAddresses } from "./virtual-addresses.js";
 import { freePort, type Item } from "./work-queue.js";
 
 /** The maximum number of ended addresses of a removed network that are deleted at a time. */
@@ -117,27 +109,6 @@ function reconcilePorts(context: ReconcileContext, id: string): readonly string[
   const ingress = ingressOf(tx);
   if (ingress) reconcileNetwork(context, ingress.id);
   return [...(ingress ? [] : [""]), ...(lack === undefined ? [] : [freePort])];
-}
-
-function reconcileVirtualAddresses({ tx, ipam }: ReconcileContext, id: string): readonly string[] {
-  const service = tx.table("service").get(id);
-  const networks = service ? virtualNetworks(tx, service) : [];
-  const full = ipam.setNetworks(
-    { $case: "serviceId", value: id },
-    networks.filter(({ allocation }) => allocation),
-  );
-  return [...full, ...networks.filter(({ allocation }) => !allocation)].map((network) => network.id);
-}
-
-/** The overlay networks in which the service has a virtual address. */
-function virtualNetworks(view: View, service: Service): readonly Network[] {
-  const spec = specOf(view, service);
-  if (spec.endpoint?.mode === EndpointMode.DNSRR) return [];
-  const ids = new Set(networkIdsOf(view, spec));
-  return [...ids].flatMap((id) => {
-    const network = view.table("network").get(id);
-    return network?.spec && !network.removedAt ? [network] : [];
-  });
 }
 
 function endTask({ tx, ipam, lastNodeByOwner }: ReconcileContext, id: string): readonly string[] {

@@ -8,6 +8,7 @@ import {
   checkNetworkKinds,
   checkSparesNode,
   defaultSubnetSize,
+  fixedAddressOf,
   ipv4Config,
   isWanted,
   type NetworkRequest,
@@ -25,7 +26,7 @@ import {
   validateIpv6,
   validateNetwork,
 } from "../../model/index.js";
-import { nameKey, specOf, type Transaction, type View } from "../../store/index.js";
+import { addressConflictsOf, nameKey, specOf, type Transaction, type View } from "../../store/index.js";
 import { deployerOf } from "./access/confinement/guard.js";
 import { findNetwork } from "./find.js";
 import { checkIngressUnused, checkNoIngress } from "./ingress.js";
@@ -239,5 +240,17 @@ export function checkNetworksExist(view: View, spec: ServiceSpec | undefined): v
     if (network !== undefined && !network.removedAt) continue;
     const name = network === undefined ? `with id ${target}` : network.name;
     throw rpcError("FailedPrecondition", `the spec to roll back to uses network ${name}, which was removed`);
+  }
+}
+
+/**
+ * Refuses a fixed address that the service cannot get. A service that is in the network already only gets a warning,
+ * unless it changes its fixed address: earlier versions ignored the address, and may have given it away.
+ */
+export function checkFixedAddresses(view: View, serviceId: string, spec: ServiceSpec, current?: ServiceSpec): void {
+  for (const { network, message, mayPass } of addressConflictsOf(view, serviceId, spec)) {
+    const before = current?.task?.networks.find(({ target }) => target === network.id);
+    const isKnown = before && [undefined, fixedAddressOf(spec, network.id)].includes(before.ipv4Address);
+    if (!mayPass && !isKnown) throw rpcError("InvalidArgument", `${message}. Choose another address, or remove it`);
   }
 }

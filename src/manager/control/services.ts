@@ -20,7 +20,7 @@ import { lookAgainAtSites } from "./certificates/look-again.js";
 import { findService } from "./find.js";
 import { withStoredImage } from "./images.js";
 import { withJobState } from "./jobs.js";
-import { withNetworkIds } from "./networks.js";
+import { checkFixedAddresses, withNetworkIds } from "./networks.js";
 import { specOfRun } from "./one-offs.js";
 import { checkPayloadsExist } from "./payloads/users.js";
 import { checkPreviewSpec } from "./previews/rules.js";
@@ -216,6 +216,7 @@ export function createService(
     withTaskSocket(withNetworkIds(tx, withStoredImage(tx, withPin(asked)))),
     millis(now),
   );
+  if (!isRollback) checkFixedAddresses(tx, id, spec);
   recordRoutes(tx, { serviceId: id, after: spec, deploySince, isRollback: isRollback === true });
   // Docker's tasks may have written at any time.
   recordFolders(tx, { after: spec, searched: data?.searched }, running ? 0 : millis(now));

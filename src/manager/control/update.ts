@@ -32,7 +32,7 @@ import { checkTaskCapacity } from "./capacity.js";
 import { checkRollbackImage, withStoredImage } from "./images.js";
 import { withJobState } from "./jobs.js";
 import { withLastGood, withRunningUpdate } from "./last-good.js";
-import { checkNetworksExist, withNetworkIds } from "./networks.js";
+import { checkFixedAddresses, checkNetworksExist, withNetworkIds } from "./networks.js";
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { checkPreviewSpec } from "./previews/rules.js";
@@ -86,6 +86,7 @@ export function updateService(
   const resolved = withNetworkIds(tx, withStoredImage(tx, withStoredOrder(asked, current), current));
   const completed = withRegistryAuth(tx, service, resolved, options);
   const spec = withCheckedEndpoint(tx, id, completed, options.nowMs, current);
+  checkFixedAddresses(tx, id, spec, current);
   // A service is sent once in a deploy.
   const deploySince = service.specVersion > (options.deploySince ?? 0) ? undefined : options.deploySince;
   recordRoutes(tx, { serviceId: id, before: current, after: spec, deploySince });

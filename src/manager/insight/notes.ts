@@ -4,7 +4,7 @@ import { millis } from "../../base/index.js";
 import type { ExplainedNote } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { labelWarnings, type Note, newerLabels } from "../../model/index.js";
-import { clusterLevel, revisionOf, type View } from "../../store/index.js";
+import { addressConflictWarnings, clusterLevel, revisionOf, type View } from "../../store/index.js";
 import { idleSocketLabelText } from "./access.js";
 import { backupNote } from "./backups/backups.js";
 import { forecastSchedule, lostTaskNotes } from "./jobs.js";
@@ -51,6 +51,9 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
     ...anonymousNotes(view, service).map((note) => explained(note, millis(meta?.createdAt))),
     ...removedPayloadNotes(view, service).map((note) => explained(note, millis(meta?.updatedAt))),
     ...oldPayloadNotes(view, spec).map((note) => explained(note, millis(service.meta?.updatedAt))),
+    ...addressConflictWarnings(view, service.id, spec).map((message) =>
+      explained({ feature: "networks", kind: "warning", reason: "address-in-use", message }, millis(meta?.createdAt)),
+    ),
     ...labelWarnings(spec).map((warning) => aboutLabel("no-effect", warning)),
     ...(idleSocket === undefined ? [] : [aboutLabel("no-effect", idleSocket)]),
     ...[idleHttpLabelText(spec) ?? []].flat().map((text) => aboutLabel("no-effect", text)),

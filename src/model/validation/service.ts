@@ -1,7 +1,7 @@
 // Checks a service's spec before anything is stored. Rules and texts are Docker's.
 
-import { rpcError } from "../../base/index.js";
-import type { ServiceSpec, UpdateConfig } from "../../gen/skep/v1/specs.js";
+import { parseIpv4, rpcError } from "../../base/index.js";
+import { EndpointMode, type ServiceSpec, type UpdateConfig } from "../../gen/skep/v1/specs.js";
 import { isNegative } from "../duration.js";
 import { validateName } from "../services/names.js";
 import { isJob } from "../services/policy.js";
@@ -19,6 +19,7 @@ export function validateService(spec: ServiceSpec): void {
   validateUpdate(spec.update);
   validateUpdate(spec.rollback);
   validateEndpoint(spec.endpoint);
+  validateFixedAddresses(spec);
   validateMode(spec);
   validateStart(spec);
 }
@@ -33,6 +34,15 @@ function validateUpdate(config: UpdateConfig | undefined): void {
   if (isNegative(config.monitor)) throw invalid("TaskSpec: update-monitor cannot be negative");
   if (!(config.maxFailureRatio >= 0 && config.maxFailureRatio <= 1)) {
     throw invalid("TaskSpec: update-maxfailureratio cannot be less than 0 or bigger than 1");
+  }
+}
+
+function validateFixedAddresses({ task, endpoint }: ServiceSpec): void {
+  for (const { ipv4Address } of task?.networks ?? []) {
+    if (!ipv4Address) continue;
+    if (parseIpv4(ipv4Address) === undefined) throw invalid("Networks: IPv4Address must be an IPv4 address");
+    if (endpoint?.mode === EndpointMode.DNSRR)
+      throw invalid("Networks: IPv4Address sets the virtual IP, which the endpoint mode dnsrr does not have");
   }
 }
 

@@ -12,6 +12,8 @@ export class EndpointIndex {
   readonly #byService = new Groups();
   /** The tasks that are presumed to serve, by service. */
   readonly #presumed = new Groups();
+  /** The tasks that are not healthy, but serve if no other does, by service. */
+  readonly #fallbacks = new Groups();
   readonly #lost = new Set<NetworkEndpoint>();
   readonly #balancers = new Set<NetworkEndpoint>();
   readonly #nodes = new Set<NetworkEndpoint>();
@@ -33,6 +35,7 @@ export class EndpointIndex {
       this.#byService.delete(before.serviceId, before);
       this.#serving.delete(before.serviceId);
       this.#lost.delete(before);
+      this.#fallbacks.delete(before.serviceId, before);
       this.#presumed.delete(before.serviceId, before);
       this.#balancers.delete(before);
       this.#nodes.delete(before);
@@ -41,6 +44,8 @@ export class EndpointIndex {
       this.#byHost.add(after.host, after);
       if (after.state === EndpointState.SERVING) this.#byService.add(after.serviceId, after);
       this.#serving.delete(after.serviceId);
+      if (after.isFallback && (after.presumedState ?? after.state) === EndpointState.IDLE)
+        this.#fallbacks.add(after.serviceId, after);
       if (after.state === EndpointState.LOST) this.#lost.add(after);
       if (after.presumedState === EndpointState.SERVING) this.#presumed.add(after.serviceId, after);
       if (after.state === EndpointState.SERVING && after.taskId === "") this.#balancers.add(after);
@@ -125,7 +130,10 @@ export class EndpointIndex {
   #lastResort(serviceId: string, unreachable: readonly NetworkEndpoint[]): readonly NetworkEndpoint[] {
     const presumed = [...(this.#presumed.get(serviceId) ?? [])].filter((each) => !this.isGone(each));
     const reachable = presumed.filter(({ host }) => !this.#unreachable.has(host));
-    return [reachable, unreachable].find((each) => each.length > 0) ?? presumed;
+    const fallbacks = [...(this.#fallbacks.get(serviceId) ?? [])].filter(
+      (each) => !this.#lost.has(each) || !this.isGone(each),
+    );
+    return [reachable, unreachable, presumed].find((each) => each.length > 0) ?? fallbacks;
   }
 
   /** The hosts beside `local` that have endpoints. */

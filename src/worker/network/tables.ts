@@ -2,6 +2,7 @@
 
 import type { MeshPort } from "../../gen/skep/v1/dispatcher.js";
 import { ipv6Of, isEncrypted } from "../../model/index.js";
+import { mergeSources } from "./balancer/sources.js";
 import { type Balancer, noBalancer, parseFrontend } from "./balancer/tables.js";
 import { isBalancer, portFrontend, wantedBalancer } from "./balancer/wanted.js";
 import { noGateways } from "./gateway/tables.js";
@@ -118,6 +119,7 @@ function withUnknownFrontends({ networks, balancer, isolation }: Tables, have: B
       ...balancer.rules,
       frontends: new Map([...unknown, ...balancer.rules.frontends]),
       ...(gateways.size > 0 && { gateways }),
+      ...mergeSources([have.rules ?? {}, balancer.rules]),
       ...(!isolation && have.rules?.clients && { clients: have.rules.clients }),
     },
   };

@@ -181,6 +181,37 @@ onRealHosts("published ports", () => {
     );
   });
 
+  test("a strict port shows no client as a neighbour, and a fixed address is also the source of connections", async () => {
+    const task =
+      "image: busybox, command: sleep 3000, stop_grace_period: 0s, deploy: {placement: {constraints: [node.hostname==h1]}, labels: [skep.client-address=strict]}";
+    const file = `services:
+      a: {${task}, ports: ["8083:80", "8093:90/udp", {mode: host, published: 9003, target: 80}], networks: {default: {ipv4_address: 10.0.7.2}}}
+      b: {${task}, networks: {default: {ipv4_address: 10.0.7.3}}}
+networks: {default: {ipam: {config: [{subnet: 10.0.7.0/24}]}}}`;
+    await h1.skep("stack deploy -d --resolve-image=never -c - s".split(" "), { input: file });
+    await create(h2, "bare --label skep.client-address=strict -p 8084:80");
+    const [, b] = await Promise.all([serveTask(h1, "s_a"), serveTask(h1, "s_b"), serveTask(h2, "bare")]);
+    await soon(async () => expect(new Set(await fromClient(...mesh(8083, 8093)))).toEqual(new Set([`s_a ${client}`])));
+    const overIpv6 = nodes.flatMap(({ number }) => [`tcp://[fd30::${number}]:8083`, `udp://[fd30::${number}]:8093`]);
+    const within = [h1, h2].map(({ address }) => `tcp://${address}:8083?from=10.0.1.77`);
+    const targets = [...overIpv6, ...within];
+    expect(await ask(outside, ...targets)).toEqual(targets.map(() => "s_a 192.0.0.8"));
+    // The engine's proxy relays IPv6 for a host port.
+    expect((await ask(outside, "tcp://[fd30::1]:9003"))[0]).toMatch(/^s_a (?!10\.0\.7\.)/);
+    for (const host of nodes)
+      await soon(async () =>
+        expect(await ask(host, "tcp://127.0.0.1:8083", "tcp://[::1]:8084")).toEqual([
+          "s_a 192.0.0.8",
+          "bare 192.0.0.8",
+        ]),
+      );
+    expect(await ask(b, "tcp://10.0.7.2:80", "udp://10.0.7.2:90", "tcp://10.0.7.3:80")).toEqual([
+      "s_a 10.0.7.3",
+      "s_a 10.0.7.3",
+      "s_b 10.0.7.3",
+    ]);
+  });
+
   test("the label takes effect without a new task", async () => {
     const target = `tcp://${h3.address}:8081`;
     await docker(h1, "service update -d --no-resolve-image --label-rm skep.client-address edge");

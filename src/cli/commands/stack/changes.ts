@@ -30,6 +30,7 @@ import {
   payloadKeysOf,
   portKey,
   wholeSpecPrefix,
+  withClearedAddresses,
   withClientLabel,
   withForceUpdate,
   withNetworkNames,
@@ -183,7 +184,9 @@ async function toCandidate(
     ? { spec: service.spec }
     : await images.choose(service, present?.Spec, service.currentBuild ?? owner?.Spec);
   const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
-  const spec = present ? keepEquivalentValues(pinned, present.Spec, RunningTasks >= DesiredTasks) : pinned;
+  const spec = present
+    ? keepEquivalentValues(withClearedAddresses(pinned, present.Spec), present.Spec, RunningTasks >= DesiredTasks)
+    : pinned;
   // The mark alone is no reason for an update.
   return {
     ...service,

@@ -36,6 +36,14 @@ export function withNetworkNames(spec: ServiceSpec, names: ReadonlyMap<string | 
   return withTemplate(spec, { Networks });
 }
 
+/** An absent address would keep its value, so a removed `ipv4_address` must be sent as empty. */
+export function withClearedAddresses(spec: ServiceSpec, present: ServiceSpec): ServiceSpec {
+  if (!present.TaskTemplate.Networks?.some(({ IPv4Address }) => IPv4Address)) return spec;
+  return withTemplate(spec, {
+    Networks: spec.TaskTemplate.Networks?.map((each) => ({ IPv4Address: "", ...each })) ?? [],
+  });
+}
+
 /** Tells that `skep stack` read the service's file. A deploy with the stock CLI removes the label. */
 const clientLabel = "skep.stack.client";
 

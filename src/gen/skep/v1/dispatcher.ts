@@ -871,7 +871,15 @@ export interface NetworkService {
    * Takes the place of `hidden` behind a password or an address list. Release 0.4 would open these ports to all users
    * of its host.
    */
-  readonly guardedHidden?: HiddenPorts | undefined;
+  readonly guardedHidden?:
+    | HiddenPorts
+    | undefined;
+  /** The virtual address from before the service got a fixed one. It still reaches the tasks, but no name resolves to it. */
+  readonly formerVip?:
+    | string
+    | undefined;
+  /** Set when `vip` is the address that the user chose. */
+  readonly isFixed?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -6685,6 +6693,8 @@ function createBaseNetworkService(): NetworkService {
     hidden: undefined,
     isSticky: undefined,
     guardedHidden: undefined,
+    formerVip: undefined,
+    isFixed: undefined,
   };
 }
 
@@ -6725,6 +6735,12 @@ export const NetworkService = {
     }
     if (message.guardedHidden !== undefined) {
       HiddenPorts.encode(message.guardedHidden, writer.uint32(2050).fork()).ldelim();
+    }
+    if (message.formerVip !== undefined) {
+      writer.uint32(6642).string(message.formerVip);
+    }
+    if (message.isFixed !== undefined) {
+      writer.uint32(6648).bool(message.isFixed);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6821,6 +6837,20 @@ export const NetworkService = {
 
           message.guardedHidden = HiddenPorts.decode(reader, reader.uint32());
           continue;
+        case 830:
+          if (tag !== 6642) {
+            break;
+          }
+
+          message.formerVip = reader.string();
+          continue;
+        case 831:
+          if (tag !== 6648) {
+            break;
+          }
+
+          message.isFixed = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6852,6 +6882,8 @@ export const NetworkService = {
     message.guardedHidden = (object.guardedHidden !== undefined && object.guardedHidden !== null)
       ? HiddenPorts.fromPartial(object.guardedHidden)
       : undefined;
+    message.formerVip = object.formerVip ?? undefined;
+    message.isFixed = object.isFixed ?? undefined;
     return message;
   },
 };

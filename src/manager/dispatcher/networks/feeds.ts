@@ -4,7 +4,7 @@ import { type Address, type Network, type Node, type Service, type Task } from "
 import { deepEqual, isWanted, portStateOf, roleOf } from "../../../model/index.js";
 import { type RowChange, specOf, type View } from "../../../store/index.js";
 import { NetworkFeed } from "./feed.js";
-import { endpointRow, ipOf, isPlaced, isServing, serviceRow } from "./rows.js";
+import { endpointRow, ipOf, isPlaced, isServing, isUnready, serviceRow } from "./rows.js";
 
 export class NetworkFeeds {
   readonly #view: View;
@@ -61,6 +61,7 @@ export class NetworkFeeds {
         this.#noteService(change.id, changed, change.previous);
       else if (change.table === "network" && change.row === undefined) this.#feeds.delete(change.id);
     }
+    for (const id of changes.flatMap(formerService)) this.#noteService(id, changed, undefined);
     if (changes.some(({ table }) => table === "protection"))
       for (const { id, hidden } of this.#view.table("service").all()) if (hidden) this.#noteOwner(id, changed);
     if (changes.some(encryptionChanged))
@@ -157,6 +158,13 @@ export class NetworkFeeds {
   }
 }
 
+/** The service that has passed a virtual address on to another. */
+function formerService(change: RowChange): readonly string[] {
+  if (change.table !== "address" || change.row === undefined) return [];
+  const before = change.previous?.owner;
+  return before?.$case === "serviceId" && before.value !== change.row.owner?.value ? [before.value] : [];
+}
+
 function encryptionChanged(change: RowChange): boolean {
   return change.table === "cluster" && change.row?.spec?.trafficEncryption !== change.previous?.spec?.trafficEncryption;
 }
@@ -172,6 +180,7 @@ function endpointChanged(task: Task | undefined, previous: Task | undefined): bo
   if (isPlaced(task) !== isPlaced(previous) || isServing(task) !== isServing(previous)) return true;
   if (isWanted(task) !== isWanted(previous)) return true;
   if ((roleOf(task) === "canary") !== (roleOf(previous) === "canary")) return true;
+  if (isUnready(task) !== isUnready(previous)) return true;
   // The container's id is one of its names.
   return task.status?.container?.containerId !== previous.status?.container?.containerId;
 }

@@ -19,6 +19,7 @@ import {
 import { EndpointMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   canaryName,
+  fixedAddressOf,
   hasLegacyBridge,
   httpSticky,
   isEncrypted,
@@ -34,9 +35,18 @@ import {
   portStateOf,
   roleOf,
   routedPortsOf,
+  servesUnhealthy,
   stateOf,
+  strictPortsOf,
 } from "../../../model/index.js";
-import { openPortsOf, protectedPortsOf, specOf, taskSpecOf, type View } from "../../../store/index.js";
+import {
+  openPortsOf,
+  protectedPortsOf,
+  specOf,
+  taskSpecOf,
+  type View,
+  virtualAddressesOf,
+} from "../../../store/index.js";
 import { containerNames } from "./names.js";
 import { olderPortsOf } from "./older-ports.js";
 
@@ -48,14 +58,17 @@ export function serviceRow(view: View, serviceId: string, networkId: string): Ne
   const joined = spec?.task?.networks.filter(({ target }) => target === networkId) ?? [];
   if (service === undefined || joined.length === 0) return undefined;
   const aliases = [...new Set(joined.flatMap((attachment) => attachment.aliases))];
-  const vip = spec?.endpoint?.mode === EndpointMode.DNSRR ? "" : virtualAddress(view, serviceId, networkId);
+  const hasVip = spec?.endpoint?.mode !== EndpointMode.DNSRR;
+  const [vip = "", formerVip] = hasVip ? virtualAddressesOf(view, serviceId, networkId).map(ipOf) : [];
   const stack = spec?.annotations?.labels["com.docker.stack.namespace"];
-  return { row: { $case: "service", value: { id: serviceId, name: service.name, aliases, vip, ports: [], stack } } };
+  const fixed = { ...(vip === fixedAddressOf(spec, networkId) && { isFixed: true }), ...(formerVip && { formerVip }) };
+  const value = { id: serviceId, name: service.name, aliases, vip, ports: [], stack, ...fixed };
+  return { row: { $case: "service", value } };
 }
 
 function meshRow(view: View, service: Service, networkId: string): NetworkRow | undefined {
   const { id, name, endpoint, hidden } = service;
-  const vip = virtualAddress(view, id, networkId);
+  const [vip = ""] = virtualAddressesOf(view, id, networkId).map(ipOf);
   if (vip === "" || (endpoint ?? hidden) === undefined) return undefined;
   const state = portStateOf(service);
   const ports = (state === "closed" ? [] : openPortsOf(view, service, endpoint?.ports ?? [])).map(
@@ -83,13 +96,6 @@ function isIngress(view: View, networkId: string): boolean {
   return view.table("network").get(networkId)?.spec?.ingress ?? false;
 }
 
-function virtualAddress(view: View, serviceId: string, networkId: string): string {
-  for (const address of view.table("address").by("owner", serviceId)) {
-    if (address.networkId === networkId && !address.endedAt) return ipOf(address);
-  }
-  return "";
-}
-
 /** Undefined: there is nothing to tell about the address, or not yet. */
 export function endpointRow(view: View, address: Address): NetworkRow | undefined {
   const { owner } = address;
@@ -114,6 +120,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     ...tunnelFieldsOf(view, address, node),
     ...returnPathOf(view, address, node, task),
     ...routesOf(view, address, task),
+    ...(task && !endedAt && trafficSettingsOf(view, address, task)),
     ...(endedAt ? { state: EndpointState.ENDED } : endpointState(node, task)),
     taskId: owner.$case === "taskId" ? owner.value : "",
     // The row of an ended address must not depend on its task, whose row may be deleted at any time.
@@ -174,6 +181,21 @@ function returnPathOf(
   return isLocal ? { hasLocalNetwork: true } : {};
 }
 
+function trafficSettingsOf(
+  view: View,
+  { networkId }: Address,
+  task: Task,
+): Pick<NetworkEndpoint, "isFallback" | "strict"> {
+  const spec = taskSpecOf(view, task);
+  const ports = strictPortsOf(spec).map((port) => ({ protocol: port.protocol, published: 0, target: port.targetPort }));
+  // The proxy holds a site's requests until a task is ready, which is better than an error from a starting task.
+  const isSite = spec.sites !== undefined && isIngress(view, networkId);
+  return {
+    ...(isUnready(task) && servesUnhealthy(spec.task?.container) && !isSite && { isFallback: true }),
+    ...(ports.length > 0 && { strict: { ports } }),
+  };
+}
+
 function routesOf(
   view: View,
   { networkId, endedAt }: Address,
@@ -213,6 +235,13 @@ export function isPlaced(task: Task): boolean {
 /** Whether the task gets new connections. */
 export function isServing(task: Task): boolean {
   return isReady(task) && isWanted(task);
+}
+
+/** Whether a wanted task has been started, but is not healthy. */
+export function isUnready(task: Task): boolean {
+  return (
+    isWanted(task) && !isReady(task) && [TaskState.STARTING, TaskState.RUNNING].some((state) => state === stateOf(task))
+  );
 }
 
 export function ipOf({ id, networkId }: Address): string {

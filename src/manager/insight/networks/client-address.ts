@@ -3,7 +3,15 @@
 import { listSome } from "../../../base/index.js";
 import { type Network, type Node, NodeState, type Task } from "../../../gen/skep/v1/objects.js";
 import { PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { byDefaultRoute, hasLegacyBridge, isWanted, keepsClientAddress, nodeName } from "../../../model/index.js";
+import {
+  byDefaultRoute,
+  hasLegacyBridge,
+  isWanted,
+  keepsClientAddress,
+  nodeName,
+  strictPortsOf,
+  unknownClientAddress,
+} from "../../../model/index.js";
 import { ingressOf, type View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
@@ -13,8 +21,13 @@ const notKept = "The client IP address is not preserved";
 /** Says in whole sentences which address the tasks see. Undefined: the service does not have the label. */
 export function explainClientAddress(view: View, spec: ServiceSpec, tasks: readonly Task[]): string | undefined {
   if (!keepsClientAddress(spec)) return undefined;
+  const isStrict = strictPortsOf(spec).length > 0;
+  const blocked = blockedPortsWarning(view, spec);
+  if (blocked) return blocked;
+  const kept = `The client IP address is preserved, except for clients on localhost, over IPv6, or within an overlay subnet.${isStrict ? ` Those appear as ${unknownClientAddress}.` : ""}`;
   const ingress = ingressOf(view);
   if (!ingress || !spec.endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.INGRESS)) {
+    if (isStrict) return kept;
     return "The label skep.client-address has no effect, because this service publishes no port through the routing mesh.";
   }
   const networks = spec.task?.networks.flatMap(({ target }) => view.table("network").get(target) ?? []) ?? [];
@@ -30,7 +43,20 @@ export function explainClientAddress(view: View, spec: ServiceSpec, tasks: reado
   const homes = tasks.filter(isWanted).map(({ nodeId }) => nodeId);
   const some = legacyNodes(view, homes, route);
   if (some) return `${notKept} for tasks on ${some}, where the network ${route.name} has an old bridge. ${remedy}`;
-  return "The client IP address is preserved, except for clients on localhost, over IPv6, or within an overlay subnet.";
+  return kept;
+}
+
+/** A strict port never falls back to a local source address, so it needs a default route through the balancer. */
+export function blockedPortsWarning(view: View, spec: ServiceSpec): string | undefined {
+  if (!strictPortsOf(spec).some(({ publishMode }) => publishMode === PublishMode.INGRESS)) return undefined;
+  const networks = spec.task?.networks.flatMap(({ target }) => view.table("network").get(target) ?? []) ?? [];
+  const local = networks.find((network) => !network.spec);
+  const ports = `The published ports of ${spec.annotations?.name}`;
+  const fix = "With the label skep.client-address=keep they work, but clients appear to be in the task's subnet.";
+  if (local)
+    return `${ports} may be unreachable, because replies could leave through the ${local.driver} network ${local.name}. ${fix}`;
+  const isInternal = networks.length > 0 && networks.every((network) => network.spec?.internal);
+  return isInternal ? `${ports} are unreachable, because all its networks are internal. ${fix}` : undefined;
 }
 
 const remedy = "Upgrade Skep there, and drain any node that still has the old bridge.";

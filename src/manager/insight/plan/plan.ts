@@ -6,7 +6,7 @@ import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { findingText, isJob, isWanted, specWarnings } from "../../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet } from "../../../scheduler/index.js";
-import { heldSpecOf, specOf, type Transaction, type View } from "../../../store/index.js";
+import { addressConflictWarnings, heldSpecOf, specOf, type Transaction, type View } from "../../../store/index.js";
 import {
   type Control,
   plannedRouteWarnings,
@@ -115,6 +115,7 @@ export function* planChange(
           mayOverlap: request.options.data?.mayOverlap,
         }),
         ...adminSocketWarnings(spec),
+        ...addressConflictWarnings(draft, service.id, spec),
         ...plannedRouteWarnings(draft, service, from),
         ...realNetworkWarnings(draft, spec, from),
         ...anonymousPlanWarnings(before, draft, service),

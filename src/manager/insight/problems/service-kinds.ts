@@ -28,6 +28,7 @@ import {
   pullProgressIn,
   replicasOf,
   runIn,
+  servesUnhealthy,
   stateOf,
   statusAtMs,
   stopTimeoutMs,
@@ -76,14 +77,16 @@ export const serviceKinds = {
   },
   "tasks-unhealthy": {
     about:
-      "Tasks with the label `skep.unhealthy=keep` are unhealthy, or someone has paused the containers of tasks. They are not replaced, and receive no traffic.",
+      "Tasks with the label `skep.unhealthy=keep` or `serve` are unhealthy, or someone has paused the containers of tasks. They are not replaced, and receive traffic only with `serve`.",
     find(facts, swarm) {
       const found = healthFinding(facts, swarm, "unhealthy");
       if (found === undefined) return undefined;
+      const mayServe = servesUnhealthy(taskSpecOf(swarm.view, found.first).task?.container);
+      const traffic = mayServe ? "" : " and receiving no traffic";
       const { name } = facts.service;
       return {
         severity: severityOf(facts),
-        message: `${countText(facts)} ${found.who} unhealthy and receiving no traffic: ${found.cause}.`,
+        message: `${countText(facts)} ${found.who} unhealthy${traffic}: ${found.cause}.`,
         remedies: [
           unpauseRemedy(found.first, swarm) ?? `'skep service logs ${name}' to find the cause`,
           `'skep service update --force ${name}' to replace the tasks`,

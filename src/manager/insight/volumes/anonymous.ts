@@ -3,10 +3,11 @@
 import type { Convergence } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { anonymousText, hasOneSlot, isJob, type Note, nestedWarning } from "../../../model/index.js";
-import { anonymousVolumesOf, specOf, type View } from "../../../store/index.js";
+import { addressConflictWarnings, anonymousVolumesOf, specOf, type View } from "../../../store/index.js";
 import { activityOfService } from "../activity.js";
 import { convergenceOf } from "../convergence.js";
 import { diskWaitWarnings } from "../disk-waits.js";
+import { blockedPortsWarning } from "../networks/client-address.js";
 import { closedPortHints } from "../networks/closed-ports.js";
 import { portConflictWarnings } from "../networks/warnings.js";
 import { withProbation } from "../probation.js";
@@ -23,6 +24,8 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
     ...unconfirmedWarnings(view, service),
     ...portConflictWarnings(view, service),
     ...keptFileWarnings(view, service),
+    ...addressConflictWarnings(view, service.id, specOf(view, service)),
+    ...[blockedPortsWarning(view, specOf(view, service)) ?? []].flat(),
     ...[idleHttpLabelText(specOf(view, service)) ?? []].flat(),
   ];
   const Hints = closedPortHints(view, service);

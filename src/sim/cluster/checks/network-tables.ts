@@ -140,7 +140,7 @@ function* serviceLines(site: NodeNetwork, serviceId: string, vip: string): Itera
   });
   if (!site.isIngress) return yield* [`vip ${vni} ${vip}`, ...prefixedLines(`ip/${vni}/${vip} to`, backends)];
   const service = view.table("service").get(serviceId);
-  const isKept = service && specOf(view, service).annotations?.labels["skep.client-address"] === "keep";
+  const isKept = service && specOf(view, service).annotations?.labels["skep.client-address"] !== undefined;
   for (const { publishedPort, targetPort } of service?.endpoint?.ports ?? []) {
     if (isKept) yield `kept tcp . ${publishedPort}`;
     yield `open tcp/${publishedPort}`;

@@ -10,6 +10,7 @@ import {
   networkIdsOf,
   type RowChange,
   slotKey,
+  specOf,
   taskSpecOf,
   usesAtLeastAddresses,
   type View,
@@ -57,6 +58,7 @@ export class NetworkCheck {
       }
       this.#ended.delete(id);
       if (!ended || ended.ownerId === owner?.value) continue;
+      if (previous?.owner?.$case === "serviceId" && isRequested(change.row, view)) continue;
       // The leader measures with its own clock, which may run fast.
       const tookMs = instant.nowMs - ended.at.nowMs + (instant.gainedMs - ended.at.gainedMs);
       if (tookMs < quarantineMs) wrong.push(`address ${id} is given again after ${Math.round(tookMs)} ms`);
@@ -90,6 +92,13 @@ export class NetworkCheck {
     }
     return wrong;
   }
+}
+
+/** A user may pass a virtual address from one service to another at once. */
+function isRequested({ id, owner }: Address, view: View): boolean {
+  const service = view.table("service").get(owner?.value ?? "");
+  const networks = service && specOf(view, service).task?.networks;
+  return networks?.some(({ target, ipv4Address }) => id === `${target}/${ipv4Address}`) ?? false;
 }
 
 function isNewAgain(change: RowChange): boolean {

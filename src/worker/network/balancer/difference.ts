@@ -2,6 +2,7 @@
 
 import { clientSetNames } from "../client-address/rules.js";
 import { isSameSet, without } from "../collections.js";
+import { sourceSetNames } from "./sources.js";
 import type { Balancer, BalancerChange, BalancerInterface, BalancerRules, Frontends, InterfaceLink } from "./tables.js";
 
 export function balancerChanges(have: Balancer, want: Balancer): readonly BalancerChange[] {
@@ -32,6 +33,7 @@ function isSameRules(a: BalancerRules, b: BalancerRules): boolean {
   return (
     isSameSet(a.lost, b.lost) &&
     isSameSet(a.avoided ?? new Set(), b.avoided ?? new Set()) &&
+    sourceSetNames.every((name) => isSameSet(a[name] ?? new Set(), b[name] ?? new Set())) &&
     isSameSet(a.gateways ?? new Set(), b.gateways ?? new Set()) &&
     clientSetNames.every((name) => isSameSet(a.clients?.[name] ?? new Set(), b.clients?.[name] ?? new Set())) &&
     changedFrontends(a.frontends, b.frontends).length === 0

@@ -6,9 +6,10 @@ import { grouped, without } from "../collections.js";
 import { outboundGroup } from "../gateway/tables.js";
 import { type Device, type Forwarding, isUp, type Route, type RoutingRule } from "../iproute.js";
 import { isBridgeOf } from "../legacy/parking.js";
-import { areRulesOf, elementsIn, type Listed, type ListedRule, rulesIn } from "../nft.js";
+import { areRulesOf, elementsIn, elementText, type Listed, type ListedRule, rulesIn } from "../nft.js";
 import { backendKeysOf } from "./frontends.js";
 import { balancerChains, balancerTable } from "./rules.js";
+import { sourceSets } from "./sources.js";
 import { type Balancer, type BalancerInterface, type BalancerRules, interfaceName } from "./tables.js";
 
 /** The number of `proto static`. */
@@ -89,6 +90,7 @@ function rulesOf(ruleset: readonly Listed[]): BalancerRules | undefined {
     lost: new Set(elementsIn<string>(ruleset, "lost")),
     ...(avoided.size > 0 && { avoided }),
     ...(gateways.size > 0 && { gateways }),
+    ...sourceSets((name) => elementsIn(ruleset, name).map(elementText)),
     ...(clients && { clients }),
   };
 }

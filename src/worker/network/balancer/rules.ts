@@ -6,6 +6,7 @@ import { gatewayTranslations, outboundRule, routingChains } from "../gateway/rul
 import { type BaseChain, elementsText, tableText } from "../nft.js";
 import { balancerAddress, balancerUplink, namePort } from "../uplink.js";
 import { frontendsText } from "./frontends.js";
+import { fixedSetTypes, fixedSourceRule, sourceSetNames } from "./sources.js";
 import type { BalancerRules } from "./tables.js";
 
 export const balancerTable = "balancer";
@@ -22,6 +23,7 @@ const sets = [
   "set avoided { type ipv4_addr; }",
   "set gateways { type ipv4_addr; }",
   ...clientSetTypes,
+  ...fixedSetTypes,
 ];
 
 export const balancerChains: readonly BaseChain[] = [
@@ -40,6 +42,8 @@ export const balancerChains: readonly BaseChain[] = [
     rules: [
       `meta l4proto udp ct status dnat add @${udpSeen.name} { ct original ip daddr }`,
       clientRules.keep,
+      clientRules.hide,
+      fixedSourceRule,
       "ct status dnat masquerade",
       clientRules.masquerade,
       `oifname "${balancerUplink}" masquerade`,
@@ -89,6 +93,7 @@ export function balanceText(from: BalancerRules | undefined, to: BalancerRules):
     frontendsText(table, from.frontends, to.frontends),
     setText("lost", from.lost, to.lost),
     setText("avoided", from.avoided, to.avoided),
+    ...sourceSetNames.map((name) => setText(name, from[name], to[name])),
     setText("gateways", from.gateways, to.gateways),
     ...clientSetNames.map((name) => setText(name, from.clients?.[name], to.clients?.[name])),
   ].join("");

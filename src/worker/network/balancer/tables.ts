@@ -3,6 +3,7 @@
 // backends.
 
 import type { ClientSets } from "../client-address/rules.js";
+import { type SourceSets } from "./sources.js";
 
 export interface Balancer {
   /** By VXLAN network id. */
@@ -41,7 +42,7 @@ export interface InterfaceLink {
   readonly isAttached: boolean;
 }
 
-export interface BalancerRules {
+export interface BalancerRules extends SourceSets {
   readonly frontends: Frontends;
   /** The addresses of tasks that are gone with their nodes. Connections to them are reset. */
   readonly lost: ReadonlySet<string>;

@@ -8,9 +8,10 @@ import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen
 import { byDefaultRoute } from "../../../model/index.js";
 import { protocolNames } from "../../container/ports.js";
 import { type ClientSets, senderElement } from "../client-address/rules.js";
-import { type KeptClients, keptClients } from "../client-address/wanted.js";
+import { type KeptClients, keptClients, strictTargets } from "../client-address/wanted.js";
 import type { KnownNetwork } from "../rows.js";
 import { hiddenFrontends } from "./hidden-ports.js";
+import { fixedSources, mergeSources, type SourceSets } from "./sources.js";
 import { addressFrontend, type Balancer, type BalancerInterface, type BalancerRules, interfaceName } from "./tables.js";
 import { taskPortsOf } from "./task-ports.js";
 
@@ -20,6 +21,7 @@ type Frontend = readonly [frontend: string, backends: readonly string[]];
 export function wantedBalancer(networks: readonly KnownNetwork[], local: string): Balancer {
   const interfaces = new Map<number, BalancerInterface>();
   const frontends = new Map<string, readonly string[]>();
+  const sources: SourceSets[] = [];
   let clients: ClientSets | undefined;
   for (const network of networks) {
     const own = [...network.index.on(local)];
@@ -28,6 +30,7 @@ export function wantedBalancer(networks: readonly KnownNetwork[], local: string)
     if (!iface) continue;
     const kept = network.head.ingress ? keptClients(network, local) : undefined;
     interfaces.set(network.head.vni, kept?.senders.size ? { ...iface, senders: kept.senders } : iface);
+    sources.push({ ...fixedSources(network, own), strict: new Set(strictTargets([...own, ...(kept?.strict ?? [])])) });
     if (kept) clients = clientSetsOf(kept, network.head.vni);
     for (const [frontend, backends] of frontendsOf(network, relays)) frontends.set(frontend, backends);
   }
@@ -35,7 +38,7 @@ export function wantedBalancer(networks: readonly KnownNetwork[], local: string)
     networks.filter(({ head }) => interfaces.has(head.vni)),
     local,
   );
-  return { interfaces, rules: { frontends, ...refused, ...(clients && { clients }) } };
+  return { interfaces, rules: { frontends, ...refused, ...(clients && { clients }), ...mergeSources(sources) } };
 }
 
 function refusedAddresses(networks: readonly KnownNetwork[], local: string): Pick<BalancerRules, "lost" | "avoided"> {
@@ -101,7 +104,9 @@ function interfaceOf(
   const ended = own.filter((each) => !isBalancer(each) && each.state === EndpointState.ENDED);
   return {
     link: { address: `${node.ip}/${subnet.split("/")[1]}`, mtu, isAttached: true },
-    vips: new Set(ingress ? [] : [...network.services()].map(({ vip }) => vip).filter((vip) => vip !== "")),
+    vips: new Set(
+      ingress ? [] : [...network.services()].flatMap(({ vip, formerVip = "" }) => [vip, formerVip].filter(Boolean)),
+    ),
     proxyAddresses: new Set([...ended.map(({ ip }) => ip), ...relays.keys()]),
   };
 }
@@ -128,14 +133,14 @@ function* frontendsOf(
   relays: ReadonlyMap<string, string>,
 ): Generator<Frontend, void, undefined> {
   const { vni, ingress } = network.head;
-  for (const { id, vip, ports, guardedHidden, hidden = guardedHidden } of network.services()) {
+  for (const { id, vip, formerVip, ports, guardedHidden, hidden = guardedHidden } of network.services()) {
     const ips = network.index.serving(id);
     if (!ips) continue;
     if (ingress) {
       yield* publishedFrontends(ports, network.index.servingEndpoints(id), relays);
       for (const { port, backends } of hidden ? hiddenFrontends(hidden.ports, network.index.servingEndpoints(id)) : [])
         yield [`tcp/${port}`, backends.map(({ ip, port }) => `${relays.get(ip) ?? ip}:${port}`).sort()];
-    } else if (vip !== "") yield [addressFrontend(vni, vip), ips];
+    } else for (const ip of [vip, formerVip]) if (ip) yield [addressFrontend(vni, ip), ips];
   }
   for (const { port, task } of ingress ? taskPortsOf(network) : [])
     yield [`tcp/${port}`, [`${relays.get(task.ip) ?? task.ip}:${task.port}`]];

@@ -3,8 +3,11 @@
 // Ports in the set `kept` are not masqueraded. A connection is marked with its sender's address, and a routing rule for
 // each sender returns the replies. A conntrack zone for each sender keeps equal client ports apart. For a task with
 // only the ingress network, the map `detours` on the bridge leads the packets through its balancer.
+//
+// A masqueraded client appears to be in the task's subnet, which programs such as Postfix trust. So a connection from
+// outside to a target in the set `strict` gets a reserved source address instead, if it cannot keep its own.
 
-import { macOf, parseIpv4 } from "../../../model/index.js";
+import { macOf, parseIpv4, unknownClientAddress } from "../../../model/index.js";
 import { outboundGroup, uplinkMark } from "../gateway/tables.js";
 import { aliasSubnet } from "../host-ports/tables.js";
 import type { Route, RoutingRule } from "../iproute.js";
@@ -27,10 +30,13 @@ export const clientSetTypes: readonly string[] = [
   "set kept { type inet_proto . inet_service; }",
   "map senders { type ether_addr : mark; }",
   "set ingress { type ifname; }",
+  "set strict { type inet_proto . inet_service . ipv4_addr; }",
 ];
 
 /** Marks the first packet of a connection that is not masqueraded. A higher mark is the address of a sender. */
 const keepMark = 2;
+/** Marks the first packet of a connection whose client must be hidden. It is never the mark of a connection. */
+const outsideMark = 3;
 /** The routing rules of the senders follow the rule for the uplink. Packets without a mark skip them. */
 export const senderPriority = { skip: 15, sender: 20 } as const;
 
@@ -45,6 +51,8 @@ export const clientChains: readonly BaseChain[] = [
   },
 ];
 
+const toStrict = "meta l4proto . th dport . ip daddr @strict";
+
 export const clientRules = {
   /** For the first packet before its translation, while it has its published port. */
   from: [
@@ -56,11 +64,15 @@ export const clientRules = {
   way: [
     `ct state new ct mark >= ${keepMark} ip saddr != ${uplinkSubnet} fib saddr oifname "${balancerUplink}" meta mark set ${keepMark}`,
     `ct mark ${keepMark} ct mark set ${uplinkMark}`,
+    ...[`"${balancerUplink}"`, "@ingress"].map(
+      (from) => `ct state new meta mark 0 iifname ${from} ${toStrict} meta mark set ${outsideMark}`,
+    ),
   ],
   /** The connection of a sender to a task that has only the ingress network is not translated. */
   forward: `ct mark > ${keepMark} oifname @ingress accept`,
   /** Only the tasks of an outbound network have the balancer as their default gateway. */
   keep: `meta mark ${keepMark} oifgroup ${outboundGroup} accept`,
+  hide: `meta mark { ${keepMark}, ${outsideMark} } ${toStrict} snat to ${unknownClientAddress}`,
   masquerade: `ct mark > ${keepMark} masquerade`,
 } as const;
 

@@ -7,6 +7,7 @@
 // A node keeps addresses only while the row of every other balancer that is up says `returns_replies`.
 
 import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
+import { protocolNames } from "../../container/ports.js";
 import type { KnownNetwork } from "../rows.js";
 
 export interface KeptClients {
@@ -17,14 +18,21 @@ export interface KeptClients {
    * a new label first.
    */
   readonly senders: ReadonlySet<string>;
+  /**
+   * The tasks with strict ports whose replies would return here. Otherwise only the task's own balancer hides a client,
+   * but a masqueraded connection to a task with only the ingress network would bypass that balancer.
+   */
+  readonly strict: readonly NetworkEndpoint[];
 }
 
 /** `local`: this host's data-path address. */
 export function keptClients(ingress: KnownNetwork, local: string): KeptClients {
   const balancers: NetworkEndpoint[] = [];
+  const strict: NetworkEndpoint[] = [];
   const misrouted = new Set<string>();
   for (const endpoint of ingress.endpoints()) {
     if (endpoint.state === EndpointState.ENDED) continue;
+    if (endpoint.strict) strict.push(endpoint);
     if (endpoint.taskId === "") balancers.push(endpoint);
     else if (endpoint.hasLocalNetwork && endpoint.state === EndpointState.SERVING) misrouted.add(endpoint.serviceId);
   }
@@ -32,6 +40,15 @@ export function keptClients(ingress: KnownNetwork, local: string): KeptClients {
   const kept = [...ingress.services()].filter(({ id, keepsClientAddress }) => keepsClientAddress && !misrouted.has(id));
   return {
     ports: isPossible ? kept.flatMap(({ ports }) => ports) : [],
+    strict: isPossible ? strict : [],
     senders: new Set(balancers.filter(({ host }) => host !== local).map(({ ip }) => ip)),
   };
+}
+
+/** The elements of the set `strict`, such as `tcp . 25 . 10.0.1.5`. */
+export function strictTargets(endpoints: readonly NetworkEndpoint[]): readonly string[] {
+  return endpoints.flatMap(
+    ({ ip, strict }) =>
+      strict?.ports.map(({ protocol, target }) => `${protocolNames[protocol]} . ${target} . ${ip}`) ?? [],
+  );
 }

@@ -1,0 +1,34 @@
+// Gives a service its virtual IPs. A service that gets a fixed address later also keeps its first one, because clients
+// such as nginx resolve a name only once.
+
+import type { Network } from "../../gen/skep/v1/objects.js";
+import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { fixedAddressOf } from "../../model/index.js";
+import { addressConflictsOf, networkIdsOf, specOf, type View, virtualAddressesOf } from "../../store/index.js";
+import type { ReconcileContext } from "./context.js";
+
+/** Returns the networks that the service waits for. */
+export function reconcileVirtualAddresses({ tx, ipam }: ReconcileContext, id: string): readonly string[] {
+  const service = tx.table("service").get(id);
+  const spec = service && specOf(tx, service);
+  const owner = { $case: "serviceId", value: id } as const;
+  const networks = spec ? virtualNetworks(tx, spec) : [];
+  const allocated = networks.filter(({ allocation }) => allocation);
+  const blocked = spec ? addressConflictsOf(tx, id, spec).map(({ network }) => network.id) : [];
+  for (const network of allocated) {
+    const ip = fixedAddressOf(spec, network.id);
+    if (ip && !blocked.includes(network.id)) ipam.allocateFixed(network, ip, owner);
+  }
+  const kept = allocated.flatMap((network) => virtualAddressesOf(tx, id, network.id).slice(0, 2));
+  const full = ipam.setNetworks(owner, allocated, "", kept);
+  return [...blocked, ...[...full, ...networks.filter(({ allocation }) => !allocation)].map((network) => network.id)];
+}
+
+/** The overlay networks in which the service has a virtual address. */
+function virtualNetworks(view: View, spec: ServiceSpec): readonly Network[] {
+  if (spec.endpoint?.mode === EndpointMode.DNSRR) return [];
+  return [...new Set(networkIdsOf(view, spec))].flatMap((id) => {
+    const network = view.table("network").get(id);
+    return network?.spec && !network.removedAt ? [network] : [];
+  });
+}
