@@ -12,11 +12,11 @@
  */
 export { checkRoutes, checkStack } from "./check.js";
 export type { BuildSecret, StackBuild } from "./convert/build.js";
-export type { Defaults } from "./convert/defaults.js";
 export type { Dependency } from "./convert/dependencies.js";
 export type { StackNetwork } from "./convert/networks.js";
 export type { StackPayload } from "./convert/payloads.js";
 export type { PullPolicy } from "./convert/pull-policy.js";
+export type { Defaults } from "./convert/scope.js";
 export type { StackService } from "./convert/service.js";
 export { convertStack, type Stack } from "./convert/stack.js";
 export { type LoadOptions, loadProject, type Project } from "./load.js";

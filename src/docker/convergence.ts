@@ -6,6 +6,7 @@ import { isUnhealthyError } from "../model/index.js";
 import type { UpdateStatus } from "./service.js";
 import type { ServiceSpec } from "./service-spec.js";
 import type { SiteRoute } from "./sites.js";
+import { stackLabel } from "./stack.js";
 import type { TaskState } from "./task.js";
 
 /**
@@ -362,7 +363,9 @@ function tryMs(task: TaskFacts): number {
 
 function lastError(spec: ServiceSpec, tasks: readonly TaskFacts[]): string | undefined {
   const last = tasks.findLast((task) => task.error || (repeats(spec) && hasCompleted(task)));
-  return last && (last.error || 'exits with 0 and starts again: to run it once, set restart: "no"');
+  const isDefault = spec.Labels?.[stackLabel] !== undefined && !spec.TaskTemplate.RestartPolicy;
+  const fix = `set restart: "no"${isDefault ? ", or deploy with 'skep compose up'" : ""}`;
+  return last && (last.error || `exits with 0 and starts again: to run it once, ${fix}`);
 }
 
 /** Sums the delays. Between two tasks an update may pause, monitor the last task, and wait for the old one to stop. */

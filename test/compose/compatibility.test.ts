@@ -192,7 +192,6 @@ describe("warnings", () => {
   });
 
   test.each([
-    ["data:/d:Z", "only Z is ignored"],
     ["data:/d:rshared", "only the propagation is ignored"],
     ["data:/d:fast", 'only the unknown option "fast" is ignored'],
   ])("the mount %s is not reported as ignored", async (mount, text) => {

@@ -80,7 +80,6 @@ test.each([
 test.each([
   ["cpuset: '0'", "cpuset: ignored: tasks share all CPUs"],
   ["networks: {default: {ipv6_address: 'fd00::5'}}", "networks.default.ipv6_address: ignored: a service has no"],
-  ["volumes: ['/a:/a:Z']", "volumes[0]: only Z is ignored"],
   ["volumes: [{target: /a, tmpfs: {size: 1m}}]", "volumes[0].tmpfs: ignored: it has no effect"],
   ["network_mode: host, ports: [80]", "ports: ignored: the network host does not support port mappings"],
   ["scale: 2, deploy: {replicas: 3}", "scale: ignored: services.web.deploy.replicas applies"],

@@ -1,7 +1,14 @@
 // Loads Compose files from memory, and from the public files in ../shared/stacks.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { convertStack, type LoadOptions, loadProject, printProject, Warnings } from "../../src/compose/index.js";
+import {
+  convertStack,
+  type Defaults,
+  type LoadOptions,
+  loadProject,
+  printProject,
+  Warnings,
+} from "../../src/compose/index.js";
 
 export type FileSet = Readonly<Record<string, string | Uint8Array>>;
 
@@ -34,7 +41,7 @@ export async function load(given: string | FileSet, options: Partial<LoadOptions
     warnings,
     yaml: () => printProject(project, "yaml"),
     model: JSON.parse(printProject(project, "json")) as Model,
-    stack: () => convertStack(project, project.name ?? "demo"),
+    stack: (defaults?: Defaults) => convertStack(project, project.name ?? "demo", false, defaults),
   };
 }
 

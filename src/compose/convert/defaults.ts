@@ -1,24 +1,40 @@
 // Where a file is silent, Docker Compose and Docker Swarm do different things. Each difference becomes an explicit
 // setting of the spec here, so managers and workers never need to know which command created a service.
 import type { Labels, ServiceSpec } from "../../docker/index.js";
-import { anonymousLabel, clientAddressLabel, defaultsLabel, unhealthyAction } from "../../model/index.js";
+import {
+  anonymousLabel,
+  clientAddressLabel,
+  defaultsLabel,
+  dockerSocketPaths,
+  placementGroup,
+  socketRole,
+  unhealthyAction,
+} from "../../model/index.js";
 import { isPublic } from "./ports.js";
 import type { StackService } from "./service.js";
 import { withContainer, withTemplate } from "./spec.js";
 
-export type Defaults = "swarm" | "compose";
-
-export function withComposeDefaults(service: StackService): StackService {
-  return {
-    ...service,
-    pullPolicy: service.pullPolicy ?? { kind: "missing" },
-    spec: Object.values(differences).reduce((spec, apply) => apply(spec), service.spec),
-  };
+export function withComposeDefaults(services: readonly StackService[]): readonly StackService[] {
+  const byName = new Map(services.map((service) => [service.name, service]));
+  return services.map((service) => {
+    const owner = byName.get(service.precedes?.service ?? "") ?? service;
+    return {
+      ...service,
+      pullPolicy: service.pullPolicy ?? { kind: "missing" },
+      spec: Object.values(differences).reduce((spec, apply) => apply(spec, owner.spec), service.spec),
+    };
+  });
 }
 
+/** `owner`: the service that a `pre_start` step precedes, or else the service itself. */
+type Difference = (spec: ServiceSpec, owner: ServiceSpec) => ServiceSpec;
+
 /** A value from the file always wins. Literal braces are in templates.ts, because they also skip its validation. */
-const differences: Readonly<Record<string, (spec: ServiceSpec) => ServiceSpec>> = {
+const differences: Readonly<Record<string, Difference>> = {
   "later deploys apply this table too": (spec) => withLabels(spec, { [defaultsLabel]: "compose" }),
+
+  "a project runs on one node": (spec, owner) =>
+    hasOwnPlacement(owner) ? spec : withLabels(spec, { [placementGroup.name]: "default" }),
 
   "a published port sees its client": (spec) =>
     spec.EndpointSpec?.Ports?.some(isPublic) ? withLabels(spec, { [clientAddressLabel]: "strict" }) : spec,
@@ -38,11 +54,28 @@ const differences: Readonly<Record<string, (spec: ServiceSpec) => ServiceSpec>> 
         : { Labels: { [unhealthyAction.name]: "serve", ...spec.TaskTemplate.ContainerSpec?.Labels } },
     ),
 
+  // The mount gives this access anyway. Without the label it would be reported as a problem for ever.
+  "a mounted Docker socket is intended": (spec) =>
+    spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Source = "" }) => dockerSocketPaths.includes(Source))
+      ? withLabels(spec, { [socketRole.name]: "admin" })
+      : spec,
+
   "an anonymous volume outlives its container": (spec) => withLabels(spec, { [anonymousLabel]: "retain" }),
 };
 
 function withLabels(spec: ServiceSpec, defaults: Labels): ServiceSpec {
   return { ...spec, Labels: { ...defaults, ...spec.Labels } };
+}
+
+function hasOwnPlacement({ Mode, Labels, TaskTemplate }: ServiceSpec): boolean {
+  const { Constraints, Preferences, MaxReplicas } = TaskTemplate.Placement ?? {};
+  const count = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions ?? 1;
+  const hasRule = Object.keys(Labels ?? {}).some((name) =>
+    /^skep\.((anti-)?affinity|placement|group|autoscale)\b/.test(name),
+  );
+  return Boolean(
+    count > 1 || Mode.Global || Mode.GlobalJob || Constraints?.length || Preferences?.length || MaxReplicas || hasRule,
+  );
 }
 
 function isJob({ Mode }: ServiceSpec): boolean {

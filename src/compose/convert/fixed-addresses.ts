@@ -6,13 +6,6 @@ import { textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
 import type { Value } from "./value.js";
 
-export interface FixedAddress {
-  readonly network: Value;
-  readonly ip: string;
-  /** The key `ipv4_address`. */
-  readonly value: Value;
-}
-
 /** An impossible address is ignored with a warning, because `docker stack deploy` accepts any. */
 export function convertFixedAddress(value: Value, service: Value, network: Value, scope: Scope): string | undefined {
   const ip = value.text;

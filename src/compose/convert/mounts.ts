@@ -20,7 +20,7 @@ export function convertMounts(service: Value, scope: Scope): readonly Mount[] {
 function convertMount(mount: Value, scope: Scope): Mount {
   scope.reading.budget.spend(mount.place, 0);
   const type = mount.at("type").word<MountType>() ?? "volume";
-  warnOfOptions(mount, type);
+  warnOfOptions(mount, type, scope);
   return {
     Type: type,
     ...definedFields({
@@ -44,12 +44,13 @@ function convertMount(mount: Value, scope: Scope): Mount {
 }
 
 /** In the short form an option has the line and the key of its mount. So "ignored" alone would mean the whole mount. */
-function warnOfOptions(mount: Value, type: MountType): void {
+function warnOfOptions(mount: Value, type: MountType, { selinuxWarnings }: Scope): void {
   const bind = mount.at("bind");
   const volume = mount.at("volume");
   const selinux = bind.at("selinux");
   const advice = "it is mounted without a new SELinux label. If SELinux denies access, label the files with chcon";
-  selinux.warn(`only ${selinux.text} is ignored: ${advice}`, "selinux");
+  const kind = { kind: "selinux", subject: selinux.place.key };
+  if (selinux.exists) selinuxWarnings.add(selinux.place, `only ${selinux.text} is ignored: ${advice}`, kind);
   if (type !== "bind") bind.at("propagation").warn("only the propagation is ignored: it applies only to bind mounts");
   if (type !== "volume") volume.at("nocopy").accept();
 }

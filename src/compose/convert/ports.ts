@@ -1,7 +1,7 @@
 // The published ports of a stack.
 import { portRange } from "../../base/index.js";
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
-import { isLoopbackOnly } from "../../model/index.js";
+import { clientAddressLabel, isLoopbackOnly } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { rangeOffsets } from "../schema/ports.js";
 import type { Context } from "../schema/shape.js";
@@ -18,7 +18,7 @@ interface Published {
 /** The ports of the routing mesh that earlier entries have, as `80/tcp`. */
 export type TakenPorts = Map<string, Published>;
 
-export function convertPorts(service: Value, taken: TakenPorts, { reading }: Scope): readonly PortConfig[] {
+export function convertPorts(service: Value, taken: TakenPorts, { reading, defaults }: Scope): readonly PortConfig[] {
   const given = service.at("ports").items.flatMap((port) => {
     const HostIP = reading.quirks?.has("portAddress") ? "" : (textAt(port.tree, "host_ip") ?? "");
     return portConfigs(port, HostIP, reading).map((config) => ({ service, port, config }));
@@ -26,9 +26,26 @@ export function convertPorts(service: Value, taken: TakenPorts, { reading }: Sco
   const hasOneAddress = given.every(({ config }) => config.HostIP === given[0]?.config.HostIP && !isIpv6(config));
   const ports = hasOneAddress ? given : withUsableAddresses(given);
   for (const each of ports) reservePort(each, taken);
+  if (defaults === "swarm") warnOfHiddenClients(service, ports);
   return sortedBy(
     ports.map(({ config }) => config),
     ({ PublishedPort = 0 }) => PublishedPort,
+  );
+}
+
+/** SMTP, DNS, POP3 and IMAP. Their servers often trust the local subnet, or ban clients by address. */
+const addressSensitivePorts: readonly (number | undefined)[] = [25, 465, 587, 53, 853, 110, 995, 143, 993];
+
+function warnOfHiddenClients(service: Value, ports: readonly Published[]): void {
+  if (service.at("deploy").at("labels").at(clientAddressLabel).exists) return;
+  const exposed = ports.find(
+    ({ config }) =>
+      config.PublishMode !== "host" &&
+      isPublic(config) &&
+      [config.PublishedPort, config.TargetPort].some((port) => addressSensitivePorts.includes(port)),
+  );
+  exposed?.port.warn(
+    `every client of this port appears to be in the task's own subnet, which can make a mail or DNS server an open relay. Set ${clientAddressLabel}: strict under deploy.labels, or use 'skep compose up'`,
   );
 }
 

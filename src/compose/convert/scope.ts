@@ -1,9 +1,8 @@
 // The facts about a stack that the conversion of a service needs.
 import { type Labels, stackLabel } from "../../docker/index.js";
 import type { TemplateChecker } from "../../model/index.js";
+import type { Warnings } from "../messages.js";
 import type { ReadContext } from "../read/documents.js";
-import type { Defaults } from "./defaults.js";
-import type { FixedAddress } from "./fixed-addresses.js";
 import type { Value } from "./value.js";
 
 export interface Scope {
@@ -19,9 +18,20 @@ export interface Scope {
   readonly buildSecrets: Set<Value>;
   /** By the network's name and the address. */
   readonly fixedAddresses: Map<string, FixedAddress>;
+  readonly selinuxWarnings: Warnings;
   readonly templates: TemplateChecker;
   /** The texts whose `{{` is meant for the application. */
   readonly literals: Set<string>;
+}
+
+/** Whose meaning applies where the file is silent. */
+export type Defaults = "swarm" | "compose";
+
+interface FixedAddress {
+  readonly network: Value;
+  readonly ip: string;
+  /** The key `ipv4_address`. */
+  readonly value: Value;
 }
 
 export function stackLabels(object: Value, { name }: Scope): Labels {

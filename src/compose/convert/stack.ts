@@ -2,12 +2,12 @@
 
 import { TemplateChecker } from "../../model/index.js";
 import type { Project } from "../load.js";
-import { mergedPlaceText } from "../messages.js";
+import { mergedPlaceText, Warnings } from "../messages.js";
 import { normalize } from "../read/normalize.js";
 import { checkSources } from "../schema/project.js";
 import { child, mapping, withDefaults, withKeys } from "../tree.js";
 import { convertBuilds, type StackBuild } from "./build.js";
-import { type Defaults, withComposeDefaults } from "./defaults.js";
+import { withComposeDefaults } from "./defaults.js";
 import { stackServicesMax, startOrder } from "./dependencies.js";
 import { projectFoldersOf, warnOfLocalData } from "./locality.js";
 import { serviceNameOf } from "./names.js";
@@ -17,7 +17,7 @@ import type { TakenPorts } from "./ports.js";
 import { withPreStart } from "./pre-start.js";
 import { projectPathsOf } from "./project-paths.js";
 import { convertPullPolicy } from "./pull-policy.js";
-import type { Scope } from "./scope.js";
+import type { Defaults, Scope } from "./scope.js";
 import { convertService, type StackService } from "./service.js";
 import { withLiteralBraces } from "./templates.js";
 import { unsupportedKeys } from "./unsupported.js";
@@ -28,6 +28,8 @@ export interface Stack {
   readonly defaults: Defaults;
   /** A message for each ignored key that changes how the application behaves. */
   readonly unsupported: readonly string[];
+  /** They apply only where the engine uses SELinux. */
+  readonly selinuxWarnings: readonly string[];
   readonly networks: readonly StackNetwork[];
   readonly payloads: readonly StackPayload[];
   /** A service comes after its dependencies. */
@@ -60,6 +62,7 @@ export async function convertStack(
     buildSecrets: new Set(),
     templates: new TemplateChecker(),
     fixedAddresses: new Map(),
+    selinuxWarnings: new Warnings(),
     literals: new Set(),
   };
   const services = await convertServices(scope);
@@ -89,8 +92,9 @@ export async function convertStack(
     name,
     networks,
     payloads,
-    services: defaults === "compose" ? all.map(withComposeDefaults) : all,
+    services: defaults === "compose" ? withComposeDefaults(all) : all,
     defaults,
+    selinuxWarnings: scope.selinuxWarnings.all,
     unsupported: unsupportedKeys(root),
     builds,
     folders: projectFoldersOf(scope),

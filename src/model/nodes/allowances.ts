@@ -11,7 +11,9 @@ const isNeeded: Readonly<Record<Allowance, (access: HostAccess) => boolean>> = {
   devices: ({ devices, deviceRules, deviceRequests }) =>
     devices.length > 0 || deviceRules.length > 0 || !deviceRequests.every(isForGpus),
   gpus: ({ deviceRequests }) => deviceRequests.some(isForGpus),
-  "security-opt": ({ securityOptions }) => !securityOptions.every(onlyRestricts),
+  // Docker's own field SELinuxContext can also disable the label, and needs no allowance.
+  "security-opt": ({ securityOptions }) =>
+    !securityOptions.every((each) => onlyRestricts(each) || each === "label=disable"),
   pid: ({ pidMode }) => pidMode === "host",
   ipc: ({ ipcMode }) => ipcMode === "host",
 };
@@ -33,6 +35,6 @@ function isForGpus({ driver, capabilities }: DeviceRequest): boolean {
   return capabilities.every(({ all }) => all.includes("gpu"));
 }
 
-function onlyRestricts(option: string): boolean {
+export function onlyRestricts(option: string): boolean {
   return /^no-new-privileges([=:]true)?$/.test(option);
 }

@@ -12,7 +12,7 @@ import { ConvergencePoller } from "../../progress/convergence.js";
 import { requireKnownLabels } from "../service/label-flags.js";
 import { requireSameDefaults } from "./defaults.js";
 import type { ReadStack } from "./files.js";
-import { validateData } from "./folders.js";
+import { validateData, withFoldersJoined } from "./folders.js";
 import { Images } from "./image-choice.js";
 import { byName, listStackObjects, objectName } from "./members.js";
 import type { PlannedMount } from "./mounts/describe.js";
@@ -126,7 +126,10 @@ export async function stackChanges(
   const prunesAll = flags.prune === true && covered.length === members.length;
   const { denial, ...validated } = await validateData(withCopies, members, prunesAll, parts);
   const kept = await files.withSyncedFiles(validated.stack);
-  const warnings = validated.warnings.filter((text) => !files.isSynced(validated.newFolders?.get(text)));
+  const warnings = withFoldersJoined(
+    validated.warnings.filter((text) => !files.isSynced(validated.newFolders?.get(text))),
+    validated.newFolders,
+  );
   const candidates = await Promise.all(kept.services.map((service) => toCandidate(service, known, images)));
   const wanted = new Map(stack.services.map(({ name, spec }) => [name, spec]));
   const changing = covered.filter((service) => flags.prune === true || wanted.has(objectName(service)));
@@ -160,8 +163,15 @@ export async function stackChanges(
     orphans,
     mounts: files.mounts,
     leftBehind: files.leftBehind,
-    warnings: [...warnings, ...losses, ...dropped],
+    warnings: [...(await selinuxWarnings(stack, client)), ...warnings, ...losses, ...dropped],
   };
+}
+
+/** Only the manager's engine is asked. `doctor` reports SELinux on the other nodes. */
+async function selinuxWarnings({ selinuxWarnings }: ReadStack, client: Client): Promise<readonly string[]> {
+  if (selinuxWarnings.length === 0) return [];
+  const info = await client.get<{ readonly SecurityOptions?: readonly string[] }>("/info").catch(() => undefined);
+  return info?.SecurityOptions?.includes("name=selinux") ? selinuxWarnings : [];
 }
 
 /** Checks the right to remove a service by asking for a plan, which needs the same rights. */

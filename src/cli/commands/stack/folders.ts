@@ -1,5 +1,6 @@
 // Asks the leader what a deploy would do to the stack's data. Only this machine knows which paths were relative.
 
+import { listSome } from "../../../base/index.js";
 import type { Stack } from "../../../compose/index.js";
 import {
   type DataPlan,
@@ -85,6 +86,19 @@ export async function validateData<S extends Stack>(
   if (refusals.length === 0) return { stack: validated, warnings, newFolders };
   warn(warnings, io);
   throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
+}
+
+/** Puts the new directories of a stack on one line, so that they do not bury other warnings. */
+export function withFoldersJoined(
+  warnings: readonly string[],
+  newFolders: ValidatedStack<Stack>["newFolders"],
+): readonly string[] {
+  const paths = warnings.flatMap((text) => newFolders?.get(text) ?? []);
+  if (paths.length < 2) return warnings;
+  return [
+    `the directories ${listSome(paths, 3)} cannot move to another node, and are lost if someone deletes the project. 'skep volume convert PATH' turns one into a named volume`,
+    ...warnings.filter((text) => newFolders?.get(text) === undefined),
+  ];
 }
 
 async function requestValidation(

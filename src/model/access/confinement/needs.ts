@@ -21,7 +21,7 @@ import {
   type Ulimit,
   type VolumeOptions,
 } from "../../../gen/skep/v1/specs.js";
-import { type Allowance, allowancesOf } from "../../nodes/allowances.js";
+import { type Allowance, allowancesOf, onlyRestricts } from "../../nodes/allowances.js";
 import { mtuOption, type NetworkRequest } from "../../validation/network.js";
 import { dockerSocketPaths } from "../socket-paths.js";
 import { isReplacedBySocket } from "../task-socket.js";
@@ -260,7 +260,7 @@ const hostAccessFields: Decisions<HostAccess> = {
   devices: deviceNeeds,
   deviceRules: deviceNeeds,
   deviceRequests: (requests, context) => [...deviceNeeds(requests, context), ...gpuNeeds(requests, context)],
-  securityOptions: likeAllowance("security-opt", "a security option", "privileged"),
+  securityOptions: (options) => needIf(!options.every(onlyRestricts), "a security option", "privileged"),
   pidMode: likeAllowance("pid", "the host's PID namespace", "privileged"),
   ipcMode: likeAllowance("ipc", "the host's IPC namespace", "privileged"),
 };
