@@ -96,7 +96,7 @@ test("the simulator allows an immediate handover only from a service, and only o
   const violations = (to: string, $case: "serviceId" | "taskId") => {
     const row = ownedBy(to);
     const change = { table: "address", id: row.id, row, previous: { ...row, owner: { $case, value: "x" } } } as const;
-    return new NetworkCheck().committed([change], store, { nowMs: 0, gainedMs: 0 }).length;
+    return new NetworkCheck().committed([change], store, { nowMs: 0, wallMs: 0, gainedMs: 0 }).length;
   };
   expect([
     violations("shop_a", "serviceId"),
