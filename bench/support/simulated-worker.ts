@@ -39,6 +39,7 @@ export class SimulatedWorker {
           answer({ number, copies: [], error: "", removedMarks: [], keepsData: false, copyObstacle: "" }),
         pruneVolumes: () => {},
         listPaths: () => undefined,
+        measureLatency: ({ number }, { answer }) => answer({ number, latency: { atLeastMs: 0, atMostMs: 0 } }),
         countTraffic: () => undefined,
         findImage: ({ number }, { answer }) => answer({ number, hasImage: true }),
         readAccessLog: () => {},

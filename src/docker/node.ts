@@ -4,7 +4,7 @@ import { SwarmError } from "../base/index.js";
 import type { Duration } from "../gen/google/protobuf/duration.js";
 import type { NodeDescription as DescriptionModel, Node as NodeRow, OverlayAbility } from "../gen/skep/v1/objects.js";
 import type { Allowances, NodeSpec as NodeSpecModel } from "../gen/skep/v1/specs.js";
-import { allowances } from "../model/index.js";
+import { allowances, zoneOf } from "../model/index.js";
 import { nodeAnnotations } from "./annotations.js";
 import { availabilityNames, enumName, nodeStateNames, parseEnum, roleNames } from "./enum-names.js";
 import { computed, custom, enumField, map, nested, objects, skepOnly, struct, text } from "./fields.js";
@@ -107,6 +107,12 @@ const nodeStatus = table("swarm.NodeStatus", {
     return status?.message || managerError || undefined;
   }),
   Addr: computed("string", ({ status }: NodeRow) => status?.addr || undefined),
+  /** Only Skep has this field: the measured zone or the label `skep.zone`. Absent without overlay networks. */
+  Zone: computed(
+    "string",
+    (row: NodeRow): string | undefined => (row.description?.overlay?.missing === "" ? zoneOf(row) : undefined),
+    skepOnly,
+  ),
 });
 export type NodeState = JsonOf<typeof nodeStatus>["State"];
 

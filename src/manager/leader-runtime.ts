@@ -45,6 +45,7 @@ import { trafficLoops } from "./traffic/index.js";
 import { UsageCollector } from "./usage/index.js";
 import { Mover } from "./volumes/mover/index.js";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.js";
+import { ZoneAssigner } from "./zones/index.js";
 
 export interface LeaderRuntimeOptions {
   /** Called once, with the first part that ended before all parts were told to stop. */
@@ -148,6 +149,7 @@ export class LeaderRuntime {
       mover: this.mover,
       backups: this.backups,
       rebalancer: new Rebalancer(featureOf("rebalancer")),
+      zones: new ZoneAssigner(featureOf("zones")),
       cron: new Cron(featureOf("cron")),
       reaper: new Reaper(featureOf("reaper")),
       // It carries out the requests of users, so it writes as control.

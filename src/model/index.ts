@@ -84,6 +84,7 @@ export * from "./nodes/requests.js";
 export * from "./nodes/roles.js";
 export type { SessionPeer } from "./nodes/session-peer.js";
 export { usagePeriodMs, usageTasksMax } from "./nodes/usage.js";
+export * from "./nodes/zones.js";
 export * from "./payloads/payloads.js";
 export { expandPayload, type PayloadSources } from "./payloads/template.js";
 export * from "./placement/constraints.js";

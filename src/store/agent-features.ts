@@ -19,6 +19,7 @@ export const firstLevels = {
   findImages: 6,
   listPaths: 6,
   composeDefaults: 7,
+  measureLatency: 7,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

@@ -51,6 +51,7 @@ export const additions = {
   "node.status.clockSkew": 4,
   "node.status.diskPressure": 4,
   "node.status.isMassFailure": 4,
+  "node.zoneIndex": 7,
   "node.status.diskFault": 7,
   "node.status.duplicate": 7,
   "node.description.overlay.warnings.causes": 7,

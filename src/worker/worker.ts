@@ -220,7 +220,13 @@ export class Worker {
       logs: this.#logs,
       transfers: this.#transfers,
       handlers: requestHandlers(
-        { ...modules, anonymous, running: () => this.#tasks.running, paths: () => this.#networks.paths },
+        {
+          ...modules,
+          anonymous,
+          running: () => this.#tasks.running,
+          paths: () => this.#networks.paths,
+          latency: (request, signal) => this.#networks.latencyTo(request, signal),
+        },
         this.#transfers,
         () => this.#runSignal,
       ),

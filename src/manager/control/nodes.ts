@@ -3,7 +3,14 @@
 import { rpcError, SwarmError, wallTime } from "../../base/index.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole, type NodeSpec } from "../../gen/skep/v1/specs.js";
-import { isOnNode, nodeName, onlyCopiesRefusal, orphanedStatus, withRemovedNode } from "../../model/index.js";
+import {
+  isOnNode,
+  nodeName,
+  onlyCopiesRefusal,
+  orphanedStatus,
+  withRemovedNode,
+  zoneLabel,
+} from "../../model/index.js";
 import { levelTooLowError, nodeLevel, onlyCopiesOn, type Transaction } from "../../store/index.js";
 import { demotionError } from "./demotion.js";
 import { findNode } from "./find.js";
@@ -36,6 +43,7 @@ export class Nodes {
       this.#checkRoleChange(tx, node, spec.desiredRole);
       checkVersion(node, version);
       checkProxyLabel(spec, node.spec);
+      checkZoneLabel(spec, node.spec);
       tx.put("node", this.#withSpec(node, spec, tx.version + 1));
       return "";
     });
@@ -47,6 +55,7 @@ export class Nodes {
       const before = findNode(draft, input);
       this.#checkRoleChange(draft, before, spec.desiredRole);
       checkProxyLabel(spec, before.spec);
+      checkZoneLabel(spec, before.spec);
       const node = this.#withSpec(before, spec, draft.version + 1);
       draft.put("node", node);
       return { draft, node };
@@ -140,4 +149,14 @@ function runningTasks(tx: Transaction, nodeId: string): readonly string[] {
 function promotionError(node: Node, { cluster }: Transaction): SwarmError | undefined {
   const level = nodeLevel(node);
   return level === 0 ? undefined : levelTooLowError(cluster, level, `node ${node.description?.hostname || node.id}`);
+}
+
+/** Limits the name of a zone, because it is sent to other nodes with each of the node's addresses. */
+function checkZoneLabel(spec: NodeSpec, stored: NodeSpec | undefined): void {
+  const value = spec.annotations?.labels[zoneLabel];
+  if (value === undefined || value === stored?.annotations?.labels[zoneLabel] || /^[\w.-]{1,63}$/.test(value)) return;
+  throw rpcError(
+    "InvalidArgument",
+    `the node label ${zoneLabel} must be 1 to 63 letters, digits, dots, dashes or underscores`,
+  );
 }

@@ -16,6 +16,7 @@ export const nodeRequests = {
   findImage: { answer: "imageFound", feature: "findImages" },
   listCopies: { answer: "copies" },
   listPaths: { answer: "paths", feature: "listPaths" },
+  measureLatency: { answer: "latency", feature: "measureLatency" },
   pruneVolumes: { answer: "volumesPruned" },
   readAccessLog: { answer: "accessLog" },
   transfer: { answer: "transfer" },

@@ -430,7 +430,7 @@ export class SimHost {
       {
         engine: engineSeenBy(program, this.engine, onEngineCall),
         kernel: this.kernel.seenBy(program, this.clock),
-        ...(sendProbes && { sendProbes: (targets) => program.call(() => sendProbes(targets)) }),
+        ...(sendProbes && { sendProbes: (...call) => program.call(() => sendProbes(...call)) }),
         readCounter: (pid, counter) => program.call(async () => this.requests.read(pid, counter)),
         connections: () => program.call(() => Promise.resolve(this.connections)),
         runProbe: (request) => program.call(() => Promise.resolve(this.answerProbe(request))),

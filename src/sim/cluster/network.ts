@@ -5,6 +5,8 @@ import type { Direction } from "./link.js";
 export const firstManager = "m1";
 
 export class SimNetwork {
+  /** The round-trip time that a latency probe reports. It delays no message. */
+  roundTripMs: (from: string, to: string) => number = () => 0.2;
   /** The number of cuts for each direction (`from→to`). */
   readonly #cuts = new Map<string, number>();
   readonly #listeners: (() => void)[] = [];

@@ -98,6 +98,8 @@ function agentText(message: AgentMessageBody): string | undefined {
       return `usage of ${message.value.tasks.length} tasks`;
     case "imageFound":
       return `has the image: ${message.value.hasImage}`;
+    case "latency":
+      return `latency of at most ${message.value.latency?.atMostMs ?? "unknown"} ms`;
     case "paths":
       return `${message.value.paths.length} paths`;
     case "accessLog":
@@ -151,6 +153,8 @@ function managerText(message: ManagerMessageBody): string | undefined {
       return "the cluster's state";
     case "findImage":
       return `find the image ${message.value.image}`;
+    case "measureLatency":
+      return `measure the latency to ${message.value.host}`;
     case "listPaths":
       return "list paths";
     case "readAccessLog":

@@ -1,6 +1,6 @@
 // The handler for each request of the leader. model/nodes/requests.ts lists the requests.
 
-import type { NodePath } from "../../gen/skep/v1/dispatcher.js";
+import type { Latency, LatencyRequest, NodePath } from "../../gen/skep/v1/dispatcher.js";
 import {
   type AnswerOf,
   type NodeAnswer,
@@ -32,7 +32,10 @@ export type RequestHandlers = { readonly [K in RequestKind]: Handler<RequestOf<K
 type Modules = Parameters<typeof listCopies>[1] &
   Parameters<typeof pruneVolumes>[1] &
   CountModules &
-  Pick<SitesModules, "proxy"> & { readonly paths?: () => readonly NodePath[] };
+  Pick<SitesModules, "proxy"> & {
+    readonly paths?: () => readonly NodePath[];
+    readonly latency?: (request: LatencyRequest, signal: AbortSignal) => Promise<Latency | undefined>;
+  };
 
 /** `signalOf` returns the signal of the worker's run. Before the run, requests get no answer. */
 export function requestHandlers(
@@ -55,6 +58,10 @@ export function requestHandlers(
     })),
     listCopies: once(listCopies),
     listPaths: ({ number }, { answer }) => answer({ number, paths: modules.paths?.().slice(0, pathsMax) ?? [] }),
+    measureLatency: once(async (request, { latency }, signal) => ({
+      number: request.number,
+      latency: await latency?.(request, signal),
+    })),
     pruneVolumes: once(pruneVolumes),
     readAccessLog: (request, { answer }) => answer((modules.proxy?.accessLog ?? new AccessLog()).read(request)),
     transfer: (order, { answer, pipe }) => transfers.ordered(order, { report: answer, pipe }),

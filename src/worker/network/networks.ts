@@ -4,6 +4,8 @@
 import { deferred, groupBy, SwarmError, sleep } from "../../base/index.js";
 import type {
   KnownNetwork,
+  Latency,
+  LatencyRequest,
   NetworkChange,
   NodePath,
   TaskAddress,
@@ -15,9 +17,11 @@ import type { Journal } from "../journal.js";
 import type { LocalNetwork } from "../state.js";
 import { unable } from "./ability.js";
 import { type TaskPort, taskPortsOf } from "./balancer/task-ports.js";
+import { zonePreference } from "./balancer/zones.js";
 import type { DnsOffer } from "./dns/settings.js";
 import type { Publisher } from "./host-ports/wanted.js";
 import type { DataPath } from "./kernel.js";
+import { measureLatency } from "./latency.js";
 import { type DnsClients, type NameHost, Names } from "./names.js";
 import { NetworkSet } from "./network-set.js";
 import { PathProbe, type SendProbes } from "./path-probe.js";
@@ -124,6 +128,16 @@ export class Networks {
     return this.#ability.missing === "" ? this.#paths.list : [];
   }
 
+  latencyTo(request: LatencyRequest, signal: AbortSignal): Promise<Latency | undefined> {
+    const { kernel, sendProbes } = this.#modules;
+    const networks = () => [...this.rows.values()].filter((network) => this.#reconciler.hasInterface(network));
+    return measureLatency(
+      request,
+      { ...this.#modules, networks, sendProbes, call: kernel?.call?.bind(kernel) },
+      signal,
+    );
+  }
+
   /** The rows of each network, by its id. */
   get rows(): ReadonlyMap<string, NetworkRows> {
     return this.#set.byId;
@@ -156,7 +170,10 @@ export class Networks {
   /** The tasks of sticky services, by hidden port. Undefined: the leader has not sent them yet. */
   get stickyTasks(): ReadonlyMap<number, readonly TaskPort[]> | undefined {
     const network = [...this.rows.values()].find(({ head }) => head.ingress);
-    return network && groupBy(taskPortsOf(network), ({ hiddenPort }) => hiddenPort);
+    return (
+      network &&
+      groupBy(taskPortsOf(network, zonePreference(network, this.#paths.local)), ({ hiddenPort }) => hiddenPort)
+    );
   }
 
   /** Whether the ingress network leads to a task of this service. */

@@ -40,6 +40,8 @@ export interface PathProbeTarget {
   readonly ip: string;
   readonly mtu: number;
   readonly vni: number;
+  /** Asks for a lower bound of the round trip too. */
+  readonly isTimed?: true;
 }
 
 /** The packets that got an answer. */
@@ -49,7 +51,7 @@ export type SendProbes = (
   targets: readonly PathProbeTarget[],
   onRoundTrip?: OnRoundTrip,
 ) => Promise<readonly Answered[]>;
-export type OnRoundTrip = (target: PathProbeTarget, ms: number) => void;
+export type OnRoundTrip = (target: PathProbeTarget, ms: number, atLeastMs?: number) => void;
 
 export interface PathHealth {
   /** Undefined: the path is new. */

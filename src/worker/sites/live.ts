@@ -15,10 +15,15 @@ export const healthRules = [
 
 /** `PORT` leads to the count of its tasks, `PORT/2` to the cookie of the third, and `PORT:COOKIE` to that task's port. */
 export function liveLines({ isCutOff, tasks }: LiveState): readonly string[] {
-  const ofTasks = [...tasks].flatMap(([hidden, all]) => [
-    `${hidden} ${all.length}`,
-    ...all.flatMap(({ cookie, port }, at) => [`${hidden}/${at} ${cookie}`, `${hidden}:${cookie} ${port}`]),
-  ]);
+  const ofTasks = [...tasks].flatMap(([hidden, all]) => {
+    const near = all.filter(({ isDistant }) => !isDistant);
+    return [
+      `${hidden} ${near.length}`,
+      ...near.flatMap(({ cookie, port }, at) => [`${hidden}/${at} ${cookie}`, `${hidden}:${cookie} ${port}`]),
+      // A task in another zone only keeps the sessions that it has.
+      ...all.flatMap(({ cookie, port, isDistant }) => (isDistant ? `${hidden}:${cookie} ${port}` : [])),
+    ];
+  });
   return [...(isCutOff ? ["cut-off true"] : []), ...ofTasks];
 }
 

@@ -24,7 +24,10 @@ export interface LiveState {
   /** The node reaches no task, so a load balancer should avoid it. */
   readonly isCutOff: boolean;
   /** The tasks of sticky services, by hidden port. */
-  readonly tasks: ReadonlyMap<number, readonly { readonly cookie: string; readonly port: number }[]>;
+  readonly tasks: ReadonlyMap<
+    number,
+    readonly { readonly cookie: string; readonly port: number; readonly isDistant?: true }[]
+  >;
 }
 
 /** Why single sites are not served, by name. */

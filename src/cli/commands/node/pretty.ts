@@ -71,11 +71,12 @@ function genericLine({ DiscreteResourceSpec, NamedResourceSpec }: GenericResourc
   return ` - ${spec?.Kind ?? ""}=${spec?.Value ?? ""}`;
 }
 
-function overlayLines({ Description: { Overlay } }: Node): string[] {
+function overlayLines({ Status: { Zone }, Description: { Overlay } }: Node): string[] {
   if (Overlay === undefined) return [];
   if (Overlay.Missing) return [`Overlay Networks:\tNo (${Overlay.Missing})`];
   return [
     "Overlay Networks:",
+    ...(Zone ? [` Zone:\t\t\t${escapeControls(Zone)}`] : []),
     ` Data Path:\t\t${Overlay.DataPathAddr ?? ""}`,
     ` Encryption:\t\t${Overlay.EncryptionMissing ? `No (${Overlay.EncryptionMissing})` : "WireGuard"}`,
     ...(Overlay.Warnings ?? []).map((warning) => ` Warning:\t\t${warning}`),

@@ -113,6 +113,7 @@ export interface AgentMessage {
     | { readonly $case: "traffic"; readonly value: TrafficAnswer }
     | { readonly $case: "imageFound"; readonly value: ImageFound }
     | { readonly $case: "paths"; readonly value: PathList }
+    | { readonly $case: "latency"; readonly value: LatencyAnswer }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -312,6 +313,7 @@ export interface ManagerMessage {
     | { readonly $case: "countTraffic"; readonly value: TrafficRequest }
     | { readonly $case: "findImage"; readonly value: FindImage }
     | { readonly $case: "listPaths"; readonly value: PathsRequest }
+    | { readonly $case: "measureLatency"; readonly value: LatencyRequest }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -362,6 +364,31 @@ export interface ImageFound {
   readonly number: number;
   /** Absent: the engine gave no answer. */
   readonly hasImage?: boolean | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Asks a node for its round-trip time to one peer. */
+export interface LatencyRequest {
+  readonly number: number;
+  readonly nodeId: string;
+  /** As in `NetworkEndpoint.host`. */
+  readonly host: string;
+  /** host:port. Empty: the peer is a worker. */
+  readonly managerAddr: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface LatencyAnswer {
+  readonly number: number;
+  /** Absent: the peer could not be measured. */
+  readonly latency: Latency | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Bounds for the round-trip time of an idle path. */
+export interface Latency {
+  readonly atLeastMs: number;
+  readonly atMostMs: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -787,6 +814,14 @@ export interface NetworkEndpoint {
   readonly peer?:
     | PeerFacts
     | undefined;
+  /** The zone of a task's or a balancer's node. Absent: the default zone. */
+  readonly zone?:
+    | string
+    | undefined;
+  /** Set for a canary, in every network. */
+  readonly isCanary?:
+    | boolean
+    | undefined;
   /**
    * Only with LOST, while the endpoint may still exist: its state as last reported. Absent: its task was replaced, or
    * its node announced its shutdown.
@@ -986,6 +1021,9 @@ export const AgentMessage = {
       case "paths":
         PathList.encode(message.message.value, writer.uint32(5602).fork()).ldelim();
         break;
+      case "latency":
+        LatencyAnswer.encode(message.message.value, writer.uint32(6810).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -1145,6 +1183,13 @@ export const AgentMessage = {
 
           message.message = { $case: "paths", value: PathList.decode(reader, reader.uint32()) };
           continue;
+        case 851:
+          if (tag !== 6810) {
+            break;
+          }
+
+          message.message = { $case: "latency", value: LatencyAnswer.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1240,6 +1285,9 @@ export const AgentMessage = {
     }
     if (object.message?.$case === "paths" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "paths", value: PathList.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "latency" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "latency", value: LatencyAnswer.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -2593,6 +2641,9 @@ export const ManagerMessage = {
       case "listPaths":
         PathsRequest.encode(message.message.value, writer.uint32(5602).fork()).ldelim();
         break;
+      case "measureLatency":
+        LatencyRequest.encode(message.message.value, writer.uint32(6810).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -2759,6 +2810,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "listPaths", value: PathsRequest.decode(reader, reader.uint32()) };
           continue;
+        case 851:
+          if (tag !== 6810) {
+            break;
+          }
+
+          message.message = { $case: "measureLatency", value: LatencyRequest.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2861,6 +2919,13 @@ export const ManagerMessage = {
       object.message?.$case === "listPaths" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "listPaths", value: PathsRequest.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "measureLatency" &&
+      object.message?.value !== undefined &&
+      object.message?.value !== null
+    ) {
+      message.message = { $case: "measureLatency", value: LatencyRequest.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -3252,6 +3317,204 @@ export const ImageFound = {
     copyUnknown(object, message);
     message.number = object.number ?? 0;
     message.hasImage = object.hasImage ?? undefined;
+    return message;
+  },
+};
+
+function createBaseLatencyRequest(): LatencyRequest {
+  return { number: 0, nodeId: "", host: "", managerAddr: "" };
+}
+
+export const LatencyRequest = {
+  encode(message: LatencyRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(18).string(message.nodeId);
+    }
+    if (message.host !== "") {
+      writer.uint32(26).string(message.host);
+    }
+    if (message.managerAddr !== "") {
+      writer.uint32(34).string(message.managerAddr);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LatencyRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLatencyRequest() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.nodeId = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.host = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.managerAddr = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LatencyRequest>): LatencyRequest {
+    return LatencyRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LatencyRequest>): LatencyRequest {
+    const message = createBaseLatencyRequest() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.nodeId = object.nodeId ?? "";
+    message.host = object.host ?? "";
+    message.managerAddr = object.managerAddr ?? "";
+    return message;
+  },
+};
+
+function createBaseLatencyAnswer(): LatencyAnswer {
+  return { number: 0, latency: undefined };
+}
+
+export const LatencyAnswer = {
+  encode(message: LatencyAnswer, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.latency !== undefined) {
+      Latency.encode(message.latency, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LatencyAnswer {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLatencyAnswer() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.latency = Latency.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LatencyAnswer>): LatencyAnswer {
+    return LatencyAnswer.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LatencyAnswer>): LatencyAnswer {
+    const message = createBaseLatencyAnswer() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.latency = (object.latency !== undefined && object.latency !== null)
+      ? Latency.fromPartial(object.latency)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseLatency(): Latency {
+  return { atLeastMs: 0, atMostMs: 0 };
+}
+
+export const Latency = {
+  encode(message: Latency, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.atLeastMs !== 0) {
+      writer.uint32(9).double(message.atLeastMs);
+    }
+    if (message.atMostMs !== 0) {
+      writer.uint32(17).double(message.atMostMs);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Latency {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLatency() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 9) {
+            break;
+          }
+
+          message.atLeastMs = reader.double();
+          continue;
+        case 2:
+          if (tag !== 17) {
+            break;
+          }
+
+          message.atMostMs = reader.double();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<Latency>): Latency {
+    return Latency.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Latency>): Latency {
+    const message = createBaseLatency() as any;
+    copyUnknown(object, message);
+    message.atLeastMs = object.atLeastMs ?? 0;
+    message.atMostMs = object.atMostMs ?? 0;
     return message;
   },
 };
@@ -6209,6 +6472,8 @@ function createBaseNetworkEndpoint(): NetworkEndpoint {
     routed: undefined,
     older: undefined,
     peer: undefined,
+    zone: undefined,
+    isCanary: undefined,
     presumedState: undefined,
     isFallback: undefined,
     strict: undefined,
@@ -6252,6 +6517,12 @@ export const NetworkEndpoint = {
     }
     if (message.peer !== undefined) {
       PeerFacts.encode(message.peer, writer.uint32(5602).fork()).ldelim();
+    }
+    if (message.zone !== undefined) {
+      writer.uint32(6810).string(message.zone);
+    }
+    if (message.isCanary !== undefined) {
+      writer.uint32(6816).bool(message.isCanary);
     }
     if (message.presumedState !== undefined) {
       writer.uint32(6880).int32(message.presumedState);
@@ -6357,6 +6628,20 @@ export const NetworkEndpoint = {
 
           message.peer = PeerFacts.decode(reader, reader.uint32());
           continue;
+        case 851:
+          if (tag !== 6810) {
+            break;
+          }
+
+          message.zone = reader.string();
+          continue;
+        case 852:
+          if (tag !== 6816) {
+            break;
+          }
+
+          message.isCanary = reader.bool();
+          continue;
         case 860:
           if (tag !== 6880) {
             break;
@@ -6409,6 +6694,8 @@ export const NetworkEndpoint = {
       ? OlderPorts.fromPartial(object.older)
       : undefined;
     message.peer = (object.peer !== undefined && object.peer !== null) ? PeerFacts.fromPartial(object.peer) : undefined;
+    message.zone = object.zone ?? undefined;
+    message.isCanary = object.isCanary ?? undefined;
     message.presumedState = object.presumedState ?? undefined;
     message.isFallback = object.isFallback ?? undefined;
     message.strict = (object.strict !== undefined && object.strict !== null)

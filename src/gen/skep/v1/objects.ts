@@ -156,7 +156,11 @@ export interface Node {
     | Timestamp
     | undefined;
   /** Absent: the node's release does not list its addresses. */
-  readonly addressing?: NodeAddressing | undefined;
+  readonly addressing?:
+    | NodeAddressing
+    | undefined;
+  /** The zone that the leader has measured, counted from 0. Absent: the first zone. A node label overrides it. */
+  readonly zoneIndex?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1232,6 +1236,7 @@ function createBaseNode(): Node {
     manager: undefined,
     drainingSince: undefined,
     addressing: undefined,
+    zoneIndex: undefined,
   };
 }
 
@@ -1269,6 +1274,9 @@ export const Node = {
     }
     if (message.addressing !== undefined) {
       NodeAddressing.encode(message.addressing, writer.uint32(5602).fork()).ldelim();
+    }
+    if (message.zoneIndex !== undefined) {
+      writer.uint32(6808).uint32(message.zoneIndex);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1358,6 +1366,13 @@ export const Node = {
 
           message.addressing = NodeAddressing.decode(reader, reader.uint32());
           continue;
+        case 851:
+          if (tag !== 6808) {
+            break;
+          }
+
+          message.zoneIndex = reader.uint32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1396,6 +1411,7 @@ export const Node = {
     message.addressing = (object.addressing !== undefined && object.addressing !== null)
       ? NodeAddressing.fromPartial(object.addressing)
       : undefined;
+    message.zoneIndex = object.zoneIndex ?? undefined;
     return message;
   },
 };

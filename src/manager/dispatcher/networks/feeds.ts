@@ -1,7 +1,7 @@
 // The feeds of all networks. Each is made when the first node needs it, then committed changes keep it up to date.
 
 import { type Address, type Network, type Node, type Service, type Task } from "../../../gen/skep/v1/objects.js";
-import { deepEqual, isWanted, portStateOf, roleOf } from "../../../model/index.js";
+import { deepEqual, isWanted, portStateOf, roleOf, zoneOf } from "../../../model/index.js";
 import { type RowChange, specOf, type View } from "../../../store/index.js";
 import { NetworkFeed } from "./feed.js";
 import { endpointRow, ipOf, isPlaced, isServing, isUnready, serviceRow } from "./rows.js";
@@ -198,6 +198,7 @@ function nodeEndpointChanged(node: Node | undefined, previous: Node | undefined)
     return true;
   if (now?.overlay?.wireguardKey !== before?.overlay?.wireguardKey) return true;
   if (!deepEqual(now?.overlay?.legacyBridges, before?.overlay?.legacyBridges)) return true;
+  if (node && previous && zoneOf(node) !== zoneOf(previous)) return true;
   if (!deepEqual(node?.addressing, previous?.addressing)) return true;
   if (node?.status?.addr !== previous?.status?.addr || now?.overlay?.mtu !== before?.overlay?.mtu) return true;
   if (!deepEqual(now?.overlay?.own, before?.overlay?.own)) return true;

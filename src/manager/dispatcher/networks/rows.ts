@@ -19,6 +19,7 @@ import {
 import { EndpointMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   canaryName,
+  defaultZone,
   fixedAddressOf,
   hasLegacyBridge,
   httpSticky,
@@ -38,6 +39,7 @@ import {
   servesUnhealthy,
   stateOf,
   strictPortsOf,
+  zoneOf,
 } from "../../../model/index.js";
 import {
   openPortsOf,
@@ -118,6 +120,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     ip: ipOf(address),
     host,
     ...tunnelFieldsOf(view, address, node),
+    ...(!endedAt && zoneFieldsOf(node, task)),
     ...returnPathOf(view, address, node, task),
     ...routesOf(view, address, task),
     ...(task && !endedAt && trafficSettingsOf(view, address, task)),
@@ -138,6 +141,12 @@ function namesOf(task: Task, spec: ServiceSpec, node: Node, networkId: string): 
   if (roleOf(task) !== "canary" || !isServing(task)) return own;
   const aliases = spec.task?.networks.flatMap(({ target, aliases }) => (target === networkId ? aliases : [])) ?? [];
   return [...own, ...new Set([spec.annotations?.name ?? "", ...aliases].map(canaryName))];
+}
+
+/** From these fields each node decides which tasks to prefer. */
+function zoneFieldsOf(node: Node, task: Task | undefined): Pick<NetworkEndpoint, "zone" | "isCanary"> {
+  const zone = zoneOf(node);
+  return { ...(zone !== defaultZone && { zone }), ...(task && roleOf(task) === "canary" && { isCanary: true }) };
 }
 
 /** Nodes find each other's keys and addresses in the rows of their balancers. */

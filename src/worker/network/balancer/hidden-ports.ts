@@ -2,6 +2,7 @@
 
 import type { NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
 import type { HiddenPort } from "../../../gen/skep/v1/objects.js";
+import type { Preference } from "./zones.js";
 
 export interface HiddenFrontend {
   readonly port: number;
@@ -15,6 +16,7 @@ export interface HiddenFrontend {
 export function hiddenFrontends(
   ports: readonly HiddenPort[],
   serving: readonly NetworkEndpoint[],
+  prefer: Preference = (tasks) => tasks,
 ): readonly HiddenFrontend[] {
   const sideOf = (isCanary: boolean): readonly NetworkEndpoint[] => {
     const side = serving.filter(({ routed }) => (routed?.isCanary ?? false) === isCanary);
@@ -24,7 +26,7 @@ export function hiddenFrontends(
   return ports.flatMap(({ target, port, canaryPort }) => {
     const frontend = (number: number, tasks: readonly NetworkEndpoint[]): HiddenFrontend => ({
       port: number,
-      backends: tasks.map(({ taskId, ip, routed }) => ({
+      backends: prefer(tasks).map(({ taskId, ip, routed }) => ({
         taskId,
         ip,
         port: ownPort(target, targets, routed?.ports ?? []),

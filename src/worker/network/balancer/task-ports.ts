@@ -4,6 +4,7 @@
 import { firstHiddenPort, parseIpv4 } from "../../../model/index.js";
 import type { KnownNetwork } from "../rows.js";
 import { hiddenFrontends } from "./hidden-ports.js";
+import type { Preference } from "./zones.js";
 
 /** Between the ports that managers choose to publish and the hidden ports. */
 const firstPort = 32_768;
@@ -16,11 +17,13 @@ export interface TaskPort {
   readonly port: number;
   /** The same on every node. */
   readonly cookie: string;
+  /** Set for a task in another zone, which keeps its sessions but gets no new ones from this node. */
+  readonly isDistant?: true;
   readonly task: { readonly ip: string; readonly port: number };
 }
 
 /** A port follows from the task's address, so it stays while other tasks come and go. */
-export function taskPortsOf(ingress: KnownNetwork): readonly TaskPort[] {
+export function taskPortsOf(ingress: KnownNetwork, prefer?: Preference): readonly TaskPort[] {
   const services = [...ingress.services()];
   const taken = new Set(services.flatMap(({ ports }) => ports.map(({ published }) => published)));
   const free = (wish: number): number | undefined => {
@@ -33,13 +36,18 @@ export function taskPortsOf(ingress: KnownNetwork): readonly TaskPort[] {
     return undefined;
   };
   const sticky = services.filter(({ isSticky }) => isSticky).sort((a, b) => (a.id < b.id ? -1 : 1));
-  return sticky.flatMap(({ id, guardedHidden, hidden = guardedHidden }) =>
-    hiddenFrontends(hidden?.ports ?? [], ingress.index.servingEndpoints(id)).flatMap(
-      ({ port: hiddenPort, backends }, at) =>
-        backends.flatMap(({ taskId, ...task }) => {
-          const port = free((parseIpv4(task.ip) ?? 0) + at * stride);
-          return port === undefined ? [] : { hiddenPort, port, cookie: taskId.replace(/\W/g, "").slice(-12), task };
-        }),
-    ),
-  );
+  return sticky.flatMap(({ id, guardedHidden, hidden = guardedHidden }) => {
+    const serving = ingress.index.servingEndpoints(id);
+    const preferred = hiddenFrontends(hidden?.ports ?? [], serving, prefer);
+    return hiddenFrontends(hidden?.ports ?? [], serving).flatMap(({ port: hiddenPort, backends }, at) => {
+      const near = new Set(preferred[at]?.backends.map(({ ip }) => ip));
+      return backends.flatMap(({ taskId, ...task }): readonly TaskPort[] => {
+        const port = free((parseIpv4(task.ip) ?? 0) + at * stride);
+        const cookie = taskId.replace(/\W/g, "").slice(-12);
+        return port === undefined
+          ? []
+          : [{ hiddenPort, port, cookie, task, ...(!near.has(task.ip) && { isDistant: true }) }];
+      });
+    });
+  });
 }

@@ -14,6 +14,7 @@ import { hiddenFrontends } from "./hidden-ports.js";
 import { fixedSources, mergeSources, type SourceSets } from "./sources.js";
 import { addressFrontend, type Balancer, type BalancerInterface, type BalancerRules, interfaceName } from "./tables.js";
 import { taskPortsOf } from "./task-ports.js";
+import { zonePreference } from "./zones.js";
 
 type Frontend = readonly [frontend: string, backends: readonly string[]];
 
@@ -32,7 +33,7 @@ export function wantedBalancer(networks: readonly KnownNetwork[], local: string)
     interfaces.set(network.head.vni, kept?.senders.size ? { ...iface, senders: kept.senders } : iface);
     sources.push({ ...fixedSources(network, own), strict: new Set(strictTargets([...own, ...(kept?.strict ?? [])])) });
     if (kept) clients = clientSetsOf(kept, network.head.vni);
-    for (const [frontend, backends] of frontendsOf(network, relays)) frontends.set(frontend, backends);
+    for (const [frontend, backends] of frontendsOf(network, relays, local)) frontends.set(frontend, backends);
   }
   const refused = refusedAddresses(
     networks.filter(({ head }) => interfaces.has(head.vni)),
@@ -131,16 +132,23 @@ function publishedFrontends(
 function* frontendsOf(
   network: KnownNetwork,
   relays: ReadonlyMap<string, string>,
+  local: string,
 ): Generator<Frontend, void, undefined> {
+  const prefer = zonePreference(network, local);
   const { vni, ingress } = network.head;
   for (const { id, vip, formerVip, ports, guardedHidden, hidden = guardedHidden } of network.services()) {
     const ips = network.index.serving(id);
     if (!ips) continue;
+    const preferred = prefer?.(network.index.servingEndpoints(id));
     if (ingress) {
-      yield* publishedFrontends(ports, network.index.servingEndpoints(id), relays);
-      for (const { port, backends } of hidden ? hiddenFrontends(hidden.ports, network.index.servingEndpoints(id)) : [])
+      const serving = network.index.servingEndpoints(id);
+      yield* publishedFrontends(ports, preferred ?? serving, relays);
+      for (const { port, backends } of hidden ? hiddenFrontends(hidden.ports, serving, prefer) : [])
         yield [`tcp/${port}`, backends.map(({ ip, port }) => `${relays.get(ip) ?? ip}:${port}`).sort()];
-    } else for (const ip of [vip, formerVip]) if (ip) yield [addressFrontend(vni, ip), ips];
+    } else {
+      const backends = preferred?.map(({ ip }) => ip).sort() ?? ips;
+      for (const ip of [vip, formerVip]) if (ip) yield [addressFrontend(vni, ip), backends];
+    }
   }
   for (const { port, task } of ingress ? taskPortsOf(network) : [])
     yield [`tcp/${port}`, [`${relays.get(task.ip) ?? task.ip}:${task.port}`]];

@@ -8,6 +8,7 @@ import { inBalancer } from "../batch.js";
 import type { Answered, OnRoundTrip, PathProbeTarget } from "../path-probe.js";
 import { balancerNamespace } from "../uplink.js";
 import { namespaceId } from "./name-server/sockets.js";
+import { watchSilence } from "./silence.js";
 
 /** A balancer rejects datagrams to this port with "port unreachable". A connected socket reports ECONNREFUSED. */
 const discardPort = 9;
@@ -84,6 +85,7 @@ function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip
   return new Promise((resolve) => {
     let sent = 0;
     let sentAtMs = 0;
+    let silentMs = 0;
     let timer: NodeJS.Timeout | undefined;
     let isOver = false;
     const end = (answered: Answered): void => {
@@ -96,7 +98,8 @@ function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip
     };
     const onError = (error: NodeJS.ErrnoException | null): void => {
       if (error?.code !== "ECONNREFUSED") return;
-      onRoundTrip?.(target, performance.now() - sentAtMs);
+      // After a retry, the response may belong to either packet.
+      if (sent === 1 || !target.isTimed) onRoundTrip?.(target, performance.now() - sentAtMs, silentMs);
       end(tries[sent - 1] ?? "all");
     };
     const sendNext = (): void => {
@@ -111,6 +114,11 @@ function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip
       if (error) return resolve("none");
       socket.on("error", onError);
       sendNext();
+      if (target.isTimed)
+        watchSilence(
+          () => isOver,
+          (ms) => (silentMs = ms),
+        );
     });
   });
 }
