@@ -16,7 +16,7 @@ export interface PlannedTaskMove {
   readonly Task: string;
   readonly From: string;
   readonly To: string;
-  readonly Reason: "affinity" | "spread" | "load";
+  readonly Reason: "affinity" | "zone" | "spread" | "load";
   readonly Order: "start-first" | "stop-first";
 }
 

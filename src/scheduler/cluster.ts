@@ -70,7 +70,7 @@ export class ClusterState {
    * iterators allow that: they pass every row that is there throughout.
    */
   *rebuild(nowMs: number): Generator<void, void> {
-    this.nodes = new NodeSet((serviceId) => homesOf(this.#view, serviceId));
+    this.nodes = new NodeSet((serviceId) => homesOf(this.#view, serviceId), this.#view);
     this.#rules = new RuleIndex(this.#view);
     this.pending = new Pending();
     this.reservations = this.#newReservations();

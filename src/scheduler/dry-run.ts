@@ -21,6 +21,7 @@ import type { Needs, PlacementRequest } from "./decide/needs.js";
 import { NodeInfo } from "./decide/node-info.js";
 import type { NodeSet } from "./decide/node-set.js";
 import { type Group, place, reserveOnNode } from "./decide/place.js";
+import { StackZones } from "./decide/zones.js";
 import { decideDataPlacement, nothingFound } from "./homes/placement.js";
 import type { Blocker, DataWait } from "./homes/waits.js";
 import { needsWithNetworks } from "./networks.js";
@@ -144,6 +145,7 @@ export function planPlacement(
   options: { readonly nowMs: number; readonly leaving?: Iterable<string>; readonly nodes?: NodeSet },
 ): readonly PlannedPlacement[] {
   const nodes = options.nodes ?? nodeSetOf(view, options.nowMs);
+  nodes.zones = new StackZones(view, nodes);
   for (const taskId of options.leaving ?? []) nodes.vacate(taskId);
   return groupAdjacent(tasks).flatMap((run) => placeRun(view, run, nodes, options.nowMs));
 }

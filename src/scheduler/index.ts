@@ -24,6 +24,7 @@ export type { Needs, PlacementRequest } from "./decide/needs.js";
 export { acceptsTasks, type NodeInfo } from "./decide/node-info.js";
 export type { NodeSet } from "./decide/node-set.js";
 export { reserveOnNode } from "./decide/place.js";
+export { dataZonesOf } from "./decide/zones.js";
 export * from "./dry-run.js";
 export { rejoinedNodes } from "./homes/rejoin.js";
 export type { DataWait } from "./homes/waits.js";

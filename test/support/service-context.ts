@@ -40,6 +40,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     rollbackBlocker: () => undefined,
     isDown: () => false,
     readiness: (task, isSiteDown = false) => evaluateReadiness(task, { spec, provenPorts: [], isSiteDown }),
+    dataZones: () => new Set(),
     losesVisitor: () => false,
     needsRoomOf: () => false,
     now: wallTime(atMs),

@@ -40,6 +40,7 @@ import {
   statusAtMs,
   updatesReaders,
 } from "../../model/index.js";
+import { dataZonesOf } from "../../scheduler/index.js";
 import {
   boundVolumesOf,
   isSingleWriterSlot,
@@ -109,6 +110,8 @@ export interface ServiceContext {
   waitsForPull(task: Task): boolean;
   /** The slot that is on the home of a volume which all slots name. */
   keptSlot(): number | undefined;
+  /** The zones with the data of the stack's other services. */
+  dataZones(): ReadonlySet<string>;
   /** Whether two tasks of the slot would write to its only copy. */
   hasSingleWriter(slot: number): boolean;
   /** Whether the service has other slots, and each of them has one task, which runs. */
@@ -197,6 +200,7 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
     waitsForDisk: diskWaits(view, service, spec),
     pullState: (old, candidate) => (inputs.isDryRun ? { kind: "done" } : pullStateOf(view, old, candidate)),
     waitsForPull: (task) => pullingNodeFor(view, task) !== undefined,
+    dataZones: () => dataZonesOf(view, service),
     keptSlot: () => slotWithHome(view, service),
     hasSingleWriter: (slot) =>
       (singleWriterDataOf(spec) !== undefined && !updatesReaders(service)) || isSingleWriterSlot(view, service, slot),

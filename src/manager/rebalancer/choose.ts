@@ -7,7 +7,7 @@ import { isRebalancedAutomatically, nodeName } from "../../model/index.js";
 import type { NodeInfo, RebalanceStep, Subject } from "../../scheduler/index.js";
 import { specOf, type View } from "../../store/index.js";
 import type { Steadiness } from "./steadiness.js";
-import { blockerOf, steadyMsOf } from "./subjects.js";
+import { blockerOf, followsData, steadyMsOf } from "./subjects.js";
 import { allSteps, nextStep, type Survey, subjectOf, survey } from "./survey.js";
 import { failedNodesOf } from "./write.js";
 
@@ -55,7 +55,10 @@ function* chooseRequested(facts: Facts, requested: readonly Service[]): Generato
 function* chooseAutomatic(facts: Facts, services: readonly Service[]): Generator<void, Choice> {
   const { view, steadiness, nowMs } = facts;
   const found = yield* survey(view, facts.wallMs);
-  const all = (yield* subjectsOf(facts, found, services)).filter(({ isAutomatic }) => isAutomatic);
+  const all = (yield* subjectsOf(facts, found, services)).flatMap((each) => {
+    if (each.isAutomatic) return each;
+    return each.followsData ? { ...each, subject: { ...each.subject, isOnlyForZone: true } } : [];
+  });
   const rested = all.filter(({ service }) => facts.busy.has(service.id) || facts.restMs(service) === 0);
   const remainingMs = (info: NodeInfo, steadyMs: number): number => steadiness.remainingMs(info.id, steadyMs, nowMs);
   const steady = rested.map((each) => {
@@ -98,6 +101,7 @@ interface Candidate {
   readonly service: Service;
   readonly subject: Subject;
   readonly isAutomatic: boolean;
+  readonly followsData: boolean;
   readonly steadyMs: number;
 }
 
@@ -112,7 +116,13 @@ function* subjectsOf({ view, busy }: Facts, found: Survey, services: readonly Se
     const failed = failedNodesOf(service);
     const subject = subjectOf(view, found, service, (info) => !failed.includes(info.id));
     const isAutomatic = isRebalancedAutomatically(spec, view.cluster);
-    candidates.push({ service, subject, isAutomatic, steadyMs: steadyMsOf(spec) });
+    candidates.push({
+      service,
+      subject,
+      isAutomatic,
+      followsData: followsData(view, spec),
+      steadyMs: steadyMsOf(spec),
+    });
   }
   return candidates;
 }

@@ -1,6 +1,7 @@
 /**
  * The rebalancer redistributes running tasks, on demand or under `skep.rebalance=auto`. Each step asks the orchestrator
  * to replace one task with a task on another node. orchestrator/replacement/rebalance.ts upholds RB2.
+ * In a swarm with several zones, it also moves one task of each service to the zone of its stack's data.
  *
  * Invariants:
  * RB1 A step starts only while all replicas of its service are running and no update is in progress.

@@ -2,13 +2,21 @@
 // while no service has a request or rebalances automatically.
 
 import { getOrInsert } from "../../base/index.js";
-import type { Service } from "../../gen/skep/v1/objects.js";
-import { isRebalancedAutomatically, isRunning, isWanted, replicasOf, stateOf } from "../../model/index.js";
+import type { Node, Service } from "../../gen/skep/v1/objects.js";
+import {
+  defaultZone,
+  isRebalancedAutomatically,
+  isRunning,
+  isWanted,
+  replicasOf,
+  stateOf,
+  zoneOf,
+} from "../../model/index.js";
 import { LeaderLoop, type LoopModules, type RowChange, specOf, type Transaction } from "../../store/index.js";
 import { type Choice, choose } from "./choose.js";
 import { Steadiness } from "./steadiness.js";
 import { outcomeOf } from "./step.js";
-import { steadyMsOf } from "./subjects.js";
+import { followsData, steadyMsOf } from "./subjects.js";
 import { advance, begin, endRequest, failedNodesOf, withoutFailures, withWait } from "./write.js";
 
 /**
@@ -32,6 +40,8 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
   /** The services with a request, a step, a wait or automatic rebalancing. All times in this class are monotonic. */
   readonly #services = new Map<string, { changedAtMs: number; failedAtMs: number | undefined }>();
   readonly #steps = new Map<string, { readonly taskId: string; readonly atMs: number; runningAtMs?: number }>();
+  /** The nodes outside the default zone. */
+  readonly #zoned = new Set<string>();
   #isRead = false;
   /** When the next choice is due, and how early it may be. */
   #dueAtMs = Number.POSITIVE_INFINITY;
@@ -39,7 +49,8 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
 
   override *rebuild(): Iterable<void> {
     this.#isRead = false;
-    for (const node of this.modules.store.table("node").all()) yield this.#steadiness.note(node.id, node, this.#nowMs);
+    this.#zoned.clear();
+    for (const node of this.modules.store.table("node").all()) yield this.#noteNode(node.id, node);
     for (const id of this.#services.keys()) yield this.#noteService(id);
     for (const { id } of this.modules.store.table("service").all()) yield this.#noteService(id);
     this.#isRead = true;
@@ -59,7 +70,7 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
   }
 
   #note({ table, id, row, previous }: RowChange): void {
-    if (table === "node") this.#steadiness.note(id, row, this.#nowMs);
+    if (table === "node") this.#noteNode(id, row);
     else if (table === "service") {
       this.#noteService(id);
       if (row?.rebalance?.isRequested && !previous?.rebalance?.isRequested && this.#steps.size === 0)
@@ -73,6 +84,19 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
       if (known !== undefined && !this.#steps.has(row.serviceId) && isWanted(row)) known.changedAtMs = this.#nowMs;
     }
     this.#dueAtMs = 0;
+  }
+
+  #noteNode(id: string, node: Node | undefined): void {
+    this.#steadiness.note(id, node, this.#nowMs);
+    const hadZones = this.#hasZones;
+    if (node && zoneOf(node) !== defaultZone) this.#zoned.add(id);
+    else this.#zoned.delete(id);
+    if (hadZones === this.#hasZones) return;
+    for (const service of this.modules.store.table("service").all()) this.#noteService(service.id);
+  }
+
+  get #hasZones(): boolean {
+    return this.#zoned.size > 0;
   }
 
   #noteService(id: string): void {
@@ -94,7 +118,8 @@ export class Rebalancer extends LeaderLoop<LoopModules> {
   #isAutomatic(service: Service): boolean {
     const { store } = this.modules;
     const spec = specOf(store, service);
-    return replicasOf(spec) !== undefined && isRebalancedAutomatically(spec, store.cluster);
+    if (replicasOf(spec) === undefined) return false;
+    return isRebalancedAutomatically(spec, store.cluster) || (this.#hasZones && followsData(store, spec));
   }
 
   async #advance(id: string): Promise<void> {

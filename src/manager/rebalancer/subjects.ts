@@ -9,8 +9,10 @@ import {
   isOnNode,
   isWanted,
   rebalanceAfter,
+  rebalanceMode,
   replicasOf,
   runsEachReplica,
+  stackOf,
   writtenDataOf,
 } from "../../model/index.js";
 import { boundVolumesOf, specOf, taskSpecOf, type View } from "../../store/index.js";
@@ -62,6 +64,11 @@ export function wantedTasks(view: View, { id }: Service): readonly Task[] {
 
 export function startsFirst(spec: ServiceSpec): boolean {
   return effectiveUpdateConfig(spec, false).order === UpdateOrder.START_FIRST;
+}
+
+/** Whether a task moves to the zone of its stack's data without a request. Only an explicit `manual` prevents that. */
+export function followsData(view: View, spec: ServiceSpec): boolean {
+  return stackOf(spec) !== undefined && (rebalanceMode.of(spec) ?? view.cluster?.spec?.rebalance) !== "manual";
 }
 
 /** How long a node must have been steady before it gets tasks of the service without a request. */

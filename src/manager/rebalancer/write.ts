@@ -36,6 +36,7 @@ export function begin(tx: Transaction, chosen: RebalanceStep, revision: number, 
 
 const causeTexts: Readonly<Record<RebalanceStep["cause"], string>> = {
   affinity: "to satisfy its affinity rule",
+  zone: "to be near the data of its stack",
   spread: "to spread the service",
   load: "because that node has fewer tasks",
 };

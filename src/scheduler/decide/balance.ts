@@ -2,7 +2,7 @@
 // Each step also makes the swarm strictly better, in the order of a node's cost, so the steps come to an end. Pure.
 
 import { getOrInsert } from "../../base/index.js";
-import { attributeReader, nodeTopology } from "../../model/index.js";
+import { attributeReader, nodeTopology, zoneOf } from "../../model/index.js";
 import { passesAll } from "./filters.js";
 import type { NodeInfo, Occupant } from "./node-info.js";
 import type { NodeSet } from "./node-set.js";
@@ -13,12 +13,14 @@ export interface Subject {
   readonly group: Group;
   /** Its tasks that may be replaced. `apply` takes out the task of a step, so no task is replaced twice. */
   readonly replaceable: Set<string>;
+  /** The only permitted step takes a task to the zone of the stack's data. */
+  readonly isOnlyForZone?: boolean;
   /** Whether the node may get a task, if the filters agree. */
   isTarget(info: NodeInfo): boolean;
 }
 
 /** `load`: the service is spread well, but the old node has at least two tasks more than the new node. */
-export type StepCause = "affinity" | "spread" | "load";
+export type StepCause = "affinity" | "zone" | "spread" | "load";
 
 export interface RebalanceStep {
   readonly subject: Subject;
@@ -31,7 +33,7 @@ export interface RebalanceStep {
 /** A search that yields between its steps. */
 type Search = Generator<void, RebalanceStep | undefined>;
 
-/** Broken rules, tasks in each level of the preferences, unmet wishes, tasks of the service, all tasks. */
+/** Broken rules, tasks in each level of the preferences, unmet wishes, no task near the data, tasks of the service, all tasks. */
 type Cost = readonly number[];
 
 export class Balance {
@@ -54,8 +56,10 @@ export class Balance {
     const { needs, serviceId } = subject.group;
     const holders = [...(this.#nodes.holders(serviceId) ?? [])];
     const isSimple = needs.affinity === undefined && needs.spread.length === 0;
-    if (isSimple && holders.every((info) => info.countOf(serviceId) < 2)) return undefined;
-    const costs = new Costs(subject.group, holders, (info) => this.#load(info));
+    const costs = new Costs(subject.group, this.#nodes, (info) => this.#load(info));
+    const isSpread = isSimple && holders.every((info) => info.countOf(serviceId) < 2);
+    if (!costs.lacksNearTask && (isSpread || subject.isOnlyForZone)) return undefined;
+    const targets = [...this.#nodes.all()].filter((info) => !subject.isOnlyForZone || costs.isNear(info));
     const sources = holders
       .flatMap((info) => this.#source(subject, info, costs) ?? [])
       .sort((a, b) => compare(b.cost, a.cost) || byId(a.info, b.info));
@@ -63,7 +67,7 @@ export class Balance {
     for (const source of sources) {
       // If the worst node of a class has no better node, the other nodes of the class have none.
       if (tried.size === tried.add(costs.classOf(source.info)).size) continue;
-      const step = this.#bestStep(subject, source, this.#nodes.all(), costs);
+      const step = this.#bestStep(subject, source, targets, costs);
       if (step !== undefined && step.cause !== "load") return step;
       yield;
     }
@@ -83,11 +87,11 @@ export class Balance {
         (a, b) => info.countOf(b) - info.countOf(a) || order(a, b),
       )) {
         const subject = subjects.get(serviceId);
-        if (subject === undefined || subject.group.needs.isPacked) continue;
+        if (subject === undefined || subject.isOnlyForZone || subject.group.needs.isPacked) continue;
         const costs = getOrInsert(
           known,
           subject,
-          () => new Costs(subject.group, this.#nodes.holders(serviceId) ?? [], (each) => this.#load(each)),
+          () => new Costs(subject.group, this.#nodes, (each) => this.#load(each)),
         );
         const source = this.#source(subject, info, costs);
         const step = source && this.#bestStep(subject, source, emptier, costs);
@@ -165,19 +169,32 @@ class Costs {
   /** The service's tasks by the path of their branch. */
   readonly #branches = new Map<string, number>();
   readonly #paths: (info: NodeInfo) => readonly string[];
+  readonly #dataZones: ReadonlySet<string>;
+  /** The service's tasks in those zones. */
+  #nearTasks = 0;
 
-  constructor(group: Group, holders: Iterable<NodeInfo>, load: (info: NodeInfo) => number) {
+  constructor(group: Group, nodes: NodeSet, load: (info: NodeInfo) => number) {
     this.#group = group;
     this.#load = load;
+    this.#dataZones = nodes.zones?.withData(group) ?? new Set();
     const readers = group.needs.spread.flatMap((descriptor) => attributeReader(descriptor) ?? []);
     this.#paths = ({ node }) => {
       let path = "";
       return readers.map((read) => (path += JSON.stringify(read(node))));
     };
-    for (const info of holders) this.count(info, info.countOf(group.serviceId));
+    for (const info of nodes.holders(group.serviceId) ?? []) this.count(info, info.countOf(group.serviceId));
+  }
+
+  get lacksNearTask(): boolean {
+    return this.#dataZones.size > 0 && this.#nearTasks === 0;
+  }
+
+  isNear({ node }: NodeInfo): boolean {
+    return this.#dataZones.has(zoneOf(node));
   }
 
   count(info: NodeInfo, by: number): void {
+    if (this.isNear(info)) this.#nearTasks += by;
     for (const path of this.#paths(info)) this.#branches.set(path, (this.#branches.get(path) ?? 0) + by);
   }
 
@@ -186,7 +203,7 @@ class Costs {
     const branches = this.#paths(info).map((path) => this.#branches.get(path) ?? 0);
     const wishes = needs.affinity?.unmetWishes(info.node) ?? 0;
     const counts = needs.isPacked ? [0, -this.#load(info)] : [info.countOf(serviceId), this.#load(info)];
-    return [Number(isBroken), ...branches, wishes, ...counts];
+    return [Number(isBroken), ...branches, wishes, Number(this.lacksNearTask && !this.isNear(info)), ...counts];
   }
 
   /** A node's class. Equal for nodes whose task, once it is gone, leaves all other nodes with the same cost. */
@@ -195,14 +212,15 @@ class Costs {
     const domains = (needs.affinity?.rules.list ?? [])
       .filter((rule) => rule.serviceId === serviceId && rule.topology !== nodeTopology)
       .map(({ topology }) => attributeReader(topology)?.(info.node));
-    return JSON.stringify([this.#paths(info).at(-1), domains]);
+    return JSON.stringify([this.#paths(info).at(-1), domains, this.isNear(info)]);
   }
 }
 
 function causeOf(before: Cost, after: Cost): StepCause {
   const at = before.findIndex((value, each) => value !== after[each]);
   if (at === before.length - 1) return "load";
-  return at === 0 || at === before.length - 3 ? "affinity" : "spread";
+  if (at === before.length - 3) return "zone";
+  return at === 0 || at === before.length - 4 ? "affinity" : "spread";
 }
 
 function compare(a: Cost, b: Cost): number {

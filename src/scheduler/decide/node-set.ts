@@ -1,14 +1,18 @@
 // All nodes with the tasks on them, kept up to date change by change.
 
 import type { Node } from "../../gen/skep/v1/objects.js";
+import type { View } from "../../store/index.js";
 import { Census, type CensusSource } from "../affinity/census.js";
 import { Failures } from "./failures.js";
 import { LostPaths } from "./lost-paths.js";
 import { NodeInfo, type Occupant } from "./node-info.js";
+import { StackZones } from "./zones.js";
 
 export class NodeSet {
   readonly failures = new Failures();
   readonly census: Census;
+  /** Undefined without a view of the store. A plan replaces it, to read its draft. */
+  zones: StackZones | undefined;
   readonly #infos = new Map<string, NodeInfo>();
   /** The nodes with active tasks of each service. */
   readonly #holders = new Map<string, Set<NodeInfo>>();
@@ -16,7 +20,8 @@ export class NodeSet {
   readonly #nodeByTask = new Map<string, NodeInfo>();
   #lostPaths: LostPaths | undefined;
 
-  constructor(homes: CensusSource["homes"] = () => []) {
+  constructor(homes: CensusSource["homes"] = () => [], view?: View) {
+    this.zones = view && new StackZones(view, this);
     const tasks = (id: string) => Array.from(this.holders(id) ?? [], (info) => [info.node, info.countOf(id)] as const);
     this.census = new Census({ tasks, homes });
   }
@@ -46,6 +51,7 @@ export class NodeSet {
   put(node: Node): NodeInfo {
     this.census.forgetAll();
     this.#lostPaths = undefined;
+    this.zones?.nodesChanged();
     const known = this.#infos.get(node.id);
     if (known !== undefined) known.replaceWith(node);
     const info = known ?? new NodeInfo(node);
@@ -59,6 +65,7 @@ export class NodeSet {
     for (const taskId of [...info.occupants.keys()]) this.vacate(taskId);
     this.census.forgetAll();
     this.#lostPaths = undefined;
+    this.zones?.nodesChanged();
     info.leave();
     this.#infos.delete(nodeId);
     this.failures.forgetNode(info);

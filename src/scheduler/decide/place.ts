@@ -1,7 +1,7 @@
 // Chooses nodes for the tasks of one group. Each task goes to the node that is best at that moment.
 
 import type { GenericResource } from "../../gen/skep/v1/specs.js";
-import { claimGeneric } from "../../model/index.js";
+import { claimGeneric, zoneOf } from "../../model/index.js";
 import { Candidates, type Group } from "./candidates.js";
 import { passesAll } from "./filters.js";
 import type { NodeInfo } from "./node-info.js";
@@ -30,6 +30,7 @@ export function place(
   const context = { needs: group.needs, serviceId: group.serviceId, key: group.key, nodes, nowMs };
   const ranksEachTask = group.needs.affinity?.dependsOnOwnTasks || scorers.some((scorer) => scorer.dependsOnOtherNodes);
   const placements: Placement[] = [];
+  let wantedZones = nodes.zones?.wantedFor(group);
   let candidates: Candidates | undefined;
   for (const taskId of taskIds) {
     if (candidates === undefined || ranksEachTask)
@@ -38,6 +39,8 @@ export function place(
     if (info === undefined) break;
     placements.push(reserveOnNode(nodes, group, taskId, info));
     candidates.add(info, 1);
+    // One task near the stack's data is enough, so the nodes are ranked again for the others.
+    if (wantedZones?.has(zoneOf(info.node))) [candidates, wantedZones] = [undefined, undefined];
   }
   return placements;
 }

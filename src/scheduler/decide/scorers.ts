@@ -1,6 +1,7 @@
 // The scorers that rank the nodes which passed the filters. The first scorer that tells two nodes apart
 // decides. Docker ranks by failures, by the tasks of the service and by all tasks.
 
+import { zoneOf } from "../../model/index.js";
 import type { Needs, PlacementRequest } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
 import type { NodeSet } from "./node-set.js";
@@ -46,6 +47,14 @@ export const scorers: readonly Scorer[] = [
       ({ needs: { affinity } }) =>
       ({ node }) =>
         affinity === undefined ? 0 : affinity.unmetWishes(node) - affinity.waitingFollowers(node),
+  },
+  {
+    name: "zone of the stack",
+    isActive: (needs) => needs.overlayMtu > 0,
+    prepare(context) {
+      const zones = context.nodes.zones?.wantedFor(context);
+      return zones?.size ? ({ node }) => Number(!zones.has(zoneOf(node))) : () => 0;
+    },
   },
   { name: "most tasks", isActive: (needs) => needs.isPacked, prepare: () => (info) => -info.staying },
   { name: "least free resources", isActive: (needs) => needs.isPacked, prepare: () => (info) => info.freeScore },

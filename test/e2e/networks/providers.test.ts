@@ -72,6 +72,11 @@ onRealHosts("servers at several providers", () => {
         expect(await rowsOf(topology)).toContain(marker);
       });
 
+      test("the hosts have stayed in one zone, however busy their machine was", async () => {
+        expect(await skep(manager, "node inspect -f {{.Status.Zone}} h1 h2 h3")).toBe("zone-1\n".repeat(3));
+        expect(manager.daemon.log(10_000)).not.toContain("node zone measured");
+      });
+
       test("the database serves on while its node is Down", async () => {
         await cloud.killDaemon();
         await expect.poll(() => nodeStates(manager), patiently).toMatchObject({ h2: "Down Active" });

@@ -9,6 +9,7 @@ import {
   spreadDescriptors,
   spreadPath,
   stopReason,
+  zoneOf,
 } from "../../../model/index.js";
 import { removeStep, type Step } from "../action.js";
 import { newSlotTask } from "../new-task.js";
@@ -44,7 +45,7 @@ function slotsToRemove(context: ServiceContext, live: readonly Slot[], replicas:
  * The slots beyond `replicas`. They are the slots of lowest priority, or the slots whose removal keeps the rest evenly spread.
  */
 function leastNeeded(context: ServiceContext, live: readonly Slot[], replicas: number): readonly Slot[] {
-  const kept = byKeepPriority(live);
+  const kept = withNearSlotFirst(context, byKeepPriority(live));
   const spread = spreadDescriptors(context.spec);
   if (spread.length === 0) return kept.slice(replicas);
   const placeOf = (nodeId: string): readonly string[] | undefined => {
@@ -52,6 +53,19 @@ function leastNeeded(context: ServiceContext, live: readonly Slot[], replicas: n
     return node && spreadPath(node, spread);
   };
   return surplusBySpread(kept, kept.length - replicas, placeOf);
+}
+
+/** Moves one running slot in the zone of the stack's data to the front, so that it is removed last. */
+function withNearSlotFirst(context: ServiceContext, kept: readonly Slot[]): readonly Slot[] {
+  const zonesOf = ({ replica }: Slot): readonly string[] =>
+    replica
+      .filter(isReady)
+      .flatMap(({ nodeId }) => context.node(nodeId) ?? [])
+      .map(zoneOf);
+  if (new Set(kept.flatMap(zonesOf)).size < 2) return kept;
+  const withData = context.dataZones();
+  const near = kept.find((slot) => zonesOf(slot).some((zone) => withData.has(zone)));
+  return near ? [near, ...kept.filter((slot) => slot !== near)] : kept;
 }
 
 /**

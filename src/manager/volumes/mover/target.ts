@@ -13,6 +13,7 @@ import {
   lossText,
   nestedText,
   nodeName,
+  zoneOf,
 } from "../../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../../scheduler/index.js";
 import { anonymousVolumesOf, networkIdsOf, type View, visitorsCutOffFrom } from "../../../store/index.js";
@@ -125,17 +126,23 @@ function arrivingAt(view: View, nodeId: string, { volumes: own }: Group): readon
   return [...firsts.values()].map((volume) => moveGroupOf(view, volume));
 }
 
-/** The other nodes, best first. Members of one service stay apart, and the nodes of earlier failures come last. */
+/**
+ * The other nodes, best first. Members of one service stay apart, the data stays in its zone, and the nodes of earlier
+ * failures come last.
+ */
 export function rankedNodes(view: View, { home, volumes, users }: Group): readonly Node[] {
   const services = new Set(users.map(({ service }) => service.id));
   const arriving = new Map<string, number>();
   for (const { move } of view.table("volume").all()) if (move) arriving.set(move.to, (arriving.get(move.to) ?? 0) + 1);
-  const scoreOf = ({ id }: Node): readonly number[] => {
+  const source = view.table("node").get(home);
+  const scoreOf = (node: Node): readonly number[] => {
+    const { id } = node;
     const tasks = [...view.table("task").by("node", id)].filter(isLive);
     return [
       Number(volumes[0]?.failure?.to === id),
       volumes[0]?.failure?.tried.indexOf(id) ?? -1,
       tasks.filter(({ serviceId }) => services.has(serviceId)).length,
+      Number(source !== undefined && zoneOf(node) !== zoneOf(source)),
       tasks.length + (arriving.get(id) ?? 0),
     ];
   };

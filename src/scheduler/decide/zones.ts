@@ -1,0 +1,108 @@
+// Finds the zones in which a service needs a task in order to be near its stack's data.
+
+import { groupBy } from "../../base/index.js";
+import { NodeState, type Service } from "../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../gen/skep/v1/specs.js";
+import { createdAtMs, hasLocalMounts, isWanted, replicasOf, stackOf, zoneOf } from "../../model/index.js";
+import { boundVolumesOf, slotKeyOf, specOf, type View } from "../../store/index.js";
+import { homesOf } from "../affinity/census.js";
+import type { PlacementRequest } from "./needs.js";
+import type { NodeInfo, Occupant } from "./node-info.js";
+
+interface Nodes {
+  all(): Iterable<NodeInfo>;
+  holders(serviceId: string): ReadonlySet<NodeInfo> | undefined;
+}
+
+const none: ReadonlySet<string> = new Set();
+
+export class StackZones {
+  readonly #view: View;
+  readonly #nodes: Nodes;
+  #hasSeveralZones: boolean | undefined;
+  #stacks: { readonly version: number; readonly services: ReadonlyMap<string | undefined, Service[]> } | undefined;
+
+  constructor(view: View, nodes: Nodes) {
+    this.#view = view;
+    this.#nodes = nodes;
+  }
+
+  nodesChanged(): void {
+    this.#hasSeveralZones = undefined;
+  }
+
+  /** The zones with the data of the other services in the stack. */
+  withData(request: PlacementRequest): ReadonlySet<string> {
+    return new Set(this.#siblingsOf(request).flatMap((service) => homeZonesOf(this.#view, service)));
+  }
+
+  /**
+   * The zones of which one should get the service's next task. Empty if any node will do. A stack without data stays
+   * together too, because a first deploy may place the database last.
+   */
+  wantedFor(request: PlacementRequest): ReadonlySet<string> {
+    const siblings = this.#siblingsOf(request);
+    if (siblings.length === 0) return none;
+    const withData = this.withData(request);
+    const zones = withData.size > 0 ? withData : this.#withMostOf(siblings);
+    const stays = (each: Occupant): boolean => each.serviceId === request.serviceId && this.#stays(each);
+    const hasTask = (info: NodeInfo): boolean =>
+      zones.has(zoneOf(info.node)) && [...info.occupants.values()].some(stays);
+    return this.#holdersOf(request.serviceId).some(hasTask) ? none : zones;
+  }
+
+  /** The other replicated services of the stack, if zones matter for this service. */
+  #siblingsOf({ serviceId, needs }: PlacementRequest): readonly Service[] {
+    if (needs.overlayMtu === 0 || needs.isPacked) return [];
+    this.#hasSeveralZones ??= new Set(Array.from(this.#nodes.all(), ({ node }) => zoneOf(node))).size > 1;
+    const view = this.#view;
+    const service = this.#hasSeveralZones ? view.table("service").get(serviceId) : undefined;
+    const stack = service && stackOf(specOf(view, service));
+    if (stack === undefined) return [];
+    if (this.#stacks?.version !== view.version) {
+      const services = groupBy(view.table("service").all(), (each) => stackOf(specOf(view, each)));
+      this.#stacks = { version: view.version, services };
+    }
+    const members = this.#stacks.services.get(stack) ?? [];
+    return members.filter((each) => each.id !== serviceId && replicasOf(specOf(view, each)) !== undefined);
+  }
+
+  /** The zones in which the largest number of these services run. */
+  #withMostOf(services: readonly Service[]): ReadonlySet<string> {
+    const zones = services.flatMap(({ id }) => [...new Set(this.#holdersOf(id).map(({ node }) => zoneOf(node)))]);
+    const groups = [...groupBy(zones, (zone) => zone).values()];
+    const most = Math.max(0, ...groups.map(({ length }) => length));
+    return new Set(groups.filter(({ length }) => length === most).flat());
+  }
+
+  #holdersOf(serviceId: string): readonly NodeInfo[] {
+    return [...(this.#nodes.holders(serviceId) ?? [])].filter(
+      ({ node }) => node.status?.state !== NodeState.DOWN && node.spec?.availability !== NodeAvailability.DRAIN,
+    );
+  }
+
+  /** False if a newer task of the same slot is about to replace this one. A planned task has no row. */
+  #stays({ taskId, isActive }: Occupant): boolean {
+    const tasks = this.#view.table("task");
+    const task = tasks.get(taskId);
+    if (!isActive || task === undefined) return isActive;
+    return ![...tasks.by("slot", slotKeyOf(task))].some(
+      (other) => isWanted(other) && createdAtMs(other) > createdAtMs(task),
+    );
+  }
+}
+
+/** Like `StackZones.withData`, for a caller without a node set. It reads every service. */
+export function dataZonesOf(view: View, service: Service): ReadonlySet<string> {
+  const stack = stackOf(specOf(view, service));
+  if (stack === undefined) return none;
+  const isSibling = (each: Service): boolean => each.id !== service.id && stackOf(specOf(view, each)) === stack;
+  return new Set([...view.table("service").all()].filter(isSibling).flatMap((each) => homeZonesOf(view, each)));
+}
+
+function homeZonesOf(view: View, service: Service): readonly string[] {
+  if (!hasLocalMounts(specOf(view, service))) return [];
+  const tasks = [...view.table("task").by("service", service.id)].filter(isWanted);
+  const bound = tasks.flatMap((task) => boundVolumesOf(view, task));
+  return [...homesOf(view, service.id), ...bound.flatMap(({ home }) => view.table("node").get(home) ?? [])].map(zoneOf);
+}
