@@ -7,6 +7,7 @@ import { type ClosedPorts, type Task, TaskState } from "../../gen/skep/v1/object
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isOnLoopback } from "../sites/closed-routes.js";
 import { writtenDataOf } from "../volumes/uses.js";
+import { servesUnhealthy } from "./probe.js";
 import { isStartingText } from "./starting.js";
 import { isTerminal, isUnhealthy, stateOf } from "./task.js";
 
@@ -49,11 +50,13 @@ interface ReadinessFacts {
 export function evaluateReadiness(task: Task, { spec, provenPorts, isSiteDown }: ReadinessFacts): Readiness {
   const state = stateOf(task);
   if (isTerminal(state)) return { kind: "ended" };
-  if (isUnhealthy(task)) return { kind: "unhealthy" };
+  // Such a health check only reports, so its retries need not cover the longest start.
+  const isSlowStart = state === TaskState.STARTING && isUnhealthy(task) && servesUnhealthy(spec.task?.container);
+  if (isUnhealthy(task) && !isSlowStart) return { kind: "unhealthy" };
   if (state !== TaskState.STARTING) return { kind: state === TaskState.RUNNING ? "ready" : "pending" };
   const startPeriodMs = millis(spec.task?.container?.healthcheck?.startPeriod);
   // `health` is set if the task's probes cannot run, so it would never become ready.
-  const isStateful = writtenDataOf(spec).length > 0 && !task.status?.container?.health;
+  const isStateful = writtenDataOf(spec).length > 0 && (isSlowStart || !task.status?.container?.health);
   const closed = spec.sites && task.status?.container?.closedPorts;
   if (closed === undefined) {
     // A container that waits for another writer or for a backup has another message.

@@ -45,7 +45,7 @@ const siteRecheckMs = 5_000;
  */
 export function overdueInMs(context: ServiceContext, task: Task, isUnplaced = false): number | undefined {
   if (!isUpdating(context.service) || !isCreatedByUpdate(context, task) || isOverdue(task)) return undefined;
-  if (isWanted(task) && isUnhealthy(task) && isMonitored(context, task)) return 0;
+  if (isWanted(task) && context.readiness(task).kind === "unhealthy" && isMonitored(context, task)) return 0;
   const isDelayed = task.desiredState < TaskState.RUNNING && !isUnplaced;
   if (!isWanted(task) || isDelayed || stateOf(task) >= TaskState.RUNNING) return undefined;
   const siteMs = siteDeadlineOf(context, task);

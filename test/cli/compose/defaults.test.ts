@@ -1,0 +1,96 @@
+// What Compose's defaults do on a cluster in memory.
+import { expect, test } from "vitest";
+import { Wires } from "../../../src/sim/cluster/wires.js";
+import { startBlog } from "../volumes/blog.js";
+import { startProject } from "./support.js";
+
+test("a finished service stays finished, and a server returns after the loss of its host", async () => {
+  const { cluster, ok, skep, tasks, allTasks } = await startProject(
+    "web: {image: a}",
+    "seed: {image: a, command: sleep 8}",
+  );
+  await skep("node update --availability pause m1");
+  await ok("up -d");
+  await cluster.advance(30_000);
+  const [first] = cluster.running("shop_web");
+  const seeds = allTasks("seed");
+  cluster.host(first?.host ?? "").powerOff();
+  await cluster.advance(90_000);
+  expect([tasks("web").length, seeds.length, allTasks("seed")]).toEqual([1, 1, seeds]);
+});
+
+// FuzzyGrim/Yamtrack#637
+test("a migration that outlasts its health check is reachable and finishes, also in an upgrade", async () => {
+  const app = (tag: number) =>
+    `app: {image: 'a:${tag}', ports: ['80:80'], volumes: ['data:/d'], labels: [skep.sim=health=good@40s]}`;
+  const { cluster, state, ok, skep, tasks } = await startProject();
+  for (const tag of [1, 2]) {
+    state.lines = [app(tag)];
+    await ok("up -d");
+    const started = tasks("app");
+    await cluster.advance(20_000);
+    const reached = new Wires(cluster.hosts, cluster.running("shop_app")).toPort("w2", 80);
+    expect(reached.map((each) => each?.taskId)).toEqual([started[0] ?? "no task"]);
+    await cluster.advance(60_000);
+    expect([tasks("app"), (await skep("service ls --format {{.Replicas}}")).out]).toEqual([started, "1/1\n"]);
+    expect((await skep("service inspect shop_app")).out.includes("paused")).toBe(false);
+  }
+});
+
+test("an unhealthy task gets no connections while another is healthy", async () => {
+  const app = (health: string) => `app: {image: a, scale: 2, ports: ['80:80'], labels: [skep.sim=health=${health}]}`;
+  const { cluster, state, ok, skep, tasks } = await startProject(app("good"));
+  await ok("up --wait");
+  const old = tasks("app");
+  state.lines = [app("bad")];
+  await skep("stack deploy -d");
+  await cluster.advance(20_000);
+  const reached = new Wires(cluster.hosts, cluster.running("shop_app")).toPort("w1", 80);
+  expect([tasks("app").length, reached.map((each) => old.includes(each?.taskId ?? ""))]).toEqual([2, [true]]);
+});
+
+test("stack deploy keeps the defaults, also for a new service, and fetches no newer build", async () => {
+  const { state, ok, skep, tasks, allTasks } = await startProject("web: {image: a, ports: ['25:25']}");
+  await ok("up --wait");
+  const before = tasks("web");
+  Object.assign(state, { build: "2", lines: [...state.lines, "seed: {image: b, command: 'true'}"] });
+  expect(await skep("stack deploy")).toMatchObject({ exit: 0, err: "" });
+  expect([tasks("web"), allTasks("seed").length]).toEqual([before, 1]);
+  expect((await skep("service update -d --label-rm skep.stack.defaults shop_web")).err).toContain("loses Compose's");
+});
+
+test("stack deploy points to compose up when a service keeps exiting with 0", async () => {
+  const { skep } = await startProject("seed: {image: a, command: 'true'}");
+  expect(await skep("stack deploy --timeout 8s")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("'skep compose up'"),
+  });
+});
+
+test("directories share one warning, and SELinux options need neither a warning nor an allowance", async () => {
+  const { skep, deployerOf } = await startProject(
+    "web: {image: a, volumes: ['./a:/a:Z', './b:/b:z'], security_opt: [label=disable]}",
+  );
+  expect(
+    (
+      await (
+        await deployerOf("shop")
+      )("service create --name shop_a -l com.docker.stack.namespace=shop --security-opt label=disable a")
+    ).err,
+  ).toContain("a security option");
+  expect(await skep("stack deploy")).toMatchObject({
+    exit: 0,
+    err: expect.stringMatching(/^WARNING: the directories .*\n$/),
+  });
+});
+
+test.each([true, false])(
+  "an anonymous volume over the image's files is retained (from the start: %s)",
+  async (isEarly) => {
+    const { deploy, write, seen } = await startBlog();
+    const app = { image: "filled:1", labels: ["skep.stack.anonymous=retain"] };
+    await deploy(isEarly ? app : { ...app, labels: [] });
+    await write("upload");
+    for (const _ of [1, 2]) expect([(await deploy(app)).exit, seen().sort()]).toEqual([0, ["index", "upload"]]);
+  },
+);
