@@ -59,7 +59,7 @@ describe("R-207 a node that returns keeps each task whose replacement does not r
     }
   });
 
-  test("it leaves the balancers, and comes back with its address", async () => {
+  test("it leaves the balancers once they give up reaching it, and comes back with its address", async () => {
     const { cluster, host, untilDown } = await running({ ...pinned, replicas: 1, ports: [8080] });
     await cluster.do(cluster.user.create({ name: "other", ports: [8081], constraints: ["node.hostname==w2"] }));
     await cluster.advance(3_000);
@@ -68,6 +68,8 @@ describe("R-207 a node that returns keeps each task whose replacement does not r
     expect(before).toHaveLength(1);
     host.cutLine();
     await untilDown();
+    expect(backends()).toEqual(before);
+    await cluster.advance(40_000);
     expect(backends()).toEqual([]);
     expect(cluster.tasks("app").map(taskOverview)[0]?.Error).toMatch(/^node is down: the task is kept/);
     host.healLine();
