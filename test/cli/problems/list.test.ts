@@ -8,12 +8,12 @@ import { statusText } from "../../../src/cli/commands/system/status.js";
 import { swarmFindings } from "../../../src/cli/doctor/rules/swarm.js";
 import type { Explanation, SystemStatus } from "../../../src/docker/index.js";
 import { AccessRole, Credential } from "../../../src/gen/skep/v1/access.js";
-import { UpdateState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
+import { Cluster, UpdateState, WaitStage } from "../../../src/gen/skep/v1/objects.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
-import { stackLabel } from "../../../src/model/index.js";
+import { lostPathWarning, stackLabel } from "../../../src/model/index.js";
 import { aNode, aService, aTask, putService } from "../../support/memory.js";
 import { skepWith } from "../doctor/support.js";
-import { rows as pathRows } from "./rows/paths.js";
+import { describeNodes, rows as pathRows } from "./rows/paths.js";
 import { changeWeb, describeWorker, failTask, putTask, putWeb, rows } from "./rows.js";
 import { healthySwarm, ownStatus } from "./support.js";
 
@@ -222,4 +222,20 @@ test("from 10,000 tasks on, readers cause no scan, and a scan in the background 
   expect([(await list({ service: "stuck" })).Problems.length, scans]).toEqual([0, 0]);
   await clock.advance(5_000);
   expect([(await list({ service: "stuck" })).Problems.length, scans]).toEqual([1, 1]);
+});
+
+test("a path that `always` blocks names the node that cannot encrypt", async () => {
+  const { change, list } = await healthySwarm();
+  const warnings = (peer: string) => ({ texts: [lostPathWarning(peer, 4790)] });
+  await change((scene) =>
+    describeNodes(scene, "203.0.113", (peer) => ({ wireguardKey: "", warnings: warnings(peer) })),
+  );
+  expect(JSON.stringify(await list())).not.toContain("wireguard-tools");
+  await change(({ tx }) =>
+    tx.put(
+      "cluster",
+      Cluster.fromPartial({ ...tx.cluster, spec: { ...tx.cluster?.spec, trafficEncryption: "always" } }),
+    ),
+  );
+  expect(JSON.stringify(await list())).toContain("install wireguard-tools on h2");
 });

@@ -85,7 +85,13 @@ test("managers that were all renumbered at once regain their quorum", async () =
   for (const { node } of all) await expect.poll(() => node.member?.membership.managerAddresses).toHaveLength(3);
   await Promise.all(all.map((node) => node.stop()));
   const [a, b, c] = (await Promise.all(all.map(moved))) as [TestNode, TestNode, TestNode];
-  const tell = (node: TestNode, of: TestNode) => node.join(of, "worker", { ...addressOf(of), joinToken });
+  // On a slow machine, the election outlasts the command.
+  const tell = async (node: TestNode, of: TestNode): Promise<void> => {
+    await node
+      .join(of, "worker", { ...addressOf(of), joinToken })
+      .catch((error: Error) => expect(error.message).toContain("address was saved"));
+    await untilConnected(node);
+  };
   await Promise.all([tell(a, b), tell(b, a)]);
   await tell(c, a.node.control() ? b : a);
   await expect.poll(() => c.node.member?.manager?.leaderAddr()).toMatch(/:\d+$/);

@@ -9,6 +9,7 @@ import { shell, skep } from "../support/network-health.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { containerProcesses } from "../support/overlay.js";
 import { docker, taskOn } from "../support/plain-containers.js";
+import { startRequests } from "../support/requests.js";
 import { ip, nft } from "../support/topologies/cables.js";
 import { type Place, startTopology, type Topology } from "../support/topologies/index.js";
 import {
@@ -98,6 +99,29 @@ onRealHosts(...needs(["wireguard-go", "wg", "tcpdump"], "the tunnel"), () => {
       await untilMtu(1_232);
       await order(topology, h1);
       expect(h2.daemon.log(1_000).match(/lowered the tunnel's MTU/g)).toHaveLength(2);
+    });
+  });
+
+  describe("within one cloud", () => {
+    useTopology({ kind: "cloud" }, { kind: "cloud" });
+
+    test("a private pair switches to `always` and back, and is blocked while its port is closed", async () => {
+      const untilPath = async (path: string): Promise<void> => {
+        await untilPaths(topology, h1, [`h2 at ${h2.address}:${path}`]);
+        await untilPaths(topology, h2, [`h1 at ${h1.address}:${path}`]);
+        await order(topology, h1);
+      };
+      await formSwarm(topology, "203.0.113.1", { doors: { h2: `${h1.address}:2377` }, heartbeat: "10s" });
+      await deployShop(topology, { web: h2, db: h1 });
+      await untilPath("4789, plain");
+      const visits = await startRequests(h1, "127.0.0.1:8080");
+      await skep(h1, "swarm update --traffic-encryption always");
+      await untilPath("4790, encrypted");
+      expect(await visits.end()).toEqual([]);
+      await shell(h2, "nft 'table ip own { chain c { type filter hook input priority 0; udp dport 4790 drop; }; }'");
+      await untilPaths(topology, h2, [/h1 .*encrypted.*lost!/]);
+      await skep(h1, "swarm update --traffic-encryption auto");
+      await untilPath("4789, plain");
     });
   });
 

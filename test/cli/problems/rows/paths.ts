@@ -3,7 +3,11 @@ import { lostPathWarning, lostSitesText } from "../../../../src/model/index.js";
 import type { Rows, Scene } from "../rows.js";
 
 /** Gives h1 and h2 their addresses. `more` gets the other node's address. */
-function describeNodes({ tx }: Scene, prefix: string, more: (peer: string) => DeepPartial<OverlayAbility>): void {
+export function describeNodes(
+  { tx }: Scene,
+  prefix: string,
+  more: (peer: string) => DeepPartial<OverlayAbility>,
+): void {
   for (const [at, node] of [...tx.table("node").all()].entries()) {
     const address = `${prefix}.${at + 1}`;
     const overlay = {
