@@ -128,6 +128,8 @@ export interface SlotProgress {
   readonly Message?: string;
   /** Set for a restart that has not run for long. */
   readonly IsRetry?: boolean;
+  /** Set if the task is starting, and its container is known to run. */
+  readonly HasProcess?: boolean;
   /** How long the task has been in its state. */
   readonly AgeMs: number;
 }
@@ -161,6 +163,7 @@ export interface TaskFacts {
   readonly isRetry: boolean;
   /** Whether the task is starting, but its health gives no hope that this ends soon. */
   readonly isUnhealthy?: boolean;
+  readonly hasProcess?: boolean;
   /** Whether the node of the task that it replaces pulls its image. */
   readonly isPulling?: boolean;
   /** When the task's restart delay ends. */
@@ -401,6 +404,7 @@ function slotProgress(Label: string, task: TaskFacts, age: (atMs: number) => num
     ...(task.node !== undefined && task.node !== Label && { Node: task.node }),
     ...(message && { Message: message }),
     ...(task.isRetry && { IsRetry: true }),
+    ...(task.hasProcess && { HasProcess: true }),
     AgeMs: age(task.sinceMs),
   };
 }

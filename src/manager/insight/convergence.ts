@@ -91,6 +91,7 @@ function taskFacts(view: View, task: Task, nowMs: number): TaskFacts {
     isNodeDown: view.table("node").get(task.nodeId)?.status?.state === NodeState.DOWN,
     state: isCutShort ? "failed" : (stateText(shownState(task)) as TaskFacts["state"]),
     ...(task.status?.container?.health && !isReady(task) && { isUnhealthy: true }),
+    ...(state === TaskState.STARTING && Boolean(task.status?.container?.pid) && { hasProcess: true }),
     ...(wait && awaitsPull(view, task) && { isPulling: true }),
     desired: shownDesiredState(task),
     createdAtMs: createdAtMs(task),

@@ -2,7 +2,14 @@
 // say so, because a state never goes back.
 
 import { TaskState } from "../../gen/skep/v1/objects.js";
-import { type HealthFault, healthPrefixes, keepsUnhealthy, pausedError, probeOf } from "../../model/index.js";
+import {
+  type HealthFault,
+  healthPrefixes,
+  keepsUnhealthy,
+  pausedError,
+  probeOf,
+  servesUnhealthy,
+} from "../../model/index.js";
 import type { LocalTask } from "../tasks/local-task.js";
 import type { MakeTaskStep } from "./task-step.js";
 
@@ -12,6 +19,7 @@ export const healthReportStep: MakeTaskStep = (task, { log }) => {
   if (!hasProbe && !keepsUnhealthy(spec)) return undefined;
   return {
     follow() {
+      if (servesUnhealthy(spec)) reportProcess(task);
       const { status, isWanted, probed } = task;
       if (!isWanted || !status.container || status.state < TaskState.STARTING || status.state > TaskState.RUNNING)
         return;
@@ -28,6 +36,19 @@ export const healthReportStep: MakeTaskStep = (task, { log }) => {
     },
   };
 };
+
+/** Such a task is usable before it is healthy, so its PID tells clients that the container has started. */
+function reportProcess(task: LocalTask): void {
+  const { status } = task;
+  const { observed } = task.container;
+  if (status.state !== TaskState.STARTING || status.container?.pid !== 0 || "kind" in observed) return;
+  const { state } = observed;
+  if (state.kind === "running" && state.pid > 0 && (state.health === "starting" || state.health === "unchecked"))
+    task.report(
+      { state: status.state, message: status.message },
+      { ...status, container: { ...status.container, pid: state.pid } },
+    );
+}
 
 /** The fault of health. An unhealthy task stays so until a check passes, also while it is paused or starts again. */
 function faultOf({

@@ -12,6 +12,7 @@ import { withFallbackBuilds } from "../stack/fallback-builds.js";
 import type { ReadStack } from "../stack/files.js";
 import { uncheckedImagesError } from "../stack/images.js";
 import { objectName } from "../stack/members.js";
+import { untilStopped } from "../stack/rm.js";
 import type { ServiceChange } from "../stack/service-change.js";
 import { payloadKey, payloadKeysOf } from "../stack/specs.js";
 import { FirstUp } from "./first-up.js";
@@ -44,9 +45,26 @@ export async function deployProject(project: ReadProject, call: UpCall, adjust =
   const { message, auto, expires } = flags;
   const release = { ...options, rollsBack, message, auto, expires, file: flags.file?.[0] };
   const done = await unlessSkipped(deployAsRelease(release, { prepare, apply }, call), io);
+  if (done) await untilRemoved(project.name, done.changes, options.prunes, call);
   const doubt = done && uncheckedImagesError(done.changes.services);
   if (doubt !== undefined) throw new CliError(doubt);
   return done;
+}
+
+/** As in Compose, the containers of orphans and of surplus replicas are gone when the command returns. */
+async function untilRemoved(
+  stack: string,
+  { services, orphans }: StackChanges,
+  prunes: boolean,
+  context: CommandContext,
+): Promise<void> {
+  const pruned = prunes ? orphans.map(({ ID }) => ID) : [];
+  if (pruned.length > 0 || services.some((change) => change.action !== "keep" && change.plan.Tasks.Removed > 0))
+    await untilStopped(
+      stack,
+      context,
+      ({ ServiceID = "", DesiredState }) => DesiredState === "remove" || pruned.includes(ServiceID),
+    );
 }
 
 async function plan(

@@ -1,5 +1,6 @@
 // When a service counts as started, and when as finished. Pure.
 import type { Convergence, Service } from "../../../docker/index.js";
+import { isExitError } from "../../../model/index.js";
 import { isDeployed } from "../../progress/status.js";
 import { isJob } from "../stack/specs.js";
 import { keyOf, ownerKeyOf } from "./project.js";
@@ -9,13 +10,12 @@ import { keyOf, ownerKeyOf } from "./project.js";
  * awaited in full, because its update may still be rolled back.
  */
 export function hasStarted(convergence: Convergence): boolean {
-  const { State, Reason, Sites, Update, Tasks, Total, Activity, Started, Error = "" } = convergence;
+  const { State, Reason, Sites, Update, Tasks, Total, Error } = convergence;
   if (isDeployed(convergence)) return true;
   if (Sites || Update?.Canary || Update?.State?.startsWith("rollback")) return false;
-  if (State === "verifying" || (Total === 1 && Error.startsWith("task: non-zero exit"))) return true;
-  const awaitsHealth = Reason === "unhealthy" || (Activity?.Step === "starting" && Started);
-  const states = ["running", "complete", ...(awaitsHealth ? ["starting"] : [])];
-  return Total > 0 && Tasks.length === Total && Tasks.every((task) => states.includes(task.State));
+  if (State === "verifying" || (Total === 1 && isExitError(Error))) return true;
+  const states = ["running", "complete", ...(Reason === "unhealthy" ? ["starting"] : [])];
+  return Total > 0 && Tasks.length === Total && Tasks.every((task) => task.HasProcess || states.includes(task.State));
 }
 
 /** Whether Compose would find an exited container, which `up` and `start` run again. */
