@@ -4,7 +4,7 @@
 // answer.
 
 import type { AttachedContainer } from "./attached.js";
-import type { ExecConfig, ExecProcess } from "./exec.js";
+import type { CopyConfig, ExecConfig, ExecProcess } from "./exec.js";
 import type { ImageStore } from "./images.js";
 import type { EngineVolume } from "./volumes.js";
 
@@ -402,6 +402,8 @@ export interface Engine {
   /** Events from now on for containers with these labels. Ends with an error when the engine goes away. */
   events(labels: Readonly<Record<string, string>>, signal: AbortSignal): AsyncIterable<ContainerEvent>;
   logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<LogLine>;
+  /** The streams carry a tar archive, as those of a `tar` process would. */
+  copy?(id: string, config: CopyConfig, signal: AbortSignal): ExecProcess;
   /** Starts a process in a container. The signal closes its streams. Absent: the engine has no processes. */
   exec?(config: ExecConfig, signal: AbortSignal): Promise<ExecProcess>;
   /** Connects to a container's own process, and then calls `start`, which returns nothing after an earlier start. */

@@ -11,6 +11,14 @@ export interface ExecConfig {
   readonly terminal: ExecSize | undefined;
 }
 
+export interface CopyConfig {
+  /** `read`, `write` or `stat` */
+  readonly operation: string;
+  readonly path: string;
+  /** Whether written files belong to the container's user. */
+  readonly setsOwner: boolean;
+}
+
 export interface ExecSize {
   readonly rows: number;
   readonly columns: number;

@@ -18,6 +18,7 @@ export const firstLevels = {
   pullForSuccessors: 6,
   findImages: 6,
   listPaths: 6,
+  copyFiles: 7,
   composeDefaults: 7,
   measureLatency: 7,
 } as const;

@@ -106,7 +106,11 @@ export class ExecRun {
 
   async #open(command: ExecCommand, signal: AbortSignal): Promise<ExecProcess | undefined> {
     const { engine, awaitingClient, dialPort } = this.#modules;
-    const { containerId, port, attaches } = command;
+    const { containerId, port, attaches, copy } = command;
+    // A backup or a move pauses or stops the container so that its volumes do not change.
+    if (copy?.operation === "write" && (await engine.inspect(containerId, signal))?.state.kind !== "running")
+      throw new SwarmError("FailedPrecondition", "the container is paused or not running");
+    if (copy) return engine.copy?.(containerId, copy, signal);
     if (attaches) return engine.attach?.(command, () => awaitingClient?.get(containerId)?.(), signal);
     if (!port) return engine.exec?.(command, signal);
     if (!dialPort)

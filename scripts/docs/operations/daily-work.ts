@@ -58,6 +58,15 @@ declare module "../operations.js" {
      * code 1 means that the connection was reset.
      */
     "POST /services/{id}/connect": { query: { port: number }; answer: CreatedExec; status: 201 };
+    /**
+     * Creates an exec instance that outputs a path of a task as a tar archive, extracts its input there, or outputs the
+     * path's metadata. With `chown`, extracted files belong to the container's user.
+     */
+    "POST /services/{id}/copy": {
+      query: { operation: "read" | "write" | "stat"; path: string; chown?: boolean };
+      answer: CreatedExec;
+      status: 201;
+    };
     /** Starts a rolling restart of a service. */
     "POST /services/{id}/restart": { status: 200 };
   }

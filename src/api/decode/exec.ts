@@ -10,6 +10,7 @@ import type { Query } from "./query.js";
 
 /** @limit Requests: size of a `service exec` command, including its environment */
 const commandBytesMax = 512 * 1024;
+const pathLengthMax = 4096;
 const userLengthMax = 256;
 /** The kernel stores a terminal's size in 16 bits. */
 const sizeMax = 65_535;
@@ -32,6 +33,19 @@ export function decodeRun(request: ApiRequest): OneOffCommand {
 /** Reads the port of a `service port-forward`. */
 export function decodeConnection(query: Query): ExecRequest["command"] {
   return ExecCommand.fromPartial({ hasInput: true, port: wholeNumber("port", query.get("port"), 65_535, 1) });
+}
+
+/** Reads the path of a `compose cp`. */
+export function decodeCopy(query: Query): ExecRequest["command"] {
+  const operation = query.get("operation");
+  const path = query.get("path");
+  if (!["read", "write", "stat"].includes(operation)) throw invalid("operation must be read, write or stat");
+  if (!path.startsWith("/") || path.length > pathLengthMax || path.includes("\0"))
+    throw invalid(`path must be absolute, with at most ${pathLengthMax} characters and no null byte`);
+  return ExecCommand.fromPartial({
+    hasInput: operation === "write",
+    copy: { operation, path, setsOwner: query.flag("chown") },
+  });
 }
 
 function decodeCommand(request: ApiRequest, size: () => TerminalSize): ExecRequest["command"] {

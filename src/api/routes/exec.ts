@@ -9,7 +9,7 @@ import type { Call, LeaderCall } from "../call.js";
 import type { Caller } from "../caller.js";
 import { callerFields } from "../changes.js";
 import { printable } from "../decode/body.js";
-import { decodeConnection, decodeExec, decodeOffset, decodeSize } from "../decode/exec.js";
+import { decodeConnection, decodeCopy, decodeExec, decodeOffset, decodeSize } from "../decode/exec.js";
 import { type ApiResponse, bytesOf, done, jsonText } from "../http.js";
 import { atLeader, here, type Route, streamAtLeader } from "../route.js";
 import { streamInput } from "../stream-input.js";
@@ -27,6 +27,9 @@ export const execRoutes: readonly Route[] = [
     openForward,
   ),
   atLeader("POST", "/skep/v1/services/{id}/connect", ["stream", "service", "exec", runsCommand], connect),
+  atLeader("POST", "/skep/v1/services/{id}/copy", ["exec", "service", "exec", runsCommand], (call) =>
+    createExec(call, decodeCopy(call.query)),
+  ),
   streamAtLeader("POST", "/skep/v1/exec/{id}/start", ["stream", "task", "exec", ownExecOnly], start),
   inputRoute,
   closeRoute,
@@ -40,7 +43,7 @@ export const execRoutes: readonly Route[] = [
 ];
 
 /** The first three kinds are Docker's. */
-const frameKinds = { stdout: 1, stderr: 2, failure: 3, exitCode: 4 } as const;
+export const frameKinds = { stdout: 1, stderr: 2, failure: 3, exitCode: 4 } as const;
 
 function create(call: LeaderCall): ApiResponse {
   return createExec(call, decodeExec(call.request, call.query), printable(call.query.get("by")));

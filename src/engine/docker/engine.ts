@@ -23,13 +23,14 @@ import type {
   UserIds,
   UserQuery,
 } from "../engine.js";
-import type { ExecConfig, ExecProcess } from "../exec.js";
+import type { CopyConfig, ExecConfig, ExecProcess } from "../exec.js";
 import type { ImageStore } from "../images.js";
 import type { EngineVolume } from "../volumes.js";
 import { attach } from "./attach.js";
 import { attachedCandidateIds, parseAttachedContainer } from "./attached.js";
 import { withCreatingBinds } from "./binds.js";
 import { eventNames, parseContainer, parseContainerSummary, parseEvent } from "./container.js";
+import { startCopy } from "./copy.js";
 import { rejectUnsupportedOptions } from "./create.js";
 import { pullFailure, RemovalInProgress, UnsupportedVersion, unreachable, withoutCredentials } from "./errors.js";
 import { type ExecCalls, startExec } from "./exec.js";
@@ -244,6 +245,10 @@ export class DockerEngine implements Engine {
 
   attach(config: ExecConfig, start: () => Promise<void> | undefined, signal: AbortSignal): Promise<ExecProcess> {
     return attach(config, start, { ...this.#execCalls(signal), address: this.#address }, signal);
+  }
+
+  copy(id: string, config: CopyConfig, signal: AbortSignal): ExecProcess {
+    return startCopy(id, config, { ...this.#execCalls(signal), stream: (...call) => this.#stream(...call) }, signal);
   }
 
   #execCalls(signal: AbortSignal): ExecCalls {

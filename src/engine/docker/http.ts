@@ -19,6 +19,8 @@ export interface Call {
   readonly query?: Query;
   /** Bytes are sent as they are, and other values as JSON. */
   readonly body?: unknown;
+  /** Replaces `body`, and has any length. */
+  readonly upload?: NodeJS.ReadableStream;
   readonly headers?: Readonly<Record<string, string>>;
   /** The bound for the whole exchange; absent: it may last as long as the engine lives. */
   readonly boundMs?: number;
@@ -169,7 +171,8 @@ function sendRequest(
 ): { readonly response: Promise<IncomingMessage>; readonly destroy: () => void } {
   const body = call.body instanceof Uint8Array ? call.body : jsonBytes(call.body);
   const target = address.kind === "unix" ? { socketPath: address.path } : { host: address.host, port: address.port };
-  const raw = call.headers?.["Upgrade"] === undefined ? undefined : connectDraining(target).on("error", noop);
+  // The engine may respond and close while bytes are still being sent.
+  const raw = call.headers?.["Upgrade"] || call.upload ? connectDraining(target).on("error", noop) : undefined;
   const outgoing = request({
     ...target,
     ...(raw ? { createConnection: () => raw } : { agent }),
@@ -195,7 +198,8 @@ function sendRequest(
   });
   // If the caller is aborted before it awaits this promise, its rejection must not count as unhandled.
   response.catch(noop);
-  outgoing.end(body);
+  if (call.upload) call.upload.pipe(outgoing);
+  else outgoing.end(body);
   return { response, destroy };
 }
 

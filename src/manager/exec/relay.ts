@@ -225,12 +225,12 @@ export class Relay implements ExecHandle {
   /** Logs the start (X2). The program's name ends at a blank, as a user may put a whole command line into it. */
   #logStart(): void {
     const { target, request } = this.#options;
-    const { argv, user, terminal, port } = request.command;
+    const { argv, user, terminal, port, copy } = request.command;
     const program = argv[0]?.split(/[\s=]/, 1)[0]?.slice(0, programLengthMax);
     const where = { exec: this.id, task: target.taskName, node: target.nodeId };
     this.#modules.log.info("exec started", {
       ...where,
-      ...(port ? { port } : { program }),
+      ...(port ? { port } : copy ? { copy: copy.operation } : { program }),
       ...(user && { user }),
       tty: terminal !== undefined,
       ...request.caller,

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { type ExecRequest, isWanted, shownSlot, stateOf, taskName } from "../../model/index.js";
-import { type View } from "../../store/index.js";
+import { agentCan, type View } from "../../store/index.js";
 
 export interface ExecTarget {
   readonly taskId: string;
@@ -14,7 +14,7 @@ export interface ExecTarget {
 }
 
 /** Chooses a matching task: one with a usable node, that is not being stopped, is healthy, and has the lowest slot. */
-export function chooseExecTarget(view: View, { serviceId, slot }: ExecRequest): ExecTarget {
+export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecRequest): ExecTarget {
   const service = view.table("service").get(serviceId)?.name ?? serviceId;
   const found = [...view.table("task").by("service", serviceId)].flatMap((task) => {
     const node = view.table("node").get(task.nodeId);
@@ -28,7 +28,8 @@ export function chooseExecTarget(view: View, { serviceId, slot }: ExecRequest): 
   const { task, node } = best;
   const name = taskName(service, task);
   const nodeName = node.description?.hostname || node.id;
-  const blocker = unusableReason(node);
+  const isTooOld = command.copy && !agentCan(node, "copyFiles");
+  const blocker = unusableReason(node) ?? (isTooOld && "which needs Skep 0.7 or newer to copy files");
   if (blocker) throw new SwarmError("FailedPrecondition", `task ${name} is on node ${nodeName}, ${blocker}`);
   return {
     taskId: task.id,

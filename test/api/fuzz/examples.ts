@@ -106,6 +106,7 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
     /\/run-spec$/,
     () => ({ body: { Cmd: ["sh"], Spec: { Name: "web", TaskTemplate: { ContainerSpec: { Image: "a" } } } } }),
   ],
+  [/\/services\/.*\/copy$/, () => ({ query: { operation: "write", path: "/data", chown: "1" } })],
   [/\/runs\//, () => ({ query: { h: "24", w: "80", stdin: "1" } })],
   [/\/services\/.*\/(port-forward|connect)$/, () => ({ query: { port: "5432" } })],
   [/\/stacks\/.*\/(stop|start|restart)$/, ({ random }) => ({ body: some(random, { Services: ["site"] }) })],

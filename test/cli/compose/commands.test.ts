@@ -218,6 +218,26 @@ test("a deployer reaches only its own project", async () => {
   expect(await other("compose pull")).toMatchObject(denied);
 });
 
+test("a deployer's run cannot ask for more than its service may have", async () => {
+  const { deployerOf, ok } = await startProject(db);
+  await ok("up -d");
+  const { runSpec } = await deployerOf("shop");
+  const specIn = (stack: string, more = {}) => ({
+    Name: "shop_db",
+    Labels: { "com.docker.stack.namespace": stack },
+    TaskTemplate: { ContainerSpec: { Image: "db", ...more } },
+  });
+  expect(await runSpec(specIn("shop"))).toBe(201);
+  expect(await runSpec(specIn("blog"))).toBe(400);
+  for (const more of [
+    { Mounts: [{ Type: "bind", Source: "/etc", Target: "/e" }] },
+    { Mounts: [{ Type: "volume", Source: "blog_data", Target: "/d" }] },
+    { CapabilityAdd: ["CAP_SYS_ADMIN"] },
+  ])
+    expect(await runSpec(specIn("shop", more))).toBe(403);
+  expect(await (await deployerOf("blog")).runSpec(specIn("shop"))).toBe(403);
+});
+
 test("wrong and unsupported command lines exit with 1, and say what to do", async () => {
   const { skep, services } = await startProject(db);
   for (const [line, text] of Object.entries({

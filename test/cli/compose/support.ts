@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { AccessRole } from "../../../src/gen/skep/v1/access.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
-import { type CommandOptions, commandLineOf } from "../support/cluster.js";
+import { type CommandOptions, commandLineOf, transportOf } from "../support/cluster.js";
 import { answer } from "../support/io.js";
 
 export async function startProject(...lines: readonly string[]) {
@@ -42,7 +42,17 @@ export async function startProject(...lines: readonly string[]) {
       const request = { name: stack, rights, validMs: 1e9, publicKey: stack, serverNames: [] };
       const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
       const caller = { kind: "remote", address: "10.0.0.9", name: stack, credentialId: credential.id } as const;
-      return userOf(commandLineOf(cluster, { registry, caller }));
+      const transport = transportOf(cluster, false, caller);
+      const runSpec = async (Spec: object) => {
+        const call = {
+          method: "POST",
+          path: "/skep/v1/services/shop_db/run-spec",
+          headers: { "Content-Type": "application/json" },
+          body: JSON.stringify({ Cmd: ["sh"], Spec }),
+        };
+        return (await cluster.do(transport({ kind: "unix", path: "" }, call))).status;
+      };
+      return Object.assign(userOf(commandLineOf(cluster, { registry, caller })), { runSpec });
     },
   };
 }

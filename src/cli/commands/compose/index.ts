@@ -68,6 +68,17 @@ const verbs = [
     run: async (call) => (await load()).run(call),
   }),
   verb({
+    name: "cp",
+    use: "[OPTIONS] SOURCE DESTINATION",
+    about: "Copy files between this machine and a running container",
+    details: 'One path has the form SERVICE:PATH. The other is local, or "-" for a tar archive on stdin or stdout.',
+    examples: [{ about: "Download a dump", command: "skep compose cp db:/tmp/dump.sql ." }],
+    args: { min: 2, max: 2 },
+    offers: "files",
+    flags: flags.cpFlags,
+    run: async (call) => (await import("./cp.js")).cp(call),
+  }),
+  verb({
     ...forServices,
     name: "pull",
     about: "Select the newest build of each image for the next 'up' or 'run'",

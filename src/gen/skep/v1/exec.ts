@@ -32,7 +32,23 @@ export interface ExecCommand {
     | boolean
     | undefined;
   /** No command starts. The streams are a connection to this TCP port, and output on stderr means its peer's FIN. */
-  readonly port?: number | undefined;
+  readonly port?:
+    | number
+    | undefined;
+  /** No command starts. The streams carry files of the container. */
+  readonly copy?: FileCopy | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface FileCopy {
+  /**
+   * "read" outputs a tar archive, and "write" extracts one from the input. "stat" outputs Docker's JSON for the path,
+   * or nothing if it does not exist.
+   */
+  readonly operation: string;
+  readonly path: string;
+  /** Written files belong to the container's user. */
+  readonly setsOwner: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -142,6 +158,7 @@ function createBaseExecCommand(): ExecCommand {
     terminal: undefined,
     attaches: undefined,
     port: undefined,
+    copy: undefined,
   };
 }
 
@@ -173,6 +190,9 @@ export const ExecCommand = {
     }
     if (message.port !== undefined) {
       writer.uint32(72).uint32(message.port);
+    }
+    if (message.copy !== undefined) {
+      FileCopy.encode(message.copy, writer.uint32(82).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -248,6 +268,13 @@ export const ExecCommand = {
 
           message.port = reader.uint32();
           continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.copy = FileCopy.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -274,6 +301,76 @@ export const ExecCommand = {
       : undefined;
     message.attaches = object.attaches ?? undefined;
     message.port = object.port ?? undefined;
+    message.copy = (object.copy !== undefined && object.copy !== null) ? FileCopy.fromPartial(object.copy) : undefined;
+    return message;
+  },
+};
+
+function createBaseFileCopy(): FileCopy {
+  return { operation: "", path: "", setsOwner: false };
+}
+
+export const FileCopy = {
+  encode(message: FileCopy, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.operation !== "") {
+      writer.uint32(10).string(message.operation);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.setsOwner !== false) {
+      writer.uint32(24).bool(message.setsOwner);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): FileCopy {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseFileCopy() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.operation = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.path = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.setsOwner = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<FileCopy>): FileCopy {
+    return FileCopy.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FileCopy>): FileCopy {
+    const message = createBaseFileCopy() as any;
+    copyUnknown(object, message);
+    message.operation = object.operation ?? "";
+    message.path = object.path ?? "";
+    message.setsOwner = object.setsOwner ?? false;
     return message;
   },
 };

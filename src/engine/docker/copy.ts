@@ -1,0 +1,41 @@
+// Copies files with Docker's archive calls, which need no program in the container.
+
+import { PassThrough } from "node:stream";
+import { isKind, onAbort, SwarmError, singleChunk } from "../../base/index.js";
+import { bounds } from "../bounds.js";
+import type { CopyConfig, ExecProcess } from "../exec.js";
+import type { ExecCalls } from "./exec.js";
+import { type Call, path } from "./http.js";
+
+interface CopyCalls extends Pick<ExecCalls, "send"> {
+  stream(method: string, to: string, call: Call): AsyncIterable<Uint8Array>;
+}
+
+export function startCopy(containerId: string, config: CopyConfig, calls: CopyCalls, signal: AbortSignal): ExecProcess {
+  const to = path`/containers/${containerId}/archive`;
+  const call = { what: `copy ${config.path}`, signal, quick: false, query: { path: config.path } };
+  const input = new PassThrough().on("error", () => {});
+  onAbort(signal, () => input.destroy());
+  const open = async (): Promise<AsyncIterable<Uint8Array>> => {
+    if (config.operation === "read") return calls.stream("GET", to, call);
+    if (config.operation === "stat") {
+      const response = await calls
+        .send("HEAD", to, { ...call, boundMs: bounds.workMs })
+        .catch((error: unknown) => (isKind(error, "NotFound") ? undefined : Promise.reject(error)));
+      return singleChunk(Buffer.from(String(response?.headers["x-docker-container-path-stat"] ?? ""), "base64"));
+    }
+    if (config.operation !== "write") throw new SwarmError("Unimplemented", `unknown operation ${config.operation}`);
+    const query = { ...call.query, noOverwriteDirNonDir: 1, copyUIDGID: Number(config.setsOwner) };
+    return calls.stream("PUT", to, { ...call, query, upload: input, headers: { "Content-Type": "application/x-tar" } });
+  };
+  async function* output(): ExecProcess["output"] {
+    for await (const payload of await open()) yield { stream: "stdout", payload };
+  }
+  return {
+    output: output(),
+    write: (bytes) => new Promise((resolve) => input.write(bytes, () => resolve())),
+    endInput: () => void input.end(),
+    resize: async () => {},
+    exitCode: async () => 0,
+  };
+}

@@ -1,0 +1,87 @@
+import { readdirSync, readFileSync, readlinkSync, statSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import tar from "tar-stream";
+import { expect, test } from "vitest";
+import { extractTree, packTree } from "../../../src/cli/commands/compose/cp-archive.js";
+import { SeededRandom } from "../../../src/sim/index.js";
+import { newFolder, writeTree } from "../../support/project-files.js";
+
+function archiveOf(headers: readonly tar.Headers[]): Promise<Buffer> {
+  const pack = tar.pack();
+  for (const header of headers) pack.entry({ ...header }, header.type === "file" ? "new".repeat(400) : "");
+  pack.finalize();
+  return buffer(pack);
+}
+
+const extract = (bytes: Buffer, root: string) => extractTree(Readable.from([bytes]), root, () => {});
+
+test("a tree survives packing and extraction", async () => {
+  const long = `sub/${"ü".repeat(100)}`;
+  const source = writeTree(newFolder(), { [long]: "x".repeat(600_000), empty: "" });
+  symlinkSync("../elsewhere", join(source, "link"));
+  const root = join(newFolder(), "copy");
+  await extractTree(Readable.from(packTree(source, "top")), root, () => {});
+  expect([
+    statSync(join(root, long)).size,
+    statSync(join(root, "empty")).size,
+    readlinkSync(join(root, "link")),
+  ]).toEqual([600_000, 0, "../elsewhere"]);
+});
+
+test("a truncated archive leaves the old file, and a whole one drops setuid", async () => {
+  const parent = writeTree(newFolder(), { dump: "old" });
+  const root = join(parent, "dump");
+  const bytes = await archiveOf([{ name: "dump", type: "file", mode: 0o4755 }]);
+  await expect(extract(bytes.subarray(0, 1024), root)).rejects.toThrow();
+  expect([readdirSync(parent), readFileSync(root, "utf8")]).toEqual([["dump"], "old"]);
+  await extract(bytes, root);
+  expect(statSync(root).mode & 0o7777).toBe(0o755);
+});
+
+test("no archive changes anything outside its destination", async () => {
+  const random = new SeededRandom(1);
+  const one = <T>(items: readonly T[]): T => random.pick(items) as T;
+  const outcomes = new Set<string>();
+  const base = newFolder();
+  for (let round = 0; round < 300; round++) {
+    const parent = writeTree(join(base, String(round)), { "outside/a": "old", "root/keep": "" });
+    const outside = join(parent, "outside");
+    symlinkSync(outside, join(parent, "root/old"));
+    const state = () => [
+      readdirSync(parent),
+      readdirSync(outside),
+      ...[outside, join(outside, "a")].map((path) => statSync(path).ctimeMs),
+      readFileSync(join(outside, "a"), "utf8"),
+    ];
+    const before = state();
+    const names = [
+      "t",
+      "t/a",
+      "t/a",
+      "t/a",
+      "t/a/a",
+      "t/old",
+      "t/old/a",
+      "t/../outside/a",
+      "../outside",
+      outside,
+      `${outside}/a`,
+    ];
+    const entry = () => ({
+      name: one(names),
+      linkname: one(names),
+      type: one(["file", "directory", "symlink", "link", "fifo"] as const),
+    });
+    const headers = [{ name: "t", type: "directory" } as const, entry(), entry(), entry()];
+    outcomes.add(
+      await extract(await archiveOf(headers), join(parent, "root")).then(
+        () => "done",
+        () => "refused",
+      ),
+    );
+    expect(state(), JSON.stringify(headers)).toEqual(before);
+  }
+  expect(outcomes.size).toBe(2);
+});
