@@ -11,7 +11,8 @@ import { type Asked, Recorder } from "./audit/recorder.js";
 import { type Call, type HandlerResult, passToEngine, type SharedState } from "./call.js";
 import { type Caller, decodeCaller } from "./caller.js";
 import { logAction, withChangeLog } from "./changes.js";
-import { describesContainers, withSwarmNetworks } from "./container-networks.js";
+import { findNamedContainer } from "./container-names.js";
+import { describesContainers, withSwarmNames } from "./container-networks.js";
 import { Query } from "./decode/query.js";
 import { distributionAuth } from "./engine-logins.js";
 import { enginePath } from "./engine-path.js";
@@ -24,6 +25,7 @@ import { NetworkAliases } from "./network-aliases.js";
 import { readEngine } from "./redact/engine-reads.js";
 import { seesHost } from "./redact/sight.js";
 import { refuseHiddenValues } from "./redact/write-back.js";
+import { RemoteContainers, remoteExecPrefix } from "./remote-containers.js";
 import type { EngineRoute, LeaderRoute, LocalRoute, Route } from "./route.js";
 import { type Destination, Router } from "./router.js";
 import { routes } from "./routes/index.js";
@@ -42,6 +44,7 @@ export class Api {
   readonly audit: Recorder;
   readonly #shared: SharedState;
   readonly #modules: ApiModules;
+  readonly #remote = new RemoteContainers((request) => this.handle(request));
   readonly #router = new Router(routes);
   readonly #events = new WeakMap<Control, SwarmEvents>();
   readonly #requestDuration: Histogram;
@@ -77,6 +80,29 @@ export class Api {
   /** Decides which side handles a request. The caller passes `engine` requests on, because it has their bytes. */
   destination(method: string, path: string): Destination | undefined {
     return this.#router.find(method, splitVersion(path).rest);
+  }
+
+  /**
+   * For a path that may name a container of a Compose project: resolves with the path that the engine needs, or with a
+   * handler if the request must go through the swarm. Undefined: the path names no container.
+   */
+  resolveName(
+    method: string,
+    path: string,
+    caller: Caller,
+  ): Promise<string | ((request: ApiRequest) => Promise<ApiResponse>)> | undefined {
+    const [, version = "", kind, name = "", action = ""] =
+      /^(\/v[\d.]+)?\/(containers|exec)\/(\w[\w.-]{0,254})(?:\/(\w+))?$/.exec(path) ?? [];
+    if (kind === "exec" && name.startsWith(remoteExecPrefix))
+      return Promise.resolve((request) => this.#remote.exec(request, name, action));
+    if (kind !== "containers" || /^(json|create|prune|[0-9a-f]{12,})$/.test(name)) return undefined;
+    return findNamedContainer(name, this.#modules).then((found) => {
+      if (found === undefined) return path;
+      const { task, isLocal, containerId } = found;
+      const needsSwarm = !isLocal || (method === "POST" && action === "exec" && caller.kind !== "local");
+      if (task && needsSwarm) return (request) => this.#remote.container(request, name, action, task.id);
+      return `${version}/containers/${containerId}${action && `/${action}`}`;
+    });
   }
 
   /** Whether `handle` answers a request to the engine: a read by a caller that is not an admin. */
@@ -122,7 +148,7 @@ export class Api {
   /** The change that the engine's answer needs, if the engine answers with 200. */
   engineRewrite(method: string, path: string): ((text: string) => Promise<string>) | undefined {
     if (!describesContainers(method, splitVersion(path).rest)) return undefined;
-    return (text) => withSwarmNetworks(text, this.#shared.aliases);
+    return (text) => withSwarmNames(text, this.#shared.aliases);
   }
 
   /** The headers of every answer except "page not found". */

@@ -12,7 +12,7 @@ export async function collect(body: ApiBody): Promise<string> {
   return (await readAll(bodyChunks(body), collectedBytesMax, tooLong)).toString();
 }
 
-function bodyChunks(body: ApiBody): AsyncIterable<Uint8Array> | Iterable<Uint8Array> {
+export function bodyChunks(body: ApiBody): AsyncIterable<Uint8Array> | Iterable<Uint8Array> {
   if (body.kind === "bytes") return [body.bytes];
   return body.kind === "pieces" ? body.pieces : body.stream;
 }

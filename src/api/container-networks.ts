@@ -2,6 +2,7 @@
 // container's `NetworkID` with the network's id, and creates the container again if they differ.
 
 import { type Json, JsonObject, parseJson, printJson } from "../docker/index.js";
+import { withComposeNames } from "./container-names.js";
 import type { NetworkAliases } from "./network-aliases.js";
 import { withoutIdSuffix } from "./swarm-ids.js";
 
@@ -13,6 +14,11 @@ const nameWithId = /\.[0-9a-z]{25}":\{/;
 /** Whether the engine's answer describes containers. `path` has no version. */
 export function describesContainers(method: string, path: string): boolean {
   return method === "GET" && withContainers.test(path);
+}
+
+/** Shows containers with the swarm's networks, and with the names from their Compose files. */
+export async function withSwarmNames(text: string, aliases: NetworkAliases): Promise<string> {
+  return withComposeNames(await withSwarmNetworks(text, aliases));
 }
 
 /** Shows bridges as the swarm's networks. The text stays as it is unless it names a network of the swarm. */

@@ -40,4 +40,5 @@ export type {
 } from "./modules.js";
 export type { RelayedRequest } from "./relay/manager.js";
 export { TaskApi } from "./relay/task-api.js";
+export { remoteExecPrefix } from "./remote-containers.js";
 export { joinTimeout, lockedText, managerStarting } from "./texts.js";

@@ -15,6 +15,7 @@ import {
   type ForwardedRequest,
   type NotLeading,
   type RelayedRequest,
+  remoteExecPrefix,
   TaskApi,
 } from "../index.js";
 import { ClientLoad } from "./client-load.js";
@@ -40,7 +41,7 @@ import {
 } from "./request.js";
 import { respond } from "./respond.js";
 import { type SocketTask, taskServer } from "./task-server.js";
-import { proxyUpgrade, rawErrorResponse } from "./upgrade.js";
+import { proxyUpgrade, rawErrorResponse, rawInput, sendUpgraded } from "./upgrade.js";
 
 /** Go's limit for request line and headers. Some clients repeat a whole service spec there. */
 const headerBytesMax = 1 << 20;
@@ -220,11 +221,18 @@ class RequestDispatcher {
 
   async #serve(message: IncomingMessage, response: ServerResponse): Promise<void> {
     if (this.#opened) await this.#opened;
-    const target = parseTarget(message);
+    const given = parseTarget(message);
+    const resolving = this.#api.resolveName(message.method ?? "GET", given.path, identifyCaller(message.socket));
+    const resolved = resolving ? await resolving : given.path;
+    const target = typeof resolved === "string" ? { ...given, path: resolved } : given;
     const destination = this.#api.destination(message.method ?? "GET", target.path);
     const route = destination?.route;
     const isForEngine = destination && route?.where === "engine" && message.method !== "OPTIONS";
-    if (isForEngine && !this.#api.redacts(destination, identifyCaller(message.socket))) {
+    if (
+      isForEngine &&
+      typeof resolved === "string" &&
+      !this.#api.redacts(destination, identifyCaller(message.socket))
+    ) {
       const refusal = this.#api.admit(destination, askedIn(message, target));
       if (refusal) return respond(response, refusal, connectionCloseHeader);
       return this.#proxyToEngine(message, response, target);
@@ -237,7 +245,7 @@ class RequestDispatcher {
       return refuseBody(response, error);
     }
     const request = apiRequest(this.#newId, message, response, target, body);
-    const answer = await this.#api.handle(request);
+    const answer = await (typeof resolved === "string" ? this.#api.handle(request) : resolved(request));
     if ("passToEngine" in answer) {
       return this.#proxyToEngine(message, response, { ...target, query: answer.query ?? target.query }, body);
     }
@@ -280,6 +288,30 @@ class RequestDispatcher {
     });
   }
 
+  async #serveExec(message: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
+    const ended = new AbortController();
+    socket.on("error", () => socket.destroy()).once("close", () => ended.abort(new Error("the client disconnected")));
+    const { caller, method, path } = askedIn(message, parseTarget(message));
+    const handle = await this.#api.resolveName(method, path, caller);
+    const request = {
+      id: this.#newId(),
+      caller,
+      method,
+      path,
+      query: "",
+      headers: {},
+      body: noBody,
+      closed: () => ended.signal,
+    };
+    const answer =
+      typeof handle === "function"
+        ? await handle({ ...request, upload: rawInput(message, socket, head) })
+        : errorResponse(404, "page not found");
+    if (answer.status !== 200 || answer.body.kind !== "stream")
+      return respond(lastResponse(message, socket), answer, {});
+    await sendUpgraded(socket, answer.headers["Content-Type"] ?? "", answer.body.stream);
+  }
+
   #onUpgrade(message: IncomingMessage, socket: Duplex, head: Buffer): void {
     if (this.#opened) {
       socket.on("error", () => socket.destroy());
@@ -290,6 +322,8 @@ class RequestDispatcher {
     const connection = connectionTo(this.#engine);
     // curl offers HTTP/2 with every request. The answer ignores the offer.
     if (destination?.route.where !== "engine") return this.#onRequest(message, lastResponse(message, socket));
+    if (target.path.includes(`/exec/${remoteExecPrefix}`))
+      return void this.#serveExec(message, socket, head).catch(() => socket.destroy());
     // An upgraded connection carries any request to the engine, whatever its first request was.
     const route = { ...destination.route, permission: "admin" } as const;
     const refusal = this.#api.admit({ ...destination, route }, askedIn(message, target));

@@ -4,6 +4,7 @@
 import type { IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import type { Connection } from "../../engine/docker/index.js";
 import { errorResponse } from "../index.js";
 import { engineUnavailableError } from "./engine.js";
@@ -33,6 +34,31 @@ export function proxyUpgrade(
   client.on("close", () => engine.destroy());
   engine.on("close", () => client.end());
 }
+
+/** The client's raw bytes, which follow the request's body. */
+export async function* rawInput(
+  { headers }: IncomingMessage,
+  client: Duplex,
+  head: Buffer,
+): AsyncGenerator<Uint8Array> {
+  let bodyBytesLeft = Number(headers["content-length"] ?? 0);
+  for (const chunks of [[head], client.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>])
+    for await (const chunk of chunks) {
+      if (chunk.length > bodyBytesLeft) yield chunk.subarray(bodyBytesLeft);
+      bodyBytesLeft = Math.max(0, bodyBytesLeft - chunk.length);
+    }
+}
+
+/** Accepts the upgrade in the engine's place, and closes the connection after the output. */
+export async function sendUpgraded(client: Duplex, type: string, output: AsyncIterable<Uint8Array>): Promise<void> {
+  client.write(`HTTP/1.1 101 UPGRADED\r\nContent-Type: ${type}\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n`);
+  await pipeline(output, client);
+  // Closing with unread input would reset the connection, and drop the end of the output.
+  const timer = setTimeout(() => client.destroy(), lingerMs).unref();
+  client.once("close", () => clearTimeout(timer)).resume();
+}
+
+const lingerMs = 60_000;
 
 function connectTo(connection: Connection): Socket {
   const target = "socketPath" in connection ? { path: connection.socketPath } : connection;

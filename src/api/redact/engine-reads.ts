@@ -7,7 +7,7 @@ import { missingPermission } from "../access/authorize.js";
 import { openEngine } from "../ask-engine.js";
 import type { Call } from "../call.js";
 import { withText } from "../collect.js";
-import { describesContainers, withSwarmNetworks } from "../container-networks.js";
+import { describesContainers, withSwarmNames } from "../container-networks.js";
 import { Query } from "../decode/query.js";
 import { type ApiResponse, errorResponse, jsonHeaders, jsonText } from "../http.js";
 import type { EngineRoute, LocalRoute } from "../route.js";
@@ -34,7 +34,7 @@ export async function readEngine(
   const { status, text } = await withText(answer);
   if (status !== 200 || redact === "nothing")
     return errorResponse(status < 400 ? 502 : status, errorMessageIn(text) ?? `the engine returned status ${status}`);
-  const named = describesContainers("GET", path) ? await withSwarmNetworks(text, call.shared.aliases) : text;
+  const named = describesContainers("GET", path) ? await withSwarmNames(text, call.shared.aliases) : text;
   return jsonText(printJson(redact(parseJson(named))));
 }
 

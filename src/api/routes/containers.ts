@@ -3,6 +3,7 @@
 
 import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { fetchText } from "../collect.js";
+import { engineNameFilter } from "../container-names.js";
 import { engineNetworkFilter, withSwarmNetworks } from "../container-networks.js";
 import { taskLabel } from "../engine-networks.js";
 import { enginePath } from "../engine-path.js";
@@ -20,12 +21,14 @@ type Filters = ReturnType<typeof readFilters>;
 
 async function list(call: Call): Promise<HandlerResult> {
   const requested = call.query.get("filters");
-  if (!requested.includes("is-task") && !requested.includes('"network"')) return passToEngine;
+  if (!/is-task|"network"|"name"/.test(requested)) return passToEngine;
   const given = readFilters(requested);
-  const { network } = given;
-  const filters: Filters = network
-    ? { ...given, network: await engineNetworkFilter(network, call.shared.aliases) }
-    : given;
+  const { network, name } = given;
+  const filters: Filters = {
+    ...given,
+    ...(network && { network: await engineNetworkFilter(network, call.shared.aliases) }),
+    ...(name && { name: await engineNameFilter(name, call.shared.modules) }),
+  };
   const { "is-task": words = [], ...others } = filters;
   const [word, ...more] = words;
   const byEngine = { passToEngine: true, query: queryWith(call, filters) } as const;

@@ -1,0 +1,102 @@
+// Gives the tasks of a Compose project the names that Docker Compose gives containers. The engine keeps the task's name,
+// because two tasks of a slot may exist at once.
+
+import { composeServiceLabel, containerNameOf } from "../docker/index.js";
+import { type Task, TaskState } from "../gen/skep/v1/objects.js";
+import { specOf, type View } from "../manager/control/index.js";
+import { createdAtMs, isWanted, stateOf } from "../model/index.js";
+import { fetchText, withinEngineLimit } from "./collect.js";
+import type { ApiModules } from "./modules.js";
+
+type Labels = Readonly<Record<string, string>> | null | undefined;
+type Modules = Pick<ApiModules, "node" | "engine" | "clock" | "engineSlackMs">;
+
+interface Listed {
+  readonly Id: string;
+  readonly Names?: readonly string[];
+  readonly State: string;
+  readonly Labels: Labels;
+}
+
+export interface NamedContainer {
+  readonly containerId: string;
+  readonly isLocal: boolean;
+  /** Only a manager knows it. */
+  readonly task?: Task;
+}
+
+const taskNameLabel = "com.docker.swarm.task.name";
+const listTimeoutMs = 10_000;
+
+/** A container that really has the name wins. A name that two services claim matches neither. */
+export async function findNamedContainer(name: string, modules: Modules): Promise<NamedContainer | undefined> {
+  const { node } = modules;
+  const state = node.state();
+  if (state.local !== "active") return undefined;
+  const view = (node.control() ?? node.localControl())?.view;
+  const task = view && taskNamed(view, name);
+  const containerId = view ? task?.status?.container?.containerId : await localContainerNamed(name, modules);
+  if (!containerId) return undefined;
+  const isTaken = (await list({ name: [name] }, modules)).some(({ Names }) => Names?.includes(`/${name}`));
+  return isTaken ? undefined : { containerId, isLocal: !task || task.nodeId === state.nodeId, ...(task && { task }) };
+}
+
+function taskNamed(view: View, name: string): Task | undefined {
+  const slots = [1, Number(/\d+$/.exec(name)?.[0])];
+  const claims = [...view.table("service").all()].flatMap((service) => {
+    const labels = specOf(view, service).task?.container?.labels;
+    return slots.some((slot) => containerNameOf(labels, slot) === name) ? { id: service.id, labels } : [];
+  });
+  const [only] = claims;
+  if (only === undefined || claims.length > 1) return undefined;
+  const rank = (task: Task) =>
+    stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.STARTING ? 1 + Number(isWanted(task)) : 0;
+  return [...view.table("task").by("service", only.id)]
+    .filter(({ slot, status }) => status?.container?.containerId && containerNameOf(only.labels, slot) === name)
+    .sort((a, b) => rank(b) - rank(a) || createdAtMs(b) - createdAtMs(a))[0];
+}
+
+async function localContainerNamed(name: string, modules: Modules): Promise<string | undefined> {
+  const found = (await listTasks(modules)).filter(({ Labels }) => composeNameOf(Labels) === name);
+  if (new Set(found.map(({ Labels }) => Labels?.["com.docker.swarm.service.name"])).size > 1) return undefined;
+  return (found.find(({ State }) => State === "running") ?? found[0])?.Id;
+}
+
+/** Adds the engine's names of the tasks that a `name` filter selects. Of a pattern, only ^ and $ are understood. */
+export async function engineNameFilter(values: readonly string[], modules: Modules): Promise<readonly string[]> {
+  const texts = values.map((value) => value.replace(/^\^\/?\??/, "/"));
+  const names = (await listTasks(modules)).flatMap(({ Labels }) =>
+    texts.some((text) => `/${composeNameOf(Labels)}$`.includes(text)) ? (Labels?.[taskNameLabel] ?? []) : [],
+  );
+  return [...values, ...names];
+}
+
+/** Changes the engine's list or inspection of containers. In a list, the task's name stays as a second name. */
+export function withComposeNames(text: string): string {
+  if (!text.includes(composeServiceLabel) || !text.includes(taskNameLabel)) return text;
+  const containers = [JSON.parse(text)].flat() as readonly { Labels?: Labels; Config?: { Labels?: Labels } }[];
+  const names = new Map(
+    containers.map(({ Config, Labels = Config?.Labels }) => [Labels?.[taskNameLabel], composeNameOf(Labels)]),
+  );
+  return text.replace(/("Name":|"Names":\[)"\/([\w.-]+)"/g, (whole, key: string, own: string) => {
+    const name = names.get(own);
+    return name === undefined ? whole : `${key}${JSON.stringify(`/${name}`)}${key.endsWith("[") ? `,"/${own}"` : ""}`;
+  });
+}
+
+function composeNameOf(labels: Labels): string | undefined {
+  return containerNameOf(labels, Number(labels?.[taskNameLabel]?.split(".").at(-2)) || 1);
+}
+
+const listTasks = (modules: Modules) => list({ label: [taskNameLabel, composeServiceLabel] }, modules);
+
+/** Empty if the engine fails, which the client's own request then reports. */
+function list(filters: object, modules: Modules): Promise<readonly Listed[]> {
+  const query = new URLSearchParams({ all: "1", filters: JSON.stringify(filters) }).toString();
+  return withinEngineLimit(modules, listTimeoutMs, async (signal) => {
+    const rows: unknown = JSON.parse(
+      (await fetchText(modules.engine, { method: "GET", path: "/containers/json", query, signal })).text,
+    );
+    return Array.isArray(rows) ? (rows as Listed[]) : [];
+  }).catch(() => []);
+}
