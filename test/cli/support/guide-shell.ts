@@ -37,7 +37,7 @@ export function shellOf(cluster: SimCluster, composeFile: string) {
       .replace(/^stack (deploy|plan)/, "$& --resolve-image=never")
       .replace(/\bh([123])\b/g, (_, number) => simulatedNames[number - 1] ?? "");
     const { exit, out } = await skep(splitCommand(typed), {
-      files: /^stack (deploy|plan|config)/.test(line) ? files : {},
+      files: /^(compose|stack (deploy|plan|config))/.test(line) ? files : {},
       env: name ? { [name]: value } : {},
       stdin,
       isMerged: true,
