@@ -25,7 +25,8 @@ const steps = (...services: Partial<Service>[]) => services.map((service) => pla
 const laptop = (service: Partial<Service>, files = {}) => ({ ...plainProject(service), isFromLaptop: true, files });
 const bySkep: Seen = ["container", "kept", "new"];
 const byCompose: Seen = ["container", "new", "kept"];
-const newBuild = (keys = {}) => steps({ image: "moving", keys }, { image: "moving", build: 2, keys });
+const always = { keys: { pull_policy: "always" } };
+const after = (line: string) => [{ ...plainProject({}), commands: [line] }];
 const conf = { mounts: { "/etc/app": { type: "bind", source: "./conf" } }, keys: { user: "7:8" } } as const;
 const page = (text: string) => ({ ...plainProject({ keys: { configs: ["page"] } }), page: text });
 const token = steps({ keys: { secrets: ["token"] } });
@@ -38,32 +39,16 @@ const needing = (restart: boolean) => [
 /** What differs, the allowed situation, and the changes that each make it a fault. */
 const cases: readonly (readonly [string, Situation, ...Partial<Situation>[]])[] = [
   [
-    "a new build of a tag",
-    { history: newBuild(), seen: ["variable BUILD", "1", "2"] },
-    { history: newBuild({ pull_policy: "missing" }) },
-    { seen: ["variable BUILD", "2", "1"] },
-  ],
-  [
-    "a restart for a new build",
-    { history: newBuild(), seen: bySkep },
-    { history: newBuild({ pull_policy: "missing" }) },
-    { history: steps({ image: "moving" }, { image: "moving" }) },
-  ],
-  [
-    "a restart for the first look-up",
-    { history: steps({ keys: { pull_policy: "missing" } }, {}), seen: bySkep },
-    { history: steps({}, { keys: { pull_policy: "missing" } }) },
+    "a restart for the first lookup",
+    { history: steps({}, always), seen: bySkep },
+    { history: steps(always, always) },
+    { history: steps({}, {}) },
+    { history: steps({ image: "moving" }, { ...always, image: "moving" }) },
   ],
   [
     "a number without quotes",
     { history: steps({ environment: { A: bare("1.10") } }), seen: ["variable A", "1.1", "1.10"] },
     { seen: ["variable A", "1.10", "1.1"] },
-  ],
-  [
-    "Compose's name of a container",
-    { history: steps({}), seen: ["name shop-web-1", "service 0", ""] },
-    { seen: ["name web", "service 0", ""] },
-    { seen: ["name shop-web-1", "service 0", "service 1"] },
   ],
   [
     "the search domain",
@@ -117,12 +102,6 @@ const cases: readonly (readonly [string, Situation, ...Partial<Situation>[]])[] 
     { history: [{ ...plainProject(conf), files: { "conf/a": "" } }] },
   ],
   [
-    "a loss where the image has files",
-    { history: steps({ image: "site:1" }), seen: ["file /var/www/step0-by0", "-rw-r--r-- 0:0", undefined] },
-    { history: steps(store), seen: ["file /var/lib/store/step0-by0", "-rw-r--r-- 0:0", undefined] },
-    { seen: ["file /var/www/index.html", "-rw-r--r-- 0:0", undefined] },
-  ],
-  [
     "files that follow into a named volume",
     { history: steps(store, namedStore), seen: ["content /var/lib/store/step0-by0", undefined, "written"] },
     { history: steps(namedStore, namedStore) },
@@ -141,6 +120,7 @@ const cases: readonly (readonly [string, Situation, ...Partial<Situation>[]])[] 
     "a task that stays",
     { history: needing(true), seen: byCompose, replaced: [] },
     { replaced: [1] },
+    { history: after("compose up -d --force-recreate") },
     { history: steps({}, { keys: { labels: ["a"] } }) },
   ],
   [
@@ -164,9 +144,9 @@ const cases: readonly (readonly [string, Situation, ...Partial<Situation>[]])[] 
     { history: steps(conf, {}) },
   ],
   [
-    "a task that still stops",
-    { history: steps({}, { name: "other" }), seen: ["leftovers", "stopped", "stopping"] },
-    { history: steps({}, {}) },
+    "the tmpfs after `restart`",
+    { history: after("compose restart web >&2"), seen: ["file /scratch", "drwxr-xr-x 0:0", "drwxrwxrwt 0:0"] },
+    { history: after("compose restart db >&2") },
   ],
 ];
 
@@ -180,7 +160,8 @@ test.each(cases.map(([name, allowed, ...bugs]) => ({ name, allowed, bugs })))(
 
 test("each allowed difference names a row of the guide", () => {
   const guide = readFileSync("docs/guides/from-compose.md", "utf8");
-  const [, table = ""] = /## Keys that differ\n(.*?)\n## /s.exec(guide) ?? [];
+  const [, table = ""] = /## Differences from Docker Compose\n(.*?)\n## /s.exec(guide) ?? [];
   const rows = [...table.matchAll(/^\| (.+?) \|/gm)].map(([, first]) => first);
   expect(allowances.map(({ row }) => row).filter((row) => !rows.includes(row))).toEqual([]);
+  expect(rows.slice(1).length).toBeLessThanOrEqual(10);
 });

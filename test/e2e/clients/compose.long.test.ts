@@ -9,5 +9,8 @@ if (!/^\d+(\.\.\d+)?$/.test(asked)) throw new Error(`SKEP_COMPOSE_SEEDS must be 
 const [first = 1, last = first] = asked.split("..").map(Number);
 
 onRealHosts(...needs(["docker-compose-2", "git"], "Skep beside Docker Compose"), () => {
-  testSeeds(Array.from({ length: last - first + 1 }, (_, at) => first + at));
+  testSeeds(
+    Array.from({ length: last - first + 1 }, (_, at) => first + at),
+    5,
+  );
 });

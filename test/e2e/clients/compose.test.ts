@@ -2,13 +2,23 @@
 
 import { test } from "vitest";
 import { needs } from "../../support/programs.js";
+import { checksOf } from "../support/compose/commands.js";
 import { compare } from "../support/compose/compare.js";
-import { plainProject } from "../support/compose/project.js";
+import { plainProject, plainService } from "../support/compose/project.js";
 import { testSeeds } from "../support/compose/seeds.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
 onRealHosts(...needs(["docker-compose-2", "git"], "Skep beside Docker Compose"), () => {
-  const hosts = testSeeds([1, 2, 3]);
+  const hosts = testSeeds([1, 3], 2);
+
+  test.concurrent("run, cp and docker exec work as under Compose", async ({ expect }) => {
+    const project = { ...plainProject({ image: "entry:1" }), name: "tools", files: { "conf/a": "one\n" } };
+    const { cp, byName } = checksOf(project, plainService({}));
+    const commands = ["compose run --rm --entrypoint id web", ...project.commands, ...cp, ...byName];
+    const { faults, report } = await compare(hosts(), [{ project: { ...project, commands }, edits: [] }]);
+    expect(faults, report).toEqual([]);
+    expect(report).toMatch(/uid=1000.*copy\/a 644 4.*exit 5/s);
+  });
 
   test.concurrent("finds a planted bug that hands no unnamed volume to the next task", async ({ expect }) => {
     const story = ["store:1", "store:2"].map((image) => ({ project: plainProject({ image }), edits: [] }));

@@ -1,12 +1,12 @@
 // Runs the steps of a story with Docker Compose and with Skep, and compares the containers after each step.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../eventually.js";
 import type { Hosts } from "../hosts.js";
+import type { Result } from "../process.js";
 import { type Difference, type Explained, explain } from "./differences.js";
 import { publish } from "./images.js";
 import { filesOf, movingTag, type Project } from "./project.js";
-import { composeSide, editFiles, type Side, skepSide } from "./sides.js";
+import { composeSide, containersOf, editFiles, type Side, skepSide } from "./sides.js";
 import type { Step } from "./story.js";
 import { type Facts, type View, viewOf } from "./view.js";
 
@@ -42,16 +42,23 @@ export async function compare(hosts: Hosts, story: readonly Step[], plant = (eac
       editFiles(sides[0], step === 0 ? {} : filesOf(last), filesOf(project));
       editFiles(sides[1], step === 0 ? {} : filesOf(plant(last)), filesOf(plant(project)));
       last = project;
-      const [compose, skep] = await Promise.all([sides[0].up(project), sides[1].up(project)]);
+      const [compose, skep] = await Promise.all([sides[0].run(project), sides[1].run(project)]);
       const history = projects.slice(0, step + 1);
-      outcome.report += reportOf(story, step, skep.stdout + skep.stderr);
-      if (compose.code !== 0) throw new Error(`Compose has failed: ${compose.stderr}\n${outcome.report}`);
+      outcome.report += reportOf(
+        story,
+        step,
+        `${transcript(project, skep)}--- Docker Compose\n${transcript(project, compose)}`,
+      );
+      const isUp = (results: readonly Result[]) => results[project.commands.findIndex(isMainUp)]?.code === 0;
+      if (!isUp(compose)) throw new Error("Compose has failed");
       const before = views;
       const earlier = explained;
       const isNew = (id: number) => views[1]?.get(id)?.start !== before[1]?.get(id)?.start;
-      const ofDeploy = await differencesOfDeploy(sides[1], project, skep.code);
+      const ofDeploy = isUp(skep)
+        ? differencesOfCommands(project, compose, skep)
+        : [{ service: project.services[0]?.id ?? 0, fact: "exit", compose: "0", skep: "1" }];
       explained = explain(ofDeploy, { history, earlier, isNew });
-      for (let looks = 1; skep.code === 0; looks++) {
+      for (let looks = 1; isUp(skep); looks++) {
         views = await Promise.all(sides.map((side) => viewsOf(side, history)));
         explained = explain([...ofDeploy, ...differencesOf(project, views, before)], { history, earlier, isNew });
         if (looks === looksMax || explained.every(({ fact, row }) => row || !fact.startsWith("name "))) break;
@@ -59,9 +66,11 @@ export async function compare(hosts: Hosts, story: readonly Step[], plant = (eac
       }
       outcome.rows.push(...explained.flatMap(({ row }) => row ?? []));
       outcome.faults = explained.filter(({ row }) => row === undefined);
-      if (outcome.faults.length > 0 || skep.code !== 0) break;
+      if (outcome.faults.length > 0 || !isUp(skep)) break;
       for (const view of views[0]?.values() ?? []) outcome.facts += Object.keys(view.facts).length;
     }
+  } catch (error) {
+    throw new Error(`${String(error)}\n${outcome.report}`, { cause: error });
   } finally {
     await Promise.all(sides.map((side) => side.down(last)));
   }
@@ -75,32 +84,39 @@ function reportOf(story: readonly Step[], step: number, output: string): string 
   return [
     `=== step ${step} of ${project.name}${project.isFromLaptop ? ", from a laptop" : ""}: ${edits.join(", ")}`,
     ...files.map(([path, text]) => `--- ${path}\n${text.trimEnd()}`),
-    `--- skep stack deploy\n${output}`,
+    `--- Skep\n${output}`,
   ].join("\n");
 }
 
-/** Compose has exited with 0, and has stopped the removed services. This waits until Skep has stopped them too. */
-async function differencesOfDeploy(side: Side, project: Project, code: number): Promise<readonly Difference[]> {
-  const service = project.services[0]?.id ?? 0;
-  if (code !== 0) return [{ service, fact: "exit", compose: "0", skep: `${code}` }];
-  const isTidy = async () => (await side.containers(project)).length <= project.services.length;
-  if (await isTidy()) return [];
-  await eventually(isTidy, { what: `the old tasks of ${project.name} stop`, withinMs: 120_000, everyMs: 500 });
-  return [{ service, fact: "leftovers", compose: "stopped", skep: "stopping" }];
+const isMainUp = (line: string): boolean => /^compose up .*--remove-orphans/.test(line);
+
+function transcript({ commands }: Project, results: readonly Result[]): string {
+  return results.map(({ code, stdout, stderr }, at) => `$ ${commands[at]}\n${stderr}${stdout}exit ${code}\n`).join("");
+}
+
+function differencesOfCommands(
+  { commands, services }: Project,
+  ...sides: readonly (readonly Result[])[]
+): readonly Difference[] {
+  return commands.flatMap((line, at) => {
+    const [compose, skep] = sides.map((results) => `${results[at]?.stdout}exit ${results[at]?.code}`);
+    return compose === skep ? [] : { service: services[0]?.id ?? 0, fact: `line ${line}`, compose, skep };
+  });
 }
 
 async function viewsOf(side: Side, history: readonly Project[]): Promise<Views> {
   const project = history.at(-1) as Project;
-  const containers = await side.containers(project);
-  const running = containers.map(([name]) => name);
+  const containers = await containersOf(side, project);
+  const running = containers.map(({ service }) => service);
   const wanted = project.services.map(({ name }) => name);
   if (running.sort().join() !== wanted.sort().join())
-    throw new Error(`${project.name} on ${side.host.name} runs ${running.join()} instead of ${wanted.join()}`);
-  const ids = new Map(containers);
+    throw new Error(`${project.name} on ${side.hosts[0]?.name} runs ${running.join()} instead of ${wanted.join()}`);
+  const [host, ...others] = new Set(containers.map((each) => each.host));
+  if (host === undefined || others.length > 0) throw new Error(`${project.name} does not run on one node`);
+  const ids = new Map(containers.map(({ service, id }) => [service, id]));
   const question = { step: history.length - 1, names: [...new Set(history.flatMap(namesOf))] };
   const views = project.services.map(
-    async (service) =>
-      [service.id, await viewOf(side.host, ids.get(service.name) ?? "", { service, ...question })] as const,
+    async (service) => [service.id, await viewOf(host, ids.get(service.name) ?? "", { service, ...question })] as const,
   );
   return new Map(await Promise.all(views));
 }

@@ -1,7 +1,6 @@
 // The differences between Docker Compose and Skep that `docs/guides/from-compose.md` states. Every other one is a fault.
 
 import { isDeepStrictEqual } from "node:util";
-import { filledFolders } from "./images.js";
 import { bare, type Payload, type Project, payloadsOf, type Service, unnamedVolumes } from "./project.js";
 
 export interface Difference {
@@ -75,22 +74,12 @@ function caseOf(difference: Difference, all: readonly Difference[], circumstance
 export const allowances: readonly { readonly row: string; readonly allows: (one: Case) => boolean }[] = [
   {
     row: "`image`",
-    allows({ fact, skep, onlyReplacedBy, service, all }) {
-      if (service.image !== "moving" || service.keys["pull_policy"] !== undefined) return false;
-      const hasNewerBuild = all.some((each) => each.service === service.id && each.fact === "variable BUILD");
-      return fact === "variable BUILD" ? skep === `${service.build}` : onlyReplacedBy === "Skep" && hasNewerBuild;
-    },
-  },
-  {
-    row: "`image`",
-    // The tag has returned to the build that Compose still runs.
-    allows: ({ onlyReplacedBy, service, oldService }) =>
-      onlyReplacedBy === "Skep" && service.keys["pull_policy"] === undefined && service.build !== oldService.build,
-  },
-  {
-    row: "`image`",
-    allows: ({ onlyReplacedBy, service, oldService }) =>
-      onlyReplacedBy === "Skep" && looksUp(service) && !looksUp(oldService),
+    // The nodes already had these images, so their first lookup adds a digest.
+    allows: ({ onlyReplacedBy, service, project, oldProject, oldService }) =>
+      onlyReplacedBy === "Skep" &&
+      service.image !== "moving" &&
+      looksUp(project, service) &&
+      !looksUp(oldProject, oldService),
   },
   {
     row: "a number in `environment`",
@@ -98,12 +87,7 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
       kind === "variable" && service.environment[subject] === bare(skep) && compose === rewritten[skep],
   },
   {
-    row: "`container_name`, `links`",
-    allows: ({ kind, subject, skep, project }) =>
-      kind === "name" && skep === "" && project.services.some(({ name }) => subject === `${project.name}-${name}-1`),
-  },
-  {
-    row: "`dns_search`",
+    row: "`networks`",
     allows: ({ fact, compose = "search", skep }) =>
       fact === "search" && skep === compose.replace("search", "search skep.internal"),
   },
@@ -159,21 +143,7 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
       ),
   },
   {
-    row: "a removed service",
-    allows: ({ fact, project, oldProject }) =>
-      fact === "leftovers" &&
-      oldProject.services.some(({ name }) => project.services.every((each) => each.name !== name)),
-  },
-  {
-    row: "a volume without a name",
-    allows: ({ subject, skep, service, isNew }) =>
-      isWritten(subject) &&
-      skep === undefined &&
-      isNew(service.id) &&
-      unnamedVolumes(service).some((path) => filledFolders.includes(path) && isIn(subject, path)),
-  },
-  {
-    row: "a volume without a name",
+    row: "anonymous volumes",
     allows({ subject, compose, history }) {
       const writers = history.flatMap(({ services }, step) =>
         services.filter(({ id }) => subject.endsWith(`/step${step}-by${id}`)),
@@ -182,7 +152,7 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
     },
   },
   {
-    row: "a volume without a name",
+    row: "anonymous volumes",
     allows({ subject, compose, service, history }) {
       const once = history.flatMap(({ services }) =>
         services.filter(({ id }) => id === service.id).flatMap(unnamedVolumes),
@@ -192,22 +162,25 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
     },
   },
   {
-    row: "a changed key",
-    allows: ({ onlyReplacedBy, service, oldService, isNew }) =>
+    row: "restarts",
+    allows: ({ onlyReplacedBy, service, oldService, isNew, project }) =>
       onlyReplacedBy === "Compose" &&
+      !isRestarted(project, service) &&
       // All other keys of a container are facts, so a stale container would differ in them.
       ["labels", "healthcheck"].every((key) => isDeepStrictEqual(service.keys[key], oldService.keys[key])) &&
       !restartsWith(service).some(isNew),
   },
   {
-    row: "a changed key",
+    row: "restarts",
     allows: ({ onlyReplacedBy, service, isNew }) => onlyReplacedBy === "Skep" && restartsWith(service).some(isNew),
   },
   {
-    row: "a changed key",
+    row: "restarts",
     // Compose starts the old container again, whose tmpfs then gets the mode of its mount point.
-    allows: ({ fact, compose = "", service, isNew }) =>
-      fact === "file /scratch" && compose.startsWith("drwxr-xr-x") && restartsWith(service).some(isNew),
+    allows: ({ fact, compose = "", service, isNew, project }) =>
+      fact === "file /scratch" &&
+      compose.startsWith("drwxr-xr-x") &&
+      (restartsWith(service).some(isNew) || isRestarted(project, service)),
   },
 ];
 
@@ -225,7 +198,16 @@ const isIn = (path: string, folder: string): boolean => `${path}/`.startsWith(`$
 /** Whether a container has written this file. */
 const isWritten = (path: string): boolean => /\/step\d+-by\d+$/.test(path);
 
-const looksUp = ({ keys }: Service): boolean => (keys["pull_policy"] ?? "always") === "always";
+const looksUp = ({ commands }: Project, { keys }: Service): boolean =>
+  keys["pull_policy"] === "always" || commands.some((line) => line.includes("pull"));
+
+/** Whether a command of the step stops or replaces the service's container, whatever the file says. */
+const isRestarted = ({ commands }: Project, { name }: Service): boolean =>
+  commands.some(
+    (line) =>
+      /force-recreate|down --|stop >/.test(line) ||
+      [`stop ${name} `, `restart ${name} `].some((text) => line.includes(text)),
+  );
 
 const restartsWith = ({ needs }: Service): readonly number[] =>
   Object.entries(needs).flatMap(([id, { restart }]) => (restart ? [Number(id)] : []));

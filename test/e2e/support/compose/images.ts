@@ -1,4 +1,4 @@
-// Small images with the habits of real images, in a registry that both hosts reach.
+// Small images with the habits of real images, in a registry that all hosts reach.
 
 import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -58,7 +58,7 @@ export const images: readonly Image[] = Object.entries(habits).map(([name, chang
 
 const folderOf = (hosts: Hosts): string => join(hosts.run.path, "registry");
 
-/** Afterwards the registry and each engine have all images. */
+/** Afterwards the registry and the first two engines have all images. */
 export async function startRegistry(hosts: Hosts): Promise<void> {
   const server = [process.execPath, resolve("test/e2e/support/registry-server.mjs"), "5000", folderOf(hosts), ""];
   for (const host of hosts.all) await host.start(server, join(host.folder, "registry.log"));

@@ -1,6 +1,7 @@
 // A Compose project as values, and the files that a user would write for it.
 
 import { resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { stringify } from "yaml";
 import { declaredVolumes, registry } from "./images.js";
 
@@ -15,6 +16,12 @@ export interface Project {
   readonly shell: Record<string, string>;
   /** The text of the config `page`. */
   page: string;
+  /** The shell lines of this step. */
+  commands: readonly string[];
+  /** Whether the file also has a service that counts its runs and exits. */
+  readonly hasSetup?: boolean;
+  /** Published by the service `door`, which shows a client its address. */
+  readonly port?: number;
 }
 
 export interface Service {
@@ -57,7 +64,15 @@ export function plainService(given: Partial<Service>): Service {
 }
 
 export function plainProject(...services: readonly Partial<Service>[]): Project {
-  return { name: "shop", isFromLaptop: false, services: services.map(plainService), files: {}, shell: {}, page: "" };
+  return {
+    name: "shop",
+    isFromLaptop: false,
+    services: services.map(plainService),
+    files: {},
+    shell: {},
+    page: "",
+    commands: ["compose up -d --remove-orphans >&2"],
+  };
 }
 
 /** Marks a value that the file has without quotes, so that YAML may take it for a number or a flag. */
@@ -73,6 +88,9 @@ export function unnamedVolumes({ image, mounts }: Service): readonly string[] {
   return [...paths].filter((path) => mounts[path]?.source === undefined);
 }
 
+export const failingCheck = { test: "false", interval: "3s", retries: 1 };
+export const isNeverHealthy = ({ keys }: Service): boolean => isDeepStrictEqual(keys["healthcheck"], failingCheck);
+
 /** These keys only make the test quick. */
 const quick = { stop_grace_period: "0s", deploy: { update_config: { monitor: "100ms" } } };
 
@@ -82,9 +100,15 @@ export function filesOf(project: Project): Readonly<Record<string, string>> {
     Object.fromEntries(names.flatMap((name) => (name === undefined ? [] : [[name, null]])));
   const mounts = services.flatMap((service) => Object.values(service.mounts));
   const main = {
-    services: Object.fromEntries(services.map((service) => [service.name, serviceKeys(project, service)])),
+    services: {
+      ...Object.fromEntries(services.map((service) => [service.name, serviceKeys(project, service)])),
+      ...helpersOf(project),
+    },
     networks: named(services.flatMap(({ networks }) => Object.keys(networks))),
-    volumes: named(mounts.map(({ type, source }) => (type === "volume" ? source : undefined))),
+    volumes: named([
+      ...mounts.map(({ type, source }) => (type === "volume" ? source : undefined)),
+      project.hasSetup ? "runs" : undefined,
+    ]),
     secrets: used(project, { token: { file: "./token.txt" }, password: { environment: "PASSWORD" } }),
     configs: used(project, { settings: { file: "settings.ini" }, page: { content: project.page } }),
   };
@@ -94,6 +118,15 @@ export function filesOf(project: Project): Readonly<Record<string, string>> {
     ...project.files,
     "compose.yaml": `x-quick: &quick ${JSON.stringify(quick)}\n${yamlOf(withoutEmpty(main))}`,
     ...(overridden.length > 0 && { "compose.override.yaml": yamlOf({ services: override }) }),
+  };
+}
+
+function helpersOf({ hasSetup, port }: Project): Record<string, unknown> {
+  const base = { ...quick, image: `${registry}/app:1` };
+  const door = "sh -c 'echo open >&2; exec nc -ll -p 7001 -e /bin/netstat -tn'";
+  return {
+    ...(hasSetup && { setup: { ...base, command: "sh -c 'echo run >> /seed/runs'", volumes: ["runs:/seed"] } }),
+    ...(port && { door: { ...base, command: door, profiles: ["door"], ports: [`${port}:7001`] } }),
   };
 }
 

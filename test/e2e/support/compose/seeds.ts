@@ -1,4 +1,4 @@
-// The tests that compare seeds with Docker Compose. All seeds of a file share two hosts, and run side by side.
+// The tests that compare seeds with Docker Compose. All seeds of a file share their hosts, and run side by side.
 
 import { afterAll, beforeAll, test } from "vitest";
 import { type Hosts, startHosts } from "../hosts.js";
@@ -7,13 +7,13 @@ import { prepareSides } from "./sides.js";
 import { storyOf } from "./story.js";
 
 /** Adds a test for each seed to the present `describe`. Returns the hosts for further tests. */
-export function testSeeds(seeds: readonly number[]): () => Hosts {
+export function testSeeds(seeds: readonly number[], hostCount: 2 | 5): () => Hosts {
   let hosts: Hosts;
   const rows = new Map<string, number>();
   let facts = 0;
 
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [] });
+    hosts = await startHosts(hostCount, { images: [] });
     await prepareSides(hosts);
   });
   afterAll(async () => {

@@ -1,24 +1,26 @@
-// Two hosts: Docker Compose runs a project on the first, and Skep runs it on the second.
+// Docker Compose runs a project on the first host, and Skep runs it on the second. Any further hosts form another swarm,
+// which gets the projects from a laptop.
 
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { shellQuote } from "../../../../src/base/index.js";
 import { programPath } from "../../../support/programs.js";
 import { skepProgram } from "../daemon.js";
 import type { Host } from "../host.js";
 import type { Hosts } from "../hosts.js";
 import { type Result, run } from "../process.js";
+import { join as joinSwarm } from "../swarm.js";
 import { startRegistry } from "./images.js";
 import type { Project } from "./project.js";
 
 export interface Side {
-  /** The host of the containers. */
-  readonly host: Host;
+  /** The hosts of the containers. */
+  readonly hosts: readonly Host[];
   /** Where this process finds the project's files. */
   readonly folder: string;
-  up(project: Project): Promise<Result>;
-  down(project: Project): Promise<Result>;
-  /** The running containers, each with the name of its service in the file. */
-  containers(project: Project): Promise<readonly (readonly [string, string])[]>;
+  /** Runs the step's lines in a shell that has `compose` and `docker`. */
+  run(project: Project): Promise<readonly Result[]>;
+  down(project: Project): Promise<unknown>;
 }
 
 /** A name server that knows no name. Without it, an engine lets each unknown name wait for seconds. */
@@ -27,74 +29,85 @@ const nameServer = `const socket = require("node:dgram").createSocket("udp4").on
   socket.send(query, port, address);
 }).bind(53, "127.0.0.1")`;
 
-/** Only the first host sees files in this folder, so that host is the laptop. */
+/** Each host has its own files in this folder. The first host is the laptop. */
 const laptopFolder = (hosts: Hosts): string => join(hosts.run.path, "laptop");
+const removal = "compose --profile '*' down --volumes --remove-orphans";
 
 export async function prepareSides(hosts: Hosts): Promise<void> {
-  const first = hosts.host(1);
-  const second = hosts.host(2);
-  for (const host of hosts.all) await host.start([process.execPath, "-e", nameServer], join(host.folder, "names.log"));
-  for (const folder of [laptopFolder(hosts), join(first.folder, "laptop")]) mkdirSync(folder);
-  await first.exec(["mount", "--bind", join(first.folder, "laptop"), laptopFolder(hosts)]);
-  // In a session of its own, the daemon does not share its processor time with the commands of all seeds.
-  await Promise.all([startRegistry(hosts), second.startDaemon({ before: ["setsid"] })]);
-  await second.skep(["swarm", "init", "--advertise-addr", second.address]);
+  mkdirSync(laptopFolder(hosts));
+  for (const host of hosts.all) {
+    await host.start([process.execPath, "-e", nameServer], join(host.folder, "names.log"));
+    mkdirSync(join(host.folder, "laptop"));
+    await host.exec(["mount", "--bind", join(host.folder, "laptop"), laptopFolder(hosts)]);
+  }
+  // In a session of its own, a daemon does not share its processor time with the commands of all seeds.
+  await Promise.all([
+    startRegistry(hosts),
+    ...hosts.all.slice(1).map((host) => host.startDaemon({ before: ["setsid"] })),
+  ]);
+  for (const host of hosts.all.slice(1, 3)) await host.skep(["swarm", "init", "--advertise-addr", host.address]);
+  for (const host of hosts.all.slice(3)) await joinSwarm(host, hosts.host(3), "worker");
 }
 
-function runIn(host: Host, folder: string, command: readonly string[], env: Record<string, string>): Promise<Result> {
-  return host.exec(["env", "-C", folder, ...command], { env, mayFail: true, timeoutMs: 300_000 });
+function shellOn(machine: Host, folder: string, program: readonly string[], env: Record<string, string>) {
+  const prelude = `cd ${shellQuote(folder)}; compose() { ${program.map(shellQuote).join(" ")} "$@"; }`;
+  return async ({ shell }: Project, lines: readonly string[]): Promise<readonly Result[]> => {
+    const options = { env: { ...shell, ...env, CLIENT: machine.address }, mayFail: true, timeoutMs: 300_000 };
+    const results: Result[] = [];
+    for (const line of lines) results.push(await machine.exec(["sh", "-c", `${prelude}; ${line}`], options));
+    return results;
+  };
 }
 
 export function composeSide(hosts: Hosts, { name }: Project): Side {
   const host = hosts.host(1);
   const folder = join(host.folder, "projects", name);
-  const compose = ({ shell }: Project, ...words: string[]) =>
-    runIn(host, folder, [programPath("docker-compose-2"), "--progress", "plain", ...words], {
-      ...shell,
-      DOCKER_HOST: `unix://${host.engine.socketPath}`,
-    });
+  const env = { DOCKER_HOST: `unix://${host.engine.socketPath}`, SERVER: host.address };
+  const shell = shellOn(host, folder, [programPath("docker-compose-2"), "--progress", "plain"], env);
   return {
-    host,
+    hosts: [host],
     folder,
-    up: (project) => compose(project, "up", "--detach", "--remove-orphans"),
+    run: (project) => shell(project, project.commands),
     async down(project) {
-      const result = await compose(project, "down", "--volumes", "--remove-orphans");
+      await shell(project, [removal]);
       // Compose leaves the networks that the file no longer has, and an engine has only 30 of them.
       for (const network of ["default", "back"]) await host.engine.http.delete(`/networks/${name}_${network}`);
-      return result;
     },
-    containers: async () =>
-      (await host.containers([`com.docker.compose.project=${name}`])).map(({ id, labels }) => [
-        labels["com.docker.compose.service"] ?? "",
-        id,
-      ]),
   };
 }
 
 export function skepSide(hosts: Hosts, { name, isFromLaptop }: Project): Side {
-  const host = hosts.host(2);
+  const nodes = isFromLaptop && hosts.all.length > 2 ? hosts.all.slice(2) : [hosts.host(2)];
+  const host = nodes[0] as Host;
   const folder = isFromLaptop ? join(hosts.host(1).folder, "laptop", name) : join(host.folder, "projects", name);
   const [machine, seenAs] = isFromLaptop ? [hosts.host(1), join(laptopFolder(hosts), name)] : [host, folder];
-  const skep = ({ shell }: Project, ...words: string[]) =>
-    runIn(machine, seenAs, [...skepProgram, "stack", ...words, name], {
-      ...shell,
-      SKEP_HOST: `unix://${host.daemon.socketPath}`,
-    });
+  const socket = `unix://${host.daemon.socketPath}`;
+  const shell = shellOn(machine, seenAs, [...skepProgram, "compose"], {
+    SKEP_HOST: socket,
+    DOCKER_HOST: socket,
+    SERVER: host.address,
+  });
   return {
-    host,
+    hosts: nodes,
     folder,
-    async up(project) {
+    async run(project) {
       if (isFromLaptop) await run(["sh", "-ec", 'cd "$0"; git init -q --template=; git add -A', folder]);
-      return await skep(project, "deploy", "--prune");
+      return await shell(project, project.commands);
     },
-    down: (project) => skep(project, "rm", "--volumes"),
-    containers: async ({ services }) =>
-      (await host.containers([`com.docker.stack.namespace=${name}`])).map(({ id, labels }) => {
-        const inSwarm = labels["com.docker.swarm.service.name"] ?? "";
-        const service = services.find((each) => `${name}_${each.name.replace(".", "-")}` === inSwarm);
-        return [service?.name ?? inSwarm, id];
-      }),
+    down: (project) => shell(project, [removal]),
   };
+}
+
+/** The running containers, found by Compose's labels on both sides. */
+export async function containersOf({ hosts }: Side, { name }: Project) {
+  const lists = hosts.map(async (host) =>
+    (await host.containers([`com.docker.compose.project=${name}`])).map(({ id, labels }) => ({
+      host,
+      id,
+      service: labels["com.docker.compose.service"],
+    })),
+  );
+  return (await Promise.all(lists)).flat();
 }
 
 type Files = Readonly<Record<string, string>>;

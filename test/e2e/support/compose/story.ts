@@ -1,9 +1,12 @@
 // Draws a project and a few edits from a seed. The first project is an empty one after many edits.
 
 import { SeededRandom } from "../../../../src/sim/random.js";
+import { drawCommands } from "./commands.js";
 import { declaredVolumes, imageNames } from "./images.js";
 import {
   bare,
+  failingCheck,
+  isNeverHealthy,
   type Mount,
   type Project,
   payloadsOf,
@@ -23,20 +26,25 @@ export function storyOf(seed: number): readonly Step[] {
   const random = new SeededRandom(seed);
   const project: Project = {
     name: `s${seed}`,
-    isFromLaptop: random.chance(0.35),
+    isFromLaptop: random.chance(0.5),
     services: [],
     files: {},
     shell: { FROM_SHELL: "shell", PASSWORD: "first", EMPTY: "" },
     page: "Hello",
+    commands: [],
+    hasSetup: random.chance(0.12),
+    port: 10_000 + (seed % 10_000),
   };
   const draw = new Draw(random, project);
   for (const path of Object.keys(contents)) project.files[path] = draw.content(path);
   for (let count = draw.one([1, 1, 1, 2, 2]); count > 0; count--) draw.addService();
   for (const service of project.services) draw.furnish(service);
+  project.commands = drawCommands(project, true, random);
   const steps: Step[] = [{ project: structuredClone(project), edits: [] }];
   for (let count = draw.one([1, 1, 1, 2]); count > 0; count--) {
     const edits = Array.from({ length: draw.one([1, 2, 3, 3, 4]) }, () => draw.edit());
     keepMounts(project, (steps.at(-1) as Step).project);
+    project.commands = drawCommands(project, false, random);
     steps.push({ project: structuredClone(project), edits });
   }
   return steps;
@@ -57,6 +65,7 @@ const values = [
   ...["C:\\temp\\new", '{"a": [1]}', "postgres://u:p%40ss@db:5432/x?a=1&b=2", "pa$$word", "$$2y$$05$$abc", "5$"],
   ...["${TAG}", "$TAG-x", "${UNSET}", "${UNSET:-fallback}", "${EMPTY:-a}", "${EMPTY-a}", "${TAG:+set}", "${UNSET+set}"],
   ...["${UNSET:-${TAG}}", "${TAG:?needed}", "${FROM_SHELL}/${QUOTED}", "${UNSET:-a b}", "${COMPOSE_PROJECT_NAME}"],
+  ...["{{ .Id }}", "{{.Task.Slot}}"],
   ...["8080", "true", "no", "1.5", "1.10", "0755", "1e3", "-1", "12:30"].map(bare),
 ];
 
@@ -110,6 +119,7 @@ const choices: Readonly<Record<string, readonly unknown[]>> = {
   restart: ["always", "unless-stopped", "on-failure"],
   labels: [{ team: "a" }, ["team=b", "flag"]],
   expose: [["7000"]],
+  healthcheck: [failingCheck],
   init: [true],
   read_only: [true],
   cap_drop: [["ALL"], ["NET_RAW", "CHOWN"]],
@@ -328,8 +338,9 @@ class Draw {
       if (copied.length > 0) for (const key of ["read_only", "user"]) delete service.keys[key];
       if (service.image === "entry:1" && copied.length > 0) service.image = "app:1";
       if (copied.length > 0 && JSON.stringify(service.keys["tmpfs"]) === '["/run"]') delete service.keys["tmpfs"];
-      for (const { id, keys } of services)
-        if (service.needs[id]?.condition === "service_healthy" && !keys["healthcheck"]) delete service.needs[id];
+      for (const other of services)
+        if (!other.keys["healthcheck"] || isNeverHealthy(other))
+          if (service.needs[other.id]?.condition === "service_healthy") delete service.needs[other.id];
     }
   }
 }

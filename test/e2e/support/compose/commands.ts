@@ -1,0 +1,54 @@
+// Draws the shell lines of a step. Both sides run the same lines, and their exit codes and stdout are compared. After the
+// last line, each service has one running container.
+
+import type { SeededRandom } from "../../../../src/sim/random.js";
+import { isNeverHealthy, type Project, type Service, unnamedVolumes } from "./project.js";
+
+export function drawCommands(project: Project, isFirst: boolean, random: SeededRandom): readonly string[] {
+  const one = <T>(items: readonly T[]): T => random.pick(items) as T;
+  const service = one(project.services);
+  const { name } = service;
+  const run = `compose run --rm -e GIVEN=1 --entrypoint sh ${name} -c 'echo $BUILD $GIVEN "$MODE"; id -u; pwd; exit 3'`;
+  const down = "compose down --remove-orphans >&2";
+  const before = isFirst
+    ? [[], [], [], ["compose pull"], [run], [`compose up -d ${name} >&2`, "compose ps --services | sort"]]
+    : [[], [], [], ["compose pull"], ["compose pull", run], [down], ["compose pull", down], ["compose stop >&2"]];
+  const canWait = !project.hasSetup && !project.services.some(isNeverHealthy);
+  const flags = one(["-d", "-d", "-d", "-d", canWait ? "--wait" : "-d", "-d --force-recreate", "-d --pull always"]);
+  const setup = ['while [ "$(compose ps -q setup)" ]; do sleep 1; done', "compose run --rm setup cat /seed/runs"];
+  return [
+    ...one<readonly string[]>(before),
+    `compose up ${flags} --remove-orphans >&2`,
+    ...(project.hasSetup ? setup : one(Object.values(checksOf(project, one(project.services))))),
+  ];
+}
+
+export function checksOf(project: Project, service: Service) {
+  const { name, keys, mounts } = service;
+  const ps = "compose ps -a --format '{{.Name}} {{.Service}} {{.State}}' | sort";
+  const container = (keys["container_name"] as string | undefined) ?? `${project.name}-${name}-1`;
+  const canScale = !keys["container_name"] && Object.keys(mounts).length + unnamedVolumes(service).length === 0;
+  return {
+    exec: [`echo in | compose exec -T -u 0 -w /etc -e A=b ${name} sh -c 'cat; id -u; pwd; echo $A; exit 7'`],
+    byName: [`echo in | docker exec -i ${container} sh -c 'cat; echo $BUILD; exit 5'`],
+    cp: [
+      `compose cp conf ${name}:/var/copy && compose cp ${name}:/var/copy/. copy && find copy -type f | sort | xargs stat -c '%n %a %s'`,
+    ],
+    restart: [`compose restart ${name} >&2`],
+    stop: [`compose stop ${name} >&2`, ps, `compose start ${name} >&2`],
+    config: ["compose config --services | sort"],
+    errors: ["compose up -d nothing", "compose exec nothing true"],
+    scale: canScale
+      ? [`compose up -d --scale ${name}=2 >&2`, ps, `compose up -d --scale ${name}=0 >&2`, "compose up -d >&2"]
+      : [ps],
+    // Only a laptop is a client on another host.
+    address: project.isFromLaptop
+      ? [
+          "compose up --wait door >&2",
+          `sleep 1 | busybox nc $SERVER ${project.port} | grep -o "$CLIENT:"`,
+          "compose logs door",
+          "compose down door >&2",
+        ]
+      : [],
+  };
+}
