@@ -137,6 +137,7 @@ export const additions = {
   "stackLock.origin.auto": 6,
   "release.origin.auto": 6,
   "release.isRequested": 6,
+  "release.unsent": 7,
   stack: 6,
   "stack.previewNodes": 7,
   "stack.removedBy": 7,

@@ -27,6 +27,7 @@ import {
   Stack,
   type StackRequest,
   specOf,
+  staysOnRollback,
 } from "../../manager/control/index.js";
 import { acceptFindings, findingText, stackOf, withDefaults } from "../../model/index.js";
 import { plansService, plansStack } from "../access/deployer-rules.js";
@@ -131,7 +132,8 @@ async function validated<T extends ServiceRequest>(call: LeaderCall, request: T)
   const { view } = call.control;
   const { rollback } = request.options;
   const service = request.service === undefined ? undefined : findService(view, request.service);
-  const spec = (rollback && service && previousSpecOf(view, service)) || request.spec;
+  const targetOf = rollback && service && staysOnRollback(view, service) ? specOf : previousSpecOf;
+  const spec = (rollback && service && targetOf(view, service)) || request.spec;
   const data = await validateServiceData(call, spec, service && specOf(view, service), rollback);
   return { ...request, options: { ...request.options, data } };
 }

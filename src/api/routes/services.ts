@@ -20,6 +20,8 @@ import {
   realNetworkWarnings,
   routeWarnings,
   specOf,
+  staysOnRollback,
+  stayWarning,
   type UpdateOptions,
   unnamedLosses,
   type View,
@@ -170,7 +172,9 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     bindsAuthToRegistry: isDeployer(rights),
     deploySince: deploySinceOf(call, spec),
   };
-  const wanted = options.rollback ? previousSpecOf(control.view, service) : spec;
+  const stays = options.rollback && staysOnRollback(control.view, service);
+  const previous = stays ? stored : previousSpecOf(control.view, service);
+  const wanted = options.rollback ? previous : spec;
   const data = await validateServiceData(call, wanted ?? stored, stored, options.rollback);
   const found = acceptFindings(data.findings);
   await control.services.update(request.id, id, query.version("service"), spec, { ...options, data });
@@ -188,6 +192,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     ...(updated ? unnamedLosses(control.view, stored, specOf(control.view, updated)).map(findingText) : []),
     ignored ?? scheduleNotice(updated),
     staged,
+    stays ? stayWarning(service) : undefined,
     lockedStackWarning(control.view, stackOf(stored), query.get("lock")),
     lostDefaultsWarning(request, spec, stored),
     ...(now ? routeWarnings(control.view, now, stored) : []),

@@ -68,6 +68,7 @@ export type { ServiceEvaluator, ServiceProgress } from "./releases/progress.js";
 export { lockedStackWarning, underLock } from "./releases/releases.js";
 export { Stack } from "./releases/stack.js";
 export { stackStateOf, stackStates } from "./releases/state.js";
+export { staysOnRollback, stayWarning } from "./releases/unsent.js";
 export { previousSpecOf } from "./revisions.js";
 export type { ServiceRequest, StackRequest } from "./services.js";
 export { openRouteWarnings, plannedRouteWarnings, routeWarnings } from "./sites/protection.js";
@@ -78,6 +79,7 @@ export { hasOlderManagers, requireStorableCluster, requireStorableSpec } from ".
 export type { UpdateOptions } from "./update.js";
 export { planConversion } from "./volumes/conversion.js";
 export { NodeFacts } from "./volumes/facts.js";
+export { awaitsFirstStart } from "./volumes/first-start.js";
 export { formerFolderOf } from "./volumes/mounts.js";
 export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
 export { unnamedLosses } from "./volumes/unnamed.js";

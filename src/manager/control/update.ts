@@ -9,6 +9,7 @@ import {
   checkServiceLimits,
   deepEqual,
   isJob,
+  isUpdating,
   keepingStoredReplicas,
   newUpdateStatus,
   notesAfterUpdate,
@@ -36,6 +37,7 @@ import { checkFixedAddresses, checkNetworksExist, withNetworkIds } from "./netwo
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { checkPreviewSpec } from "./previews/rules.js";
+import { staysOnRollback } from "./releases/unsent.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { recordRoutes } from "./sites/protection.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
@@ -143,6 +145,11 @@ export function putSpec(
 }
 
 function rollBack(tx: Transaction, service: Service, now: WallTime): void {
+  if (staysOnRollback(tx, service)) {
+    // This counts as a change, so the next rollback goes further.
+    const updateStatus = isUpdating(service) ? service.updateStatus : undefined;
+    return tx.put("service", { ...service, specVersion: tx.version + 1, updateStatus });
+  }
   const { previousRevision } = service;
   if (previousRevision === undefined) {
     throw rpcError("FailedPrecondition", `service ${service.id} does not have a previous spec`);

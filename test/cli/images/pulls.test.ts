@@ -76,6 +76,48 @@ describe("a mistyped tag", () => {
     expect(running()[0]?.image).toBe(before[0]?.image);
   });
 
+  describe("followed by service rollback", () => {
+    async function afterTwoReleases() {
+      const swarm = await start();
+      await swarm.stack("deploy", db.replace("db:2", "db:1"));
+      await swarm.stack("deploy", db);
+      swarm.fail("reg.test/db:22", texts.unknown);
+      return swarm;
+    }
+
+    test.each([
+      ["the tag", typo],
+      ["a failed pre_start step", `${db.replace("db:2", "db:3")}, pre_start: [{command: [sh, -c, 'exit 1']}]`],
+    ])("keeps the last good release after %s, each time, and a further rollback goes back", async (_, bad) => {
+      const { stack, skep, running } = await afterTwoReleases();
+      const before = running();
+      for (let round = 0; round < 2; round++) {
+        expect((await stack("deploy", bad)).exit).toBe(1);
+        const { exit, err } = await skep("service rollback shop_db");
+        expect([exit, running()]).toEqual([0, before]);
+        expect(err).toContain("stays on its last good revision");
+      }
+      await skep("service rollback shop_db");
+      expect(running()[0]?.image).toContain("db:1");
+    });
+
+    test("goes back as usual once a deploy has succeeded, even without a change", async () => {
+      const { stack, skep, running } = await afterTwoReleases();
+      await stack("deploy", typo);
+      await stack("deploy", db);
+      await skep("service rollback shop_db");
+      expect(running()[0]?.image).toContain("db:1");
+    });
+
+    test("still leaves a revision that has never worked", async () => {
+      const { stack, skep, running } = await afterTwoReleases();
+      await stack("deploy", `${db.replace("db:2", "db:3")}, command: [sh, -c, 'exit 1']`);
+      await stack("deploy", typo);
+      await skep("service rollback shop_db");
+      expect(running()[0]?.image).toContain("db:2");
+    });
+  });
+
   test("gets a warning with --detach, and the task keeps running", async () => {
     const { cluster, stack, fail, running } = await start();
     await stack("deploy", db);

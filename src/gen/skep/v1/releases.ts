@@ -36,7 +36,19 @@ export interface Release {
   /** Why the leader ended the release. */
   readonly error: string;
   /** A user has asked for this rollback. Absent: a failed deploy has. */
-  readonly isRequested?: boolean | undefined;
+  readonly isRequested?:
+    | boolean
+    | undefined;
+  /** Set if the stack's last deploy failed. It counts only on the newest release. */
+  readonly unsent?: UnsentServices | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The services that a failed deploy never sent. */
+export interface UnsentServices {
+  readonly names: readonly string[];
+  /** The store's version when the deploy failed. */
+  readonly version: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -238,6 +250,7 @@ function createBaseRelease(): Release {
     rollbackTo: 0,
     error: "",
     isRequested: undefined,
+    unsent: undefined,
   };
 }
 
@@ -278,6 +291,9 @@ export const Release = {
     }
     if (message.isRequested !== undefined) {
       writer.uint32(5760).bool(message.isRequested);
+    }
+    if (message.unsent !== undefined) {
+      UnsentServices.encode(message.unsent, writer.uint32(5930).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -374,6 +390,13 @@ export const Release = {
 
           message.isRequested = reader.bool();
           continue;
+        case 741:
+          if (tag !== 5930) {
+            break;
+          }
+
+          message.unsent = UnsentServices.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -403,6 +426,67 @@ export const Release = {
     message.rollbackTo = object.rollbackTo ?? 0;
     message.error = object.error ?? "";
     message.isRequested = object.isRequested ?? undefined;
+    message.unsent = (object.unsent !== undefined && object.unsent !== null)
+      ? UnsentServices.fromPartial(object.unsent)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseUnsentServices(): UnsentServices {
+  return { names: [], version: 0 };
+}
+
+export const UnsentServices = {
+  encode(message: UnsentServices, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.version !== 0) {
+      writer.uint32(16).uint64(message.version);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): UnsentServices {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseUnsentServices() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.version = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<UnsentServices>): UnsentServices {
+    return UnsentServices.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UnsentServices>): UnsentServices {
+    const message = createBaseUnsentServices() as any;
+    copyUnknown(object, message);
+    message.names = object.names?.map((e) => e) || [];
+    message.version = object.version ?? 0;
     return message;
   },
 };

@@ -19,6 +19,7 @@ import { planRollback, type RollbackOptions, type RollbackPlan } from "./plan.js
 import { endLock, openRelease, recordWrite } from "./record.js";
 import { Stack } from "./stack.js";
 import { trySteps } from "./steps.js";
+import { recordUnsent } from "./unsent.js";
 
 interface RollbackRequest extends RollbackOptions {
   readonly author: string;
@@ -84,7 +85,9 @@ export class Releases {
 
   async unlock(requestId: string, stack: string, token: string, result?: "converged" | "failed"): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
-      endLock(tx, heldLock(tx, stack, token), result);
+      const lock = heldLock(tx, stack, token);
+      endLock(tx, lock, result);
+      recordUnsent(tx, lock, result);
       extendPreview(tx, stack, this.#modules.clock.now());
       return "";
     });

@@ -147,7 +147,13 @@ const owners: Readonly<
   release: {
     creates: ["control"],
     deletes: ["control"],
-    fields: { result: ["control"], error: ["control"], services: ["control"], changed: ["control"] },
+    fields: {
+      result: ["control"],
+      error: ["control"],
+      services: ["control"],
+      changed: ["control"],
+      unsent: ["control"],
+    },
   },
   mountedFolder: {
     creates: ["control"],

@@ -79,3 +79,17 @@ test("no operation may start to fail", () => {
   const differences = operations.map((each, at) => ({ ...each, is: failure, earlier: operations.slice(0, at) }));
   expect(allowed.filter(({ covers }) => differences.some(covers))).toEqual([]);
 });
+
+test("a service rollback may change nothing only after a failed deploy", () => {
+  const stayed = { ...success, stderr: "the service stays on its last good revision" };
+  const ran = (kind: string, was = success, is = was) => ({ step: { kind, line: "", stack: "prod" }, was, is });
+  const coversAfter = (deploy: typeof success, rollback: typeof success) => {
+    const earlier = [ran("deploy", deploy), ran("service rollback", success, rollback)];
+    return allowed.some(({ covers }) => covers({ ...ran("settings", failure, success), earlier }));
+  };
+  expect([coversAfter(failure, stayed), coversAfter(success, stayed), coversAfter(failure, success)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});

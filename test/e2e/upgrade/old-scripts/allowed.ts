@@ -1,7 +1,7 @@
 // The one list of what a script may notice after an upgrade. Each entry corrects a wrong result of the last release.
 // Keep an entry as narrow as its reason. The list is emptied after each release.
 
-import type { Difference } from "./compare.js";
+import type { Difference, Ran } from "./compare.js";
 import { valueIn } from "./view.js";
 
 export interface Allowed {
@@ -48,7 +48,24 @@ export const allowed: readonly Allowed[] = [
     wrongResult: "A drain never moved a service whose only data was its image's VOLUME.",
     covers: ({ step, is }) => step.kind === "drained" && step.line.includes("_notes") && is.code === 0,
   },
+  {
+    wrongResult: "After a deploy that failed before it sent a service, service rollback undid the last good release.",
+    diverges: true,
+    covers: (difference) =>
+      [...difference.earlier, difference].some(
+        (ran, at, all) => ran.step.stack === difference.step.stack && hasStayed(ran, all.slice(0, at)),
+      ),
+  },
 ];
+
+/** Whether the step is a service rollback that changed nothing, directly after a deploy that failed in both swarms. */
+function hasStayed({ step, is }: Ran, earlier: readonly Ran[]): boolean {
+  const last = earlier.findLast((ran) => !ran.step.reads);
+  const followsFailure = last?.step.kind === "deploy" && last.was.code !== 0 && last.is.code !== 0;
+  return (
+    followsFailure && step.kind === "service rollback" && is.code === 0 && is.stderr.includes("last good revision")
+  );
+}
 
 /** Whether the task now sees exactly what the script's last successful deploy contained. */
 function isAsDeployed({ seen, earlier }: Difference): boolean {

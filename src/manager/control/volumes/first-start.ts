@@ -1,0 +1,20 @@
+// Only a task that has run shows whether it writes a directory. So a change that depends on this waits for the task.
+
+import { millis } from "../../../base/index.js";
+import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { fitsNoNode, isLive, isTerminal, stateOf, statusAtMs } from "../../../model/index.js";
+import type { View } from "../../../store/index.js";
+
+/** A database has written its lock file by then. */
+const firstWriteMs = 5_000;
+
+/** Whether no task of the service had run for a moment by `atMs`, but one is expected to. */
+export function awaitsFirstStart(view: View, { id, meta }: Service, atMs: number): boolean {
+  const tasks = [...view.table("task").by("service", id)];
+  // The orchestrator may not have created them yet.
+  if (tasks.length === 0) return Math.abs(atMs - millis(meta?.createdAt)) < firstWriteMs;
+  const isSettled = (task: Task): boolean =>
+    isTerminal(stateOf(task)) ||
+    (stateOf(task) === TaskState.RUNNING && Math.abs(atMs - statusAtMs(task)) >= firstWriteMs);
+  return !tasks.some(isSettled) && tasks.some((task) => isLive(task) && !fitsNoNode(task.wait?.reason));
+}
