@@ -90,6 +90,14 @@ describe("backup restore", () => {
     });
   });
 
+  test("waits for a long start that the health check's start period allows", async () => {
+    const w = await start({ sim: "health=good@6m" }, { hasData: false });
+    await w.skep("service update -d --health-cmd true --health-start-period 10m db");
+    await w.cluster.advance(10_000);
+    expect((await w.skep("backup restore --yes data")).err).not.toContain("WARNING");
+    expect(w.cluster.tasks("db").map(({ status }) => status?.state)).toContain(TaskState.RUNNING);
+  });
+
   test("stops a task that is still starting without its data on another node", async () => {
     const w = await start({ dataPolicy: "prefer", sim: "health=good@100s" }, { hasData: false });
     await w.skep("service update -d --health-cmd true --health-start-period 10m db");
