@@ -1,7 +1,9 @@
 // Lets the data validator ask the nodes, before a change or its plan.
 
+import { SwarmError, sleep } from "../../base/index.js";
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import {
+  awaitsFirstStart,
   changeOfService,
   type DataValidation,
   NodeFacts,
@@ -11,12 +13,32 @@ import {
 import { type CopiesQuery, effectiveUpdateConfig, httpRoutes } from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 
-export function withNodeFacts<T>(call: LeaderCall, validate: (facts: NodeFacts) => T): Promise<T> {
+/** @limit Volumes: time that a request waits for the first task of another stack that mounts the same directory */
+const firstStartWaitMs = 12_000;
+const pollMs = 250;
+
+/** @throws SwarmError with the code `stack-busy` if the result depends on a task that is still starting */
+export async function withNodeFacts<T>(call: LeaderCall, validate: (facts: NodeFacts) => T): Promise<T> {
   const { node, clock } = call.shared.modules;
-  const facts = new NodeFacts(call.control.view);
+  const { view } = call.control;
   // A manager that no longer leads reaches no node, and its write fails in any case.
   const list = async (query: CopiesQuery) => (await node.leading()?.volumes?.list(query)) ?? [];
-  return facts.settle({ list }, clock, () => validate(facts));
+  for (const endMs = clock.monotonic() + firstStartWaitMs; ; ) {
+    const askedAtMs = clock.now();
+    const facts = new NodeFacts(view);
+    const result = await facts.settle({ list }, clock, () => validate(facts));
+    const [service, folder] = [...facts.undecided].find(([each]) => awaitsFirstStart(view, each, askedAtMs)) ?? [];
+    if (service === undefined) return result;
+    do {
+      if (clock.monotonic() >= endMs) throw stillStartingError(service.name, folder);
+      await sleep(clock, pollMs, call.request.closed());
+    } while (awaitsFirstStart(view, service, clock.now()));
+  }
+}
+
+function stillStartingError(service: string, folder = ""): SwarmError {
+  const text = `${service} is still starting, so Skep cannot tell yet whether it writes the directory ${folder}. A read-only mount does not have to wait`;
+  return new SwarmError("FailedPrecondition", text, { code: "stack-busy" });
 }
 
 /** Validates the create, the update or the rollback of one service. */

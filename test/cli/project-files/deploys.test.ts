@@ -271,3 +271,17 @@ describe(...needs(["git"], "a deploy"), () => {
     expect(await ok(cloneOf(project), "plan")).not.toContain("changes from");
   });
 });
+
+describe(...needs(["git"], "two stacks from one laptop"), () => {
+  test.each([
+    ["a synced file", "./certs/ca.pem:/ca.pem", "deploy -d", 0],
+    ["a read-only directory", "./certs:/certs:ro", "deploy -d", 0],
+    ["a synced directory, which has a home", "./certs:/certs", "deploy", 1],
+  ])("mount %s (%s): after '%s', the second exits with %i", async (_, mount, command, code) => {
+    const { ok, attempt } = await start(mount);
+    const laptop = repository({ "certs/ca.pem": "version 1" });
+    await ok(laptop, command, "prod");
+    const { exit, out } = await attempt(laptop, "deploy", "staging");
+    expect(exit, out).toBe(code);
+  });
+});

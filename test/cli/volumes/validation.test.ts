@@ -120,6 +120,41 @@ describe("two stacks", () => {
     );
   });
 
+  describe("straight after a detached deploy", () => {
+    const slow = (key: string, start: string) =>
+      service(key, "a", "./certs:/certs", `labels: {skep.sim: start=${start}}`);
+
+    test.each(["3s", "40s"])("share files, although the first task takes %s to start", async (start) => {
+      const { cluster, write, run, problems } = await startServer();
+      await write(...files);
+      const services = [slow("app", start), slow("worker", start)];
+      await run("deploy -d", "/shop", services, "prod");
+      expect(cluster.running("prod_app")).toEqual([]);
+      const { exit, err } = await run("deploy -d", "/shop", services, "staging");
+      expect([exit, problems()], err).toEqual([0, []]);
+      expect(err).toMatch(start === "3s" ? /^$/ : /^Waiting: prod_app is still starting[^\n]*\n$/);
+    });
+
+    test("do not share files that the first task writes once it runs", async () => {
+      const { cluster, host, files: disk, write, run } = await startServer();
+      await write(...files);
+      await run("deploy -d", "/shop", [slow("app", "20s")], "prod");
+      cluster.clock.after(23_000, () => disk.set("/shop/certs/pid", host.clock.now()));
+      expect(await run("deploy -d", "/shop", [slow("app", "20s")], "staging")).toMatchObject({
+        exit: 1,
+        err: expect.stringContaining("prod_app already writes the directory /shop/certs"),
+      });
+    });
+
+    test("stop waiting after --timeout", async () => {
+      const { write, run, has } = await startServer();
+      await write(...files);
+      await run("deploy -d", "/shop", [slow("app", "50s")], "prod");
+      const { exit, err } = await run("deploy --timeout 15s", "/shop", [slow("app", "50s")], "staging");
+      expect([exit, err, has("staging_app")]).toEqual([1, expect.stringContaining("timed out after 15 s"), false]);
+    });
+  });
+
   test("do not share a folder that the first has written, or on which it has not run yet", async () => {
     const { write, deploy, run, taskWrites } = await startServer();
     await write(...files);

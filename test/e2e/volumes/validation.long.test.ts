@@ -115,7 +115,7 @@ onRealHosts(
     test("prod and staging share ./certs, /etc/ssl/certs and ./app.json", async () => {
       const mounts = "./certs:/certs, /etc/ssl/certs:/etc/ssl/certs, ./app.json:/app.json";
       const project = await checkout("twins", [service("app", mounts)], { "certs/key": "k", "app.json": "{}" });
-      await project.run(`${deploy} prod`);
+      await project.run(`${deploy} -d prod`);
       expect(await project.run(`${deploy} staging`)).not.toContain("WARNING");
       expect(await dataProblems(swarm.manager)).toEqual([]);
       await project.run("skep service exec prod_app touch /certs/new");

@@ -11,10 +11,11 @@ import { isTemporary } from "../../progress/wait.js";
 import type { StackChanges } from "../stack/changes.js";
 import { autoFlag } from "./auto.js";
 import { type FollowOptions, followRollback, printRollback } from "./follow.js";
-import { StackLock, whenUnlocked } from "./lock.js";
+import { StackLock } from "./lock.js";
 import { readStackHistory, stackPath } from "./path.js";
 import { findCommit, messageFlag } from "./source.js";
 import { readState } from "./state.js";
+import { whenUnlocked } from "./when-unlocked.js";
 
 export const releaseFlags = {
   auto: autoFlag,

@@ -1,6 +1,5 @@
 // Holds the lock of a stack during a deploy, so that two deploys never interleave.
 
-import { messageOf } from "../../../base/index.js";
 import type {
   DeployEndRequest,
   DeployStartRequest,
@@ -12,16 +11,11 @@ import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, hasCode, ignoreCliError } from "../../errors.js";
 import type { Io } from "../../io.js";
-import { retryDuringOutage } from "../../progress/wait.js";
-import { humanDuration } from "../../words.js";
 import type { StackChanges } from "../stack/changes.js";
 import { Skipped } from "./auto.js";
 import { stackPath } from "./path.js";
+import { daemonPrefix, whenUnlocked } from "./when-unlocked.js";
 
-/** @limit Stacks: default timeout when waiting for another deploy */
-const lockWaitMaxMs = 30 * 60_000;
-const daemonPrefix = "Error response from daemon: ";
-const retryMs = 1_000;
 /** @limit Stacks: timeout for an interrupted command to release its lock */
 const unlockWaitMs = 2_000;
 const renewEveryMs = lockLeaseMs / 6;
@@ -141,31 +135,4 @@ export class StackLock {
 /** A hold is the answer that the user has asked for, and no error of the daemon. */
 function plainIfHeld(error: unknown): unknown {
   return hasCode(error, "stack-held") ? new CliError(error.message.replace(daemonPrefix, "")) : error;
-}
-
-/** Repeats a request while another deploy or rollback has the stack, and names that holder. */
-export async function whenUnlocked<T>(
-  stack: string,
-  request: () => Promise<T>,
-  waitMs: number | undefined,
-  io: Io,
-): Promise<T> {
-  const startMs = io.monotonic();
-  const maxMs = waitMs ?? lockWaitMaxMs;
-  for (let told = ""; ; await io.sleep(retryMs)) {
-    try {
-      return await (told ? retryDuringOutage(request, io) : request());
-    } catch (error) {
-      const remedy = hasCode(error, "stack-locked") ? ` Run 'skep stack cancel ${stack}' to cancel it.` : "";
-      if (!remedy && !hasCode(error, "stack-busy")) throw error;
-      const text = `${messageOf(error).replace(daemonPrefix, "")}.${remedy}`;
-      if (io.monotonic() - startMs >= maxMs)
-        throw new CliError(
-          `timed out after ${humanDuration(maxMs).toLowerCase()} waiting for the stack's lock, ` +
-            `and changed nothing: ${text}`,
-        );
-      if (text !== told) io.stderr.write(`Waiting: ${text}\n`);
-      told = text;
-    }
-  }
 }

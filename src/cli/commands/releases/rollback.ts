@@ -9,10 +9,10 @@ import { quietProgress } from "../../flags/shared.js";
 import { words } from "../../flags/words.js";
 import { checkStackName } from "../stack/files.js";
 import { followRollback, printRollback } from "./follow.js";
-import { whenUnlocked } from "./lock.js";
 import { stackPath } from "./path.js";
 import { messageFlag } from "./source.js";
 import { stateLines } from "./state.js";
+import { whenUnlocked } from "./when-unlocked.js";
 import { holdText } from "./words.js";
 
 export const rollback = verb({

@@ -9,6 +9,7 @@ import { CliError, DaemonError } from "../../errors.js";
 import { list, oneOf, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
+import { whenUnlocked } from "../releases/when-unlocked.js";
 import { requireKnownLabels } from "../service/label-flags.js";
 import { requireSameDefaults } from "./defaults.js";
 import type { ReadStack } from "./files.js";
@@ -74,6 +75,7 @@ type ChangeOptions = FlagValues<typeof changeFlags> & {
   readonly auto?: number | undefined;
   readonly expires?: number | undefined;
   readonly quiet?: boolean | undefined;
+  readonly timeoutMs?: number | undefined;
   readonly isPlan?: boolean;
   /** Whether the file has this service, although the deploy does not include it. */
   readonly spares?: (service: Service) => boolean;
@@ -98,7 +100,7 @@ export async function stackChanges(
   flags: ChangeOptions,
   parts: CommandContext,
 ): Promise<StackChanges> {
-  const { "resolve-image": resolve = "always" } = flags;
+  const { "resolve-image": resolve = "always", timeoutMs } = flags;
   if (!resolveImageModes.includes(resolve))
     throw new CliError(`Invalid option ${resolve} for flag --resolve-image: use always, changed or never`);
   const { client } = parts;
@@ -124,7 +126,8 @@ export async function stackChanges(
   const withCopies = await files.withCopies(stack);
   const covered = members.filter((service) => !flags.spares?.(service));
   const prunesAll = flags.prune === true && covered.length === members.length;
-  const { denial, ...validated } = await validateData(withCopies, members, prunesAll, parts);
+  const validate = () => validateData(withCopies, members, prunesAll, parts);
+  const { denial, ...validated } = await whenUnlocked(stack.name, validate, timeoutMs, parts.io, "another stack");
   const kept = await files.withSyncedFiles(validated.stack);
   const warnings = withFoldersJoined(
     validated.warnings.filter((text) => !files.isSynced(validated.newFolders?.get(text))),

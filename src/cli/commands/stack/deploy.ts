@@ -64,7 +64,7 @@ export const deploy = verb({
     const options = { stack: read.name, detaches, prunes, timeoutMs, isQuiet: flags.quiet === true };
     const prepare = async (parts: CommandContext): Promise<Prepared> => {
       const stack = await withBuiltImages(await withFallbackBuilds(read, flags, parts), flags, parts);
-      const changes = await stackChanges(stack, flags, parts);
+      const changes = await stackChanges(stack, { ...flags, timeoutMs }, parts);
       requireDeployable(changes, { detaches, prunes, isForced: flags.force === true }, io);
       return { stack, changes, options };
     };

@@ -3,7 +3,7 @@
 
 import { type Clock, millis } from "../../../base/index.js";
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
-import { NodeState, TaskState } from "../../../gen/skep/v1/objects.js";
+import { NodeState, type Service, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
   type DataFacts,
   isBindFolder,
@@ -14,8 +14,9 @@ import {
   type NodeVolumes,
   stateOf,
   withParents,
+  writtenDataOf,
 } from "../../../model/index.js";
-import type { RealPathOf, View } from "../../../store/index.js";
+import { type RealPathOf, specOf, type View } from "../../../store/index.js";
 import { mountedSinceMs, servicesWriting } from "./mounted-folders.js";
 import { formerFolderOf } from "./mounts.js";
 
@@ -25,6 +26,8 @@ const lookTimeoutMs = 8_000;
 const searchTimeoutMs = 14_000;
 
 export class NodeFacts implements DataFacts {
+  /** The services whose first task decides whether the change is refused, each with the folder in question. */
+  readonly undecided = new Map<Service, string>();
   readonly #view: View;
   readonly #answers = new Map<string, readonly NodeCopies[]>();
   /** Undefined: a node that may have the files did not answer. */
@@ -39,6 +42,7 @@ export class NodeFacts implements DataFacts {
   /** Resolves with the result of `validate`, once the nodes have answered all that it asks. */
   async settle<T>(volumes: Pick<NodeVolumes, "list">, clock: Clock, validate: () => T): Promise<T> {
     for (;;) {
+      this.undecided.clear();
       const result = validate();
       const names = [...this.#open.looks];
       const searched = [...this.#open.searches];
@@ -104,14 +108,26 @@ export class NodeFacts implements DataFacts {
     return isInside && this.isWritten(path);
   }
 
-  /** Whether the tasks only read the folder. An empty folder is there to be written, and a task needs to have run. */
-  isOnlyRead(id: string): boolean {
+  /**
+   * Whether the tasks only read the folder. An empty folder is there to be written, and a task needs to have run: one of
+   * the service named `by`, or else one of each service.
+   */
+  isOnlyRead(id: string, by?: string): boolean {
     if (!isBindFolder(id) || this.hasHome(id) || this.contentOf(id) !== "files") return false;
     const hasRun = (serviceId: string): boolean =>
       [...this.#view.table("task").by("service", serviceId)].some(
         (task) => stateOf(task) >= TaskState.RUNNING && task.status?.container?.containerId,
       );
-    return servicesWriting(this.#view, id).every((service) => hasRun(service.id)) && !this.isWritten(id);
+    const services = servicesWriting(this.#view, id).filter(({ name }) => by === undefined || name === by);
+    return services.every((service) => hasRun(service.id)) && !this.isWritten(id);
+  }
+
+  /** The service named `by`, if the folder has files or will get them from that service, and no task has changed any. */
+  possibleReaderOf(id: string, by: string): Service | undefined {
+    const service = servicesWriting(this.#view, id).find(({ name }) => name === by);
+    if (service === undefined || !isBindFolder(id)) return undefined;
+    const isSynced = writtenDataOf(specOf(this.#view, service)).some((use) => use.id === id && use.mount.files);
+    return (isSynced || this.contentOf(id) === "files") && !this.isWritten(id) ? service : undefined;
   }
 
   hasHome(id: string): boolean {
@@ -122,11 +138,13 @@ export class NodeFacts implements DataFacts {
     return formerFolderOf(this.#view, id);
   }
 
-  /** The result of each search so far: true if the tasks only read the folder. */
+  /** The result of each search so far: true if the tasks only read the folder, false if it is data. */
   get searchedFolders(): ReadonlyMap<string, boolean> {
     return new Map(
       [...this.#written].flatMap(([id, found]) =>
-        isBindFolder(id) && found !== undefined ? [[id, this.isOnlyRead(id)]] : [],
+        isBindFolder(id) && found !== undefined && (found || this.hasHome(id) || this.isOnlyRead(id))
+          ? [[id, this.isOnlyRead(id)]]
+          : [],
       ),
     );
   }

@@ -101,13 +101,15 @@ export function validateMountedData(
   const conflicts = [undefined, ...links].flatMap((realPathOf) => newWriteConflictsOf(view, spec, before, realPathOf));
   const shared = conflicts.flatMap((conflict): ChangeFinding | readonly [] => {
     const { service: other, id, ids, target, hasHome, isSameService } = conflict;
-    if (!hasHome && (facts?.isOnlyRead(ids[1]) ?? true)) return [];
-    const writes = `${other} already writes the ${dataName(id)}`;
-    const remedies = conflictRemedies(conflict);
     // Facts decide that there is a finding. Two guesses spare a refusal: different programs may share files on purpose,
     // and a user's own edit of settings looks like a task's write.
-    if (isSameService && !bringsSettings(target))
-      return { service, text: `${writes}, and ${service} would change or destroy its data`, remedies };
+    const wouldRefuse = isSameService && !bringsSettings(target);
+    const reader = hasHome ? undefined : facts?.possibleReaderOf(ids[1], other);
+    if (reader && wouldRefuse) facts?.undecided.set(reader, id);
+    if (!hasHome && (facts?.isOnlyRead(ids[1], other) ?? true)) return [];
+    const writes = `${other} ${reader && !wouldRefuse ? "may write" : "already writes"} the ${dataName(id)}`;
+    const remedies = conflictRemedies(conflict);
+    if (wouldRefuse) return { service, text: `${writes}, and ${service} would change or destroy its data`, remedies };
     return {
       service,
       text: `${writes}, and ${service} will mount it too. Two servers on the same files can corrupt a database. If you intend ${remedies.at(-1)}`,
