@@ -3,7 +3,7 @@
 import type { WallTime } from "../base/index.js";
 import { type Task, TaskState, WaitStage } from "../gen/skep/v1/objects.js";
 import { isResponsive, isWanted, managerStatus, predecessorWait, replacingReason, stateOf } from "../model/index.js";
-import { predecessorOf, type Transaction } from "../store/index.js";
+import { notePreviewNode, predecessorOf, type Transaction } from "../store/index.js";
 import { Recheck } from "./affinity/recheck.js";
 import type { Needs } from "./decide/needs.js";
 import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
@@ -55,6 +55,7 @@ export function assign(
       appliedAt: now,
     },
   });
+  notePreviewNode(tx, task, info.id);
   recheck.placed(task, info.id);
   return true;
 }

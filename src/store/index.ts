@@ -67,7 +67,7 @@ export { LeaderLoop } from "./leader-loop.js";
 export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { mappedView } from "./mapped-view.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } from "./mesh.js";
-export { previewOf, previewsIn, withPreviews } from "./previews.js";
+export { notePreviewNode, previewOf, previewsIn, withPreviews } from "./previews.js";
 export { readinessOf, startTimeoutMsOf } from "./readiness.js";
 export { existingStacks, isReleased, releaseId, releasesOf } from "./releases.js";
 export {

@@ -1,7 +1,10 @@
 // Finds previews, and gives the patterns of a credential their meaning.
 
+import type { Task } from "../gen/skep/v1/objects.js";
 import type { Preview } from "../gen/skep/v1/releases.js";
-import { isStackPattern, patternsFor } from "../model/index.js";
+import { isStackPattern, patternsFor, stackOf } from "../model/index.js";
+import type { Transaction } from "./draft.js";
+import { taskSpecOf } from "./joins.js";
 import type { View } from "./view.js";
 
 export function previewOf(view: View, stack: string | undefined): Preview | undefined {
@@ -10,6 +13,15 @@ export function previewOf(view: View, stack: string | undefined): Preview | unde
 
 export function previewsIn(view: View): readonly (readonly [stack: string, preview: Preview])[] {
   return [...view.table("stack").all()].flatMap(({ id, preview }) => (preview ? [[id, preview] as const] : []));
+}
+
+/** Records that the node gets a task of a preview, and may therefore have its volumes long after the task is deleted. */
+export function notePreviewNode(tx: Transaction, task: Task, nodeId: string): void {
+  if (tx.table("stack").size === 0) return;
+  const row = tx.table("stack").get(stackOf(taskSpecOf(tx, task)) ?? "");
+  if (!row?.previewNodes || row.previewNodes.ids.includes(nodeId)) return;
+  const ids = [...row.previewNodes.ids.filter((id) => tx.table("node").get(id)), nodeId];
+  tx.put("stack", { ...row, previewNodes: { ids } });
 }
 
 /**

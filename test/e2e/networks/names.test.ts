@@ -70,6 +70,28 @@ onRealHosts("names", () => {
       await soon(async () => expect(await first("plain", "db")).toEqual(a));
     });
 
+    test("a preview on a shared network has its short names and its hostname only for itself", async () => {
+      const service = {
+        image: "clients",
+        stop_grace_period: "0s",
+        deploy: { placement: { constraints: [`node.hostname==${worker.name}`] }, update_config: { monitor: "1ms" } },
+        networks: ["shared"],
+      };
+      const services = { app: service, db: { ...service, hostname: "pay.example.com" } };
+      const input = JSON.stringify({ services, networks: { shared: { external: true } } });
+      const names = ["db", "tasks.db", "db.shared", "pay.example.com"];
+      const before = await resolved(worker, "plain", "glibc", ...names);
+      await manager.skep("stack deploy --resolve-image never --expires 1h -c - pr-1".split(" "), { input });
+      const own = await vipsOf("pr-1_db");
+      await soon(async () => expect(await first("plain", "tasks.pr-1_db")).toHaveLength(1));
+      expect(await resolved(worker, "plain", "glibc", ...names, "pr-1_db")).toEqual([...before, own]);
+      expect(await resolved(worker, await taskOn(worker, "pr-1_app"), "glibc", "db", "pay.example.com")).toEqual([
+        own,
+        own,
+      ]);
+      await manager.skep(["stack", "rm", "pr-1"]);
+    });
+
     test("a service whose host name is its name resolves to its virtual address", async () => {
       await docker(manager, `${create} --name api --hostname api --mode global clients`);
       await taskOn(worker, "api");

@@ -137,6 +137,43 @@ test.each(["returns", "is removed"])("a node that is down keeps the removal open
   expect(problems().filter(({ Kind }) => Kind.startsWith("preview"))).toEqual([]);
 });
 
+test("a node that is down delays only the previews that it ran, even if their tasks are long gone", async () => {
+  const { cluster, deployed, ok, previewOf, gone, volumes } = await startSwarm();
+  const on = (node: string) =>
+    `services: {web: {image: web, volumes: [c:/c], deploy: {replicas: 2, placement: {constraints: [node.hostname==${node}]}}}}\nvolumes: {c: {}}`;
+  await deployed(`--expires 1h ${pr}`, on("m1"));
+  await deployed("--expires 1h shop-pr-2", on("w1"));
+  await ok("service rm shop-pr-2_web");
+  await cluster.advance(minuteMs);
+  cluster.host("w1").powerOff();
+  await cluster.restartManager();
+  await cluster.advance(2 * minuteMs);
+  expect([(await ok(`stack rm ${pr}`)).err, previewOf(pr)]).toEqual([
+    expect.not.stringContaining("WARNING"),
+    undefined,
+  ]);
+  expect((await ok("stack rm shop-pr-2")).err).toContain("w1 is not responding");
+  cluster.host("w1").powerOn();
+  await gone("shop-pr-2");
+  expect(volumes()).toEqual([]);
+});
+
+test("a refused first deploy leaves no preview, and uses none of the credential's quota", async () => {
+  const { cluster, deploy, deployer, ok, traces } = await startSwarm();
+  const ci = await deployer("previews", ["shop-pr-*"], ["previews=1"]);
+  expect(await ci.deploy(`--auto 1 --expires 7d ${pr}`)).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("site="),
+  });
+  expect((await ok("stack ls")).out).not.toContain(pr);
+  await ci.deployed("--expires 7d shop-pr-2", small);
+  // This refusal comes after the plan, when the deploy has created its network.
+  const late = "services: {web: {image: web, configs: [a]}}\nconfigs: {a: {name: page, content: a}}";
+  expect((await deploy("--expires 7d shop-pr-3", late)).exit).toBe(1);
+  await cluster.advance(minuteMs);
+  expect(traces("shop-pr-3")).toEqual([]);
+});
+
 test("a node that was down from the start holds no removal up, and keeps its older volumes if it returns", async () => {
   const { cluster, deployed, ok, volumes } = await startSwarm();
   const host = cluster.host("w1");

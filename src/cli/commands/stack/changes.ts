@@ -9,6 +9,7 @@ import { CliError, DaemonError } from "../../errors.js";
 import { list, oneOf, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
+import { checkPreviewNetworks } from "../previews.js";
 import { whenUnlocked } from "../releases/when-unlocked.js";
 import { requireKnownLabels } from "../service/label-flags.js";
 import { requireSameDefaults } from "./defaults.js";
@@ -109,6 +110,7 @@ export async function stackChanges(
   );
   requireSameDefaults(stack, members);
   const resources = await resourceChanges(stack, parts);
+  if (flags.expires !== undefined) await checkPreviewNetworks(stack, client);
   const images = new Images(stack.name, flags, parts);
   const known = new Map(members.map((service) => [objectName(service), service]));
   const files = new ProjectFiles(

@@ -13,7 +13,15 @@ import {
   stackIn,
   stackOf,
 } from "../../../model/index.js";
-import { nameKey, previewOf, previewsIn, specOf, type Transaction, type View } from "../../../store/index.js";
+import {
+  nameKey,
+  previewOf,
+  previewsIn,
+  releasesOf,
+  specOf,
+  type Transaction,
+  type View,
+} from "../../../store/index.js";
 
 export interface PreviewRequest {
   readonly validMs: number;
@@ -36,7 +44,24 @@ export function openPreview(tx: Transaction, id: string, request: PreviewRequest
       `a preview's expiry must be between 1s and ${previewValidMaxMs / 86_400_000}d`,
     );
   const preview = { ...(present ?? newPreview(tx, id, request, nowMs)), validMs, expiresAt: wallTime(nowMs + validMs) };
-  tx.put("stack", { ...(tx.table("stack").get(id) ?? StackRecord.fromPartial({ id })), preview });
+  const row = tx.table("stack").get(id) ?? StackRecord.fromPartial({ id });
+  tx.put("stack", { ...row, preview, ...(!present && { previewNodes: { ids: [] } }) });
+}
+
+/** Removes a preview whose first deploy has ended without creating a service. */
+export function dropUnusedPreview(tx: Transaction, id: string, nowMs: number): void {
+  const row = tx.table("stack").get(id);
+  if (!row?.preview || row.previewNodes?.ids.length || releasesOf(tx, id).length > 0) return;
+  if ([...tx.table("service").all()].some((service) => stackOf(specOf(tx, service)) === id)) return;
+  const hasImages = [...tx.table("image").all()].some(({ stack }) => stack === id);
+  if (hasImages || objectOfStack(tx, id)) endPreview(tx, id, nowMs);
+  else freePreviewName(tx, row);
+}
+
+/** The run number stays, so that a late job cannot recreate the preview. */
+export function freePreviewName(tx: Transaction, row: StackRecord): void {
+  if (row.auto) tx.put("stack", { ...row, preview: undefined, previewNodes: undefined });
+  else tx.delete("stack", row.id);
 }
 
 /** The time counts from the end of a deploy, however long its build took. */

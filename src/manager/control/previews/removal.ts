@@ -19,6 +19,7 @@ import type { Control } from "../control.js";
 import { currentPayloads } from "../payloads/versions.js";
 import { volumeUsers } from "../volumes/users.js";
 import { lostLeadership } from "../write.js";
+import { freePreviewName } from "./open.js";
 import { clearNode } from "./volumes.js";
 
 export interface RemovalModules extends WriterModules {
@@ -115,10 +116,15 @@ export class PreviewRemoval {
 
   async #removeVolumes(preview: Preview): Promise<readonly string[]> {
     const { store } = this.#modules;
+    const own = [...store.table("volume").all()].filter((row) => this.#isOwn(row.id, row.stack ?? this.#stack));
     // A move may still make a copy on a node that has none now.
-    const moving = [...store.table("volume").all()].find((row) => row.move && this.#isOwn(row.id, row.stack));
+    const moving = own.find((row) => row.move && row.stack);
     if (moving) return [`the volume ${moving.id} is being moved`];
+    const ran = store.table("stack").get(this.#stack)?.previewNodes?.ids;
+    // A move or a restore puts a volume on a node without running a task there.
+    const used = ran && new Set([...ran, ...own.flatMap(({ home, stale }) => [home, ...stale])]);
     const nodes = [...store.table("node").all()].filter(({ id, status }) => {
+      if (used?.has(id) === false && status?.state !== NodeState.READY) return false;
       const wasAlwaysAway =
         preview.unasked.includes(id) &&
         status?.state !== NodeState.READY &&
@@ -152,8 +158,7 @@ export class PreviewRemoval {
     for (const image of [...tx.table("image").all()])
       if (image.stack === stack && !named.has(image.id)) tx.delete("image", image.id);
     forgetProtection(tx, stack);
-    if (row.auto) tx.put("stack", { ...row, preview: undefined });
-    else tx.delete("stack", stack);
+    freePreviewName(tx, row);
   }
 }
 

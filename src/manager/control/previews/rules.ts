@@ -16,6 +16,7 @@ import {
 } from "../../../model/index.js";
 import { previewOf, specOf, type View } from "../../../store/index.js";
 import { withAskedSites } from "../sites/sites.js";
+import { takenRouteErrors } from "./routes.js";
 
 /** For each service, network, secret and config that is written. */
 export function checkPreviewObject(view: View, kind: string, name: string, stack: string | undefined): void {
@@ -32,17 +33,19 @@ export function checkPreviewSpec(view: View, spec: ServiceSpec): void {
   const stack = stackOf(spec);
   if (stack === undefined || !previewOf(view, stack)) return;
   checkPreviewObject(view, "service", spec.annotations?.name ?? "", stack);
+  const routed = withAskedSites(view, spec, undefined);
   const [fault] = [
     ...(spec.task?.container?.mounts ?? []).flatMap(
       (mount) => mountFault(mount, spec, stack) ?? foreignDataFault(view, mount) ?? [],
     ),
     // The row would go with the preview.
-    ...routesOf(withAskedSites(view, spec, undefined)).flatMap((route) => {
+    ...routesOf(routed).flatMap((route) => {
       const row = view.table("protection").get(routeKey(route));
       return row && row.stack !== stack
         ? `serve ${row.id}, which has an access rule from outside the preview: use a separate domain name`
         : [];
     }),
+    ...takenRouteErrors(view, routed, stack),
   ];
   if (fault) throw rpcError("InvalidArgument", `the preview ${stack} cannot ${fault}`);
 }

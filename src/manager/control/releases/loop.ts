@@ -17,6 +17,7 @@ import {
   type View,
 } from "../../../store/index.js";
 import { guardedFor } from "../access/confinement/guard.js";
+import { dropUnusedPreview } from "../previews/open.js";
 import { conclusionOf, nextOfRollback, type ServiceEvaluator } from "./progress.js";
 import { concludeRelease, endLock, recordWrite } from "./record.js";
 import { Stack } from "./stack.js";
@@ -101,12 +102,14 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
   }
 
   async #expire(lock: StackLock): Promise<void> {
-    const { writer, log } = this.modules;
+    const { writer, log, clock } = this.modules;
     if (this.#unchangedMs(lock) < lockLeaseMs) return;
     // @log The CLI of a deploy was killed, or lost its connection. `skep stack history` shows what it had changed.
     log.warn("a silent deploy loses the lock of its stack", { stack: lock.id });
     await writer.update((tx) => {
-      if (tx.table("stackLock").get(lock.id) === lock) endLock(tx, lock);
+      if (tx.table("stackLock").get(lock.id) !== lock) return;
+      endLock(tx, lock);
+      dropUnusedPreview(tx, lock.id, clock.now());
     });
   }
 

@@ -10,7 +10,7 @@ import {
 } from "../../../gen/skep/v1/releases.js";
 import { acceptFindings, lockLeaseMs, releasedServicesMax, withAllowed } from "../../../model/index.js";
 import { requireWritable, type Transaction, type View } from "../../../store/index.js";
-import { endPreview, extendPreview } from "../previews/open.js";
+import { dropUnusedPreview, endPreview, extendPreview } from "../previews/open.js";
 import type { NodeFacts } from "../volumes/facts.js";
 import type { PartModules } from "../write.js";
 import { heldText, needsRelease } from "./hold.js";
@@ -89,6 +89,7 @@ export class Releases {
       endLock(tx, lock, result);
       recordUnsent(tx, lock, result);
       extendPreview(tx, stack, this.#modules.clock.now());
+      dropUnusedPreview(tx, stack, this.#modules.clock.now());
       return "";
     });
   }
@@ -108,6 +109,7 @@ export class Releases {
       const lock = tx.table("stackLock").get(stack);
       if (!lock) throw new SwarmError("FailedPrecondition", `stack ${stack} has no deploy or rollback in progress`);
       endLock(tx, lock, "interrupted", `cancelled by ${tx.author ?? "a user"}`);
+      dropUnusedPreview(tx, stack, this.#modules.clock.now());
       return holderText(lock);
     });
   }

@@ -43,6 +43,7 @@ import {
 } from "../../../model/index.js";
 import {
   openPortsOf,
+  previewOf,
   protectedPortsOf,
   specOf,
   taskSpecOf,
@@ -64,7 +65,8 @@ export function serviceRow(view: View, serviceId: string, networkId: string): Ne
   const [vip = "", formerVip] = hasVip ? virtualAddressesOf(view, serviceId, networkId).map(ipOf) : [];
   const stack = spec?.annotations?.labels["com.docker.stack.namespace"];
   const fixed = { ...(vip === fixedAddressOf(spec, networkId) && { isFixed: true }), ...(formerVip && { formerVip }) };
-  const value = { id: serviceId, name: service.name, aliases, vip, ports: [], stack, ...fixed };
+  const preview = previewOf(view, stack) && { isPreview: true };
+  const value = { id: serviceId, name: service.name, aliases, vip, ports: [], stack, ...fixed, ...preview };
   return { row: { $case: "service", value } };
 }
 

@@ -55,9 +55,9 @@ export function findName(client: Client, name: string): Found {
 function addressesOf({ zones, stack }: Client, name: string): Found | undefined {
   const inNamedZone = (zone: Zone) => {
     const short = withoutSuffix(name, zone.name.toLowerCase());
-    return short === undefined ? undefined : matchesIn(zone, short);
+    return short === undefined ? undefined : matchesIn(zone, short, stack);
   };
-  const byName = zones.map((zone) => matchesIn(zone, name));
+  const byName = zones.map((zone) => matchesIn(zone, name, stack));
   const byNetwork = zones.map(inNamedZone);
   const matches = bestOf(byName, stack) ?? bestOf(byNetwork, stack);
   if (!matches) return undefined;
@@ -88,7 +88,7 @@ function bestOf(byZone: readonly (Matches | undefined)[], stack: string): readon
   return (stack === "" ? undefined : among((match) => match.stack === stack)) ?? among(() => true);
 }
 
-function matchesIn({ index }: Zone, name: string): Matches {
+function matchesIn({ index }: Zone, name: string, clientStack: string): Matches {
   const named = index.servicesByName.get(name);
   const ofTasks = name.startsWith("tasks.") ? index.servicesByName.get(name.slice("tasks.".length)) : undefined;
   const services = (named ?? ofTasks ?? []).map(({ id, vip, stack }): Match => {
@@ -100,7 +100,16 @@ function matchesIn({ index }: Zone, name: string): Matches {
     const stack = index.stackByService.get(endpoint.serviceId) ?? "";
     return { stack, addresses: [endpoint], isServing: endpoint.state === "serving", isVirtual: false };
   });
-  return { services, containers };
+  // A preview has the same short names as production, whose clients must never reach it by accident.
+  const isVisible = ({ stack }: Match): boolean =>
+    stack === clientStack || !index.previews.has(stack) || isFullName(name, stack);
+  return { services: services.filter(isVisible), containers: containers.filter(isVisible) };
+}
+
+/** Whether the name starts with that of the stack, as `shop-pr-1_api` does. */
+function isFullName(name: string, stack: string): boolean {
+  const bare = name.replace(/^(tasks|canary)\./, "");
+  return ["_", "-"].some((separator) => bare.startsWith(stack.toLowerCase() + separator));
 }
 
 /** `12.1.0.10.in-addr.arpa` is the pointer of 10.0.1.12. `ip6.arpa` has one label for each hexadecimal digit. */

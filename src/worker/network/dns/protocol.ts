@@ -48,6 +48,7 @@ export interface ZoneService {
   readonly vip: string;
   /** "": none. */
   readonly stack: string;
+  readonly isPreview?: true;
 }
 
 export interface ZoneEndpoint {

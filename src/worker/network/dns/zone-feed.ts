@@ -58,8 +58,14 @@ function difference(head: NetworkHead, before: Sent | undefined, { services, end
   };
 }
 
-function serviceOf({ id, name, aliases, vip, stack }: NetworkService): ZoneService {
-  return { id, names: [name, ...aliases], vip, stack: stack ?? stackInName(name, aliases) };
+function serviceOf({ id, name, aliases, vip, stack, isPreview }: NetworkService): ZoneService {
+  return {
+    id,
+    names: [name, ...aliases],
+    vip,
+    stack: stack ?? stackInName(name, aliases),
+    ...(isPreview && { isPreview }),
+  };
 }
 
 /** Guesses the stack of a service without the stack's label, from the name STACK_KEY and the alias KEY. */

@@ -7,6 +7,8 @@ import type { ZoneEndpoint, ZoneService, ZoneUpdate } from "./protocol.js";
 interface Index {
   readonly servicesByName: ReadonlyMap<string, readonly ZoneService[]>;
   readonly stackByService: ReadonlyMap<string, string>;
+  /** The stacks that are previews. */
+  readonly previews: ReadonlySet<string>;
   readonly endpointsByName: ReadonlyMap<string, readonly ZoneEndpoint[]>;
   readonly servingByService: ReadonlyMap<string, readonly ZoneEndpoint[]>;
   readonly byIp6: ReadonlyMap<string, ZoneEndpoint>;
@@ -52,7 +54,8 @@ function indexOf(services: readonly ZoneService[], endpoints: Iterable<ZoneEndpo
     if (endpoint.state === "serving") append(servingByService, endpoint.serviceId, endpoint);
   }
   const stackByService = new Map(services.map(({ id, stack }) => [id, stack]));
-  return { servicesByName, stackByService, endpointsByName, servingByService, byIp6, owners };
+  const previews = new Set(services.flatMap(({ stack, isPreview }) => (isPreview ? stack : [])));
+  return { servicesByName, stackByService, previews, endpointsByName, servingByService, byIp6, owners };
 }
 
 function append<T>(map: Map<string, T[]>, key: string, value: T): void {

@@ -1,0 +1,38 @@
+// Finds the HTTP requests that a preview would take from a regular stack, in Skep's proxy or in Traefik.
+
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { reaches, routeKey, siteClaimsOf, stackOf } from "../../../model/index.js";
+import { previewOf, specOf, type View } from "../../../store/index.js";
+
+/** Each text follows "the preview cannot". `spec` must have its sites. */
+export function takenRouteErrors(view: View, spec: ServiceSpec, stack: string): readonly string[] {
+  // Nobody requests a path with the preview's name by accident.
+  const claims = siteClaimsOf(spec).filter(({ path }) => !path.includes(stack));
+  const traefik = traefikClaimsOf(spec);
+  if (claims.length + traefik.length === 0) return [];
+  return [...view.table("service").all()].flatMap((service) => {
+    const other = specOf(view, service);
+    if (previewOf(view, stackOf(other))) return [];
+    // An equal route is rejected for every stack.
+    const taken = claims.find((claim) =>
+      siteClaimsOf(other).some((each) => each.name === claim.name && each.path !== claim.path && reaches(each, claim)),
+    );
+    if (taken) return `serve ${routeKey(taken)}, which ${service.name} serves now: use a separate domain name`;
+    const shared = traefikClaimsOf(other).find((each) => traefik.includes(each));
+    return shared
+      ? `share the Traefik ${shared} with ${service.name}: use \${COMPOSE_PROJECT_NAME} in that label, or set traefik.enable=false`
+      : [];
+  });
+}
+
+/** Traefik balances across all services of one name, and drops a router that has two definitions. */
+function traefikClaimsOf({ annotations, task }: ServiceSpec): readonly string[] {
+  const labels = { ...task?.container?.labels, ...annotations?.labels };
+  if (labels["traefik.enable"] === "false") return [];
+  return Object.entries(labels).flatMap(([key, value]) => {
+    const [, protocol, kind, name, option] =
+      /^traefik\.(http|tcp|udp)\.(router|service)s\.([^.]+)\.(.*)/.exec(key) ?? [];
+    if (name === undefined) return [];
+    return [`${protocol} ${kind} ${name}`, ...(protocol === "http" && option === "rule" ? [`rule ${value}`] : [])];
+  });
+}

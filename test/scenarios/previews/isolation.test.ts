@@ -1,0 +1,72 @@
+// No preview changes what the clients of production get.
+import { expect, test } from "vitest";
+import { endpointRow, ipOf, serviceRow } from "../../../src/manager/dispatcher/networks/rows.js";
+import { network, serverOf } from "../../worker/network/dns-support.js";
+import { startSwarm } from "./support.js";
+
+const preview = "--expires 1h shop-pr-1";
+const refused = (text: string) => ({ exit: 1, err: expect.stringContaining(text) });
+
+// https://github.com/Mng-dev-ai/agentrove/pull/889, https://github.com/Mng-dev-ai/agentrove/pull/890
+test.each([
+  ["shared", "{name: shared, external: true}"],
+  ["shop_default", "{name: shop_default}"],
+])("on the network %s, only the preview itself resolves its short names", async (name, definition) => {
+  const { cluster, deployed, ok } = await startSwarm();
+  const { store } = cluster;
+  const file = (services: string) => `services: {${services}}\nnetworks: {default: ${definition}}`;
+  const shop = file(
+    "web: {image: web}, api: {image: api, hostname: host, container_name: box, networks: {default: {aliases: [rest]}}}",
+  );
+  async function resolve(client: string, names: readonly string[]) {
+    const { id } = [...store.table("network").all()].find((each) => each.name === name) ?? expect.unreachable();
+    const addresses = [...store.table("address").all()].filter(({ networkId }) => networkId === id);
+    const rows = [
+      ...[...store.table("service").all()].flatMap((service) => serviceRow(store, service.id, id) ?? []),
+      ...addresses.flatMap((address) => endpointRow(store, address) ?? []),
+    ];
+    const from = addresses.find(({ owner }) => owner?.value === cluster.running(client)[0]?.taskId);
+    const { ask } = serverOf([network(name, rows)]);
+    return Promise.all(names.map(async (each) => (await ask(ipOf(from ?? expect.unreachable()), each)).data));
+  }
+  await ok("network create -d overlay shared");
+  await deployed("shop", shop);
+  await deployed("front", file("proxy: {image: web}"));
+  const short = ["api", "API", `api.${name}`, "host", "box", "rest"];
+  const before = await resolve("front_proxy", [...short, "tasks.api"]);
+  await deployed(preview, shop);
+  await deployed("--expires 1h shop-pr-10", shop);
+  expect(await resolve("front_proxy", [...short, "tasks.api"])).toEqual(before);
+  const [own] = await resolve("front_proxy", ["shop-pr-1_api"]);
+  expect(own).toEqual([expect.stringMatching(/^10\./)]);
+  expect(await resolve("shop-pr-1_web", short)).toEqual(short.map(() => own));
+  await ok("service scale shop_api=0");
+  expect(await resolve("front_proxy", ["api", "tasks.api"])).toEqual([before[0], []]);
+});
+
+test("a preview gets no short name on a shared bridge, where the engine would resolve it", async () => {
+  const { deploy, deployed, ok } = await startSwarm();
+  await ok("network create -d bridge --scope swarm lan");
+  const file = (networks: string) =>
+    `services: {api: {image: api, networks: [${networks}]}}\nnetworks: {lan: {external: true}}`;
+  expect(await deploy(preview, file("lan"))).toMatchObject(refused("network lan would resolve api to this preview"));
+  await deployed(`-d ${preview}`, file("lan, default"));
+});
+
+test("a preview takes no path of production's site, and none of its Traefik routes", async () => {
+  const { deploy, deployed } = await startSwarm();
+  const file = (...labels: readonly string[]) =>
+    JSON.stringify({ services: { web: { image: "web", deploy: { labels } } } });
+  const router = (name: string, host: string) => `traefik.http.routers.${name}.rule=Host(\`${host}\`)`;
+  const backend = "traefik.http.services.web.loadbalancer.server.port=80";
+  await deployed("shop", file("skep.http=http://shop.test:80", router("web", "a.test"), backend));
+  for (const [label, text] of [
+    ["skep.http=http://shop.test/api:80", "cannot serve shop.test/api, which shop_web serves now"],
+    [backend, "Traefik http service web with shop_web"],
+    [router("web", "b.test"), "Traefik http router web"],
+    [router("pr", "a.test"), "Traefik rule Host(`a.test`)"],
+  ] as const)
+    expect(await deploy(preview, file(label))).toMatchObject(refused(text));
+  await deployed(preview, file("skep.http=http://shop.test/shop-pr-1:80", router("pr", "b.test")));
+  await deployed(preview, file(backend, "traefik.enable=false"));
+});
