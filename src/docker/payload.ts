@@ -68,6 +68,8 @@ export interface Rotation {
   readonly Number: number;
   /** False: the current version had this content already. */
   readonly Changed: boolean;
+  /** The user who made that version current outside a deploy, if its stack gets automatic deploys. */
+  readonly RotatedBy?: string;
   /** The services that get the version. A job does not run again. */
   readonly Services: readonly { readonly ID: string; readonly Name: string; readonly Job?: boolean }[];
 }

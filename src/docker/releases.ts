@@ -92,6 +92,8 @@ export interface StackLockResponse {
   readonly Preview?: true;
   /** The deploy must announce its services even if it changes none, because its release ends a hold. */
   readonly NeedsRelease?: true;
+  /** For an automatic deploy: a user has deployed another commit, which the deploy's own commit must contain. */
+  readonly ManualRelease?: { readonly Author: string; readonly Commit: string };
 }
 
 export interface DeployStartRequest {

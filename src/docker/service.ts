@@ -101,6 +101,8 @@ export const service = table("swarm.Service", {
   Held: computed("bool", (row: ServiceRow) => isStaged(row) || undefined),
   /** Only Skep has this field. It is true while the service's stack is stopped. */
   Stopped: computed("bool", (row: ServiceRow) => isStopped(row) || undefined),
+  /** Only Skep has this field. It is the deployed number of replicas, if a user has scaled a service that CI deploys. */
+  ScaledFrom: computed("int", (row: ServiceRow) => row.scaledFrom),
   /** Only Skep has this field. In the job of a `service run`, it is the id of the service whose settings the job has. */
   OneOffOf: computed("string", (row: ServiceRow) => row.oneOffOf),
   /** Only with `?status=true` in a list. */

@@ -86,7 +86,7 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
   const origin = decodeOrigin(body, userOf(request.caller));
   const isRemoval = body.flag("Removal");
   const asked = { origin, isRemoval, preview: isRemoval ? undefined : await previewRequest(call, body) };
-  const { token, skipped, held, needsRelease } = await control.releases.lock(request.id, nameOf(call), asked);
+  const { token, skipped, held, needsRelease, manual } = await control.releases.lock(request.id, nameOf(call), asked);
   const answer: StackLockResponse = {
     ...(token && { Token: token }),
     ...(skipped && { Skipped: skipped }),
@@ -94,6 +94,7 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
     ...(origin.auto !== undefined && { Auto: origin.auto }),
     ...(previewOf(control.view, call.id) && { Preview: true }),
     ...(needsRelease && { NeedsRelease: true }),
+    ...(manual && { ManualRelease: { Author: manual.author, Commit: manual.commit } }),
   };
   return jsonText(toJson(answer));
 }

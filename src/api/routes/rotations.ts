@@ -39,7 +39,13 @@ async function rotate(kind: PayloadKind, { control, id, query, request }: Leader
   const body = specBody(kind, request);
   const { data, annotations, templating } = decodePayloadSpec(kind, body);
   const labels = body.has("Labels") ? annotations?.labels : undefined;
-  const rotationRequest = { data, labels, templating, except: new Set(query.get("except").split(",")) };
+  const rotationRequest = {
+    data,
+    labels,
+    templating,
+    except: new Set(query.get("except").split(",")),
+    isDeploy: query.get("lock") !== "",
+  };
   if (query.flag("dryRun")) return { ...answer(control.rotations.dryRun(kind, id, rotationRequest)), logFields: [] };
   return answer(await control.rotations.rotate(request.id, kind, id, rotationRequest));
 }
@@ -57,6 +63,7 @@ function answer({ current, isChanged, services }: RotationResult): ApiResponse {
     ID: current.id,
     Number: current.number,
     Changed: isChanged,
+    ...(current.rotatedBy && { RotatedBy: current.rotatedBy }),
     Services: services.map(({ id, name, jobStatus }) => ({ ID: id, Name: name, ...(jobStatus && { Job: true }) })),
   };
   return jsonText(toJson(rotation));

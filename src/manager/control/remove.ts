@@ -3,6 +3,7 @@
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { stackOf } from "../../model/index.js";
 import { keptVolumesOf, specOf, type Transaction } from "../../store/index.js";
+import { noteRemoval } from "./releases/manual.js";
 import { recordRoutes } from "./sites/protection.js";
 import { recordFolders, recordLeftFolders } from "./volumes/mounted-folders.js";
 import { recordStackVolumes } from "./volumes/stack-volumes.js";
@@ -13,6 +14,7 @@ export function removeService(tx: Transaction, service: Service): void {
   recordFolders(tx, { before: spec }, 0);
   recordStackVolumes(tx, service, spec);
   tx.delete("service", service.id);
+  if (!service.oneOffOf) noteRemoval(tx, stackOf(spec));
   // Outside a stack, the next service of this name has nothing to do with this service.
   if (stackOf(spec) === undefined)
     for (const row of keptVolumesOf(tx, spec)) tx.put("volume", { ...row, keptAt: undefined });

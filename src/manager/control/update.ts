@@ -37,6 +37,7 @@ import { checkFixedAddresses, checkNetworksExist, withNetworkIds } from "./netwo
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { checkPreviewSpec } from "./previews/rules.js";
+import { withManualScale } from "./releases/manual.js";
 import { staysOnRollback } from "./releases/unsent.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { recordRoutes } from "./sites/protection.js";
@@ -55,6 +56,8 @@ export interface UpdateOptions {
   readonly bindsAuthToRegistry?: boolean;
   /** The version of the store at which the stack's deploy began. Absent: the update is not part of a deploy. */
   readonly deploySince?: number | undefined;
+  /** Whether the update comes from `skep stack deploy`. `deploySince` also covers a guess about other clients. */
+  readonly hasStackLock?: boolean;
   /** The time of the request. */
   readonly nowMs: number;
   readonly data?: DataValidation | undefined;
@@ -64,7 +67,7 @@ export function updateService(
   tx: Transaction,
   id: string,
   version: number,
-  asked: ServiceSpec,
+  requested: ServiceSpec,
   options: UpdateOptions,
 ): void {
   const service = tx.table("service").get(id);
@@ -75,9 +78,10 @@ export function updateService(
       "FailedPrecondition",
       `service ${service.name} belongs to a 'service run', and cannot be updated`,
     );
-  checkImmutableFields(current, asked);
+  checkImmutableFields(current, requested);
   checkVersion(service, version);
   if (options.rollback) return rollBack(tx, withOverlap(tx, service, options.data), wallTime(options.nowMs));
+  const { spec: asked, scaledFrom } = withManualScale(tx, service, current, requested, options.hasStackLock === true);
   checkServiceLimits(asked, current);
   deployerOf(tx)?.requireAsked(asked, current);
   checkPreviewSpec(tx, asked);
@@ -99,7 +103,7 @@ export function updateService(
     current,
     options.nowMs,
   );
-  putSpec(tx, withJobState(tx, started, spec, options.nowMs), current, spec);
+  putSpec(tx, withJobState(tx, { ...started, scaledFrom }, spec, options.nowMs), current, spec);
 }
 
 /** Lets the update of this transaction start first, if the validator allows it. */

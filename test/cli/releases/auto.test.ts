@@ -48,6 +48,21 @@ describe("the newest run wins", () => {
     expect(image("web")).toBe("c");
   });
 
+  test("repeating the job of a replaced release fails, and names the rollback", async () => {
+    const { release, deploy, ok, image } = await startShop(oneHost);
+    await release(web("a"), "--auto=1");
+    await release(web("a"), "--auto=2");
+    expect((await release(web("a"), "--auto=1")).out, "its release still runs").toContain("Skipped");
+    await release(web("b"), "--auto=3");
+    const { exit, err } = await deploy(web("a"), "--auto=1");
+    expect([exit, image("web")]).toEqual([1, "b"]);
+    await ok(/'skep (.*)'/.exec(err)?.[1] ?? "");
+    expect(image("web")).toBe("a");
+    await release(web("c"));
+    for (let run = 10; run < 22; run++) await release(web(`v${run}`), `--auto=${run}`);
+    expect(await deploy(web("a"), "--auto=1")).toMatchObject({ exit: 1, err: expect.stringContaining("omit --auto") });
+  });
+
   test("a CI that resets its numbers fails after a day, until somebody deploys without --auto", async () => {
     const { cluster, release, deploy, image } = await startShop(oneHost);
     await release(web("a"), "--auto=815");

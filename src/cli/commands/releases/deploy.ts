@@ -12,6 +12,7 @@ import type { StackChanges } from "../stack/changes.js";
 import { autoFlag } from "./auto.js";
 import { type FollowOptions, followRollback, printRollback } from "./follow.js";
 import { StackLock } from "./lock.js";
+import { requireManualCommit } from "./manual.js";
 import { readStackHistory, stackPath } from "./path.js";
 import { findCommit, messageFlag } from "./source.js";
 import { readState } from "./state.js";
@@ -51,7 +52,8 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
 ): Promise<T> {
   const { io } = context;
   const { auto, expires } = options;
-  const source = { ...(await findCommit(dirname(options.file ?? "."), io)), Message: options.message ?? "" };
+  const directory = dirname(options.file ?? ".");
+  const source = { ...(await findCommit(directory, io)), Message: options.message ?? "" };
   const body = {
     ...source,
     ...(auto !== undefined && { Auto: auto }),
@@ -61,6 +63,7 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
   if (lock === undefined)
     throw new CliError("stack deploy requires Skep 0.5 or newer on every manager. Nothing was changed.");
   try {
+    await requireManualCommit(options.stack, lock.answer, directory, io);
     const prepared = await lock
       .freeOnSignal(() => phases.prepare(context))
       .catch(async (error: unknown) => {

@@ -29,8 +29,7 @@ export const messageFlag = flag(
 /** Never fails, because a release needs no commit. */
 export async function findCommit(folder: string, io: Io): Promise<ReleaseSource> {
   const git = async (...args: readonly string[]): Promise<string> => {
-    const command = ["git", "--no-optional-locks", "-c", "core.fsmonitor=false", "-C", folder, ...args];
-    const result = await io.runProgram(undefined, command, { timeoutMs: gitMaxMs }).catch(() => undefined);
+    const result = await runGit(folder, args, io);
     return result?.code === 0 ? result.stdout : "";
   };
   const [head = "", subject = ""] = (await git("log", "-1", "--no-show-signature", "--format=%H%n%s")).split("\n");
@@ -40,6 +39,21 @@ export async function findCommit(folder: string, io: Io): Promise<ReleaseSource>
   const valuesOf = (names: readonly string[]) => names.flatMap((name) => io.env[name] || []);
   const Commit = valuesOf(commitVariables).find(isCommit);
   return Commit === undefined ? {} : { Commit, Subject: firstLine(valuesOf(subjectVariables)[0] ?? "") };
+}
+
+/** Whether the commit is HEAD or one of its ancestors. Undefined: the clone is shallow, or Git cannot tell. */
+export async function containsCommit(directory: string, commit: string, io: Io): Promise<boolean | undefined> {
+  const result = isCommit(commit)
+    ? await runGit(directory, ["merge-base", "--is-ancestor", commit, "HEAD"], io)
+    : undefined;
+  if (result?.code === 0) return true;
+  const shallow = result && (await runGit(directory, ["rev-parse", "--is-shallow-repository"], io));
+  return shallow?.stdout.trim() === "false" ? false : undefined;
+}
+
+function runGit(directory: string, args: readonly string[], io: Io) {
+  const command = ["git", "--no-optional-locks", "-c", "core.fsmonitor=false", "-C", directory, ...args];
+  return io.runProgram(undefined, command, { timeoutMs: gitMaxMs }).catch(() => undefined);
 }
 
 const isCommit = (text: string): boolean => /^[0-9a-f]{7,64}$/.test(text);

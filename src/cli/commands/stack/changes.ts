@@ -10,6 +10,7 @@ import { list, oneOf, toggle } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { checkPreviewNetworks } from "../previews.js";
+import { checkRotations, manualScaleOf } from "../releases/manual.js";
 import { whenUnlocked } from "../releases/when-unlocked.js";
 import { requireKnownLabels } from "../service/label-flags.js";
 import { requireSameDefaults } from "./defaults.js";
@@ -86,6 +87,7 @@ type ChangeOptions = FlagValues<typeof changeFlags> & {
 
 interface StackFacts {
   readonly restartCause: ChangeOptions["restartCause"];
+  readonly isAuto: boolean;
   readonly client: Client;
   readonly resources: ResourceChanges;
   /** The ports that this deploy frees, each with the name of its service. */
@@ -111,6 +113,8 @@ export async function stackChanges(
   requireSameDefaults(stack, members);
   const resources = await resourceChanges(stack, parts);
   if (flags.expires !== undefined) await checkPreviewNetworks(stack, client);
+  const isAuto = flags.auto !== undefined;
+  const overwritten = checkRotations(stack.name, resources.payloads, isAuto);
   const images = new Images(stack.name, flags, parts);
   const known = new Map(members.map((service) => [objectName(service), service]));
   const files = new ProjectFiles(
@@ -118,7 +122,7 @@ export async function stackChanges(
       read: stack,
       members,
       untracked: flags["send-untracked"] ?? [],
-      isAuto: flags.auto !== undefined,
+      isAuto,
       isPreview: flags.expires !== undefined,
       isPlan: !!flags.isPlan,
       isQuiet: !!flags.quiet,
@@ -140,6 +144,7 @@ export async function stackChanges(
   const changing = covered.filter((service) => flags.prune === true || wanted.has(objectName(service)));
   const convergences = await new ConvergencePoller({ stack: stack.name }, parts).poll();
   const facts: StackFacts = {
+    isAuto,
     client,
     resources,
     convergences,
@@ -160,6 +165,7 @@ export async function stackChanges(
   );
   const takeover = await stack.takeover(present);
   for (const warning of takeover.warnings) parts.io.stderr.write(`WARNING: ${warning}\n`);
+  const scaled = candidates.flatMap((each) => manualScaleOf(each, isAuto)?.warning ?? []);
   const losses = services.flatMap(({ action, plan }) => (action === "keep" ? [] : (plan.Losses ?? [])));
   return {
     resources,
@@ -168,7 +174,14 @@ export async function stackChanges(
     orphans,
     mounts: files.mounts,
     leftBehind: files.leftBehind,
-    warnings: [...(await selinuxWarnings(stack, client)), ...warnings, ...losses, ...dropped],
+    warnings: [
+      ...(await selinuxWarnings(stack, client)),
+      ...warnings,
+      ...losses,
+      ...dropped,
+      ...overwritten,
+      ...scaled,
+    ],
   };
 }
 
@@ -262,7 +275,8 @@ async function planServiceChange(candidate: Candidate, facts: StackFacts): Promi
   };
   const plan = await ask(request);
   const Changes = plan.Changes.filter(({ Field }) => Field !== "TaskTemplate.ForceUpdate");
-  const causes = [...pending, ...restarts, ...stateCauses(present, candidate, facts)];
+  const scale = manualScaleOf(candidate, facts.isAuto)?.isKept === false ? ["its replicas follow the file again"] : [];
+  const causes = [...pending, ...restarts, ...scale, ...stateCauses(present, candidate, facts)];
   return {
     ...change,
     action: Changes.length + causes.length === 0 ? "keep" : "update",

@@ -27,6 +27,8 @@ export interface PayloadChange extends StackPayload {
   readonly action: "create" | "rotate" | "relabel";
   /** Services outside the stack that get the new version, too. */
   readonly others: readonly string[];
+  /** The user who set the present content outside a deploy. */
+  readonly rotatedBy?: string | undefined;
 }
 
 export async function resourceChanges(stack: Stack, parts: CommandContext): Promise<ResourceChanges> {
@@ -111,7 +113,7 @@ async function payloadChange(
     throw new CliError(`${origin}: ${kind} not found: ${name}. Create it with 'skep ${kind} create ${name} FILE'.`);
   if (!present) return { ...payload, action: "create", others: [] };
   if (!spec) return undefined;
-  const { Changed, Services } = await rotate(payload, stack, client, { dryRun: true });
+  const { Changed, Services, RotatedBy: rotatedBy } = await rotate(payload, stack, client, { dryRun: true });
   const { Labels } = present.Spec;
   if (Labels?.[stackLabel] !== stack.name) {
     if (!Changed) return undefined;
@@ -120,8 +122,9 @@ async function payloadChange(
         "Rename it, or mark it as external.",
     );
   }
-  if (!Changed && isWithin(spec.Labels, Labels) && isWithin(Labels, spec.Labels)) return undefined;
-  return { ...payload, action: Changed ? "rotate" : "relabel", others: Services.map(({ Name }) => Name) };
+  // Sending the same content again tells the leader that the file has caught up with a manual rotation.
+  if (!Changed && !rotatedBy && isWithin(spec.Labels, Labels) && isWithin(Labels, spec.Labels)) return undefined;
+  return { ...payload, action: Changed ? "rotate" : "relabel", others: Services.map(({ Name }) => Name), rotatedBy };
 }
 
 /** Rotates a payload. The stack's services get the new version with their own update, so that they roll once. */

@@ -7,6 +7,7 @@ import { deepEqual, type PayloadKind, payloadName, stackOf, validatePayload } fr
 import { checkAccountBinding, type Transaction, type View } from "../../../store/index.js";
 import { checkCertificateUsers } from "../certificates/users.js";
 import { checkPreviewObject } from "../previews/rules.js";
+import { manualAuthor } from "../releases/manual.js";
 import { checkSitePayloads, sitePayloadUsers } from "../sites/sites.js";
 import { rollbackStarted } from "../update.js";
 import { checkWebhookSecrets } from "../webhooks.js";
@@ -24,6 +25,8 @@ export interface RotationRequest {
   readonly templating: TemplateDriver | undefined;
   /** Names of services that the caller updates itself. */
   readonly except: ReadonlySet<string>;
+  /** Whether the content comes from the stack's Compose file. */
+  readonly isDeploy?: boolean;
 }
 
 export interface RotationResult {
@@ -70,7 +73,7 @@ export class Rotations {
         throw rpcError("FailedPrecondition", `${kind} ${rollout.name} does not have a previous version`);
       }
       const spec = PayloadSpec.fromPartial({ ...previous.spec, annotations: current.spec?.annotations });
-      tx.put(kind, { ...previous, spec, number: current.number + 1 });
+      tx.put(kind, { ...previous, spec, number: current.number + 1, rotatedBy: manualAuthor(tx, stackOf(spec)) });
       if (kind === "secret") checkSettings(tx, rollout.name);
       return true;
     });
@@ -115,8 +118,11 @@ function putContent(tx: Transaction, { kind, name }: VersionRollout, id: string,
   validatePayload(kind, spec);
   checkPreviewObject(tx, kind, name, stackOf(spec));
   const isChanged = !hasData(current, data) || !deepEqual(current.spec?.templating, spec.templating);
-  if (isChanged) putVersion(tx, kind, { id, meta: undefined, spec, number: current.number + 1 });
-  else if (!deepEqual(current.spec?.annotations, spec.annotations)) tx.put(kind, { ...current, spec });
+  const author = isChanged ? manualAuthor(tx, stackOf(spec)) : current.rotatedBy;
+  const rotatedBy = request.isDeploy ? undefined : author;
+  if (isChanged) putVersion(tx, kind, { id, meta: undefined, spec, number: current.number + 1, rotatedBy });
+  else if (!deepEqual(current.spec?.annotations, spec.annotations) || rotatedBy !== current.rotatedBy)
+    tx.put(kind, { ...current, spec, rotatedBy });
   if (kind === "secret") checkSettings(tx, name);
   return isChanged;
 }

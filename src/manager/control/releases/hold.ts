@@ -1,4 +1,4 @@
-// Finds what a person has done to a stack, and what an automatic deploy would undo. Pure: no hold is stored.
+// Finds what a person has done to a stack, and what an automatic deploy would undo. Pure.
 
 import { humanDuration, listSome, millis } from "../../../base/index.js";
 import type { Release, ReleaseOrigin } from "../../../gen/skep/v1/releases.js";
@@ -7,18 +7,28 @@ import { previewOf } from "../../../store/index.js";
 import { isMinor, memberOf, type Stack } from "./stack.js";
 
 interface Hold {
-  readonly kind: "rollback" | "dirty" | "drift" | "stop";
+  readonly kind: "rollback" | "dirty" | "drift" | "stop" | "pause" | "removal";
   /** Follows "is held:". It names the parts of a spec, and no value. */
   readonly reason: string;
   readonly sinceMs?: number;
+  /** Absent: the branch needs the fix. */
+  readonly fix?: string;
 }
 
 const namedMax = 3;
 
 function holdOf(stack: Stack): Hold | undefined {
+  if (previewOf(stack.view, stack.name)) return undefined;
   // The releases of a removed stack stay for a moment.
-  if (stack.services.size === 0 || previewOf(stack.view, stack.name)) return undefined;
-  return driftHold(stack) ?? releaseHold(standingRelease(stack, stack.releases[0])) ?? stopHold(stack);
+  if (stack.services.size === 0) return removalHold(stack);
+  const standing = standingRelease(stack, stack.releases[0]);
+  return (
+    driftHold(stack) ??
+    releaseHold(standing) ??
+    serviceRollbackHold(stack, standing) ??
+    stopHold(stack) ??
+    pauseHold(stack)
+  );
 }
 
 /** The hold for lists and boards. A stack without automatic deploys has nothing to hold back. */
@@ -29,22 +39,29 @@ export function shownHoldOf(stack: Stack): Hold | undefined {
 /** The refusal of an automatic deploy or removal. Undefined: it may go on. */
 export function heldText(stack: Stack, origin: ReleaseOrigin, nowMs: number, isRemoval = false): string | undefined {
   const hold = origin.auto === undefined ? undefined : holdOf(stack);
-  if (hold === undefined) return undefined;
+  if (hold === undefined || (isRemoval && hold.kind === "removal")) return undefined;
   const age = hold.sinceMs ? `, ${humanDuration(Math.max(0, nowMs - hold.sinceMs)).toLowerCase()} ago` : "";
   const commit = isRemoval ? "" : origin.commit.slice(0, 7);
   const remedy = isRemoval
     ? "Remove it without --auto"
-    : hold.kind === "stop"
-      ? `Run 'skep stack start ${stack.name}', or deploy once without --auto`
-      : "When the branch has the fix, deploy once without --auto";
+    : (hold.fix ?? "When the branch has the fix, deploy once without --auto");
   const result = commit ? `Commit ${commit} was not deployed` : "Nothing was changed";
   return `Stack ${stack.name} is held: ${hold.reason}${age}. ${result}.\n${remedy}.`;
 }
 
 /** Whether a user's deploy must make a release even if it changes nothing. Otherwise the hold would never end. */
-export function needsRelease(stack: Stack, { auto, isDirty }: ReleaseOrigin): boolean {
-  const kind = auto === undefined ? shownHoldOf(stack)?.kind : undefined;
-  return kind === "drift" || kind === "rollback" || (kind === "dirty" && !isDirty);
+export function needsRelease(stack: Stack, origin: ReleaseOrigin): boolean {
+  if (origin.auto !== undefined || !stack.view.table("stack").get(stack.name)) return false;
+  const kind = holdOf(stack)?.kind;
+  if (kind === "drift" || kind === "rollback" || (kind === "dirty" && !origin.isDirty)) return true;
+  return origin.commit !== "" && otherManualCommit(stack, origin) !== undefined;
+}
+
+/** The origin of the running release, if a user deployed it from another commit. Only Git can order the two. */
+export function otherManualCommit(stack: Stack, { commit }: ReleaseOrigin): ReleaseOrigin | undefined {
+  if (stack.services.size === 0 || previewOf(stack.view, stack.name)) return undefined;
+  const origin = standingRelease(stack, stack.releases[0])?.origin;
+  return origin?.commit && origin.commit !== commit && origin.auto === undefined ? origin : undefined;
 }
 
 /** Names the changes by hand that a deploy replaces. `rotated`: the secrets and configs that it gives new content. */
@@ -101,9 +118,39 @@ function driftHold(stack: Stack): Hold | undefined {
 
 /** No deploy starts a service that its file lacks. */
 function stopHold(stack: Stack): Hold | undefined {
-  if (stack.isStopped) return { kind: "stop", reason: "it is stopped" };
+  const fix = `Run 'skep stack start ${stack.name}', or deploy once without --auto`;
+  if (stack.isStopped) return { kind: "stop", reason: "it is stopped", fix };
   const names = [...stack.services.values()].flatMap((service) =>
     isStopped(service) && !memberOf(stack.releases[0], service.name)?.isOrphan ? service.name : [],
   );
-  return names.length === 0 ? undefined : { kind: "stop", reason: `someone stopped ${listSome(names, namedMax)}` };
+  return names.length === 0 ? undefined : { kind: "stop", reason: `someone stopped ${listSome(names, namedMax)}`, fix };
+}
+
+/**
+ * Finds a rollback during a release that never converged, such as a rejected canary, which leaves no drift. That of the
+ * release's own author does not count, because a job may run `stack deploy || service rollback`.
+ */
+function serviceRollbackHold({ services, releases }: Stack, standing: Release | undefined): Hold | undefined {
+  for (const { name, rolledBack, updateStatus } of services.values()) {
+    const sinceMs = millis(updateStatus?.startedAt);
+    if (!rolledBack?.user || !standing || sinceMs < millis(standing.meta?.createdAt)) continue;
+    const undone = releases.find(({ meta }) => millis(meta?.createdAt) <= sinceMs);
+    if (undone?.result !== "converged" && undone?.origin?.author !== rolledBack.user)
+      return { kind: "rollback", reason: `${rolledBack.user} rolled back ${name}`, sinceMs };
+  }
+  return undefined;
+}
+
+/** A new spec would resume the update. */
+function pauseHold({ services }: Stack): Hold | undefined {
+  const name = [...services.values()].find(({ updateStatus }) => updateStatus?.isPausedByUser)?.name;
+  if (name === undefined) return undefined;
+  const fix = `Run 'skep service resume ${name}', or deploy a fix without --auto`;
+  return { kind: "pause", reason: `someone paused the update of ${name}`, fix };
+}
+
+function removalHold({ view, name }: Stack): Hold | undefined {
+  const user = view.table("stack").get(name)?.removedBy;
+  if (user === undefined) return undefined;
+  return { kind: "removal", reason: `${user} removed it`, fix: "To recreate it, deploy once without --auto" };
 }

@@ -3,6 +3,7 @@
 import { millis, SwarmError, wallTime } from "../../../base/index.js";
 import { type AutoRun, type ReleaseOrigin, StackRecord } from "../../../gen/skep/v1/releases.js";
 import { existingStacks, type Transaction, type View } from "../../../store/index.js";
+import { Stack } from "./stack.js";
 
 /** @limit Stacks: time for which an `--auto` run number causes older runs to be skipped, even after a removal */
 const runKeptMs = 24 * 3_600_000;
@@ -26,12 +27,28 @@ export function supersededText(view: View, stack: string, run: Run, nowMs: numbe
   if (newest.isOfPreview && !run.isOfPreview && !run.isRemoval) return undefined;
   const commit = newest.commit && ` (${newest.commit.slice(0, 7)})`;
   const text = `run ${newest.number}${commit} of ${stack} is newer than run ${number}`;
+  if (!run.isRemoval) rejectRerun(new Stack(view, stack), number, text, isRecent(newest, nowMs));
   if (isRecent(newest, nowMs)) return text;
   if (!existingStacks(view).has(stack)) return undefined;
   throw new SwarmError(
     "FailedPrecondition",
     `${text}, and more than a day old. If your CI has reset its run numbers, deploy once without --auto`,
   );
+}
+
+/** Fails for a job that someone runs again to get its release back, as GitLab's rollback button does. */
+function rejectRerun(stack: Stack, run: number, superseded: string, wouldSkip: boolean): void {
+  const deploys = stack.releases.filter(({ origin, rollbackTo }) => origin?.auto !== undefined && !rollbackTo);
+  const own = deploys.find(({ origin }) => origin?.auto === run);
+  if (stack.services.size === 0 || (own?.result === "converged" && stack.matches(own))) return;
+  // No job is so late that the history has dropped the releases of later runs.
+  const isBeforeHistory = !stack.release(1) && run < (deploys.at(-1)?.origin?.auto ?? 0);
+  if (!own && !(isBeforeHistory && wouldSkip)) return;
+  const fix =
+    own?.result === "converged"
+      ? `To return to its release, run 'skep stack rollback --to ${own.number} ${stack.name}'`
+      : "To deploy its commit anyway, omit --auto";
+  throw new SwarmError("FailedPrecondition", `${superseded}, so repeating that job changed nothing. ${fix}`);
 }
 
 /** Stores the number of an automatic run. Any other deploy clears it. */
@@ -58,8 +75,8 @@ function forgetRemovedStacks(tx: Transaction, except: string, nowMs: number): vo
   const newestFirst = [...tx.table("stack").all()]
     .filter(({ id }) => id !== except && !existing.has(id))
     .sort((a, b) => (b.meta?.version ?? 0) - (a.meta?.version ?? 0));
-  for (const [at, { id, auto }] of newestFirst.entries())
-    if (at >= removedMax - 1 || !auto || !isRecent(auto, nowMs)) tx.delete("stack", id);
+  for (const [at, { id, auto, removedBy }] of newestFirst.entries())
+    if (at >= removedMax - 1 || !(removedBy || (auto && isRecent(auto, nowMs)))) tx.delete("stack", id);
 }
 
 /** A time in the future comes from a clock that was wrong, and must not make runs skip for years. */

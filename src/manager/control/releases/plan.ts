@@ -23,6 +23,7 @@ import { isTaskRunning } from "../status.js";
 import type { NodeFacts } from "../volumes/facts.js";
 import { validateDataChange } from "../volumes/validation.js";
 import { databaseOf, mayHaveWritten } from "./data.js";
+import { isAutomaticRun } from "./manual.js";
 import { restoredSpec } from "./specs.js";
 import { memberOf, releaseChanges, type Stack } from "./stack.js";
 
@@ -192,7 +193,10 @@ function routeTakers({ stack, target }: Inputs, name: string, present: ServiceSp
 /** Whether a user chose the number of replicas. A rollback under load must not take them away, but it ends a stop. */
 function wasScaled(stack: Stack, name: string, present: ServiceSpec): boolean {
   const counts = stack.recent.flatMap((release) => stack.specIn(release, name) ?? []).map(replicasOf);
-  return Boolean(replicasOf(present)) && !counts.includes(replicasOf(present));
+  const isKept = stack.services.get(name)?.scaledFrom !== undefined;
+  // A user's own rollback starts a service that was scaled to 0. That of a failed push must not.
+  if (replicasOf(present) === 0) return isKept && isAutomaticRun(stack.view, stack.name);
+  return isKept || (replicasOf(present) !== undefined && !counts.includes(replicasOf(present)));
 }
 
 /** Makes the release's versions the current versions, so that the next deploy compares its files with them. */

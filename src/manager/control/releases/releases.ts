@@ -13,8 +13,9 @@ import { requireWritable, type Transaction, type View } from "../../../store/ind
 import { dropUnusedPreview, endPreview, extendPreview } from "../previews/open.js";
 import type { NodeFacts } from "../volumes/facts.js";
 import type { PartModules } from "../write.js";
-import { heldText, needsRelease } from "./hold.js";
+import { heldText, needsRelease, otherManualCommit } from "./hold.js";
 import { type Denial, heldError, holderText, type LockRequest, requireUnlocked, takeLock } from "./lock.js";
+import { setRemovedBy } from "./manual.js";
 import { planRollback, type RollbackOptions, type RollbackPlan } from "./plan.js";
 import { endLock, openRelease, recordWrite } from "./record.js";
 import { Stack } from "./stack.js";
@@ -37,6 +38,8 @@ interface LockResult {
   /** Why the command must fail. */
   readonly held?: string;
   readonly needsRelease?: boolean;
+  /** The manual deploy that this automatic deploy would replace. */
+  readonly manual?: ReleaseOrigin | undefined;
 }
 
 export class Releases {
@@ -58,9 +61,11 @@ export class Releases {
       // A leader of any release can repeat the bare token.
       return denial ? JSON.stringify(denial) : token;
     });
-    if (!answer.startsWith("{"))
-      return { token: answer, needsRelease: !isRemoval && needsRelease(new Stack(store, name), origin) };
-    return JSON.parse(answer) as Denial;
+    if (answer.startsWith("{")) return JSON.parse(answer) as Denial;
+    if (isRemoval) return { token: answer };
+    const stack = new Stack(store, name);
+    const manual = origin.auto === undefined ? undefined : otherManualCommit(stack, origin);
+    return { token: answer, needsRelease: needsRelease(stack, origin), manual };
   }
 
   renew(stack: string, token: string): Promise<void> {
@@ -77,6 +82,7 @@ export class Releases {
       // A hotfix does not wait for the lock, so it may have come during the build.
       const held = heldText(stack, origin, this.#modules.clock.now());
       if (held) throw heldError(held);
+      setRemovedBy(tx, name, undefined);
       const release = lock.release || (needsRelease(stack, origin) ? openRelease(tx, stack, lock).number : 0);
       tx.put("stackLock", { ...lock, release });
       return "";

@@ -1,0 +1,56 @@
+// Protects the manual changes that the leader cannot compare with a deploy, because it has neither the files nor Git.
+
+import { escapeControls, plural } from "../../../base/index.js";
+import type { StackLockResponse } from "../../../docker/index.js";
+import { CliError } from "../../errors.js";
+import type { Io } from "../../io.js";
+import type { PayloadChange } from "../stack/resources.js";
+import type { Candidate } from "../stack/service-change.js";
+import { containsCommit } from "./source.js";
+
+/** Fails unless the checkout contains the commit that a user has deployed, such as a hotfix that was never pushed. */
+export async function requireManualCommit(
+  stack: string,
+  { ManualRelease }: StackLockResponse,
+  directory: string,
+  io: Io,
+): Promise<void> {
+  if (ManualRelease === undefined) return;
+  const { Author, Commit } = ManualRelease;
+  const isContained = await containsCommit(directory, Commit, io);
+  const deployed = escapeControls(`${Author} deployed commit ${Commit.slice(0, 7)}`);
+  if (isContained === false)
+    throw heldError(stack, `${deployed}, which this branch does not contain`, "Merge that commit");
+  if (isContained === undefined)
+    io.stderr.write(
+      `WARNING: ${deployed} manually, and this checkout has too little Git history to tell whether the deploy undoes it. ` +
+        "Set 'fetch-depth: 0' for actions/checkout, or GIT_DEPTH=0 on GitLab.\n",
+    );
+}
+
+/** Returns a warning for each manual rotation that the deploy overwrites. @throws instead, for an automatic deploy */
+export function checkRotations(stack: string, payloads: readonly PayloadChange[], isAuto: boolean): readonly string[] {
+  return payloads.flatMap(({ action, kind, name, rotatedBy }) => {
+    if (action !== "rotate" || !rotatedBy) return [];
+    const reason = `${escapeControls(rotatedBy)} changed the ${kind} ${name}`;
+    if (isAuto) throw heldError(stack, reason, "Give the CI the same content");
+    return `${reason} manually, and this deploy overwrites it.`;
+  });
+}
+
+/** What the deploy does with replicas that a user has set. Undefined: the service was not scaled manually. */
+export function manualScaleOf({ name, spec, present }: Candidate, isAuto: boolean) {
+  const replicas = present?.Spec.Mode.Replicated?.Replicas ?? undefined;
+  const wanted = spec.Mode.Replicated?.Replicas;
+  if (present?.ScaledFrom === undefined || replicas === undefined) return undefined;
+  if (replicas === wanted) return { isKept: false };
+  const isKept = isAuto && wanted === present.ScaledFrom;
+  const result = isKept ? `keeps that number, although the Compose file has ${wanted}` : `scales it to ${wanted}`;
+  return { isKept, warning: `${name} was scaled manually to ${plural(replicas, "replica")}. This deploy ${result}.` };
+}
+
+function heldError(stack: string, reason: string, fix: string): CliError {
+  return new CliError(
+    `Stack ${stack} is held: ${reason}. Nothing was changed.\n${fix}, or deploy once without --auto.`,
+  );
+}
