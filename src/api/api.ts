@@ -14,11 +14,11 @@ import { logAction, withChangeLog } from "./changes.js";
 import { findNamedContainer } from "./container-names.js";
 import { describesContainers, withSwarmNames } from "./container-networks.js";
 import { Query } from "./decode/query.js";
-import { distributionAuth } from "./engine-logins.js";
 import { enginePath } from "./engine-path.js";
 import { type EngineFacts, EngineProbe } from "./engine-probe.js";
 import { SwarmEvents } from "./events/log.js";
 import { type ApiRequest, type ApiResponse, bytesOf, done, errorResponse, type ForwardedRequest } from "./http.js";
+import { ImageLookups } from "./image-lookups.js";
 import { LeaderWatch } from "./leader-watch.js";
 import type { ApiModules, ApiOptions, NotLeading } from "./modules.js";
 import { NetworkAliases } from "./network-aliases.js";
@@ -67,6 +67,7 @@ export class Api {
       modules,
       engineProbe,
       aliases: new NetworkAliases(modules),
+      imageLookups: new ImageLookups(modules),
       search,
       forwarded,
       rows: new RowJsonCache(),
@@ -138,11 +139,6 @@ export class Api {
 
   enginePath(path: string): string {
     return enginePath(path, this.#shared.engineProbe.facts.apiVersion);
-  }
-
-  /** The swarm's login for a request to the engine, if it needs a login. */
-  engineAuth(path: string): string | undefined {
-    return distributionAuth(path, this.#modules.node);
   }
 
   /** The change that the engine's answer needs, if the engine answers with 200. */

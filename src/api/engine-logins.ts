@@ -1,12 +1,10 @@
-// Gives the swarm's logins to this node's engine, which has the certificates and proxies for reaching a registry.
+// Verifies a login through this node's engine, which has the certificates and proxies for reaching a registry.
 
 import { authConfigOf, messageOf, redactAuthConfig, SwarmError, within } from "../base/index.js";
-import { splitVersion } from "../docker/index.js";
 import type { LoginRequest } from "../manager/control/index.js";
-import { loginAuthFor, loginServer } from "../model/index.js";
+import { loginServer } from "../model/index.js";
 import { fetchText } from "./collect.js";
-import type { ApiModules, SwarmNode } from "./modules.js";
-import { unescape } from "./router.js";
+import type { ApiModules } from "./modules.js";
 
 /** @limit Images: timeout for verifying a registry login */
 const verifyMs = 10_000;
@@ -26,12 +24,4 @@ export async function verifyLogin(login: LoginRequest, { engine, clock }: ApiMod
     "FailedPrecondition",
     `login to ${login.id} failed, and nothing was stored: ${redactAuthConfig(refusal, config)}`,
   );
-}
-
-/** X-Registry-Auth for a request that looks up an image's digest. So a client without a login can pin the digest. */
-export function distributionAuth(path: string, node: SwarmNode): string | undefined {
-  const image = /^\/distribution\/(.+)\/json$/.exec(splitVersion(path).rest)?.[1];
-  if (image === undefined) return undefined;
-  const control = node.localControl() ?? node.control();
-  return control && loginAuthFor(control.view.table("login"), unescape(image) ?? "");
 }

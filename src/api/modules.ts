@@ -72,6 +72,12 @@ export interface ApiModules {
   /** The address or interface to advertise when an init or a join names none. */
   readonly defaultAdvertiseAddr?: string | undefined;
   readonly status: () => Promise<SystemStatus>;
+  /** Asks the image's registry for its digest, without a pull. Absent: only the engine asks registries. */
+  readonly headManifest?: (
+    image: string,
+    login: Readonly<Record<string, unknown>>,
+    signal: AbortSignal,
+  ) => Promise<string | undefined>;
   /** Loads the code when a request first needs it. */
   readonly insight: () => Promise<Insight>;
   /** Runs the removal of a volume, and notes that its task may start empty. Absent: no note is needed. */

@@ -1,5 +1,7 @@
 // Credentials for an image registry, in the forms of Docker's credential helpers and of the engine.
 
+import { isRecord, tryParseJson } from "./json.js";
+
 export interface RegistryCredentials {
   /** `<token>`: the secret is an identity token. */
   readonly username: string;
@@ -34,6 +36,12 @@ export function authConfigOf(
 /** The value of X-Registry-Auth. Engines need the padding, which Node's base64url leaves out. */
 export function encodeAuthConfig(config: object): string {
   return Buffer.from(JSON.stringify(config)).toString("base64").replaceAll("+", "-").replaceAll("/", "_");
+}
+
+/** The AuthConfig in a value of X-Registry-Auth. It is empty if there is none. */
+export function authConfigIn(header: string): Readonly<Record<string, unknown>> {
+  const config = tryParseJson(Buffer.from(header, "base64url").toString());
+  return isRecord(config) ? config : {};
 }
 
 /** Replaces the secrets of an AuthConfig with `***`, because a registry may quote the request in its error. */

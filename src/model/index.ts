@@ -30,6 +30,7 @@ export * from "./cluster/defaults.js";
 export type * from "./cluster/forwarded.js";
 export { loginAuthFor, loginId, loginServer } from "./cluster/login.js";
 export type { Quorum, QuorumManager } from "./cluster/quorum.js";
+export { type RegistryFault, registryFaultOf } from "./cluster/registry-errors.js";
 export { certificatesIn, trustedRoots } from "./cluster/roots.js";
 export * from "./cluster/webhooks.js";
 export * from "./duration.js";

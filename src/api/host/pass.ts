@@ -29,8 +29,6 @@ export interface ProxyRequest {
   readonly url: string;
   /** Replaces the message's body if that has been read already. */
   readonly body?: Uint8Array;
-  /** Replaces the message's X-Registry-Auth. */
-  readonly registryAuth: string | undefined;
   /** Changes the text of an answer with status 200. Such an answer is read completely first. */
   readonly rewrite?: ((text: string) => Promise<string>) | undefined;
 }
@@ -95,11 +93,8 @@ function endToEndHeaders(rawHeaders: readonly string[]): string[] {
   return kept;
 }
 
-function requestHeaders(message: IncomingMessage, { body, registryAuth }: ProxyRequest): string[] {
-  const given = endToEndHeaders(message.rawHeaders);
-  const headers = registryAuth
-    ? [...withoutHeaders(given, ["x-registry-auth"]), "X-Registry-Auth", registryAuth]
-    : given;
+function requestHeaders(message: IncomingMessage, { body }: ProxyRequest): string[] {
+  const headers = endToEndHeaders(message.rawHeaders);
   const isFramed =
     message.headers["content-length"] !== undefined || message.headers["transfer-encoding"] !== undefined;
   if (body === undefined) return isFramed ? headers : [...headers, "Content-Length", "0"];

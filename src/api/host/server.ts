@@ -282,7 +282,6 @@ class RequestDispatcher {
       connection,
       engine: engineDisplayName(this.#engine),
       url: engineUrl(path, target.query),
-      registryAuth: this.#api.engineAuth(target.path),
       rewrite: this.#api.engineRewrite(message.method ?? "GET", target.path),
       ...(body && { body }),
     });

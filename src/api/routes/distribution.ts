@@ -1,11 +1,11 @@
 // /distribution: asks a registry for the digest of an image, through this node's engine.
 
-import { errorMessageIn, goQuote, isStoredImage, parseImage, SwarmError, truncate } from "../../base/index.js";
+import { goQuote, isStoredImage, parseImage, SwarmError, truncate } from "../../base/index.js";
 import { findImage } from "../../manager/control/index.js";
+import { loginAuthFor } from "../../model/index.js";
 import { delegated } from "../access/deployer-rules.js";
-import { openEngine } from "../ask-engine.js";
+import { requestEngine } from "../ask-engine.js";
 import { type Call, type HandlerResult, passToEngine } from "../call.js";
-import { withText } from "../collect.js";
 import { Query } from "../decode/query.js";
 import { decodeRegistryAuth } from "../decode/registry-auth.js";
 import { encodeDistribution } from "../encode/image.js";
@@ -34,24 +34,25 @@ export const distributionRoutes: readonly Route[] = [
   here("GET", "/distribution/{id}/json", ["read", "engine", "deploy", delegated], inspect),
 ];
 
-/** Looks up an image's digest. */
+/** Looks up an image's digest. A deployer gets the swarm's login too, because its tasks can pull with it. */
 async function inspect(call: Call): Promise<HandlerResult> {
-  // An admin's request gets the swarm's login on its way to the engine. A deployer asks with its own login, or none.
-  const { id: image, request, rights } = call;
+  const { id: image, request, rights, shared } = call;
   if (isStoredImage(image)) return inspectStored(call);
-  if (seesHost(rights)) return passToEngine;
+  const control = shared.modules.node.localControl() ?? shared.modules.node.control();
+  const isValid = parseImage(image) !== undefined;
+  if (seesHost(rights) && !(isValid && control)) return passToEngine;
   // A valid reference has no dot segment and no escape, so its path leads to no other handler of the engine.
-  if (parseImage(image) === undefined) throw invalid(`invalid reference format: ${goQuote(truncate(image, 200))}`);
-  const answer = await openEngine(call, {
-    method: "GET",
-    path: `/distribution/${encodeURI(image)}/json`,
-    query: "",
-    registryAuth: decodeRegistryAuth(request.headers["x-registry-auth"]),
-    signal: request.closed(),
-  });
-  const { status, text } = await withText(answer);
-  if (status === 200) return jsonText(text.trimEnd());
-  return errorResponse(status < 400 ? 502 : status, errorMessageIn(text) ?? `the engine returned status ${status}`);
+  if (!isValid) throw invalid(`invalid reference format: ${goQuote(truncate(image, 200))}`);
+  const logins = [
+    control && loginAuthFor(control.view.table("login"), image),
+    decodeRegistryAuth(request.headers["x-registry-auth"]),
+  ].flatMap((auth) => auth || []);
+  const signal = request.closed();
+  const path = `/distribution/${encodeURI(image)}/json`;
+  const askEngine = (registryAuth: string) =>
+    requestEngine(call, { method: "GET", path, query: "", registryAuth, signal });
+  const { status, text } = await shared.imageLookups.find(image, logins, askEngine, signal);
+  return status === 200 ? jsonText(text.trimEnd()) : errorResponse(status, text);
 }
 
 /** Looks up a stored image. The leader answers, because a tag may just have moved. */

@@ -67,13 +67,15 @@ async function missing(call: LeaderCall): Promise<ApiResponse> {
   return json({ Digests: await intakeOf(call).missing(uploaderOf(call), digests) });
 }
 
-/** A deployer's look-up at a registry lacks the swarm's login. Its failure then does not show that no node can pull. */
 async function presence(call: LeaderCall): Promise<ApiResponse> {
   const image = readBody(call.request, "PresenceRequest").text("Image");
   if (parseImage(image) === undefined)
     throw invalid(`Image: invalid reference format: ${JSON.stringify(printable(image))}`);
   const found = await leaderPart(call, "nodeImages").find(image);
-  const mayPull = !seesHost(call.rights) && loginAuthFor(call.control.view.table("login"), image) !== undefined;
+  // @compat 0.6: a deployer's lookup there lacks the swarm's login, so its failure does not show that no node can pull.
+  const hasOldManager = (call.control.view.cluster?.level ?? 0) < 7;
+  const mayPull =
+    hasOldManager && !seesHost(call.rights) && loginAuthFor(call.control.view.table("login"), image) !== undefined;
   return json({ Presence: found === "absent" && mayPull ? "unknown" : found });
 }
 

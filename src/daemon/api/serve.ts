@@ -50,6 +50,7 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
       engine: await apiEngine(options.engine, address, engine),
       engineSlackMs: () => apiSlackMs(engine),
       removeOnPurpose: (name, remove, signal) => removeOnPurpose(name, remove, { engine, marks }, signal),
+      headManifest: async (...args) => (await import("../images/head-manifest.js")).headManifest(...args),
       newId: () => newId(systemRandom),
       insight: async () => (await loadManager()).createInsight(() => new Promise(nextTurn)),
       status: () =>

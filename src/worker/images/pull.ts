@@ -4,7 +4,16 @@
 // registry while the image is here.
 // A task does not usually ask whether a tag is here, because the create tells. Engine 28 needs 15 ms for that question.
 
-import { asError, deferred, isKind, messageOf, orAborted, SwarmError, type Timer } from "../../base/index.js";
+import {
+  asError,
+  deferred,
+  isKind,
+  isStoredImage,
+  messageOf,
+  orAborted,
+  SwarmError,
+  type Timer,
+} from "../../base/index.js";
 import type { PullProgress } from "../../engine/index.js";
 import type { PrePull, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { pullPolicyOf } from "../../model/index.js";
@@ -283,7 +292,13 @@ export class Images {
   #run(pull: Pull, image: string, auth: string, order: number, signal: AbortSignal): Promise<void> {
     const onProgress = (progress: PullProgress): void => notifyProgress(pull, progress);
     const { engine, imageCollector } = this.#modules;
-    const fetch = (): Promise<void> => engine.pull(image, auth, onProgress, signal);
+    const pullAs = (login: string): Promise<void> => engine.pull(image, login, onProgress, signal);
+    // Registries reject an expired token even for a public image.
+    const fetch = (): Promise<void> =>
+      pullAs(auth).catch(async (error: unknown) => {
+        if (auth === "" || !isRejection(error) || isStoredImage(image)) throw error;
+        await pullAs("").catch((second: unknown) => Promise.reject(isRejection(second) ? error : second));
+      });
     return this.#semaphore.run(order, () => imageCollector?.recording(image, fetch, signal) ?? fetch(), signal);
   }
 
@@ -314,6 +329,11 @@ export function pullOf({ serviceId, serviceLabels, spec }: TaskAssignment): PreP
 /** Whether the node's own copy of the image will do. */
 function isPulledOnce({ image, policy }: PrePull): boolean {
   return policy === "missing" || image.includes("@sha256:");
+}
+
+/** The engine reports a denied pull as "repository does not exist or may require 'docker login'". */
+function isRejection(error: unknown): boolean {
+  return (["Unauthenticated", "PermissionDenied", "NotFound"] as const).some((kind) => isKind(error, kind));
 }
 
 function notifyProgress(pull: Pull, progress: PullProgress): void {

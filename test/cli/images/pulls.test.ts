@@ -1,7 +1,8 @@
 // Where a deploy gets its images: the registry's answers, `pull_policy`, and `build` beside `image`.
 
 import { describe, expect, test, vi } from "vitest";
-import { registryFaultOf } from "../../../src/cli/commands/service/unchecked-image.js";
+import { SwarmError } from "../../../src/base/index.js";
+import { registryFaultOf } from "../../../src/model/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { commandLineOf } from "../support/cluster.js";
 import { answer } from "../support/io.js";
@@ -44,6 +45,17 @@ async function start() {
     load: (image: string) => cluster.do(engine.pull(image, "", () => {}, new AbortController().signal)),
   };
 }
+
+test("a pull with a rejected login is retried anonymously", async () => {
+  const { cluster, stack, skep, pulls, running } = await start();
+  await skep("registry login --no-verify -u ci --password-stdin reg.test", { stdin: "expired" });
+  pulls.mockImplementation(async (image, auth) => {
+    if (auth !== "") throw new SwarmError("PermissionDenied", "denied: denied");
+    cluster.host("w1").engine.addImage(image);
+  });
+  expect([(await stack("deploy", db)).exit, running().length]).toEqual([0, 1]);
+  expect(pulls.mock.calls.map(([, auth]) => auth === "")).toEqual([false, true]);
+});
 
 describe("a mistyped tag", () => {
   const typo = db.replace("db:2", "db:22");
@@ -172,7 +184,7 @@ test.each([
   ["reg.test/app:1", "denied: Your Authorization Token has expired", "login"],
   ["reg.test/app:1", 'Head "https://reg.test/v2/app/manifests/1": no basic auth credentials', "login"],
   ["reg.test/authorizer:1", 'Head "https://reg.test/v2/authorizer/manifests/1": EOF', "silent"],
-  ["app:1", "toomanyrequests: You have reached your pull rate limit", "silent"],
+  ["app:1", "toomanyrequests: You have reached your pull rate limit", "limit"],
   ["app:1", "page not found", "silent"],
 ])("the look-up of %s with the answer %j is of the kind %s", (image, reason, fault) => {
   expect(registryFaultOf(image, reason)).toBe(fault);

@@ -7,7 +7,7 @@ import { CliError } from "../../errors.js";
 import { hasDigest } from "../images/names.js";
 import { environment } from "../service/env.js";
 import { pinToDigest } from "../service/registry.js";
-import { loginRemedy, reasonText } from "../service/unchecked-image.js";
+import { lookupFix, reasonText } from "../service/unchecked-image.js";
 import { withBuiltImages } from "../stack/builds.js";
 import type { ReadStack } from "../stack/files.js";
 import { taggedImageOf } from "../stack/image-choice.js";
@@ -37,7 +37,7 @@ export async function pull({ flags, args, client, io }: ComposeCall<typeof pullF
     else
       failures.push(
         `cannot pull ${image}: ${reasonText(found.reason)}`,
-        ...(found.fault === "login" ? [loginRemedy] : []),
+        ...(["login", "limit"].includes(found.fault) ? [lookupFix({ image, ...found })] : []),
       );
     return [];
   };

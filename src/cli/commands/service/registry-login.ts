@@ -1,6 +1,13 @@
 // Finds the login for an image's registry where the docker CLI looks: DOCKER_AUTH_CONFIG, a credential helper, and
 // config.json.
-import { authConfigOf, decodeLeniently, encodeAuthConfig, messageOf, registryServer } from "../../../base/index.js";
+import {
+  authConfigIn,
+  authConfigOf,
+  decodeLeniently,
+  encodeAuthConfig,
+  messageOf,
+  registryServer,
+} from "../../../base/index.js";
 import type { AuthConfig } from "../../../docker/index.js";
 import { dockerConfigFolder } from "../../context.js";
 import type { Io } from "../../io.js";
@@ -17,6 +24,24 @@ export async function registryAuth(image: string, io: Io): Promise<string> {
   const [first = "", ...rest] = image.split("/");
   const registry = registryServer(rest.length > 0 && /[.:A-Z]|^localhost$/.test(first) ? first : "docker.io");
   return encodeAuthConfig(findLogin(configInEnv(io), registry) ?? (await storedLogin(registry, io)) ?? {});
+}
+
+/** The user names that GitLab CI, Amazon ECR, Google Cloud and Azure give their temporary tokens. */
+const tokenUsers = [
+  "gitlab-ci-token",
+  "AWS",
+  "oauth2accesstoken",
+  "_dcgcloud_token",
+  "00000000-0000-0000-0000-000000000000",
+];
+const jobTokenVariables = ["GITHUB_TOKEN", "GITEA_TOKEN", "FORGEJO_TOKEN", "CI_JOB_TOKEN"];
+
+/** Guesses whether a value of X-Registry-Auth expires within hours. GitHub's job tokens start with `ghs_`. */
+export function isShortLived(auth: string, env: Io["env"]): boolean {
+  const { username, password } = authConfigIn(auth);
+  if (typeof password !== "string" || /^(ghp|github_pat)_/.test(password)) return false;
+  const isOfJob = Boolean(env["CI"]) && jobTokenVariables.some((name) => env[name] === password);
+  return isOfJob || password.startsWith("ghs_") || tokenUsers.includes(String(username));
 }
 
 async function storedLogin(registry: string, io: Io): Promise<AuthConfig | undefined> {

@@ -1,5 +1,6 @@
 // A tag whose registry gave no digest. Nobody knows then whether a service runs the newest image of that tag.
 import { escapeControls, parseImage, truncate } from "../../../base/index.js";
+import { registryFaultOf } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import { ignoreCliError } from "../../errors.js";
 
@@ -9,24 +10,6 @@ export interface UncheckedImage {
   readonly reason: string;
   /** The image seems to come from no registry, so the missing answer is no failure. */
   readonly isLocal: boolean;
-}
-
-const loginRequest = /unauthori[sz]ed|authenticat|authoriz|credentials|denied|forbidden/i;
-
-const unknownName = /manifest[ _]unknown|name[ _]unknown|no such manifest|unknown: .*not found/i;
-
-/** `silent` also stands for each other answer, such as a rate limit. */
-export type RegistryFault = "unknown" | "login" | "silent";
-
-/** Classifies the error of a look-up. Docker Hub asks for a login for every unknown repository. */
-export function registryFaultOf(image: string, reason: string): RegistryFault {
-  const { domain, path = "" } = parseImage(image) ?? {};
-  const text = reason.replaceAll(`/${path}/`, "/");
-  if (unknownName.test(text)) return "unknown";
-  if (!loginRequest.test(text)) return "silent";
-  // No official image is private. But a wrong password or a proxy can refuse its look-up.
-  const isOfficial = domain === "docker.io" && path.startsWith("library/");
-  return isOfficial && text.includes("requested access to the resource is denied") ? "unknown" : "login";
 }
 
 /** The registry's own words, on one line. */
@@ -49,7 +32,8 @@ export async function isLocalImage(image: string, reason: string, client: Client
   const all = await client.get<readonly ImageSummary[]>("/images/json").catch(ignoreCliError);
   const repository = image.slice(0, image.lastIndexOf(":"));
   const found = all?.find(({ RepoTags }) => RepoTags?.includes(image));
-  if (found === undefined) return parseImage(image)?.domain === "docker.io" || !loginRequest.test(reason);
+  if (found === undefined)
+    return parseImage(image)?.domain === "docker.io" || registryFaultOf(image, reason) !== "login";
   return !found.RepoDigests?.some((each) => each.startsWith(`${repository}@`));
 }
 
@@ -58,4 +42,10 @@ export function uncheckedText(service: string, { image, reason }: UncheckedImage
   return `cannot tell whether ${service} runs the newest ${image}, because the registry did not return a digest: ${why}`;
 }
 
-export const loginRemedy = "If the registry needs a login, run 'docker login' and add --with-registry-auth.";
+/** What to do about a failed lookup. */
+export function lookupFix({ image, reason }: Pick<UncheckedImage, "image" | "reason">): string {
+  const login = `'skep registry login ${parseImage(image)?.domain ?? "REGISTRY"}'`;
+  return registryFaultOf(image, reason) === "limit"
+    ? `Raise the registry's rate limit with ${login}, or set pull_policy: daily to look the tag up less often.`
+    : `If the registry needs a login, run ${login}, or run 'docker login' and add --with-registry-auth.`;
+}

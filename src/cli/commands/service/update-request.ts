@@ -19,7 +19,7 @@ import { requireKnownLabels } from "./label-flags.js";
 import { attachments, configReferences, networkId, secretReferences, sortedByTarget } from "./references.js";
 import { withResolvedImage } from "./registry.js";
 import { registryAuth } from "./registry-login.js";
-import { isLocalImage, loginRemedy, uncheckedText } from "./unchecked-image.js";
+import { isLocalImage, lookupFix, uncheckedText } from "./unchecked-image.js";
 import type { UpdateValues } from "./update-flags.js";
 import { type UpdateResolved, updatedSpec } from "./update-spec.js";
 
@@ -72,7 +72,7 @@ async function refuseUncheckedImage(
   if (getsNewTasks || hasDigest(image) || (await isLocalImage(image, reason, client))) return;
   const text = uncheckedText(stored.Name ?? "the service", { image, reason, isLocal: false });
   throw new CliError(
-    `${text}\n${loginRemedy} Or use --force to replace the tasks anyway, so that their nodes pull the tag.`,
+    `${text}\n${lookupFix({ image, reason })} Or use --force to replace the tasks anyway, so that their nodes pull the tag.`,
   );
 }
 

@@ -1,12 +1,12 @@
 // Decides which image each service of a stack gets: the digest that the registry has now, or the service's present image.
-import { isStoredImage } from "../../../base/index.js";
+import { isStoredImage, parseImage } from "../../../base/index.js";
 import type { PullPolicy, StackService } from "../../../compose/index.js";
 import type { ServiceSpec } from "../../../docker/index.js";
 import { pullLabel, pullPolicyOf } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { hasDigest, taggedImage } from "../images/names.js";
 import { pinToDigest, unpinnedWarning } from "../service/registry.js";
-import { isLocalImage, loginRemedy, reasonText, type UncheckedImage } from "../service/unchecked-image.js";
+import { isLocalImage, lookupFix, reasonText, type UncheckedImage } from "../service/unchecked-image.js";
 import { type FailedLookUp, type ImageFlags, ImageSources, type LookUp } from "./image-sources.js";
 import { imageOf, isJob, withContainer, withTemplate } from "./specs.js";
 
@@ -60,6 +60,7 @@ export class Images {
     const hasTasks = spec.Mode.Replicated?.Replicas !== 0;
     const missingImage = hasTasks && !kept ? await this.#whyMissing(image, policy, found) : undefined;
     if (found?.fault && missingImage === undefined) this.#warn(image, found);
+    if (policy?.kind !== "never" && !found?.fault) await this.#warnOfJobToken(image);
     return {
       spec: withPullLabel(pinned, policy, present, this.#context.io.now()),
       unchecked: found?.fault && (await this.#unchecked(image, found.reason, present)),
@@ -91,10 +92,22 @@ export class Images {
     const cause = {
       unknown: `does not know ${image}`,
       login: `needs a login for ${image}, or has no such repository`,
+      limit: `has rate-limited the lookup of ${image}`,
       silent: `did not respond for ${image}`,
     }[fault];
-    const remedy = fault === "login" ? `${loginRemedy}\n` : "";
+    const remedy = fault === "login" || fault === "limit" ? `${lookupFix({ image, reason })}\n` : "";
     this.#context.io.stderr.write(`${unpinnedWarning(image)}The registry ${cause}: ${reasonText(reason)}\n${remedy}\n`);
+  }
+
+  async #warnOfJobToken(image: string): Promise<void> {
+    const registry = parseImage(image)?.domain ?? "";
+    if (!(await this.#sources.dependsOnJobToken(image, this.#resolve !== "never")) || this.#warned.has(registry))
+      return;
+    this.#warned.add(registry);
+    this.#context.io.stderr.write(
+      `WARNING: the only login for ${image} is a short-lived token. Once it expires, no other node can pull the image ` +
+        `to replace a lost task. Have an admin run 'skep registry login ${registry}' with a long-lived token.\n`,
+    );
   }
 
   async #unchecked(

@@ -1,13 +1,12 @@
 // Asks the registry and the nodes about the images of a stack, once for each image.
-import { getOrInsert } from "../../../base/index.js";
-import type { DistributionInspect } from "../../../docker/index.js";
-import type { ImagePresence } from "../../../model/index.js";
+import { getOrInsert, parseImage } from "../../../base/index.js";
+import type { DistributionInspect, RegistryLogin } from "../../../docker/index.js";
+import { type ImagePresence, type RegistryFault, registryFaultOf } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, ignoreCliError } from "../../errors.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { queryRegistry } from "../service/registry.js";
-import { registryAuth } from "../service/registry-login.js";
-import { type RegistryFault, registryFaultOf } from "../service/unchecked-image.js";
+import { isShortLived, registryAuth } from "../service/registry-login.js";
 
 export interface ImageFlags {
   /** `always`, `changed` or `never` */
@@ -28,6 +27,7 @@ export class ImageSources {
   readonly #context: CommandContext;
   readonly #logins = new Map<string, Promise<string>>();
   readonly #lookUps = new Map<string, Promise<LookUp>>();
+  readonly #needsLogin = new Map<string, Promise<boolean>>();
   readonly #presences = new Map<string, Promise<ImagePresence>>();
 
   constructor(stack: string, flags: ImageFlags, context: CommandContext) {
@@ -51,6 +51,21 @@ export class ImageSources {
         : { answer };
     };
     return getOrInsert(this.#lookUps, image, () => withSlowNotice(`the registry of ${image}`, ask(), io));
+  }
+
+  /** Whether the nodes can pull the image only with this deploy's login, which will soon expire. */
+  async dependsOnJobToken(image: string, mayAskRegistry: boolean): Promise<boolean> {
+    const { client, io } = this.#context;
+    if (!isShortLived((await this.auth(image)) ?? "", io.env)) return false;
+    return getOrInsert(this.#needsLogin, image, async () => {
+      // Without a login of its own, the lookup has what the nodes will have.
+      const answer = mayAskRegistry ? await queryRegistry(image, undefined, client) : undefined;
+      if (answer)
+        return answer instanceof CliError && ["login", "unknown"].includes(registryFaultOf(image, answer.message));
+      const logins = await client.get<readonly RegistryLogin[]>("/skep/v1/registries").catch(ignoreCliError);
+      const { domain, path } = parseImage(image) ?? {};
+      return !logins?.some(({ Registry }) => `${domain}/${path}/`.startsWith(`${Registry}/`));
+    });
   }
 
   /** An older manager cannot tell. */

@@ -2,7 +2,7 @@
 import { decodeService, parseJson, Reader, type ServiceSpec, stackImageLabel, toJson } from "../../../docker/index.js";
 import { writtenDataOf } from "../../../model/index.js";
 import { hasDigest } from "../images/names.js";
-import { loginRemedy, uncheckedText } from "../service/unchecked-image.js";
+import { lookupFix, uncheckedText } from "../service/unchecked-image.js";
 import { namesImage } from "./image-choice.js";
 import type { ServiceChange } from "./service-change.js";
 import { imageOf, isJob } from "./specs.js";
@@ -48,11 +48,12 @@ function hasData(spec: ServiceSpec): boolean {
 
 /** Names the services that may still run an old image after the deploy. Undefined: there are none. */
 export function uncheckedImagesError(changes: readonly ServiceChange[]): string | undefined {
-  const lines = changes.flatMap((change) => {
+  const failed = changes.flatMap((change) => {
     const { name, unchecked } = change;
-    return unchecked && !unchecked.isLocal && !pullsTag(change) ? uncheckedText(name, unchecked) : [];
+    return unchecked && !unchecked.isLocal && !pullsTag(change) ? { name, ...unchecked } : [];
   });
-  const remedy = `${loginRemedy} Or pin the image by digest. With --resolve-image changed, services keep their current images.`;
+  const lines = failed.map((each) => uncheckedText(each.name, each));
+  const remedy = `${[...new Set(failed.map(lookupFix))].join(" ")} Or pin the image by digest. With --resolve-image changed, services keep their current images.`;
   return lines.length === 0 ? undefined : [...lines, remedy].join("\n");
 }
 

@@ -1,0 +1,25 @@
+// Classifies the errors of registries, which Docker Engine passes on only as text.
+
+import { parseImage } from "../../base/index.js";
+
+const loginRequest = /unauthori[sz]ed|authenticat|authoriz|credentials|denied|forbidden/i;
+
+const unknownName = /manifest[ _]unknown|name[ _]unknown|no such manifest|unknown: .*not found/i;
+
+const rateLimit = /toomanyrequests|too many requests|rate limit/i;
+
+/** `silent` also stands for any other response. */
+export type RegistryFault = "unknown" | "login" | "limit" | "silent";
+
+/** Classifies the error of a look-up. Docker Hub asks for a login for every unknown repository. */
+export function registryFaultOf(image: string, reason: string): RegistryFault {
+  const { domain, path = "" } = parseImage(image) ?? {};
+  const text = reason.replaceAll(`/${path}/`, "/");
+  // Docker Hub's text for its limit contains "unauthenticated".
+  if (rateLimit.test(text)) return "limit";
+  if (unknownName.test(text)) return "unknown";
+  if (!loginRequest.test(text)) return "silent";
+  // No official image is private. But a wrong password or a proxy can refuse its look-up.
+  const isOfficial = domain === "docker.io" && path.startsWith("library/");
+  return isOfficial && text.includes("requested access to the resource is denied") ? "unknown" : "login";
+}
