@@ -1,4 +1,6 @@
 // Chooses the daemon for a command, also from Docker's contexts. It only reads the files that `docker context` writes.
+
+import { createHash } from "node:crypto";
 import { decodeLeniently, isRecord, messageOf, tryParseJson } from "../base/index.js";
 import { otherManagers, readAccessVariable } from "./access.js";
 import { Client } from "./client.js";
@@ -96,7 +98,6 @@ export async function currentContext(io: Io): Promise<string> {
 }
 
 export async function readContext(name: string, io: Io): Promise<Endpoint> {
-  const { createHash } = await import("node:crypto");
   const id = createHash("sha256").update(name).digest("hex");
   const folder = `${dockerConfigFolder(io.env)}/contexts`;
   const file = `${folder}/meta/${id}/meta.json`;

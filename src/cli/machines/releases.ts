@@ -1,4 +1,6 @@
 // Finds the package to send to a host: a file of a release with a matching checksum, or a copy of an installed release.
+
+import { createHash } from "node:crypto";
 import { basename, dirname, join } from "node:path";
 import { decodeLeniently, readAll } from "../../base/index.js";
 import { CliError, ignoreCliError } from "../errors.js";
@@ -121,6 +123,5 @@ async function readPackage(file: string, kind: PackageKind, sha256: string, io: 
 }
 
 async function packageOf(name: string, kind: PackageKind, bytes: Uint8Array): Promise<Package> {
-  const { createHash } = await import("node:crypto");
   return { name, kind, bytes, sha256: createHash("sha256").update(bytes).digest("hex") };
 }

@@ -1,4 +1,6 @@
 // `skep access create`. The key is made here, and only its public half goes to the swarm.
+
+import { generateKeyPairSync } from "node:crypto";
 import { messageOf } from "../../../base/index.js";
 import type { CreatedCredential } from "../../../docker/index.js";
 import { grantKinds, rootGrants } from "../../../model/index.js";
@@ -41,7 +43,7 @@ export const create = verb({
     const file = flags.env ? undefined : (flags.output ?? `${name}.dockercontext`);
     if (file !== undefined && (await io.exists(file)))
       throw new CliError(`${file} already exists: remove it, or specify another file with --output`);
-    const { publicKey, privateKey } = await newKey();
+    const { publicKey, privateKey } = newKey();
     const body = {
       Name: name,
       Role: flags.role,
@@ -74,9 +76,7 @@ export const create = verb({
   },
 });
 
-/** Go's durations, and whole days before them: `30d`, `1d12h`. Nanoseconds. */
-async function newKey(): Promise<{ readonly publicKey: string; readonly privateKey: string }> {
-  const { generateKeyPairSync } = await import("node:crypto");
+function newKey(): { readonly publicKey: string; readonly privateKey: string } {
   return generateKeyPairSync("ec", {
     namedCurve: "P-256",
     publicKeyEncoding: { type: "spki", format: "pem" },
