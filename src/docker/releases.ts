@@ -142,6 +142,8 @@ export interface StackRollback {
 
 /** The body of POST /skep/v1/stacks/{id}/lock. */
 export interface StackLockRequest extends ReleaseSource {
+  /** The deploy covers only some services of its file, so it ends no hold. */
+  readonly Partial?: boolean;
   /** The holder removes the stack. */
   readonly Removal?: boolean;
   /** The number of the CI's run. The highest number wins, and a held stack is refused. */

@@ -171,7 +171,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     ...updateOptions(query, shared.modules.clock.now()),
     bindsAuthToRegistry: isDeployer(rights),
     deploySince: deploySinceOf(call, spec),
-    hasStackLock: call.query.get("lock") !== "",
+    hasFileReplicas: call.query.get("lock") !== "" && !call.query.flag("manualScale"),
   };
   const stays = options.rollback && staysOnRollback(control.view, service);
   const previous = stays ? stored : previousSpecOf(control.view, service);

@@ -122,7 +122,7 @@ export class Services {
     const id = known?.id ?? newId(this.#modules.random);
     const guarded = this.#modules.writes.guard(draft);
     // All changes on one draft belong to one deploy.
-    const options = { ...request.options, deploySince: this.#modules.store.version, hasStackLock: true };
+    const options = { ...request.options, deploySince: this.#modules.store.version, hasFileReplicas: true };
     if (known === undefined) createService(guarded, id, named, this.#now(), options);
     else updateService(guarded, id, request.version ?? known.meta?.version ?? 0, named, options);
     return id;

@@ -56,8 +56,8 @@ export interface UpdateOptions {
   readonly bindsAuthToRegistry?: boolean;
   /** The version of the store at which the stack's deploy began. Absent: the update is not part of a deploy. */
   readonly deploySince?: number | undefined;
-  /** Whether the update comes from `skep stack deploy`. `deploySince` also covers a guess about other clients. */
-  readonly hasStackLock?: boolean;
+  /** Whether the replicas come from the Compose file of a deploy that has the stack's lock. */
+  readonly hasFileReplicas?: boolean;
   /** The time of the request. */
   readonly nowMs: number;
   readonly data?: DataValidation | undefined;
@@ -81,7 +81,7 @@ export function updateService(
   checkImmutableFields(current, requested);
   checkVersion(service, version);
   if (options.rollback) return rollBack(tx, withOverlap(tx, service, options.data), wallTime(options.nowMs));
-  const { spec: asked, scaledFrom } = withManualScale(tx, service, current, requested, options.hasStackLock === true);
+  const { spec: asked, scaledFrom } = withManualScale(tx, service, current, requested, options.hasFileReplicas === true);
   checkServiceLimits(asked, current);
   deployerOf(tx)?.requireAsked(asked, current);
   checkPreviewSpec(tx, asked);

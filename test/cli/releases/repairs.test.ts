@@ -69,6 +69,13 @@ const manualDeploy = "stack deploy -d --prune --resolve-image=never shop";
 
 const repairs: readonly Repair[] = [
   { line: "backup restore --yes shop_data", before: [backups, "backup run"] },
+  { line: "compose down", held: "local removed it" },
+  { line: "compose down db", held: "someone changed shop_db (removed)" },
+  { line: "compose restart web", kept: inspect("Spec.TaskTemplate.ForceUpdate") },
+  { line: "compose start db", before: ["compose stop db"] },
+  { line: "compose stop db", held: "someone stopped shop_db" },
+  { line: "compose up -d -y --scale web=3 web", kept: scale },
+  { line: "compose up -d -y db", before: ["service update --env-add A=1 shop_web"], held: "local deployed uncommitted" },
   { line: "config create fix -", kept: "config ls -q" },
   { line: "config prune shop_page", after: { PAGE: "later" } },
   { line: "config rm fix", before: ["config create fix -"], kept: "config ls -q" },
@@ -126,8 +133,8 @@ const repairs: readonly Repair[] = [
 const withoutRow: Readonly<Record<string, string>> = {
   "changes nothing":
     "ls, ps, inspect, history, logs, stats, plan, explain, info, status, version, audit, doctor, whoami, bash, fish, zsh, " +
-    "port-forward, stack config, stack services, backup kept, backup snapshots, system backup, volume backup, notify test",
-  "sends the requests of other commands": "top, ui",
+    "port-forward, config, stack services, backup kept, backup snapshots, system backup, volume backup, notify test",
+  "sends the requests of other commands": "top, ui, compose run",
   "changes the swarm, its nodes or its backups, which no deploy writes":
     "daemon, access create, access revoke, access update, backup forget, backup init, backup off, backup run, " +
     "backup update, node add, node demote, node promote, node rm, swarm ca, swarm init, swarm join, swarm join-token, " +
@@ -135,7 +142,7 @@ const withoutRow: Readonly<Record<string, string>> = {
     "move back, move check, move copy, move finish, move reopen, move start",
   "removes only what no service uses": "image prune, network prune, network rm, volume prune, volume rm",
   "changes data or images, which no deploy restores":
-    "service exec, service run, image push, volume dismiss, volume forget, volume restore",
+    "exec, cp, service run, compose build, compose pull, image push, volume dismiss, volume forget, volume restore",
   "ends one deploy, and sets nothing": "stack cancel",
   "needs real directories, and updates the mounts as `service update` does": "volume convert",
 };
@@ -184,7 +191,7 @@ test("manual replicas survive a failed push, until the file or a manual deploy s
   const { run, push, replicas } = await start();
   await run("service scale shop_web=4");
   expect((await push({ COMMAND: "false", TAG: "2" }, "--rollback-on-failure ")).exit).toBe(1);
-  expect(succeeded(await push({ COMMAND: "serve" })).err).toContain("scaled manually to 4 replicas. This deploy keeps");
+  expect(succeeded(await push({ COMMAND: "serve", TAG: "1" })).err).toContain("scaled manually to 4 replicas. This deploy keeps");
   expect([succeeded(await push()).out.includes("Updating"), replicas()]).toEqual([false, 4]);
   expect(succeeded(await push({ REPLICAS: "4" })).err).not.toContain("manually");
   await push({ REPLICAS: "2" });

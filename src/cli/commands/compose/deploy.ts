@@ -43,7 +43,8 @@ export async function deployProject(project: ReadProject, call: UpCall, adjust =
     options,
   });
   const { message, auto, expires } = flags;
-  const release = { ...options, rollsBack, message, auto, expires, file: flags.file?.[0] };
+  const isPartial = call.args.length > 0 || flags["no-recreate"] === true;
+  const release = { ...options, rollsBack, message, auto, expires, file: flags.file?.[0], isPartial };
   const done = await unlessSkipped(deployAsRelease(release, { prepare, apply }, call), io);
   if (done) await untilRemoved(project.name, done.changes, options.prunes, call);
   const doubt = done && uncheckedImagesError(done.changes.services);
@@ -101,7 +102,10 @@ async function plan(
   );
   const changes: StackChanges = {
     ...planned,
-    services: planned.services.map((change) => adjust(flags["no-recreate"] ? withoutUpdate(change) : change)),
+    services: planned.services.map((change) => ({
+      ...adjust(flags["no-recreate"] ? withoutUpdate(change) : change),
+      isScaledManually: flags.auto === undefined && flags.scale?.some((pair) => pair.startsWith(`${keyOf(change.spec)}=`)),
+    })),
     orphans: project.isSet("COMPOSE_IGNORE_ORPHANS") && !prune ? [] : planned.orphans,
     unselected: project.stack.services.filter(
       ({ name }) =>

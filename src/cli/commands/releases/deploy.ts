@@ -35,6 +35,7 @@ interface ReleaseOptions extends FollowOptions {
   /** Nanoseconds. */
   readonly expires: number | undefined;
   readonly prunes: boolean;
+  readonly isPartial?: boolean;
   readonly rollsBack: boolean;
 }
 
@@ -56,6 +57,7 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
   const source = { ...(await findCommit(directory, io)), Message: options.message ?? "" };
   const body = {
     ...source,
+    ...(options.isPartial && { Partial: true }),
     ...(auto !== undefined && { Auto: auto }),
     ...(expires !== undefined && { ExpiresIn: expires }),
   };

@@ -39,7 +39,7 @@ export async function sendService(
   }
   if (present && action === "update") {
     io.stdout.write(`Updating service ${name} (id: ${present.ID})\n`);
-    warn(await withErrorOrigin(change, updateService(present.ID, request, client)));
+    warn(await withErrorOrigin(change, updateService(present.ID, request, client, change.isScaledManually)));
     return present.ID;
   }
   if (present) {
@@ -61,7 +61,7 @@ export async function sendService(
  */
 async function acceptRollback({ ID, Spec, Version, UpdateStatus }: Service, client: Client): Promise<void> {
   if (UpdateStatus?.State !== "rollback_completed") return;
-  const request = { body: Spec, query: { version: Version.Index } };
+  const request = { body: Spec, query: { version: Version.Index, manualScale: true } };
   await client.post(`${wholeSpecPrefix}/services/${ID}/update`, request).catch((error: unknown) => {
     // Somebody has changed the service meanwhile.
     if (!hasCode(error, "stale-version")) throw error;
@@ -71,13 +71,13 @@ async function acceptRollback({ ID, Spec, Version, UpdateStatus }: Service, clie
 /** A running update changes the version of its service. */
 const updateTries = 5;
 
-export async function updateService(id: string, request: object, client: Client): Promise<ServiceUpdateResponse> {
+export async function updateService(id: string, request: object, client: Client, manualScale = false): Promise<ServiceUpdateResponse> {
   for (let attempt = 1; ; attempt++) {
     const { Version } = await client.get<Service>(`/services/${id}`);
     try {
       return await client.post(`${wholeSpecPrefix}/services/${id}/update`, {
         ...request,
-        query: { version: Version.Index },
+        query: { version: Version.Index, ...(manualScale && { manualScale }) },
       });
     } catch (error) {
       if (!hasCode(error, "stale-version") || attempt === updateTries) throw error;

@@ -51,10 +51,14 @@ export function heldText(stack: Stack, origin: ReleaseOrigin, nowMs: number, isR
 
 /** Whether a user's deploy must make a release even if it changes nothing. Otherwise the hold would never end. */
 export function needsRelease(stack: Stack, origin: ReleaseOrigin): boolean {
-  if (origin.auto !== undefined || !stack.view.table("stack").get(stack.name)) return false;
-  const kind = holdOf(stack)?.kind;
-  if (kind === "drift" || kind === "rollback" || (kind === "dirty" && !origin.isDirty)) return true;
-  return origin.commit !== "" && otherManualCommit(stack, origin) !== undefined;
+  if (origin.auto !== undefined || origin.isDirty || !stack.view.table("stack").get(stack.name)) return false;
+  return hasManualSpecs(stack) || (origin.commit !== "" && otherManualCommit(stack, origin) !== undefined);
+}
+
+/** Whether the stack has a hold that only a new release ends. */
+export function hasManualSpecs(stack: Stack): boolean {
+  const kind = shownHoldOf(stack)?.kind;
+  return kind === "drift" || kind === "rollback" || kind === "dirty";
 }
 
 /** The origin of the running release, if a user deployed it from another commit. Only Git can order the two. */

@@ -6,7 +6,7 @@ import { previewOf, type Transaction, type View } from "../../../store/index.js"
 import { deployerOf } from "../access/confinement/guard.js";
 import { lookAgainAtSites } from "../certificates/look-again.js";
 import { openPreview, type PreviewRequest } from "../previews/open.js";
-import { heldText } from "./hold.js";
+import { heldText, hasManualSpecs } from "./hold.js";
 import { noteRefusal, noteRun, supersededText } from "./order.js";
 import { Stack } from "./stack.js";
 
@@ -16,6 +16,7 @@ const locksMax = 1_000;
 export interface LockRequest {
   readonly origin: ReleaseOrigin;
   readonly isRemoval: boolean;
+  readonly isPartial?: boolean;
   readonly preview?: PreviewRequest | undefined;
 }
 
@@ -48,7 +49,9 @@ export function takeLock(
     return { held };
   }
   noteRun(tx, id, run, nowMs);
-  tx.put("stackLock", StackLock.fromPartial({ id, token, origin, since: tx.version, ...(isRemoval && { isRemoval }) }));
+  // The release of a partial deploy takes in the other services as they are, with changes that its commit lacks.
+  const isDirty = origin.isDirty || (request.isPartial === true && hasManualSpecs(stack));
+  tx.put("stackLock", StackLock.fromPartial({ id, token, origin: { ...origin, isDirty }, since: tx.version, ...(isRemoval && { isRemoval }) }));
   // A deploy that changes no service makes no other write.
   for (const service of stack.services.values()) lookAgainAtSites(tx, service.id, nowMs);
   return undefined;
