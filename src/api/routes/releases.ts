@@ -85,7 +85,12 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
   const body = readBody(request, "StackLockRequest");
   const origin = decodeOrigin(body, userOf(request.caller));
   const isRemoval = body.flag("Removal");
-  const asked = { origin, isRemoval, isPartial: body.flag("Partial"), preview: isRemoval ? undefined : await previewRequest(call, body) };
+  const asked = {
+    origin,
+    isRemoval,
+    isPartial: body.flag("Partial"),
+    preview: isRemoval ? undefined : await previewRequest(call, body),
+  };
   const { token, skipped, held, needsRelease, manual } = await control.releases.lock(request.id, nameOf(call), asked);
   const answer: StackLockResponse = {
     ...(token && { Token: token }),

@@ -82,11 +82,15 @@ async function canBeBuilt({ fault, context }: StackBuild, io: Io): Promise<boole
   return fault === undefined && (!isAbsolute(context) || (await io.exists(context)));
 }
 
+export function dockerfileName({ section: { dockerfile } }: StackBuild): string {
+  return typeof dockerfile === "string" && dockerfile !== "" ? dockerfile : "Dockerfile";
+}
+
 /** Returns "" for a file that this machine cannot read. If the file is missing, buildx says so. */
-async function dockerfileOf(build: StackBuild, others: readonly StackBuild[], io: Io): Promise<string> {
-  const { dockerfile, dockerfile_inline: inline } = build.section;
+export async function dockerfileOf(build: StackBuild, others: readonly StackBuild[], io: Io): Promise<string> {
+  const { dockerfile_inline: inline } = build.section;
   if (typeof inline === "string") return inline;
-  const name = typeof dockerfile === "string" && dockerfile !== "" ? dockerfile : "Dockerfile";
+  const name = dockerfileName(build);
   const read = (file: string): Promise<string> => readTextFile(resolve(build.context, file), io, decodeLeniently);
   if (isAbsolute(build.context))
     return read(name)

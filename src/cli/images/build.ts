@@ -8,6 +8,7 @@ import type { CommandContext } from "../command.js";
 import { type BakeRequest, BuildFailed, bake, loadedImage, ownTag } from "./bake.js";
 import { type Bases, findBases, namedBases } from "./bases.js";
 import { type Builder, findBuilder } from "./builder.js";
+import { requireCompleteCheckout } from "./checkout.js";
 import type { DockerCli, LocalImage } from "./docker-cli.js";
 import { alsoLoaded, prepareExport, readExport } from "./exported-image.js";
 import { type Memory, withMemory } from "./memory.js";
@@ -45,6 +46,7 @@ export async function buildImages(request: BuildRequest, docker: DockerCli, cont
     const builds = { ...request, platform, targets };
     return { ...builds, ...(await findBases(builds, context.io)) };
   });
+  await requireCompleteCheckout(new Set(rounds.flatMap(({ bases }) => [...bases.keys()])), context.io);
   return withMemory(request.stack, context.io, async (memory) => {
     const attempt = (
       builder: Builder,

@@ -1,4 +1,6 @@
-// Finds the images that a Dockerfile reads. It refuses nothing, because BuildKit validates the file. Pure.
+// Finds the images and files that a Dockerfile reads. It refuses nothing, because BuildKit validates the file. Pure.
+
+import { tryParseJson } from "../../base/index.js";
 
 /** An argument that doubles itself on each line must not fill the memory. */
 const valueLengthMax = 4096;
@@ -9,6 +11,8 @@ interface Stage {
   readonly base: string;
   /** What its `COPY --from` and `RUN --mount` name. */
   readonly sources: string[];
+  /** What it reads from the build context. */
+  readonly paths: string[];
 }
 
 export interface DockerfileUse {
@@ -18,7 +22,16 @@ export interface DockerfileUse {
 }
 
 /** Lists the images of the target's stage, and of the stages that it needs. */
-export function imagesInDockerfile(text: string, { target, args }: DockerfileUse): readonly string[] {
+export function imagesInDockerfile(text: string, use: DockerfileUse): readonly string[] {
+  return inputsOf(text, use).images;
+}
+
+/** Lists the patterns that those stages read from the build context. Variables in them are not expanded. */
+export function pathsInDockerfile(text: string, use: DockerfileUse): readonly string[] {
+  return inputsOf(text, use).paths;
+}
+
+function inputsOf(text: string, { target, args }: DockerfileUse) {
   const stages = stagesOf(text, args);
   const places = new Map(stages.map(({ name }, at) => [name, at]));
   const images = new Set<string>();
@@ -36,7 +49,7 @@ export function imagesInDockerfile(text: string, { target, args }: DockerfileUse
       else needed.add(other);
     }
   }
-  return [...images];
+  return { images: [...images], paths: [...needed].flatMap((at) => stages[at]?.paths ?? []) };
 }
 
 /** Lists the names of all stages. */
@@ -54,14 +67,26 @@ function stagesOf(text: string, args: DockerfileUse["args"]): readonly Stage[] {
     );
     const verb = keyword.toUpperCase();
     const stage = stages.at(-1);
+    for (const path of contextPaths(verb, flags.map(unquoted), words)) stage?.paths.push(path);
     if (verb === "FROM")
-      stages.push({ name: words[2]?.toLowerCase(), base: expand(words[0] ?? "", values), sources: [] });
+      stages.push({ name: words[2]?.toLowerCase(), base: expand(words[0] ?? "", values), sources: [], paths: [] });
     else if (stage)
       for (const flag of flags)
         stage.sources.push(...(/(?:^--|^--mount=|,)from=([^,]+)/i.exec(unquoted(flag))?.slice(1) ?? []));
     else if (verb === "ARG") for (const word of words) declare(word, args, values);
   }
   return stages;
+}
+
+function contextPaths(verb: string, flags: readonly string[], words: readonly string[]): readonly string[] {
+  if (verb === "RUN")
+    return flags
+      .filter((flag) => flag.startsWith("--mount=") && !/[=,](from=|type=(?!bind))/.test(flag))
+      .map((flag) => /[=,](?:source|src)=([^,]*)/.exec(flag)?.[1] ?? ".");
+  // With --exclude, it is not certain that any one file is read.
+  if (!["COPY", "ADD"].includes(verb) || flags.some((flag) => /^--(from|exclude)=/.test(flag))) return [];
+  const json = tryParseJson(words.join(" "));
+  return (Array.isArray(json) ? json.filter((each) => typeof each === "string") : words.map(unquoted)).slice(0, -1);
 }
 
 function declare(word: string, args: DockerfileUse["args"], values: Map<string, string>): void {

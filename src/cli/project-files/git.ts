@@ -1,12 +1,13 @@
 // Asks Git which files belong to the project. Any other file may be this machine's own data.
 
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import { getOrInsert } from "../../base/index.js";
 import type { Io } from "../io.js";
 import { tryStat } from "./entries.js";
+import { isLfsPointer, lfsPointerBytesMax } from "./placeholders.js";
 
 /** What Git knows about one path. Names are relative to that path, and "" is the path itself. */
 export interface GitPath {
@@ -22,6 +23,8 @@ export interface GitPath {
   ignored(names: readonly string[]): Promise<ReadonlySet<string>>;
   /** The files that any commit of the clone has had. */
   everTracked(): Promise<ReadonlySet<string>>;
+  /** The files that Git LFS manages, and whose content it has not fetched. */
+  lfsPointers(): Promise<readonly string[]>;
 }
 
 interface Index {
@@ -36,6 +39,7 @@ const submoduleMode = "160000";
 /** Reads the index of each repository once, however many paths a stack mounts. */
 export class Git {
   readonly #io: Pick<Io, "runProgram">;
+  readonly #pointers = new Map<string, Promise<readonly string[]>>();
   readonly #indexes = new Map<string, Promise<Index | undefined>>();
 
   constructor(io: Pick<Io, "runProgram">) {
@@ -69,6 +73,7 @@ export class Git {
         const input = names.map((name) => `./${relative(root, join(path, name))}\0`).join("");
         return inRoot(await this.#run(root, ["check-ignore", "-z", "--stdin", "--no-index"], input));
       },
+      lfsPointers: async () => below(path, await getOrInsert(this.#pointers, root, () => this.#findPointers(root))),
       everTracked: async () => inRoot(await this.#run(root, [...log, "--", relative(root, path) || "."])),
     };
   }
@@ -89,6 +94,19 @@ export class Git {
       }
     }
     return { files: parts.flatMap(({ files }) => files), submodules: parts.flatMap(({ submodules }) => submodules) };
+  }
+
+  /** With absolute paths, including those in submodules. */
+  async #findPointers(root: string): Promise<readonly string[]> {
+    const { files = [], submodules = [] } = (await getOrInsert(this.#indexes, root, () => this.#readIndex(root))) ?? {};
+    const hasAttributes = files.some((file) => file.endsWith("/.gitattributes"));
+    const managed = hasAttributes ? await this.#run(root, ["ls-files", "-z", ":(attr:filter=lfs)"]) : [];
+    const isPointer = (file: string): boolean => {
+      const stats = tryStat(file);
+      return stats?.isFile() === true && stats.size < lfsPointerBytesMax && isLfsPointer(readFileSync(file));
+    };
+    const inner = submodules.filter((each) => existsSync(join(each, ".git"))).map((each) => this.#findPointers(each));
+    return [(managed ?? []).map((name) => join(root, name)).filter(isPointer), ...(await Promise.all(inner))].flat();
   }
 
   /** With absolute paths. */

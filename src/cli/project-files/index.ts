@@ -3,6 +3,7 @@
 export { type Archive, pack } from "./archive.js";
 export { TooLarge } from "./entries.js";
 export { Git } from "./git.js";
+export { emptySubmoduleText, lfsPointerText } from "./placeholders.js";
 export { downloadContents } from "./previous.js";
 export { IncompleteCheckout, type Selected, Selection } from "./selection.js";
 export { sortMissing } from "./untracked.js";

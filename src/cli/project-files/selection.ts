@@ -16,6 +16,7 @@ import {
 } from "./entries.js";
 import { checkoutIdOf, type GitPath } from "./git.js";
 import { sentModeOf } from "./modes.js";
+import { emptySubmoduleText, isLfsPointer, lfsPointerText } from "./placeholders.js";
 import { type Checkout, ciSender, type MissingFiles, sortMissing } from "./untracked.js";
 
 export interface SelectionOptions {
@@ -36,10 +37,6 @@ export interface Selected extends Contents, MissingFiles {
 
 /** The checkout has placeholders instead of some of its content. */
 export class IncompleteCheckout extends Error {}
-
-const lfsPointer =
-  /^version https:\/\/git-lfs\.github\.com\/spec\/v1\r?\n(ext-.*\r?\n)*oid sha256:[0-9a-f]{64}\r?\nsize \d+\s*$/;
-const lfsPointerBytesMax = 1024;
 
 export class Selection implements Checkout {
   readonly git: GitPath | undefined;
@@ -118,10 +115,7 @@ export class Selection implements Checkout {
       ),
     );
     const submodules = this.git?.emptySubmodules.filter((name) => !previous || filled.has(name)) ?? [];
-    if (submodules.length > 0)
-      throw new IncompleteCheckout(
-        `the Git submodule at ${list(submodules)} is not checked out. Run 'git submodule update --init --recursive'. In CI, set 'submodules: recursive' for actions/checkout, or GIT_SUBMODULE_STRATEGY=recursive on GitLab`,
-      );
+    if (submodules.length > 0) throw new IncompleteCheckout(emptySubmoduleText(list(submodules)));
     // Git tracks no empty directory, so an export of a commit has one only in place of a submodule.
     const emptied =
       !this.git && previous?.senders
@@ -132,12 +126,13 @@ export class Selection implements Checkout {
         `${list(emptied)} is empty, but the last deploy sent files from Git there. Check out the submodule ('submodules: recursive' for actions/checkout), or delete the empty directory`,
       );
     const pointers = [...this.entries].flatMap(([name, entry]) =>
-      isLfsPointer(entry) && !previous?.entries.get(name)?.content.equals(entry.content) ? name : [],
+      entry.type === "file" &&
+      isLfsPointer(entry.content) &&
+      !previous?.entries.get(name)?.content.equals(entry.content)
+        ? name
+        : [],
     );
-    if (pointers.length > 0)
-      throw new IncompleteCheckout(
-        `the checkout has a Git LFS pointer instead of the content of ${list(pointers)}. Run 'git lfs pull'. In CI, set 'lfs: true' for actions/checkout, or unset GIT_LFS_SKIP_SMUDGE on GitLab`,
-      );
+    if (pointers.length > 0) throw new IncompleteCheckout(lfsPointerText(list(pointers)));
   }
 
   #hadTrackedFiles(name: string, { entries, senders }: Contents): boolean {
@@ -179,6 +174,3 @@ export class Selection implements Checkout {
 }
 
 const childOf = (parent: string, name: string): string => [parent, name].filter(Boolean).join("/");
-
-const isLfsPointer = ({ type, content }: Entry): boolean =>
-  type === "file" && content.length < lfsPointerBytesMax && lfsPointer.test(content.toString());

@@ -81,7 +81,13 @@ export function updateService(
   checkImmutableFields(current, requested);
   checkVersion(service, version);
   if (options.rollback) return rollBack(tx, withOverlap(tx, service, options.data), wallTime(options.nowMs));
-  const { spec: asked, scaledFrom } = withManualScale(tx, service, current, requested, options.hasFileReplicas === true);
+  const { spec: asked, scaledFrom } = withManualScale(
+    tx,
+    service,
+    current,
+    requested,
+    options.hasFileReplicas === true,
+  );
   checkServiceLimits(asked, current);
   deployerOf(tx)?.requireAsked(asked, current);
   checkPreviewSpec(tx, asked);

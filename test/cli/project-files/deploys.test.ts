@@ -3,12 +3,15 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { requireCompleteCheckout } from "../../../src/cli/images/checkout.js";
 import type { Io } from "../../../src/cli/index.js";
 import { unpack } from "../../../src/cli/project-files/archive.js";
+import type { StackBuild } from "../../../src/compose/index.js";
 import { sentFilesOf } from "../../../src/model/index.js";
 import { specOf } from "../../../src/store/index.js";
 import { needs } from "../../support/programs.js";
 import { newFolder, writeTree } from "../../support/project-files.js";
+import { fakeIo } from "../support/io.js";
 import { startServer } from "../volumes/server.js";
 
 const settings = "-c user.name=test -c user.email=test@example.test -c protocol.file.allow=always";
@@ -283,5 +286,58 @@ describe(...needs(["git"], "two stacks from one laptop"), () => {
     await ok(laptop, command, "prod");
     const { exit, out } = await attempt(laptop, "deploy", "staging");
     expect(exit, out).toBe(code);
+  });
+});
+
+describe(...needs(["git"], "an automatic deploy"), () => {
+  test("replaces a manual deploy only if it contains that commit", async () => {
+    const { ok, attempt } = await start("./conf:/conf:ro");
+    const main = repository({ "conf/a": "1" });
+    await ok(main, "deploy --auto 1");
+    const laptop = cloneOf(main);
+    const hotfix = (text: string) => {
+      sh(laptop, `echo ${text} > conf/a; ${commit}`);
+      return ok(laptop);
+    };
+    await hotfix("fix");
+    const held = { exit: 1, out: expect.stringMatching(/is held: local deployed commit \w{7}, which this branch/) };
+    expect(await attempt(main, "deploy --auto 2")).toMatchObject(held);
+    sh(main, `git pull -q ${laptop}; echo 2 > conf/a; ${commit}`);
+    expect(await ok(main, "deploy --auto 3")).not.toContain("WARNING");
+
+    await hotfix("squashed");
+    sh(main, `echo squashed > conf/a; ${commit}`);
+    expect(await attempt(main, "deploy --auto 4")).toMatchObject(held);
+    expect(await ok(cloneOf(main), "deploy --auto 4")).toContain("'fetch-depth: 0'");
+    await ok(main);
+    await ok(main, "deploy --auto 5");
+  });
+});
+
+describe(...needs(["git"], "a build"), () => {
+  const pointer = `version https://git-lfs.github.com/spec/v1\noid sha256:${"a".repeat(64)}\nsize 7\n`;
+  const withoutLfs = "git config filter.lfs.process ''; git config filter.lfs.required false";
+
+  // https://github.com/Dokploy/dokploy/issues/1923
+  test("is refused only if it copies an empty submodule or an LFS pointer", async () => {
+    const project = repository({ "app/public/logo.png": pointer, "app/src/fixture": pointer });
+    sh(project, `git submodule -q add ${repository({ a: "" })} app/theme; ${commit}; git submodule -q deinit --all`);
+    sh(project, `${withoutLfs}; echo '*.png filter=lfs' > .gitattributes; git add .gitattributes`);
+    const context = join(project, "app");
+    const errorOf = (line: string, dockerignore = "") => {
+      const files = {
+        [join(context, "Dockerfile")]: `FROM a\n${line}`,
+        [join(context, ".dockerignore")]: dockerignore,
+      };
+      const io = { ...fakeIo({ transport: () => expect.unreachable(), files }), runProgram };
+      return requireCompleteCheckout([{ key: "web", context, section: {} } as StackBuild], io).catch(String);
+    };
+    expect(await errorOf("COPY . .")).toContain("cannot build web: the Git submodule at theme is not checked out");
+    expect(await errorOf("COPY . .", "theme/*")).toContain("LFS pointer instead of the content of public/logo.png.");
+    expect(await errorOf("COPY . .", "theme\n**/*.png")).toBeUndefined();
+    expect(await errorOf("COPY src .")).toBeUndefined();
+    expect(await errorOf("COPY . .\nRUN git submodule update --init && git lfs pull")).toBeUndefined();
+    sh(project, "git submodule -q update --init; echo picture > app/public/logo.png");
+    expect(await errorOf("COPY . .")).toBeUndefined();
   });
 });

@@ -75,7 +75,11 @@ const repairs: readonly Repair[] = [
   { line: "compose start db", before: ["compose stop db"] },
   { line: "compose stop db", held: "someone stopped shop_db" },
   { line: "compose up -d -y --scale web=3 web", kept: scale },
-  { line: "compose up -d -y db", before: ["service update --env-add A=1 shop_web"], held: "local deployed uncommitted" },
+  {
+    line: "compose up -d -y db",
+    before: ["service update --env-add A=1 shop_web"],
+    held: "local deployed uncommitted",
+  },
   { line: "config create fix -", kept: "config ls -q" },
   { line: "config prune shop_page", after: { PAGE: "later" } },
   { line: "config rm fix", before: ["config create fix -"], kept: "config ls -q" },
@@ -118,7 +122,7 @@ const repairs: readonly Repair[] = [
   { line: "service update --replicas 1 shop_web", kept: scale },
   { line: "service update --label-add skep.http.sticky=true shop_web", held: "someone changed shop_web (labels)" },
   { line: "site maintenance on shop.test", kept: "site ls --format {{.State}}" },
-  // Deploys of other commits and of uncommitted changes are in ../project-files/checkouts.test.ts and auto.test.ts.
+  // Deploys of other commits and of uncommitted changes are in ../project-files/deploys.test.ts and auto.test.ts.
   { line: manualDeploy },
   { line: "stack restart shop", kept: inspect("Spec.TaskTemplate.ForceUpdate") },
   { line: "stack rm shop", held: "local removed it" },

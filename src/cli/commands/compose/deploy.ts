@@ -104,7 +104,8 @@ async function plan(
     ...planned,
     services: planned.services.map((change) => ({
       ...adjust(flags["no-recreate"] ? withoutUpdate(change) : change),
-      isScaledManually: flags.auto === undefined && flags.scale?.some((pair) => pair.startsWith(`${keyOf(change.spec)}=`)),
+      isScaledManually:
+        flags.auto === undefined && flags.scale?.some((pair) => pair.startsWith(`${keyOf(change.spec)}=`)),
     })),
     orphans: project.isSet("COMPOSE_IGNORE_ORPHANS") && !prune ? [] : planned.orphans,
     unselected: project.stack.services.filter(

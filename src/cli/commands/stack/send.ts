@@ -71,7 +71,12 @@ async function acceptRollback({ ID, Spec, Version, UpdateStatus }: Service, clie
 /** A running update changes the version of its service. */
 const updateTries = 5;
 
-export async function updateService(id: string, request: object, client: Client, manualScale = false): Promise<ServiceUpdateResponse> {
+export async function updateService(
+  id: string,
+  request: object,
+  client: Client,
+  manualScale = false,
+): Promise<ServiceUpdateResponse> {
   for (let attempt = 1; ; attempt++) {
     const { Version } = await client.get<Service>(`/services/${id}`);
     try {

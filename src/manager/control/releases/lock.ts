@@ -6,7 +6,7 @@ import { previewOf, type Transaction, type View } from "../../../store/index.js"
 import { deployerOf } from "../access/confinement/guard.js";
 import { lookAgainAtSites } from "../certificates/look-again.js";
 import { openPreview, type PreviewRequest } from "../previews/open.js";
-import { heldText, hasManualSpecs } from "./hold.js";
+import { hasManualSpecs, heldText } from "./hold.js";
 import { noteRefusal, noteRun, supersededText } from "./order.js";
 import { Stack } from "./stack.js";
 
@@ -51,7 +51,16 @@ export function takeLock(
   noteRun(tx, id, run, nowMs);
   // The release of a partial deploy takes in the other services as they are, with changes that its commit lacks.
   const isDirty = origin.isDirty || (request.isPartial === true && hasManualSpecs(stack));
-  tx.put("stackLock", StackLock.fromPartial({ id, token, origin: { ...origin, isDirty }, since: tx.version, ...(isRemoval && { isRemoval }) }));
+  tx.put(
+    "stackLock",
+    StackLock.fromPartial({
+      id,
+      token,
+      origin: { ...origin, isDirty },
+      since: tx.version,
+      ...(isRemoval && { isRemoval }),
+    }),
+  );
   // A deploy that changes no service makes no other write.
   for (const service of stack.services.values()) lookAgainAtSites(tx, service.id, nowMs);
   return undefined;

@@ -1,0 +1,54 @@
+// Rejects a build that would copy an empty submodule or a Git LFS pointer, because such a build usually succeeds.
+
+import { isAbsolute, join, resolve } from "node:path";
+import { decodeLeniently, escapeControls, listSome } from "../../base/index.js";
+import type { StackBuild } from "../../compose/index.js";
+import { CliError } from "../errors.js";
+import type { Io } from "../io.js";
+import { emptySubmoduleText, Git, lfsPointerText } from "../project-files/index.js";
+import { readTextFile } from "../text-file.js";
+import { dockerfileName, dockerfileOf, textsIn } from "./bases.js";
+import { pathsInDockerfile } from "./dockerfile.js";
+import { covers, isIgnored } from "./patterns.js";
+
+export async function requireCompleteCheckout(builds: Iterable<StackBuild>, io: Io): Promise<void> {
+  const git = new Git(io);
+  for (const build of builds) {
+    const text = isAbsolute(build.context) ? await missingContent(build, git, io) : undefined;
+    if (text)
+      throw new CliError(`cannot build ${build.key}: ${text}. If the image does not need it, add it to .dockerignore.`);
+  }
+}
+
+async function missingContent(build: StackBuild, git: Git, io: Io): Promise<string | undefined> {
+  const { context, section } = build;
+  const checkout = await git.inspect(context);
+  const submodules = checkout?.emptySubmodules ?? [];
+  const pointers = (await checkout?.lfsPointers()) ?? [];
+  if (submodules.length + pointers.length === 0) return undefined;
+
+  const dockerfile = await dockerfileOf(build, [], io);
+  const target = typeof section["target"] === "string" ? section["target"] : undefined;
+  const sources = pathsInDockerfile(dockerfile, { target, args: textsIn(build, "args") });
+  const read = (name: string) => readTextFile(resolve(context, name), io, decodeLeniently);
+  const dockerignore = await read(`${dockerfileName(build)}.dockerignore`)
+    .catch(() => read(".dockerignore"))
+    .catch(() => "");
+  const isCopied = (path: string): boolean =>
+    sources.some((source) => covers(source, path)) && !isIgnored(dockerignore, path);
+  const list = (names: readonly string[]) =>
+    escapeControls(
+      listSome(
+        names.map((name) => name || context),
+        3,
+      ),
+    );
+
+  // Some Dockerfiles fetch the content themselves.
+  const fetches = (command: RegExp): boolean => command.test(dockerfile.replace(/^\s*#.*/gm, ""));
+  // `theme/*` copies or ignores a submodule as `theme` does, so the test is on a file within it.
+  const empty = submodules.filter((name) => name === "" || isCopied(join(name, "file")));
+  if (empty.length > 0 && !fetches(/submodule\s+update/)) return emptySubmoduleText(list(empty));
+  const copied = pointers.filter(isCopied);
+  return copied.length > 0 && !fetches(/lfs\s+(pull|fetch)/) ? lfsPointerText(list(copied)) : undefined;
+}
