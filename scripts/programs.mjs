@@ -47,6 +47,7 @@ export const programs = {
   getfacl: { debian: "acl" },
   getfattr: { debian: "attr" },
   git: { debian: "git" },
+  "git-lfs": { conda: "git-lfs=3", file: "git-lfs", only: "apps" },
   gitea: { conda: "gitea=1.25", file: "gitea", only: "apps" },
   haproxy: { debian: "haproxy", units: ["haproxy.service"] },
   htpasswd: { debian: "apache2-utils" },

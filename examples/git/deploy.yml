@@ -23,8 +23,15 @@ jobs:
     environment:
       name: ${{ github.event_name == 'pull_request' && 'preview' || 'production' }}
       url: ${{ steps.preview.outputs.url }}
+    env:
+      # Dependabot's pull requests get no secrets either.
+      SKIP: ${{ github.event_name == 'pull_request' && secrets.SKEP_PREVIEW_ACCESS == '' }}
     steps:
+      - if: env.SKIP == 'true'
+        run: echo "::notice::No preview, because this run has no secret SKEP_PREVIEW_ACCESS."
+
       - name: Install Skep
+        if: env.SKIP != 'true'
         env:
           SKEP_URL: ${{ vars.SKEP_URL }}
           SKEP_SHA256: ${{ vars.SKEP_SHA256 }}
@@ -35,10 +42,27 @@ jobs:
           tar -xzf skep.tgz
           echo "$PWD/package/bin" >> "$GITHUB_PATH"
 
-      - if: github.event.action != 'closed'
+      - if: env.SKIP != 'true' && github.event.action != 'closed'
         uses: actions/checkout@v4
         with:
           persist-credentials: false
+          # For private submodules, add a `token` that can read them.
+          submodules: recursive
+          # The history shows whether this commit contains a hotfix that was deployed by hand.
+          fetch-depth: 0
+
+      # `lfs: true` sends two Authorization headers, which some servers reject.
+      - name: Fetch Git LFS files
+        if: env.SKIP != 'true' && github.event.action != 'closed'
+        env:
+          TOKEN: ${{ github.token }}
+          GIT_CONFIG_COUNT: 1
+          GIT_CONFIG_KEY_0: credential.${{ github.server_url }}.helper
+          GIT_CONFIG_VALUE_0: '!printf "username=x-access-token\npassword=%s\n" "$TOKEN" #'
+        run: |
+          pull='if git grep -q filter=lfs -- "*.gitattributes"; then git lfs install --local --skip-repo && git lfs pull; fi'
+          sh -c "$pull"
+          git submodule --quiet foreach --recursive "$pull"
 
       - name: Deploy
         if: github.event_name != 'pull_request'
@@ -46,27 +70,28 @@ jobs:
           SKEP_ACCESS: ${{ secrets.SKEP_ACCESS }}
         run: |
           flags=(--prune --rollback-on-failure)
+          build=--build
           if [ "$GITHUB_EVENT_NAME" = push ]; then
             flags+=(--auto "$GITHUB_RUN_ID")
             # A second build of the commit that runs would replace its tasks.
             running=$(skep stack history --format '{{if .Current}}{{.Commit}}={{.Result}}{{end}}' "$STACK" 2>/dev/null | xargs || true)
-            if [ "$running" = "$(git rev-parse HEAD | cut -c 1-7)=converged" ]; then flags+=(--no-build); fi
+            if [ "$running" = "$(git rev-parse HEAD | cut -c 1-7)=converged" ]; then build=--no-build; fi
           fi
-          skep stack deploy "${flags[@]}" "$STACK"
+          skep stack deploy "$build" "${flags[@]}" "$STACK"
 
       - name: Deploy the preview
         id: preview
-        if: github.event_name == 'pull_request' && github.event.action != 'closed'
+        if: env.SKIP != 'true' && github.event_name == 'pull_request' && github.event.action != 'closed'
         env:
           SKEP_ACCESS: ${{ secrets.SKEP_PREVIEW_ACCESS }}
           PREVIEW_USERS: ${{ secrets.PREVIEW_USERS }}
           PREVIEW: ${{ env.STACK }}-pr-${{ github.event.number }}
         run: |
-          skep stack deploy --auto "$GITHUB_RUN_ID" --prune --expires 7d -c compose.yaml -c preview.yaml "$PREVIEW"
+          skep stack deploy --auto "$GITHUB_RUN_ID" --build --prune --expires 7d -c compose.yaml -c preview.yaml "$PREVIEW"
           echo "url=https://$PREVIEW.$PREVIEW_DOMAIN" >> "$GITHUB_OUTPUT"
 
       - name: Remove the preview
-        if: github.event_name == 'pull_request' && github.event.action == 'closed'
+        if: env.SKIP != 'true' && github.event_name == 'pull_request' && github.event.action == 'closed'
         env:
           SKEP_ACCESS: ${{ secrets.SKEP_PREVIEW_ACCESS }}
           PREVIEW: ${{ env.STACK }}-pr-${{ github.event.number }}

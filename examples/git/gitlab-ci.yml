@@ -1,17 +1,27 @@
 # A push to the default branch deploys, and each merge request gets a preview. docs/guides/git.md explains the setup.
-# Copy this file to .gitlab-ci.yml. It is untested: it has never run on GitLab.
-# Make SKEP_PRODUCTION_ACCESS a protected variable. The runner needs Node.js, Git, curl, and Docker with buildx.
+# Copy this file to .gitlab-ci.yml. Its scripts are tested, but it has never run on GitLab.
+# It needs a runner that allows Docker-in-Docker, as GitLab's hosted runners do.
 variables:
   STACK: shop
   PREVIEW_DOMAIN: example.net
+  GIT_SUBMODULE_STRATEGY: recursive
+  # The history shows whether this commit contains a hotfix that was deployed by hand.
+  GIT_DEPTH: "0"
+  DOCKER_HOST: tcp://docker:2376
+  DOCKER_TLS_CERTDIR: /certs
+  DOCKER_CERT_PATH: /certs/client
+  DOCKER_TLS_VERIFY: "1"
 
 default:
+  image: docker:29-cli
+  services: ["docker:29-dind"]
   before_script:
-    - folder=$(mktemp -d)
-    - curl --fail --silent --show-error --location --output "$folder/skep.tgz" "$SKEP_URL"
-    - echo "$SKEP_SHA256  $folder/skep.tgz" | sha256sum -c
-    - tar -xzf "$folder/skep.tgz" -C "$folder"
-    - export PATH="$folder/package/bin:$PATH"
+    - apk add --no-cache curl git git-lfs nodejs
+    - directory=$(mktemp -d)
+    - curl --fail --silent --show-error --location --output "$directory/skep.tgz" "$SKEP_URL"
+    - echo "$SKEP_SHA256  $directory/skep.tgz" | sha256sum -c
+    - tar -xzf "$directory/skep.tgz" -C "$directory"
+    - export PATH="$directory/package/bin:$PATH"
 
 # A retried job gets a new id, so the pipeline's id gives the order.
 deploy:
@@ -19,7 +29,7 @@ deploy:
     - if: $CI_PIPELINE_SOURCE == "push" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
   environment: production
   script:
-    - SKEP_ACCESS=$SKEP_PRODUCTION_ACCESS skep stack deploy --auto "$CI_PIPELINE_ID" --prune --rollback-on-failure "$STACK"
+    - SKEP_ACCESS=${SKEP_PRODUCTION_ACCESS:?} skep stack deploy --auto "$CI_PIPELINE_ID" --build --prune --rollback-on-failure "$STACK"
 
 # "Run pipeline" deploys without --auto, which ends a hold.
 deploy-by-hand:
@@ -27,7 +37,7 @@ deploy-by-hand:
     - if: $CI_PIPELINE_SOURCE == "web" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
   environment: production
   script:
-    - SKEP_ACCESS=$SKEP_PRODUCTION_ACCESS skep stack deploy --prune --rollback-on-failure "$STACK"
+    - SKEP_ACCESS=${SKEP_PRODUCTION_ACCESS:?} skep stack deploy --build --prune --rollback-on-failure "$STACK"
 
 preview:
   rules:
@@ -37,8 +47,8 @@ preview:
     url: https://$STACK-pr-$CI_MERGE_REQUEST_IID.$PREVIEW_DOMAIN
     on_stop: remove-preview
   script:
-    - export SKEP_ACCESS=$SKEP_PREVIEW_ACCESS
-    - skep stack deploy --auto "$CI_PIPELINE_ID" --prune --expires 7d -c compose.yaml -c preview.yaml "$STACK-pr-$CI_MERGE_REQUEST_IID"
+    - export SKEP_ACCESS="${SKEP_PREVIEW_ACCESS:?must be set, and not protected}"
+    - skep stack deploy --auto "$CI_PIPELINE_ID" --build --prune --expires 7d -c compose.yaml -c preview.yaml "$STACK-pr-$CI_MERGE_REQUEST_IID"
 
 # This job belongs to the pipeline of the last deploy. The next number also stops a retry of that deploy.
 remove-preview:
@@ -48,6 +58,8 @@ remove-preview:
       allow_failure: true
   variables:
     GIT_STRATEGY: none
+    GIT_SUBMODULE_STRATEGY: none
+  services: []
   environment:
     name: preview/$CI_MERGE_REQUEST_IID
     action: stop

@@ -4,6 +4,7 @@ services:
     deploy:
       labels:
         skep.http: ${COMPOSE_PROJECT_NAME}.${PREVIEW_DOMAIN:?}:8080
+        skep.http.redirect: !reset null
         skep.http.password: users
 
 secrets:

@@ -20,7 +20,12 @@ if [ -f "$state" ] && read -r tried code <"$state" && [ "$tried" = "$commit" ]; 
 fi
 
 git checkout --quiet --detach "$commit"
+git submodule --quiet sync --recursive
+git submodule --quiet update --init --recursive
+pull='if git grep -q filter=lfs -- "*.gitattributes"; then git lfs install --local --skip-repo && git lfs pull; fi'
+sh -c "$pull"
+git submodule --quiet foreach --recursive "$pull"
 code=0
-skep stack deploy --auto "$(date +%s)" --prune --rollback-on-failure "$stack" 9>&- || code=$?
+skep stack deploy --auto "$(date +%s)" --build --prune --rollback-on-failure "$stack" 9>&- || code=$?
 echo "$commit $code" >"$state"
 exit "$code"

@@ -195,7 +195,9 @@ test("manual replicas survive a failed push, until the file or a manual deploy s
   const { run, push, replicas } = await start();
   await run("service scale shop_web=4");
   expect((await push({ COMMAND: "false", TAG: "2" }, "--rollback-on-failure ")).exit).toBe(1);
-  expect(succeeded(await push({ COMMAND: "serve", TAG: "1" })).err).toContain("scaled manually to 4 replicas. This deploy keeps");
+  expect(succeeded(await push({ COMMAND: "serve", TAG: "1" })).err).toContain(
+    "scaled manually to 4 replicas. This deploy keeps",
+  );
   expect([succeeded(await push()).out.includes("Updating"), replicas()]).toEqual([false, 4]);
   expect(succeeded(await push({ REPLICAS: "4" })).err).not.toContain("manually");
   await push({ REPLICAS: "2" });

@@ -33,6 +33,7 @@ HTTP_ADDR = 127.0.0.1
 ROOT_URL = http://${address}/
 DISABLE_SSH = true
 OFFLINE_MODE = true
+LFS_START_SERVER = true
 [database]
 DB_TYPE = sqlite3
 [security]

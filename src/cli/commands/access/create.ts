@@ -3,7 +3,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import { messageOf } from "../../../base/index.js";
 import type { CreatedCredential } from "../../../docker/index.js";
-import { grantKinds, rootGrants } from "../../../model/index.js";
+import { grantKinds, isPrivateAddress, rootGrants } from "../../../model/index.js";
 import { encodeAccessFile } from "../../access.js";
 import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
@@ -66,7 +66,11 @@ export const create = verb({
     const summary = `Credential ${name} (${created.Role}) is valid until ${created.ExpiresAt.slice(0, 19)}Z at ${created.Hosts[0]}.\n`;
     if (file === undefined) {
       io.stdout.write(`${archive.toString("base64")}\n`);
-      return io.stderr.write(summary);
+      const isPrivate =
+        !flags.address?.length &&
+        created.Hosts.every((host) => isPrivateAddress(host.replace(/^tcp:\/\/\[?|\]?:\d+$/g, "")));
+      const hint = "That address is private. For a hosted CI runner, create a credential with --address PUBLIC_HOST.\n";
+      return io.stderr.write(isPrivate ? summary + hint : summary);
     }
     await writeOrRevoke(file, archive, created.ID, { client, io });
     io.stdout.write(
