@@ -196,6 +196,7 @@ export class Worker {
       ingress: () => (modules.kernel ? this.#networks.ingress : "ready"),
       stickyTasks: () => this.#networks.stickyTasks,
       hasTasks: (port) => !modules.kernel || this.#networks.hasTasksAt(port),
+      areTasksDown: (port) => this.#networks.areTasksDownAt(port),
       warnings: this.#warnings,
       report: (report) => this.#agent.reportSites(report),
     });

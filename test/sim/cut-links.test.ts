@@ -158,6 +158,19 @@ test("a dead node gets no new connections once it is Down, and loses the open on
   expect(cluster.host("w2").networkWarnings).toEqual([]);
 });
 
+test("a proxy does not blame its firewall for a site whose only node is Down", async () => {
+  const cluster = await shop();
+  const labels = { "skep.http": "http://shop.test:80" };
+  await cluster.do(cluster.user.create({ name: "site", labels, constraints: ["node.hostname==w1"] }));
+  await cluster.advance(20_000);
+  const host = cluster.host("w2");
+  const connect = vi.spyOn(host.proxy, "connect").mockResolvedValue("lost");
+  cluster.host("w1").powerOff();
+  await cluster.throughout("no warning", () => host.networkWarnings.length === 0, 40_000);
+  // A check retries twice a second, and warns after 10 s.
+  expect(connect.mock.calls.length).toBeGreaterThan(60);
+});
+
 describe("the check finds a balancer that", () => {
   function plantGivingUp(
     givenUp: (unreachable: ReadonlySet<string>, forLong: ReadonlySet<string>, rows: NetworkRows) => ReadonlySet<string>,

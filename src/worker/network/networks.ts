@@ -167,6 +167,16 @@ export class Networks {
     return this.#reconciler.hasFrontend(`tcp/${port}`);
   }
 
+  /** Whether this hidden port leads only to tasks on Down nodes. */
+  areTasksDownAt(port: number): boolean {
+    const network = [...this.rows.values()].find(({ head }) => head.ingress);
+    const service = [...(network?.services() ?? [])].find(({ guardedHidden, hidden = guardedHidden }) =>
+      hidden?.ports.some((each) => each.port === port),
+    );
+    if (!network || !service) return false;
+    return network.index.servingEndpoints(service.id).every(({ presumedState }) => presumedState !== undefined);
+  }
+
   /** The tasks of sticky services, by hidden port. Undefined: the leader has not sent them yet. */
   get stickyTasks(): ReadonlyMap<number, readonly TaskPort[]> | undefined {
     const network = [...this.rows.values()].find(({ head }) => head.ingress);

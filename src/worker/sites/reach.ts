@@ -26,6 +26,8 @@ export interface ReachModules {
   readonly connect: (port: number) => Promise<ConnectOutcome>;
   /** Whether the node's balancer has a task for the hidden port. */
   readonly hasTasks: (port: number) => boolean;
+  /** Whether those tasks are all on Down nodes. Their silence is then no fault of this node. */
+  readonly areTasksDown?: (port: number) => boolean;
   readonly warnings: Pick<Warnings, "set">;
   /** Called when `report` may have changed. */
   readonly changed: () => void;
@@ -108,7 +110,7 @@ export class Reach {
   }
 
   async #check(port: number, state: PortState): Promise<void> {
-    const { clock, connect } = this.#modules;
+    const { clock, connect, areTasksDown } = this.#modules;
     if (state.last === "empty") {
       // The new tasks get the whole time.
       state.failingSinceMs = undefined;
@@ -120,7 +122,7 @@ export class Reach {
     const outcomes = await Promise.all(Array.from({ length }, () => connect(port)));
     this.#openChecks -= 1;
     const best = (["connected", "refused"] as const).find((each) => outcomes.includes(each)) ?? "lost";
-    this.#note(state, best);
+    this.#note(state, best === "lost" && areTasksDown?.(port) ? "refused" : best);
     state.dueMs = clock.monotonic() + (best === "connected" ? Math.max(recheckMs, this.#ports.size * gapMs) : retryMs);
   }
 

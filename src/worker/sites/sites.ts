@@ -22,7 +22,9 @@ const ingressPollMs = 100;
 const siteFaultsMax = 100;
 const faultLengthMax = 400;
 
-export interface SitesModules extends Omit<Environment, "metrics">, Pick<ReachModules, "hasTasks" | "warnings"> {
+export interface SitesModules
+  extends Omit<Environment, "metrics">,
+    Pick<ReachModules, "hasTasks" | "areTasksDown" | "warnings"> {
   /** Absent: the engine is on another host. */
   readonly proxy?: Proxy | undefined;
   /** Absent: the host has no real firewall. */
