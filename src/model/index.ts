@@ -89,6 +89,7 @@ export * from "./nodes/zones.js";
 export * from "./payloads/payloads.js";
 export { expandPayload, type PayloadSources } from "./payloads/template.js";
 export * from "./placement/constraints.js";
+export * from "./placement/groups.js";
 export { buildPlatformOf, isPlatform, normalizeArchitecture, supportsAnyPlatform } from "./placement/platform.js";
 export * from "./placement/resources.js";
 export { spreadDescriptors, spreadPath } from "./placement/spread.js";

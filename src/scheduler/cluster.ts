@@ -14,7 +14,17 @@ import {
   stateOf,
   statusAtMs,
 } from "../model/index.js";
-import { type RowChange, revisionId, servingTaskBeside, slotKeyOf, taskSpecOf, type View } from "../store/index.js";
+import {
+  groupMembersOf,
+  isGrouped,
+  type RowChange,
+  revisionId,
+  servingTaskBeside,
+  slotKeyOf,
+  specOf,
+  taskSpecOf,
+  type View,
+} from "../store/index.js";
 import { homesOf } from "./affinity/census.js";
 import { RuleIndex } from "./affinity/rule-index.js";
 import { failureTtlMs } from "./decide/failures.js";
@@ -23,6 +33,7 @@ import type { Needs } from "./decide/needs.js";
 import type { NodeInfo } from "./decide/node-info.js";
 import { NodeSet } from "./decide/node-set.js";
 import type { Group } from "./decide/place.js";
+import { tasksKey } from "./groups/placement.js";
 import { mayFollowUnnamed } from "./homes/history.js";
 import { LocalDataQueue } from "./homes/local-data-queue.js";
 import { Reservations } from "./homes/reservations.js";
@@ -53,6 +64,8 @@ export class ClusterState {
   readonly #onStarted: (taskId: string) => void;
   /** What tasks ask, by service and revision. */
   readonly #requirements = new Map<string, Requirements>();
+  /** The services whose tasks may have to run with others. */
+  readonly #grouped = new Set<string>();
   readonly #interned = new Map<string, Requirements>();
   /** During a rebuild: tasks whose failure was counted already, since a rebuild may meet a task twice. */
   #failed: Set<string> | undefined;
@@ -79,6 +92,7 @@ export class ClusterState {
     this.stale.clear();
     this.freed.clear();
     this.#requirements.clear();
+    this.#grouped.clear();
     this.#failed = new Set();
     for (const node of this.#view.table("node").all()) {
       this.nodes.put(node);
@@ -86,6 +100,7 @@ export class ClusterState {
     }
     for (const { id } of this.#view.table("service").all()) {
       this.#noteRules(id);
+      if (!this.#grouped.has(id)) this.#noteGroup(id);
       yield;
     }
     for (const task of this.#view.table("task").all()) {
@@ -172,6 +187,7 @@ export class ClusterState {
   #noteService(id: string, row: Service | undefined, previous: Service | undefined): void {
     this.localDataQueue.wake(id);
     this.nodes.census.forget(id);
+    for (const member of this.#noteGroup(id)) this.#regroup(member);
     this.#noteRules(id, row && previous ? undefined : (row ?? previous)?.name);
   }
 
@@ -222,6 +238,9 @@ export class ClusterState {
       this.#recordFailure(row);
     if (row === undefined && previous !== undefined) this.reservations.noteRemoved(previous);
     this.#syncTask(id);
+    const { serviceId = "" } = row ?? previous ?? {};
+    const hasMoved = row?.status?.state !== previous?.status?.state || row?.desiredState !== previous?.desiredState;
+    if (hasMoved && this.#grouped.has(serviceId)) this.localDataQueue.wake(tasksKey(serviceId));
     const delayed = [row, previous].find((task) => task?.desiredState === TaskState.READY);
     const old = delayed && servingTaskBeside(this.#view, delayed);
     if (old) this.#syncPlacement(old.id, old);
@@ -265,8 +284,23 @@ export class ClusterState {
   }
 
   #addWaiting(task: Task): void {
-    if (this.#hasData(task) || mayFollowUnnamed(this.#view, task)) this.localDataQueue.add(task.id);
+    if (this.#hasData(task) || mayFollowUnnamed(this.#view, task) || this.#isGrouped(task))
+      this.localDataQueue.add(task.id);
     else this.enqueue(task);
+  }
+
+  #isGrouped({ ownerTaskId, serviceId }: Task): boolean {
+    return ownerTaskId !== undefined || this.#grouped.has(serviceId);
+  }
+
+  /** Returns the members of the service's group. A former owner stays listed until its next change, which is harmless. */
+  #noteGroup(id: string): readonly string[] {
+    const service = this.#view.table("service").get(id);
+    this.#grouped.delete(id);
+    if (service === undefined || !isGrouped(this.#view, specOf(this.#view, service))) return [];
+    const ids = groupMembersOf(this.#view, id).map((member) => member.service.id);
+    for (const each of ids) this.#grouped.add(each);
+    return ids;
   }
 
   #removeWaiting(taskId: string): void {

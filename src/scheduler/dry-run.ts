@@ -2,10 +2,13 @@
 
 import type { Node, Service, Task } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { hasLocalMounts, isOnNode, isWanted } from "../model/index.js";
+import { hasLocalMounts, isGlobal, isOnNode, isWanted } from "../model/index.js";
 import {
   dataUserForSpec,
   dataUserOf,
+  groupMembersOf,
+  groupNodeOf,
+  isGrouped,
   networkIdsOf,
   revisionId,
   specOf,
@@ -22,7 +25,9 @@ import { NodeInfo } from "./decide/node-info.js";
 import type { NodeSet } from "./decide/node-set.js";
 import { type Group, place, reserveOnNode } from "./decide/place.js";
 import { StackZones } from "./decide/zones.js";
-import { decideDataPlacement, nothingFound } from "./homes/placement.js";
+import { groupNeedsOf } from "./groups/needs.js";
+import { decidePlacement } from "./groups/placement.js";
+import { nothingFound } from "./homes/placement.js";
 import type { Blocker, DataWait } from "./homes/waits.js";
 import { needsWithNetworks } from "./networks.js";
 
@@ -43,13 +48,36 @@ export function placementRequest(
 /** The group of a service's new tasks. Its rules follow the changes of `nodes`. */
 export function groupOfService(view: View, service: Service, nodes: NodeSet): Group {
   const spec = specOf(view, service);
-  const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec), nodes.census);
+  const own = placementRequest(view, service.id, spec, networkIdsOf(view, spec), nodes.census);
+  const request = withGroup(view, own, { slot: 0 }, nodes.census);
   return { ...request, key: revisionId(service.id, service.revision), filters: activeFilters(request.needs) };
 }
 
 /** The needs of an existing task. */
 export function placementRequestOfTask(view: View, task: Task): PlacementRequest {
+  return withGroup(view, ownRequestOf(view, task), task);
+}
+
+function ownRequestOf(view: View, task: Task): PlacementRequest {
   return besideOwnSlot(view, placementRequest(view, task.serviceId, taskSpecOf(view, task), task.networkIds), task);
+}
+
+/** Adds the node of the slot's owner or of its group's data, or else the members that must fit too. */
+export function withGroup(
+  view: View,
+  request: PlacementRequest,
+  { slot, ownerTaskId }: Pick<Task, "slot" | "ownerTaskId">,
+  census = censusOf(view),
+): PlacementRequest {
+  const { serviceId, needs } = request;
+  const service = view.table("service").get(serviceId);
+  const spec = service && specOf(view, service);
+  if (spec === undefined || isGlobal(spec) || !isGrouped(view, spec)) return request;
+  const members = groupMembersOf(view, serviceId);
+  const whole = groupNeedsOf(view, members, { serviceId, slot }, census);
+  const node = groupNodeOf(view, members, slot);
+  const nodeId = view.table("task").get(ownerTaskId ?? "")?.nodeId ?? (node?.data && node.nodeId);
+  return { serviceId, needs: { ...needs, group: nodeId ? { ...whole, nodeId, others: [] } : whole } };
 }
 
 /**
@@ -88,10 +116,9 @@ export function* buildNodeSetInSteps(view: View, nowMs: number): Generator<void,
 
 /** Why a PENDING task waits for its data; undefined: its data does not hold it back. */
 export function dataWaitOf(view: View, task: Task, nodes: NodeSet, nowMs: number): DataWait | undefined {
-  if (!hasLocalMounts(taskSpecOf(view, task))) return undefined;
-  const request = placementRequestOfTask(view, task);
+  const request = ownRequestOf(view, task);
   const group = { ...request, key: revisionId(task.serviceId, task.revision), filters: activeFilters(request.needs) };
-  const decision = decideDataPlacement(dataUserOf(view, task), {
+  const decision = decidePlacement(dataUserOf(view, task), {
     view,
     nodes,
     group,
@@ -99,7 +126,7 @@ export function dataWaitOf(view: View, task: Task, nodes: NodeSet, nowMs: number
     locations: nothingFound,
     nowMs,
   });
-  return decision.kind === "wait" ? decision.wait : undefined;
+  return decision.kind === "wait" && decision.wait.cause !== "group" ? decision.wait : undefined;
 }
 
 /** Rows read in one step. */
@@ -169,16 +196,25 @@ function placeRun(view: View, run: readonly PlannedTask[], nodes: NodeSet, nowMs
   const request = placementRequest(view, first.serviceId, first.spec, first.networkIds, nodes.census);
   const key = revisionId(first.serviceId, first.revision);
   const shared = { ...request, key, filters: activeFilters(request.needs) };
-  const isOneByOne = hasLocalMounts(first.spec) || (first.beside && request.needs.affinity);
+  const isTied = hasLocalMounts(first.spec) || (isGrouped(view, first.spec) && !isGlobal(first.spec));
+  const isOneByOne = isTied || (first.beside && request.needs.affinity);
   if (!isOneByOne) return placeIgnoringData(run, shared, nodes, nowMs);
   return run.flatMap((task): readonly PlannedPlacement[] => {
     const { taskId, serviceId, slot, spec, beside } = task;
     const group = replacingOn(shared, beside ? [beside] : []);
-    if (slot === undefined || !hasLocalMounts(spec)) return placeIgnoringData([task], group, nodes, nowMs);
+    if (slot === undefined || !isTied) return placeIgnoringData([task], group, nodes, nowMs);
     const user = dataUserForSpec(view, { serviceId, slot }, spec);
-    const decision = decideDataPlacement(user, { view, nodes, group, locations: nothingFound, nowMs });
+    const decision = decidePlacement(user, { view, nodes, group, locations: nothingFound, nowMs });
     if (decision.kind === "wait")
-      return [{ taskId, nodeId: undefined, reason: decision.wait.reason, refused: [], data: decision.wait }];
+      return [
+        {
+          taskId,
+          nodeId: undefined,
+          reason: decision.wait.reason,
+          refused: [],
+          ...(decision.wait.cause !== "group" && { data: decision.wait }),
+        },
+      ];
     const placed =
       decision.kind === "node"
         ? [{ taskId, nodeId: reserveOnNode(nodes, group, taskId, decision.info).info.id }]

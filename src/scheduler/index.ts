@@ -8,11 +8,12 @@
  * SC4 An event triggers a retry only for the task groups that it could unblock.
  * SC5 A task is placed away from its data's home only under `prefer`, and the same transaction records that.
  * SC6 A placement is written only if the required affinity rules hold in its transaction (affinity/recheck.ts).
+ * SC7 A sidecar is placed only on the node of a live task of its owner (groups/recheck.ts).
  *
  * decide/ is pure and synchronous: needs.ts (a revision's requirements), filters.ts, scorers.ts and place.ts. Start at
  * place.ts. scheduler.ts is the loop, and cluster.ts its view of the cluster. dry-run.ts tells other areas why a task
  * is pending and where it would run, without writing. homes/ keeps tasks with their data (start at placement.ts), and
- * affinity/ implements affinity between services (start at affinity.ts).
+ * affinity/ implements affinity between services (start at affinity.ts). groups/ keeps services together.
  */
 
 export { ruleName } from "./affinity/affinity.js";
@@ -26,6 +27,7 @@ export type { NodeSet } from "./decide/node-set.js";
 export { reserveOnNode } from "./decide/place.js";
 export { dataZonesOf } from "./decide/zones.js";
 export * from "./dry-run.js";
+export { groupNameOf } from "./groups/needs.js";
 export { rejoinedNodes } from "./homes/rejoin.js";
 export type { DataWait } from "./homes/waits.js";
 export { answerWaitIn } from "./homes/waits.js";

@@ -15,6 +15,7 @@ export interface Confirmed {
 export interface Refused {
   readonly taskId: string;
   readonly reason: string;
+  readonly fitsElsewhere?: true | undefined;
 }
 
 export class Preassigned {

@@ -8,7 +8,8 @@ import { besideOwnSlot } from "./affinity/slot.js";
 import type { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/filters.js";
 import { type Group, type Placement, place, placeBesideReplaced, reserveOnNode } from "./decide/place.js";
-import { type DataLocations, decideDataPlacement } from "./homes/placement.js";
+import { decidePlacement } from "./groups/placement.js";
+import { type DataLocations } from "./homes/placement.js";
 import type { PendingGroup } from "./pending.js";
 import type { Refused } from "./preassigned.js";
 import type { Reasons, ReasonUpdate } from "./reasons.js";
@@ -54,14 +55,18 @@ export class Round {
     const { nodes, localDataQueue } = this.#cluster;
     const view = this.#view;
     const group = besideOwnSlot(view, this.#cluster.groupOf(task), task);
-    const decision = decideDataPlacement(dataUserOf(view, task), { view, nodes, group, task, locations, nowMs });
+    const decision = decidePlacement(dataUserOf(view, task), { view, nodes, group, task, locations, nowMs });
     localDataQueue.decided(task.id, decision, nowMs);
     if (decision.kind === "anywhere") return this.#cluster.enqueue(task);
     this.#cluster.dequeue(task.id);
     if (decision.kind === "node") return this.#assign(reserveOnNode(nodes, group, task.id, decision.info), group);
-    const isReported = task.wait?.stage === WaitStage.SCHEDULER && task.wait.reason === decision.wait.reason;
+    const { reason, fitsElsewhere } = decision.wait;
+    const isReported =
+      task.wait?.stage === WaitStage.SCHEDULER &&
+      task.wait.reason === reason &&
+      task.wait.fitsElsewhere === fitsElsewhere;
     if (!isReported && (decision.wait.cause !== "asking" || this.#isAnswerOverdue(task, decision.wait.volume, nowMs)))
-      this.refused.push({ taskId: task.id, reason: decision.wait.reason });
+      this.refused.push({ taskId: task.id, reason, fitsElsewhere });
   }
 
   /** Whether the task should say that it waits for an answer. */

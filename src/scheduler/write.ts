@@ -8,6 +8,7 @@ import { Recheck } from "./affinity/recheck.js";
 import type { Needs } from "./decide/needs.js";
 import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
 import type { Placement } from "./decide/place.js";
+import { groupFieldsOf } from "./groups/recheck.js";
 import { type DecisionInputs, isDecisionCurrent } from "./homes/placement.js";
 import { type DataWarning, filledFoldersOn, recordHomes } from "./homes/record.js";
 import { localFoldersOn } from "./homes/split.js";
@@ -33,6 +34,8 @@ export function assign(
   if (task === undefined || !isSchedulable(task) || !stillAccepts(tx, assignment)) return false;
   const { inputs, info, needs } = assignment;
   if (!recheck.allows(task, needs, info.id)) return false;
+  const ties = groupFieldsOf(tx, task, info.id, inputs?.group);
+  if (ties === undefined) return false;
   if (inputs !== undefined) {
     if (!isDecisionCurrent(tx, task, inputs)) return false;
     warnings.push(...recordHomes(tx, task, info.node, inputs, now));
@@ -40,6 +43,7 @@ export function assign(
   const message = task.nodeId === "" ? assigned : confirmed;
   tx.put("task", {
     ...task,
+    ...ties,
     nodeId: assignment.info.id,
     assignedGeneric: assignment.generic,
     wait: undefined,
@@ -69,18 +73,25 @@ const confirmed = "scheduler confirmed task can run on preassigned node";
  * is the reason: no node has to take the new one yet. Returns whether the task now shows `found`, the scheduler's own
  * reason.
  */
-export function explainWait(tx: Transaction, taskId: string, found: string, now: WallTime): boolean {
+export function explainWait(
+  tx: Transaction,
+  taskId: string,
+  found: string,
+  now: WallTime,
+  fitsElsewhere?: true,
+): boolean {
   const task = tx.table("task").get(taskId);
   if (task === undefined || !isSchedulable(task)) return true;
   const isEarly = predecessorWait(task, predecessorOf(tx, task)) !== undefined;
   const reason = isEarly ? replacingReason : found;
   const waits = task.wait?.stage === WaitStage.SCHEDULER;
-  if (waits && task.wait?.reason === reason && task.status?.err === reason) return !isEarly;
+  if (waits && task.wait?.reason === reason && task.wait.fitsElsewhere === fitsElsewhere && task.status?.err === reason)
+    return !isEarly;
   // The wait for a node begins when the replaced task has stopped.
   const since = waits && task.wait?.reason !== replacingReason ? task.wait?.since : now;
   tx.put("task", {
     ...task,
-    wait: { stage: WaitStage.SCHEDULER, reason, since },
+    wait: { stage: WaitStage.SCHEDULER, reason, since, ...(fitsElsewhere && { fitsElsewhere }) },
     status: managerStatus(task, now, { err: reason }),
   });
   return !isEarly;

@@ -2,7 +2,7 @@
 
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { sentFilesOf, servesUnhealthy, strictPortsOf } from "../model/index.js";
+import { sentFilesOf, servesUnhealthy, sidecarLabel, strictPortsOf, volumesFrom } from "../model/index.js";
 import { newestLevel, nodeLevel } from "./format.js";
 
 /** A release runs beside the two before it. It still opens the data of every level. */
@@ -19,6 +19,7 @@ export const firstLevels = {
   findImages: 6,
   listPaths: 6,
   copyFiles: 7,
+  sidecars: 7,
   composeDefaults: 7,
   measureLatency: 7,
 } as const;
@@ -42,6 +43,8 @@ const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: Servi
     part: "the project's files",
     isUsed: ({ task }) => task?.container?.mounts.some(sentFilesOf) ?? false,
   },
+  { feature: "sidecars", part: "sidecars", isUsed: (spec) => sidecarLabel.of(spec) !== undefined },
+  { feature: "sidecars", part: "volumes_from", isUsed: (spec) => volumesFrom.of(spec) !== undefined },
   { feature: "composeDefaults", part: "skep.unhealthy=serve", isUsed: ({ task }) => servesUnhealthy(task?.container) },
   { feature: "composeDefaults", part: "skep.client-address=strict", isUsed: (spec) => strictPortsOf(spec).length > 0 },
 ];

@@ -51,6 +51,8 @@ export {
   requireLevel,
   requireWritable,
 } from "./format.js";
+export * from "./groups/members.js";
+export * from "./groups/node.js";
 export { findImage, imageIdOf, imageIdsOf, revisionsByImage, syncsOneFile } from "./images.js";
 export {
   autoscaledReplicasAfterRollback,
@@ -101,6 +103,7 @@ export {
   type DataUser,
   dataUserForSpec,
   dataUserOf,
+  homedVolumesOf,
   isBoundToHome,
   isSingleWriterSlot,
   onlyCopiesOn,
@@ -109,6 +112,6 @@ export {
 } from "./volumes/homes.js";
 export { recordUnnamedVolumes, rowsForChange, startedTasksOf, unnamedVolumesOf } from "./volumes/keeping.js";
 export { type KeptVolume, keptVolumesOf, withKeptVolumes } from "./volumes/kept.js";
-export { homedVolumesOf, switchingVolumeOf, volumesToMove } from "./volumes/moves.js";
+export { groupVolumesOf, switchingVolumeOf, volumesToMove } from "./volumes/moves.js";
 export * from "./volumes/write-conflicts.js";
 export type { Batch, Reader, RowChange } from "./watch.js";

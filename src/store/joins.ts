@@ -4,7 +4,7 @@ import { invariant } from "../base/index.js";
 import { type Network, type Node, type Revision, type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import {
-  autoscalingOf,
+  hasDerivedReplicas,
   isOnNode,
   isServing,
   isWanted,
@@ -26,7 +26,7 @@ export function specOf(view: View, service: Service): ServiceSpec {
 
 /** The autoscaler's count after a rollback. A spec that scales automatically continues with the present replicas. */
 export function autoscaledReplicasAfterRollback(view: View, service: Service, target: ServiceSpec): number | undefined {
-  if (autoscalingOf(target) === undefined) return undefined;
+  if (!hasDerivedReplicas(target)) return undefined;
   return replicasOf(specOf(view, service)) || undefined;
 }
 
@@ -56,7 +56,7 @@ export function predecessorOf(
 /** The other task of the slot that runs and is meant to. */
 export function servingTaskBeside(view: View, task: Task): Task | undefined {
   for (const other of view.table("task").by("slot", slotKeyOf(task)))
-    if (other.id !== task.id && isServing(other)) return other;
+    if (other.id !== task.id && other.ownerTaskId === task.ownerTaskId && isServing(other)) return other;
   return undefined;
 }
 

@@ -25,7 +25,7 @@ import type { Protection } from "../gen/skep/v1/protection.js";
 import type { LeftGuards, Release, StackLock, StackRecord } from "../gen/skep/v1/releases.js";
 
 import type { LeftFolders, MountedFolder, Volume } from "../gen/skep/v1/volume.js";
-import { isOrBecomesManager, payloadName } from "../model/index.js";
+import { groupKeyOf, isOrBecomesManager, payloadName, sidecarIn } from "../model/index.js";
 
 /** Row type per table. */
 export interface Rows {
@@ -68,7 +68,8 @@ export interface Indexes {
   node: "hostname" | "manager" | "raft";
   /** Names are unique without regard to case: look them up through `nameKey`. */
   service: "name" | "mesh";
-  revision: "service";
+  /** `group`: see `groupKeyOf`. `owner`: the service that a sidecar names, through `nameKey`. */
+  revision: "service" | "group" | "owner";
   task: "service" | "node" | "slot" | "revision";
   /** As with services; networks that were removed are not in it. */
   network: "name" | "mesh";
@@ -120,7 +121,11 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
     name: { key: (service) => nameKey(service.name), same: (a, b) => a.name === b.name },
     mesh: byField((service) => (service.endpoint?.ports.length || service.hidden ? inMesh : "")),
   },
-  revision: { service: byField((revision) => revision.serviceId) },
+  revision: {
+    service: byField((revision) => revision.serviceId),
+    group: byField(({ spec }) => (spec ? groupKeyOf(spec) : "")),
+    owner: byField(({ spec }) => nameKey(sidecarIn(spec?.task?.container)?.owner ?? "")),
+  },
   task: {
     service: byField((task) => task.serviceId),
     node: byField((task) => task.nodeId),

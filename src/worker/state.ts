@@ -35,6 +35,10 @@ export interface ContainerMemo {
   readonly owner?: { readonly uid: number; readonly gid: number };
   /** The order of the task's claim on its synced directories. */
   readonly filesOrder?: number;
+  /** For a sidecar: when the process began whose namespaces it has joined. */
+  readonly ownerStartedAt?: string | undefined;
+  /** By the id of each service in `volumes_from`: the names of its volumes that the container mounts. */
+  readonly volumesFrom?: Readonly<Record<string, string>>;
   /** Whether the engine had live restore when the container was last seen running. */
   readonly hadLiveRestore?: boolean;
   /** The process that began at `startedAt` got its stop signal at the wall time `atMs`. */

@@ -89,6 +89,7 @@ function line(action: Action): string {
     case "updateStatus":
     case "rollback":
       return `${action.kind} ${action.status.message} ${action.status.done}/${action.status.total}`;
+    case "replicas":
     case "lastGood":
     case "promote":
     case "promoteTask":

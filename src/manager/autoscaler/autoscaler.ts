@@ -14,6 +14,7 @@ import {
   type ProxyFacts,
   replicasOf,
   roleOf,
+  sidecarLabel,
   stableRevisionOf,
   usagePeriodMs,
   withNote,
@@ -92,6 +93,8 @@ export class Autoscaler extends LeaderLoop<AutoscalerModules> {
     const service = this.modules.store.table("service").get(id);
     if (
       service === undefined ||
+      // A sidecar's count comes from its owner.
+      sidecarLabel.of(specOf(this.modules.store, service)) ||
       !activityOf(service).hasTasks ||
       (service.autoscaledReplicas === undefined && !this.#policyOf(service))
     ) {

@@ -5,6 +5,7 @@ import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { withKeptMounts } from "../../model/index.js";
 import { revisionId, revisionOf, type Transaction, type View } from "../../store/index.js";
+import { checkSidecar } from "./sidecars.js";
 import { requireStorableSpec } from "./storable.js";
 
 /** Writes `spec` as a new revision of the service; the caller points to it. */
@@ -12,6 +13,7 @@ export function putRevision(tx: Transaction, serviceId: string, number: number, 
   const spec = withKeptMounts(given, []);
   const revision = { id: revisionId(serviceId, number), meta: undefined, serviceId, number, spec, author: tx.author };
   requireStorableSpec(tx, spec);
+  checkSidecar(tx, spec);
   tx.put("revision", revision);
 }
 

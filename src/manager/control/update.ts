@@ -5,9 +5,9 @@ import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   acceptFindings,
-  autoscalingOf,
   checkServiceLimits,
   deepEqual,
+  hasDerivedReplicas,
   isJob,
   isUpdating,
   keepingStoredReplicas,
@@ -140,7 +140,7 @@ export function putSpec(
 ): void {
   const stored = revisionOf(tx, service.id, service.revision).spec;
   const spec = withTaskSocket(keepingStoredReplicas(withPin(asked, stored), stored), stored);
-  const autoscaledReplicas = autoscalingOf(spec) && service.autoscaledReplicas;
+  const autoscaledReplicas = hasDerivedReplicas(spec) ? service.autoscaledReplicas : undefined;
   const touched = { ...service, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
   const put = (row: Service): void =>
     tx.put("service", withRunningUpdate(tx, service, hasCanaries ? withRollout(tx, service, row) : row));

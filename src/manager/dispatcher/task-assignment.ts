@@ -32,6 +32,7 @@ import {
 } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
 import { taskData } from "./task-data.js";
+import { taskTies } from "./task-ties.js";
 
 /** Whether the node must know the task: it was placed there and is not deleted yet, ended or not (R-1011). */
 export function isAssigned(task: Task, nodeId: string): boolean {
@@ -85,6 +86,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     ...(keepsUnnamed(spec) && mayWrite(view, "volume.keptAt") && { keepsUnnamed: true }),
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),
     ...(confinement && { confinement }),
+    ...taskTies(view, task, spec),
     ...(isOfDeployer &&
       stacks.length > 0 && { deployerStacks: { names: [...new Set([stacks, stackOf(spec) ?? []].flat())] } }),
     ...(spec.sites && {

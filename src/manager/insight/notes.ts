@@ -10,7 +10,7 @@ import { backupNote } from "./backups/backups.js";
 import { forecastSchedule, lostTaskNotes } from "./jobs.js";
 import { timeText } from "./names.js";
 import { oldPayloadNotes, removedPayloadNotes } from "./payload-notes.js";
-import { affinityNote, rebalanceBlockerNote, rebalanceForecast } from "./placement-notes.js";
+import { affinityNote, groupNote, rebalanceBlockerNote, rebalanceForecast, splitGroupNote } from "./placement-notes.js";
 import { autoscaleForecast } from "./plan/autoscale.js";
 import { canaryForecast } from "./plan/canary.js";
 import { idleHttpLabelText, siteForecast } from "./sites/notes.js";
@@ -23,6 +23,7 @@ const forecasts: readonly Forecast[] = [
   // One function for each feature.
   canaryForecast,
   forecastSchedule,
+  groupNote,
   affinityNote,
   rebalanceForecast,
   autoscaleForecast,
@@ -44,7 +45,7 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
   const tooNew = newerLabels(spec, clusterLevel(view.cluster)).filter((label) => label.of(spec) !== undefined);
   return [
     ...service.notes.map((note) => explained(note as Note, millis(note.at))),
-    ...[affinityNote, backupNote, rebalanceBlockerNote]
+    ...[affinityNote, groupNote, splitGroupNote, backupNote, rebalanceBlockerNote]
       .flatMap((noteOf) => noteOf(view, service) ?? [])
       .map((note) => explained(note, millis(meta?.createdAt))),
     ...lostTaskNotes(view, service).map(({ note, atMs }) => explained(note, atMs)),

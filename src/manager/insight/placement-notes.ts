@@ -1,20 +1,24 @@
 // The notes about affinity and rebalancing that follow from the rows, so that no loop has to store them.
 
-import { groupBy, humanDuration } from "../../base/index.js";
+import { groupBy, humanDuration, listSome } from "../../base/index.js";
 import { stackLabel } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import {
   declaredRulesOf,
+  groupKeyOf,
+  isLive,
   isOnNode,
   isRebalancedAutomatically,
+  isServing,
   isWanted,
   type Note,
   nodeName,
   rebalanceMode,
   replicasOf,
+  sidecarLabel,
 } from "../../model/index.js";
-import { placementRequest, replacingOn, ruleName } from "../../scheduler/index.js";
-import { nameKey, slotKeyOf, specOf, type View } from "../../store/index.js";
+import { groupNameOf, placementRequest, replacingOn, ruleName } from "../../scheduler/index.js";
+import { groupMembersOf, isGrouped, nameKey, nodeNameById, slotKeyOf, specOf, type View } from "../../store/index.js";
 import { blockerOf, steadyMsOf } from "../rebalancer/index.js";
 import { slotName } from "./names.js";
 
@@ -35,6 +39,39 @@ export function affinityNote(view: View, service: Service): Note | undefined {
   const remedy =
     replicasOf(specOf(view, service)) === undefined ? "" : ` 'skep service rebalance ${service.name}' moves it.`;
   return broken === undefined ? undefined : warning("rule-broken", `${broken}${remedy}`);
+}
+
+/** Names the services that this one runs with. */
+export function groupNote(view: View, service: Service): Note | undefined {
+  const spec = specOf(view, service);
+  const owner = sidecarLabel.of(spec)?.owner;
+  const members = isGrouped(view, spec) ? groupMembersOf(view, service.id) : [];
+  const others = members.flatMap((each) => (each.service.id === service.id ? [] : each.service.name));
+  const note = { feature: "group", kind: "waiting", reason: "member" } as const;
+  if (owner !== undefined && others.length > 0)
+    return { ...note, message: `Each task runs beside a task of ${owner}.` };
+  if (owner !== undefined)
+    return {
+      ...note,
+      kind: "warning",
+      reason: "no-owner",
+      message: `No task starts until its owner ${owner} exists in the same stack.`,
+    };
+  if (others.length === 0) return undefined;
+  return { ...note, message: `It runs with ${listSome(others, namedMax)} in the group ${groupNameOf(members)}.` };
+}
+
+const namedMax = 5;
+
+/** A member stays behind if its own data is elsewhere, or if the group's node refuses it. */
+export function splitGroupNote(view: View, service: Service): Note | undefined {
+  if (groupKeyOf(specOf(view, service)) === "") return undefined;
+  const members = groupMembersOf(view, service.id);
+  const tasks = members.flatMap((each) => [...view.table("task").by("service", each.service.id)].filter(isLive));
+  const nodes = [...new Set(tasks.map(({ nodeId }) => nodeNameById(view, nodeId)))].sort();
+  if (nodes.length < 2 || !tasks.every(isServing)) return undefined;
+  const message = `The group ${groupNameOf(members)} is split across ${listSome(nodes, namedMax)}. Move its data to one node that fits all members.`;
+  return { feature: "group", kind: "warning", reason: "split", message };
 }
 
 /** Why a service with the label does not rebalance now. The swarm's default would put such a note on most services. */

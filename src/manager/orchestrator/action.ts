@@ -34,6 +34,8 @@ export type Action =
   | { readonly kind: "delete"; readonly taskId: string }
   /** Counts a task of the update that ended too early. The first `cause` is kept. */
   | { readonly kind: "countFailure"; readonly serviceId: string; readonly cause?: string }
+  /** Gives a sidecar the number of replicas that its owner has. */
+  | { readonly kind: "replicas"; readonly serviceId: string; readonly replicas: number }
   /** Ends the wait of a service's canaries. */
   | { readonly kind: "promote"; readonly serviceId: string; readonly why: string; readonly nowMs: number }
   /** Makes a canary an ordinary task of its slot. */
@@ -133,6 +135,8 @@ function applyAction(tx: Transaction, action: Action): void {
       const updateStatus = { ...status, failed: status.failed + 1, ...(cause !== undefined && { cause }) };
       return tx.put("service", { ...service, updateStatus });
     }
+    case "replicas":
+      return tx.put("service", { ...existingService(tx, action.serviceId), autoscaledReplicas: action.replicas });
     case "promote":
       return tx.put("service", withCanariesPromoted(existingService(tx, action.serviceId), action.why, action.nowMs));
     case "promoteTask":

@@ -26,7 +26,8 @@ import {
   roleOf,
   stateOf,
 } from "../../model/index.js";
-import { type RowChange, slotKeyOf, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { groupVolumesOf, type RowChange, slotKeyOf, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { queueGroupOfService, queueGroupOfTask, queueGroupOfVolume } from "./groups/changes.js";
 import { hasUpdate } from "./service-context.js";
 import { slotOf } from "./slot-ref.js";
 import type { WorkQueue } from "./work-queue.js";
@@ -66,12 +67,14 @@ export class ChangeFilter {
 
   /** A step of a move concerns the tasks on the volume's home, and the updates that wait for it. */
   #volume(queue: WorkQueue, row: Volume | undefined, previous: Volume | undefined): void {
+    if (row?.home && row.home !== previous?.home) queueGroupOfVolume(this.#view, queue, row);
     if (!previous?.home) return;
     if (row?.home === previous.home && deepEqual(row.move, previous.move) && deepEqual(row.failure, previous.failure))
       return;
     for (const task of this.#view.table("task").by("node", previous.home)) {
-      if (!isWanted(task) || !hasLocalMounts(taskSpecOf(this.#view, task))) continue;
-      queue.addSlot(slotOf(task));
+      if (!isWanted(task)) continue;
+      if (hasLocalMounts(taskSpecOf(this.#view, task)) || groupVolumesOf(this.#view, task).length > 0)
+        queue.addSlot(slotOf(task));
     }
     for (const service of this.#view.table("service").all()) if (hasUpdate(service)) queue.addRecount(service.id);
   }
@@ -88,6 +91,7 @@ export class ChangeFilter {
   }
 
   #service(queue: WorkQueue, id: string, row: Service | undefined, previous: Service | undefined): void {
+    queueGroupOfService(this.#view, queue, row, previous);
     if (row === undefined) {
       this.#global.delete(id);
       queue.addIfDeleted(this.#view, id);
@@ -108,6 +112,7 @@ export class ChangeFilter {
       if (row !== undefined && row.desiredState < TaskState.REMOVE) queue.addIfDeleted(this.#view, task.serviceId);
       return;
     }
+    queueGroupOfTask(this.#view, queue, service, task, previous);
     const isCounted = mattersToService(service, row, previous) || advancesHandover(this.#view, row, previous);
     if (isCounted || freesJobSlot(row, previous)) queue.addRecount(service.id);
     if (isCounted || row === undefined || mattersToSlot(this.#view, row, previous)) queue.addSlot(slotOf(task));

@@ -48,7 +48,7 @@ export function newSlotTask(
     others.some((task) => isStopping(context, task)) ||
     outgoingIn(context, others) !== undefined ||
     delaysUnplaced(context, others);
-  const task = newTask({
+  const plain = newTask({
     ...(isJob(context.spec) ? { jobIteration: iterationOf(context) } : {}),
     id: context.newId(),
     serviceId: context.service.id,
@@ -59,6 +59,7 @@ export function newSlotTask(
     desired: isDelayed ? TaskState.READY : targetState(context),
     ...(restart ? { restart } : {}),
   });
+  const task = context.ownerTask ? { ...plain, ownerTaskId: context.ownerTask.id } : plain;
   return task.revision === context.service.revision ? { ...task, ...earlierCounts(context, others) } : task;
 }
 

@@ -6,10 +6,10 @@ import { slotKeyOf, type Transaction } from "../../store/index.js";
 import { applyStep, removeStep, type Step } from "./action.js";
 import { decideCanaries } from "./canary/canaries.js";
 import { awaitsUpdate, reconcileAllNodes, reconcileNode } from "./global/nodes.js";
+import { scaleSidecars, superviseSlot } from "./groups/sidecars.js";
 import { runJob } from "./jobs/replicated.js";
 import { lastReturnMs, pace } from "./replacement/pace.js";
 import { scale } from "./replicated/scale.js";
-import { supervise } from "./restart/supervise.js";
 import { type ReconcileInputs, type ServiceContext, serviceContextOf } from "./service-context.js";
 import type { SlotCache, SlotScan } from "./slot-cache.js";
 import type { SlotCaches } from "./slot-caches.js";
@@ -148,7 +148,7 @@ class Reconciliation implements ReconcileResult {
   }
 
   #completeSlot(context: ServiceContext, ref: SlotRef): readonly Step[] {
-    return isGlobal(context.spec) && activityOf(context.service).hasTasks
+    return isGlobal(context.spec) && !context.group?.followsOwner && activityOf(context.service).hasTasks
       ? reconcileNode(context, ref, this.#tasksOf(ref))
       : [];
   }
@@ -227,7 +227,7 @@ class Reconciliation implements ReconcileResult {
   }
 
   #supervise(context: ServiceContext, ref: SlotRef, tasks: readonly Task[]): boolean {
-    const { steps, requeueAfterMs } = supervise(context, tasks);
+    const { steps, requeueAfterMs } = superviseSlot(context, ref, tasks);
     this.slotRequeues.set(slotKeyOf(ref), { ref, afterMs: requeueAfterMs });
     return this.#apply(steps);
   }
@@ -269,6 +269,7 @@ class Reconciliation implements ReconcileResult {
  * that asks for more replicas than allowed: an earlier release stored any number.
  */
 function scaleSteps(context: ServiceContext, cache: SlotCache, hasRoom: boolean): Iterable<Step> {
+  if (context.group?.followsOwner) return scaleSidecars(context, cache.slots(), hasRoom);
   const { mode } = context.spec;
   const scaleTo = (replicas: number): Iterable<Step> =>
     scale(context, cache.slots(), replicas, hasRoom && replicas <= replicasMax);

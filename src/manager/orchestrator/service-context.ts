@@ -24,6 +24,7 @@ import {
   isOnlyAttempt,
   isOnNode,
   isRunning,
+  isServing,
   isUpdating,
   isWanted,
   placementConstraints,
@@ -58,6 +59,7 @@ import {
   visitorsCutOffFrom,
   volumesToMove,
 } from "../../store/index.js";
+import { type GroupFacts, groupFactsOf } from "./groups/facts.js";
 import { canRun, needsRoomOf } from "./replacement/fit.js";
 import { diskWaits } from "./update/disks.js";
 
@@ -69,6 +71,10 @@ export interface ServiceContext {
   readonly spec: ServiceSpec;
   /** While canaries wait: the context with the new spec. */
   readonly canary?: ServiceContext;
+  /** Absent: the service runs on its own. */
+  readonly group?: GroupFacts | undefined;
+  /** While the tasks of one pod of a sidecar are supervised: the task that they run beside. */
+  readonly ownerTask?: Task;
   readonly now: WallTime;
   readonly nowMs: number;
   /** No node hears of the changes, so no task waits for a pull. */
@@ -165,9 +171,11 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
   // Each rule for a slot asks again. A context lasts for one step, which changes no node and no revision.
   const knownNodes = new Map<string, Node | undefined>();
   const knownSpecs = new Map<string, ServiceSpec>();
+  const group = groupFactsOf(view, service, spec);
   return {
     service,
     spec,
+    group,
     now: wallTime(nowMs),
     nowMs,
     isDryRun: inputs.isDryRun === true,
@@ -203,7 +211,9 @@ function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs
     dataZones: () => dataZonesOf(view, service),
     keptSlot: () => slotWithHome(view, service),
     hasSingleWriter: (slot) =>
-      (singleWriterDataOf(spec) !== undefined && !updatesReaders(service)) || isSingleWriterSlot(view, service, slot),
+      (singleWriterDataOf(spec) !== undefined && !updatesReaders(service)) ||
+      isSingleWriterSlot(view, service, slot) ||
+      group?.hasExclusiveSidecar(slot) === true,
     runsOtherSlots: (slot) => {
       const others = [...view.table("task").by("service", service.id)].filter(
         (task) => isWanted(task) && task.slot !== slot,
@@ -248,14 +258,16 @@ export function isLastAttempt(context: ServiceContext, task: Task): boolean {
   return task.jobIteration !== undefined && isOnlyAttempt(task, context.specOfTask(task));
 }
 
-/** False on a drained node, unless the task's data is there and has yet to move. */
+/** False away from the task's group, and on a drained node unless its data has yet to move. An owner takes its sidecars along. */
 export function mayStay(context: ServiceContext, task: Task): boolean {
-  if (task.nodeId === "" || !isDraining(context.node(task.nodeId))) return true;
+  if (task.nodeId === "" || context.group?.followsOwner) return true;
+  if (!isDraining(context.node(task.nodeId))) return !context.group?.mustMove(task);
   return context.volumesToMove(task.slot)[0]?.home === task.nodeId;
 }
 
 /** Whether the task keeps running on its drained node, because no other node may have its folder. */
 export function needsFolder(context: ServiceContext, task: Task): boolean {
+  if (context.group && isServing(task) && !mayStay(context, task) && context.group.holdsFolder(task)) return true;
   // The node fills the path of sent files after the task's placement.
   const hasFolder = task.filledFolders.length > 0 || context.spec.task?.container?.mounts.some(({ files }) => files);
   if (!hasFolder || roleOf(task) !== "replica" || stateOf(task) !== TaskState.RUNNING) return false;
@@ -278,8 +290,8 @@ export function iterationOf({ service }: ServiceContext): number {
 }
 
 /** The desired state of a task that may start: RUNNING, or COMPLETE for a job. A staged service stays at READY. */
-export function targetState({ service, spec }: ServiceContext): TaskState {
-  if (!activityOf(service).startsTasks) return TaskState.READY;
+export function targetState({ service, spec, ownerTask }: ServiceContext): TaskState {
+  if (!activityOf(service).startsTasks || ownerTask?.desiredState === TaskState.READY) return TaskState.READY;
   return isJob(spec) ? TaskState.COMPLETE : TaskState.RUNNING;
 }
 

@@ -6,20 +6,31 @@ import {
   effectiveUpdateConfig,
   hasStaging,
   isDirty,
+  isJob,
   isOnNode,
+  isRunning,
   isWanted,
   rebalanceAfter,
   rebalanceMode,
   replicasOf,
   runsEachReplica,
+  sidecarLabel,
   stackOf,
   writtenDataOf,
 } from "../../model/index.js";
-import { boundVolumesOf, specOf, taskSpecOf, type View } from "../../store/index.js";
+import {
+  boundVolumesOf,
+  type GroupMember,
+  groupMembersOf,
+  isGrouped,
+  specOf,
+  taskSpecOf,
+  type View,
+} from "../../store/index.js";
 import { hasUpdate } from "../orchestrator/index.js";
 
 export interface Blocker {
-  readonly reason: "mode" | "held" | "updating" | "not-running" | "data" | "only-task";
+  readonly reason: "mode" | "held" | "updating" | "not-running" | "data" | "only-task" | "group";
   /** A clause without a full stop. */
   readonly text: string;
   /** True: it ends by itself, or with a command that the user will give anyway. */
@@ -34,9 +45,38 @@ export function blockerOf(view: View, service: Service): Blocker | undefined {
   const tasks = wantedTasks(view, service);
   if (tasks.length > 0 && tasks.every((task) => keepsData(view, task)))
     return lasting("data", "its tasks are pinned to the nodes that have their data");
+  const ofGroup = groupBlocker(view, service, spec);
+  if (ofGroup) return ofGroup;
   if (replicas === 1 && !startsFirst(spec))
     return lasting("only-task", "its only task would stop first, so it needs --update-order start-first");
   return rolloutBlocker(view, service, tasks) ?? (runsEachReplica(tasks, replicas) ? undefined : notRunning);
+}
+
+/** A group moves behind its first member, and only if each member could move by itself. */
+function groupBlocker(view: View, service: Service, spec: ServiceSpec): Blocker | undefined {
+  const others = otherMembersOf(view, service);
+  const peers = others.filter((each) => !sidecarLabel.of(each.spec));
+  const leader = sidecarLabel.of(spec)?.owner ?? peers.find((each) => each.service.name < service.name)?.service.name;
+  if (leader !== undefined) return lasting("group", `its tasks move with those of ${leader}`);
+  const members = isGrouped(view, spec) ? groupMembersOf(view, service.id) : [];
+  const pinned = members.find(
+    (each) => each.service.id !== service.id && wantedTasks(view, each.service).some((task) => keepsData(view, task)),
+  );
+  if (pinned) return lasting("data", `it runs with ${pinned.service.name}, whose tasks are pinned to their data`);
+  const stopping = peers.find((each) => !startsFirst(each.spec));
+  if (stopping) return lasting("only-task", `it runs with ${stopping.service.name}, whose only task would stop first`);
+  const nodes = new Set(wantedTasks(view, service).map(({ nodeId }) => nodeId));
+  const isSettled = ({ service: other }: GroupMember): boolean =>
+    !hasUpdate(other) && wantedTasks(view, other).every((task) => isRunning(task) && nodes.has(task.nodeId));
+  return others.every(isSettled) ? undefined : { ...notRunning, text: "not all tasks of its group are running" };
+}
+
+/** The other services of the group that have lasting tasks. */
+export function otherMembersOf(view: View, service: Service): readonly GroupMember[] {
+  if (!isGrouped(view, specOf(view, service))) return [];
+  return groupMembersOf(view, service.id).filter(
+    (each) => each.service.id !== service.id && !isJob(each.spec) && wantedTasks(view, each.service).length > 0,
+  );
 }
 
 /** A blocker that also ends a step under way. */

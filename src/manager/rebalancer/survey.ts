@@ -10,10 +10,10 @@ import {
   type RebalanceStep,
   type Subject,
 } from "../../scheduler/index.js";
-import { slotKey, specOf, type View } from "../../store/index.js";
+import { isGrouped, memberTasksOf, slotKey, specOf, type View } from "../../store/index.js";
 import { isUpdating } from "../orchestrator/index.js";
 import { oldTaskOf } from "./step.js";
-import { replaceableTasks } from "./subjects.js";
+import { otherMembersOf, replaceableTasks } from "./subjects.js";
 
 export interface Survey {
   readonly nodes: NodeSet;
@@ -28,7 +28,8 @@ export function* survey(view: View, nowMs: number): Generator<void, Survey> {
   let hasUpdates = false;
   for (const service of view.table("service").all()) {
     if (isJob(specOf(view, service))) jobIds.push(service.id);
-    hasUpdates ||= isUpdating(service);
+    hasUpdates ||=
+      isUpdating(service) || (service.rebalance?.move !== undefined && isGrouped(view, specOf(view, service)));
     anticipateStep(view, nodes, service);
     yield;
   }
@@ -36,9 +37,14 @@ export function* survey(view: View, nowMs: number): Generator<void, Survey> {
 }
 
 export function subjectOf(view: View, { nodes }: Survey, service: Service, isTarget: Subject["isTarget"]): Subject {
-  const replaceable = new Set(replaceableTasks(view, service).map(({ id }) => id));
+  const tasks = replaceableTasks(view, service);
+  const replaceable = new Set(tasks.map(({ id }) => id));
+  const others = otherMembersOf(view, service);
+  const followersOf = (slot: number) =>
+    others.flatMap((member) => memberTasksOf(view, member, slot).map(({ id }) => id));
+  const followers = new Map(others.length === 0 ? [] : tasks.map(({ id, slot }) => [id, followersOf(slot)]));
   const hasRoom: Subject["isTarget"] = (info) => !info.node.status?.diskPressure && isTarget(info);
-  return { group: groupOfService(view, service, nodes), replaceable, isTarget: hasRoom };
+  return { group: groupOfService(view, service, nodes), replaceable, followers, isTarget: hasRoom };
 }
 
 /** Counts the step's slot on its target alone. The old task keeps its resources. */

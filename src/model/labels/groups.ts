@@ -92,3 +92,10 @@ export const volumesFrom = defineLabel({
       : undefined;
   },
 });
+
+/** The container labels that a `pre_start` step and a `service run` inherit, so that they share what their service shares. */
+export function sharingLabelsIn(labels: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(labels).filter(([name]) => name === sidecarLabel.name || name === volumesFrom.name),
+  );
+}

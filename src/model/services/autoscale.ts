@@ -1,18 +1,30 @@
-// The number of replicas of an autoscaled service. Its revisions keep the number that it was created with.
+// The number of replicas of an autoscaled service or a sidecar. Its revisions keep the number that it was created with.
 
 import { plural } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { autoscalingOf } from "../labels/autoscale.js";
+import { sidecarLabel } from "../labels/groups.js";
 import { withReplicas } from "../volumes/data.js";
 import { replicasOf } from "./policy.js";
+
+const anyCount = { min: 0, max: Number.POSITIVE_INFINITY };
+
+/** Whether the autoscaler or the service's owner sets the number of replicas. */
+export function hasDerivedReplicas(spec: ServiceSpec): boolean {
+  return autoscalingOf(spec) !== undefined || followsOwner(spec);
+}
+
+function followsOwner(spec: ServiceSpec): boolean {
+  return sidecarLabel.of(spec) !== undefined && replicasOf(spec) !== undefined;
+}
 
 /** The last result for each stored spec. Caches compare specs by identity. */
 const scaledSpecs = new WeakMap<ServiceSpec, ServiceSpec>();
 
 /** The stored spec with the autoscaler's count, within the spec's bounds. The same object for other services. */
 export function withAutoscaledReplicas(stored: ServiceSpec, { autoscaledReplicas }: Service): ServiceSpec {
-  const policy = autoscalingOf(stored);
+  const policy = autoscalingOf(stored) ?? (followsOwner(stored) ? anyCount : undefined);
   if (policy === undefined) return stored;
   const replicas = Math.min(policy.max, Math.max(policy.min, autoscaledReplicas ?? replicasOf(stored) ?? 1));
   const last = scaledSpecs.get(stored) ?? stored;
@@ -24,14 +36,16 @@ export function withAutoscaledReplicas(stored: ServiceSpec, { autoscaledReplicas
 
 /** While a service scales automatically, an update does not change the stored number of replicas. */
 export function keepingStoredReplicas(asked: ServiceSpec, stored: ServiceSpec): ServiceSpec {
-  return autoscalingOf(asked) && autoscalingOf(stored) ? withReplicas(asked, replicasOf(stored) ?? 1) : asked;
+  return hasDerivedReplicas(asked) && hasDerivedReplicas(stored) ? withReplicas(asked, replicasOf(stored) ?? 1) : asked;
 }
 
 /** For an update that asks for another number of replicas than the autoscaler has set. */
 export function ignoredReplicasWarning(asked: ServiceSpec, updated: ServiceSpec): string | undefined {
   const policy = autoscalingOf(updated);
   const replicas = replicasOf(updated) ?? 0;
-  if (policy === undefined || replicasOf(asked) === replicas) return undefined;
+  if (!hasDerivedReplicas(updated) || replicasOf(asked) === replicas) return undefined;
+  if (policy === undefined)
+    return `${updated.annotations?.name} has ${plural(replicas, "replica")}, one for each task of ${sidecarLabel.of(updated)?.owner}. Scale that service instead.`;
   const range = `between ${policy.min} and ${policy.max}`;
   return `${updated.annotations?.name} has ${plural(replicas, "replica")}, because it scales automatically ${range}.`;
 }

@@ -11,6 +11,7 @@ import {
   UpdateFailureAction,
   UpdateOrder,
 } from "../../gen/skep/v1/specs.js";
+import { sidecarLabel } from "../labels/groups.js";
 import { singleWriterDataOf } from "../volumes/uses.js";
 
 export const defaultRestartDelayMs = 5_000;
@@ -65,7 +66,8 @@ export interface EffectiveUpdate {
 export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean, onlyReads = false): EffectiveUpdate {
   const config = rollingBack ? spec.rollback : spec.update;
   const action = config?.isFailureActionUnset ? undefined : config?.failureAction;
-  const order = askedOrder(config) ?? defaultOrder(spec);
+  // Two tasks of a sidecar would compete for the ports of one network namespace.
+  const order = sidecarLabel.of(spec) ? UpdateOrder.STOP_FIRST : (askedOrder(config) ?? defaultOrder(spec));
   return {
     parallelism: config?.parallelism ?? 1,
     delayMs: millis(config?.delay),

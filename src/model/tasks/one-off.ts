@@ -12,6 +12,8 @@ import {
   ServiceSpec,
 } from "../../gen/skep/v1/specs.js";
 import { stackLabel } from "../access/confinement/stacks.js";
+import { placementGroup, sharingLabelsIn } from "../labels/groups.js";
+import { groupKeyOf } from "../placement/groups.js";
 import { dataLabel, keepsReplicasTogether } from "../volumes/data.js";
 import { withPlainSlashes } from "../volumes/folders.js";
 import { asNamedMount } from "../volumes/unnamed.js";
@@ -63,13 +65,18 @@ export function oneOffSpec(
       // A run never starts without the data, and never moves it.
       labels: {
         ...only(stackLabel, "skep.socket", "skep.socket.certificate"),
+        ...(groupKeyOf(spec) !== "" && only(placementGroup.name)),
         [dataLabel]: "pin",
         ...(shares && { [dataWriters.name]: "many" }),
       },
     },
     task: {
       isOneOff: true,
-      container: { ...withCommand(container, command), mounts, labels: only(stackLabel) },
+      container: {
+        ...withCommand(container, command),
+        mounts,
+        labels: { ...only(stackLabel), ...sharingLabelsIn(container.labels) },
+      },
       // The service holds its reservations, so a run that reserved as much might never get a node.
       resources: { limits: resources?.limits },
       restart: { condition: RestartCondition.NONE },

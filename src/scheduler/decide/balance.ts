@@ -15,6 +15,8 @@ export interface Subject {
   readonly replaceable: Set<string>;
   /** The only permitted step takes a task to the zone of the stack's data. */
   readonly isOnlyForZone?: boolean;
+  /** By task: the tasks of its group that follow it to another node. */
+  readonly followers?: ReadonlyMap<string, readonly string[]>;
   /** Whether the node may get a task, if the filters agree. */
   isTarget(info: NodeInfo): boolean;
 }
@@ -104,17 +106,19 @@ export class Balance {
 
   apply({ subject, taskId, to }: RebalanceStep): void {
     subject.replaceable.delete(taskId);
+    for (const follower of this.#followers(subject, taskId)) this.#nodes.occupy(to, follower);
     reserveOnNode(this.#nodes, subject.group, taskId, to);
   }
 
   /** Picks a task. A paused node keeps its tasks. A task also stays if it is the last that other services run with. */
-  #source({ group, replaceable }: Subject, info: NodeInfo, costs: Costs): Source | undefined {
+  #source(subject: Subject, info: NodeInfo, costs: Costs): Source | undefined {
+    const { group, replaceable } = subject;
     const [occupant] = [...info.occupants.values()]
       .filter(({ taskId }) => replaceable.has(taskId))
       .sort((a, b) => order(a.taskId, b.taskId));
     if (occupant === undefined || !info.isReady) return undefined;
     const { affinity, isPacked } = group.needs;
-    return this.#without(info, occupant, costs, () => {
+    return this.#without(info, [occupant, ...this.#followers(subject, occupant.taskId)], costs, () => {
       const broken = affinity?.brokenRule(info.node);
       const isFollowed = (affinity?.waitingFollowers(info.node) ?? 0) > 0;
       // Services that require each other in a circle could follow each other forever.
@@ -127,7 +131,7 @@ export class Balance {
   #bestStep(subject: Subject, source: Source, targets: Iterable<NodeInfo>, costs: Costs): RebalanceStep | undefined {
     const { info: from, occupant } = source;
     const penalties = this.#nodes.failures.penalties(subject.group.key, this.#nowMs);
-    return this.#without(from, occupant, costs, () => {
+    return this.#without(from, [occupant, ...this.#followers(subject, occupant.taskId)], costs, () => {
       let best = { info: from, cost: source.cost };
       for (const info of targets) {
         if (info === from || penalties.has(info) || !subject.isTarget(info) || !passesAll(info, subject.group))
@@ -140,13 +144,17 @@ export class Balance {
     });
   }
 
-  /** Runs `look` while the task is off its node. */
-  #without<T>(info: NodeInfo, occupant: Occupant, costs: Costs, look: () => T): T {
-    this.#nodes.vacate(occupant.taskId);
+  #followers({ followers }: Subject, taskId: string): readonly Occupant[] {
+    return followers?.get(taskId)?.flatMap((id) => this.#nodes.nodeOfTask(taskId)?.occupants.get(id) ?? []) ?? [];
+  }
+
+  /** Runs `look` while a task and its followers are off their node. */
+  #without<T>(info: NodeInfo, occupants: readonly Occupant[], costs: Costs, look: () => T): T {
+    for (const { taskId } of occupants) this.#nodes.vacate(taskId);
     costs.count(info, -1);
     const result = look();
     costs.count(info, 1);
-    this.#nodes.occupy(info, occupant);
+    for (const occupant of occupants) this.#nodes.occupy(info, occupant);
     return result;
   }
 

@@ -14,7 +14,7 @@ import {
   satisfies,
 } from "../../model/index.js";
 import { ruleDetail } from "../affinity/affinity.js";
-import { activeFilters, type FilterName, filters, hasPlugin } from "./filters.js";
+import { activeFilters, type FilterName, filters, hasPlugin, misfitOn } from "./filters.js";
 import type { Needs, PlacementRequest } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
 
@@ -77,6 +77,13 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, request: PlacementRe
   affinity: ({ node }, { needs }) => {
     const rule = needs.affinity?.brokenRule(node);
     return { detail: rule === undefined ? "" : ruleDetail(rule) };
+  },
+  group: (info, request) => {
+    const name = request.needs.group?.name;
+    const misfit = misfitOn(info, request);
+    if (misfit === undefined) return { detail: `the group ${name} is on another node` };
+    const { detail } = details[misfit.filter.name](misfit.trial, misfit.member);
+    return { detail: `${misfit.member.name} of the group ${name} does not fit: ${detail}` };
   },
   encryption: ({ node }) => ({ detail: encryptionMissing(node) }),
   network: ({ node }, { needs }) => ({

@@ -3,6 +3,7 @@
 import { plural } from "../../base/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import {
+  claimGeneric,
   coversGeneric,
   encryptionMissing,
   isEngineTooOld,
@@ -15,7 +16,7 @@ import {
 } from "../../model/index.js";
 import { agentCan } from "../../store/index.js";
 import { ruleName } from "../affinity/affinity.js";
-import type { Needs, PlacementRequest, Plugin } from "./needs.js";
+import { type MemberRequest, type Needs, type PlacementRequest, type Plugin } from "./needs.js";
 import type { NodeInfo } from "./node-info.js";
 
 export type FilterName =
@@ -31,7 +32,8 @@ export type FilterName =
   | "allowance"
   | "network"
   | "encryption"
-  | "affinity";
+  | "affinity"
+  | "group";
 
 export interface Filter {
   readonly name: FilterName;
@@ -133,7 +135,49 @@ export const filters: readonly Filter[] = [
     },
     explain: (count, cause = "affinity") => `${cause} not satisfied on ${plural(count, "node")}`,
   },
+  {
+    name: "group",
+    isActive: (needs) => needs.group !== undefined,
+    passes: (info, request) => (request.needs.group?.nodeId ?? info.id) === info.id && !misfitOn(info, request),
+    cause(info, request) {
+      const misfit = misfitOn(info, request);
+      return (
+        misfit &&
+        `for ${misfit.member.name} of the group ${request.needs.group?.name}: ${misfit.filter.explain(1).replace(/ on 1 node$/, "")}`
+      );
+    },
+    explain: (count, cause = "its group is not") => `${cause} on ${plural(count, "node")}`,
+  },
 ];
+
+interface Misfit {
+  readonly member: MemberRequest;
+  readonly filter: Filter;
+  /** The node with the task, and with the members before this one. */
+  readonly trial: NodeInfo;
+}
+
+/** The first other member of the task's group that the node would refuse. Members that are there already fit. */
+export function misfitOn(info: NodeInfo, request: PlacementRequest): Misfit | undefined {
+  const others = request.needs.group?.others ?? [];
+  if (others.length === 0) return undefined;
+  const trial = info.without([]);
+  const add = ({ serviceId, needs }: PlacementRequest): void => {
+    const generic = claimGeneric(trial.freeGeneric, needs.generic).claimed;
+    trial.add({ taskId: `trial ${trial.occupants.size}`, serviceId, needs, generic, isActive: true });
+  };
+  add(request);
+  for (const member of others) {
+    const checks = activeFilters(member.needs).filter(({ name }) => name !== "ready");
+    // The sidecars of tasks that were placed a moment ago may still have to come.
+    while (trial.countOf(member.serviceId) < (member.isInPod ? trial.countOf(request.serviceId) : 1)) {
+      const filter = checks.find((each) => !each.passes(trial, member));
+      if (filter) return { member, filter, trial };
+      add(member);
+    }
+  }
+  return undefined;
+}
 
 /** The filters that have something to check for tasks with these needs. */
 export function activeFilters(needs: Needs): readonly Filter[] {

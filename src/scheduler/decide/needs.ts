@@ -51,6 +51,8 @@ export interface Needs {
   readonly affinity: Affinity | undefined;
   /** Whether the tasks fill one node after the other. It is added in the same way. */
   readonly isPacked: boolean;
+  /** Absent: the task is placed on its own. groups/placement.ts adds it for each decision. */
+  readonly group?: GroupNeeds;
   /** Equal for needs that the same nodes meet, `maxReplicas` aside. */
   readonly classKey: string;
 }
@@ -59,6 +61,20 @@ export interface Needs {
 export interface PlacementRequest {
   readonly serviceId: string;
   readonly needs: Needs;
+}
+
+export interface GroupNeeds {
+  readonly name: string;
+  /** Present: the only node that will do. */
+  readonly nodeId?: string;
+  /** The other members, which must fit the node too. */
+  readonly others: readonly MemberRequest[];
+}
+
+export interface MemberRequest extends PlacementRequest {
+  readonly name: string;
+  /** True: it has one task beside each task of the placed service. False: it has one task in all. */
+  readonly isInPod: boolean;
 }
 
 export interface Plugin {

@@ -78,6 +78,13 @@ export class NodeInfo {
     if (occupant.generic.length > 0) this.#recountGeneric();
   }
 
+  /** A copy for a trial, without these tasks. */
+  without(taskIds: readonly string[]): NodeInfo {
+    const copy = new NodeInfo(this.node);
+    for (const occupant of this.occupants.values()) if (!taskIds.includes(occupant.taskId)) copy.add(occupant);
+    return copy;
+  }
+
   countOf(serviceId: string): number {
     return this.services.get(serviceId) ?? 0;
   }

@@ -1,4 +1,4 @@
-// The waiting tasks that have local mounts. Each is decided by itself, and again only when something changes that its
+// The waiting tasks that have local mounts or a group. Each is decided by itself, and again only when something changes that its
 // last decision read.
 
 import { anyNode, type DataPlacement, type DecisionInputs } from "./placement.js";

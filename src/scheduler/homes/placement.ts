@@ -67,6 +67,8 @@ export interface PlacementContext {
   readonly group: Group;
   /** Absent: the task is only planned. */
   readonly task?: Task | undefined;
+  /** The other members of its group, whose directories the node must have too. */
+  readonly companions?: readonly DataUser[];
   readonly locations: DataLocations;
   readonly nowMs: number;
 }
@@ -125,6 +127,8 @@ export interface DecisionInputs {
   pausedHome?: string;
   /** A home that takes the task despite a drain or a constraint, because the data has yet to move. */
   keptHome?: string;
+  /** For a member of a group: the owner's task, and the group's node at the time of the decision. */
+  readonly group?: { readonly ownerTaskId: string | undefined; readonly nodeId: string | undefined };
 }
 
 /** Whether the homes are still those that the decision read. */
@@ -192,7 +196,14 @@ class Decision {
     const [unknown] = named.flatMap(({ data, row }) =>
       [this.#lookUp(data, row) ?? [], this.#lookInFolder(data, row) ?? []].flat(),
     );
-    if (unknown !== undefined) return unknown;
+    const [unknownToGroup] = (this.#context.companions ?? []).flatMap((user) =>
+      user.data.flatMap((data) => {
+        this.watched.push(data.id);
+        return this.#lookInFolder(data, view.table("volume").get(data.id), user) ?? [];
+      }),
+    );
+    const asking = unknown ?? unknownToGroup;
+    if (asking !== undefined) return asking;
     const rows = named.flatMap(({ data, row }) => (row && isBoundToHome(view, this.#user, data, row) ? [row] : []));
     const homed = rows.filter(({ home }) => home !== "");
     const forgotten = rows.filter(({ home }) => home === "");
@@ -218,17 +229,16 @@ class Decision {
   }
 
   /** Notes what a folder without a home asks of a node. The result is a wait, or undefined. */
-  #lookInFolder(data: LocalData, row: Volume | undefined): Choice | undefined {
+  #lookInFolder(data: LocalData, row: Volume | undefined, user = this.#user): Choice | undefined {
     const { view, locations, task } = this.#context;
     // A folder that the engine never creates asks nothing of a node. The answers only show whether replicas split it.
     const path = data.folder ?? writtenFolderOf(data);
-    const user = this.#user;
     if (path === undefined || row !== undefined || task === undefined) return undefined;
     if (hasChosenPrefer(user.spec, view.cluster)) return undefined;
     const answers = locations.inFolder(path, data.id);
     if (answers === undefined) return waiting("asking", data.id, checkingText("the nodes", path));
-    if (path === data.id) this.inputs.folders.set(path, answers);
-    const last = lastPlacedTask(view, task, ({ status }) => !!status?.container?.containerId);
+    if (path === data.id && user === this.#user) this.inputs.folders.set(path, answers);
+    const last = lastPlacedTask(view, { ...user, id: task.id }, ({ status }) => !!status?.container?.containerId);
     const need = data.folder && folderNeedOf(view, { user, data, path, answers, last });
     if (need) this.#folderNeeds.push(need);
     return undefined;

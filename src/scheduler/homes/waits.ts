@@ -31,6 +31,8 @@ export type DataCause =
   | "unfit"
   /** The task's volumes have different homes. */
   | "split"
+  /** Not the data, but the task's group or owner finds no node. Only the scheduler sees this cause. */
+  | "group"
   | "moving"
   /** A named volume has taken the place of the task's folder. */
   | "converted"
@@ -48,6 +50,8 @@ export interface DataWait {
   /** The id of the volume's row. */
   readonly volume: string;
   readonly reason: string;
+  /** For a sidecar: it would fit if its owner moved. */
+  readonly fitsElsewhere?: true;
 }
 
 export function dataWait(cause: DataCause, volume: string, text: string): DataWait {

@@ -11,6 +11,8 @@ import {
   routeOfKey,
   type SiteAddress,
   type SiteGuard,
+  sharesNetwork,
+  sidecarLabel,
   siteGuards,
   stackOf,
   wildcardOver,
@@ -63,11 +65,13 @@ export function leftGuardsId(spec: ServiceSpec | undefined): string {
 }
 
 /**
- * Says why the service must not return to its previous spec, or to this one. Only the labels of an older format can be
- * a reason. @compat 0.5
+ * Says why the service must not return to its previous spec, or to this one. The labels of a site are a reason
+ * only in an older format. @compat 0.5
  */
 export function rollbackBlocker(view: View, service: Service, to = previousOf(view, service)): string | undefined {
   const from = specOf(view, service);
+  if (to && sharesNetwork(from) && !sharesNetwork(to))
+    return `a rollback would take it out of the network of ${sidecarLabel.of(from)?.owner}`;
   if (!isProtectedByLabels(view) || to?.sites === undefined || from.sites === undefined) return undefined;
   const lost = siteGuards.find(({ valueIn }) => valueIn(from) && !valueIn(to));
   return lost && `a rollback would open the site that ${lost.label.name} protects`;

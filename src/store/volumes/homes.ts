@@ -118,3 +118,11 @@ function owningSlot(view: View, serviceId: string, { slot }: Volume): number {
   for (const task of view.table("task").by("slot", slotKey(serviceId, slot, ""))) if (isWanted(task)) return slot;
   return 1;
 }
+
+/** The rows whose homes the slot belongs on. */
+export function homedVolumesOf(view: View, user: DataUser): readonly Volume[] {
+  return user.data.flatMap((data) => {
+    const row = view.table("volume").get(data.id);
+    return row?.home && isBoundToHome(view, user, data, row) ? [row] : [];
+  });
+}

@@ -13,11 +13,14 @@ import {
   localDataOf,
   placementConstraints,
   satisfiesAll,
+  volumesFrom,
 } from "../../model/index.js";
+import { groupMembersOf, isGrouped } from "../groups/members.js";
+import { groupNodeOf, memberVolumesOf } from "../groups/node.js";
 import { specOf, taskSpecOf } from "../joins.js";
 import { nameKey, slotKey } from "../schema.js";
 import type { View } from "../view.js";
-import { type DataUser, dataUserForSpec, isBoundToHome } from "./homes.js";
+import { type DataUser, dataUserForSpec, homedVolumesOf } from "./homes.js";
 
 /**
  * The volumes that must leave their home before the slot can run as `spec` asks. Empty: the slot may stay, or its data
@@ -25,6 +28,38 @@ import { type DataUser, dataUserForSpec, isBoundToHome } from "./homes.js";
  * unless somebody has chosen otherwise. A bind folder never moves, so its task stays on a drained node.
  */
 export function volumesToMove(
+  view: View,
+  spec: ServiceSpec,
+  user: Pick<Task, "serviceId" | "slot">,
+): readonly Volume[] {
+  const own = ownVolumesToMove(view, spec, user);
+  return own.length > 0 || user.slot === 0 || !isGrouped(view, spec) ? own : groupVolumesToMove(view, spec, user);
+}
+
+/** A member waits for the data of its group. As with its own data, its constraints move that only if it has run before. */
+function groupVolumesToMove(
+  view: View,
+  spec: ServiceSpec,
+  { serviceId, slot }: Pick<Task, "serviceId" | "slot">,
+): readonly Volume[] {
+  const members = groupMembersOf(view, serviceId);
+  const home = view.table("node").get(groupNodeOf(view, members, slot)?.nodeId ?? "");
+  if (home === undefined || home.status?.state === NodeState.DOWN) return [];
+  const isThere = (volume: Volume): boolean => volume.home === home.id;
+  if (home.spec?.availability === NodeAvailability.DRAIN)
+    return members
+      .flatMap((each) => ownVolumesToMove(view, each.spec, { serviceId: each.service.id, slot }))
+      .filter(isThere);
+  if (isJob(spec) || satisfiesAll(home, placementConstraints(spec))) return [];
+  const hasRun =
+    view.table("service").get(serviceId)?.lastGoodRevision !== undefined ||
+    [...view.table("task").by("slot", slotKey(serviceId, slot, ""))].some(({ nodeId }) => nodeId === home.id);
+  const volumes = members.flatMap((each) => memberVolumesOf(view, each, slot)).filter(isThere);
+  const follows = members.every((each) => dataPolicyOf(each.spec, view.cluster) === "follow");
+  return hasRun && follows && !volumes.some(({ id }) => isBindFolder(id)) ? volumes : [];
+}
+
+function ownVolumesToMove(
   view: View,
   spec: ServiceSpec,
   { serviceId, slot }: Pick<Task, "serviceId" | "slot">,
@@ -62,18 +97,27 @@ function hasOwner(view: View, { id, service, slot }: Volume): boolean {
   );
 }
 
-/** The rows whose homes the slot belongs on. */
-export function homedVolumesOf(view: View, user: DataUser): readonly Volume[] {
-  return user.data.flatMap((data) => {
-    const row = view.table("volume").get(data.id);
-    return row?.home && isBoundToHome(view, user, data, row) ? [row] : [];
-  });
-}
-
 /** The volume for which the task must stop now. The task of a global service has its node's own copy, and stays. */
 export function switchingVolumeOf(view: View, task: Task): Volume | undefined {
   if (task.nodeId === "" || task.slot === 0 || view.table("volume").size === 0) return undefined;
-  return localDataOf(taskSpecOf(view, task), task.serviceId, task.slot)
-    .map(({ id }) => view.table("volume").get(id))
-    .find((volume) => volume?.home === task.nodeId && volume.move?.phase === MovePhase.SWITCHING);
+  const isSwitching = (volume: Volume | undefined): boolean =>
+    volume?.home === task.nodeId && volume.move?.phase === MovePhase.SWITCHING;
+  // The group stops for a move. For a restore, only those stop that may have the volume through `volumes_from`.
+  const borrows = volumesFrom.of(taskSpecOf(view, task)) !== undefined;
+  const own = localDataOf(taskSpecOf(view, task), task.serviceId, task.slot).map(({ id }) =>
+    view.table("volume").get(id),
+  );
+  return (
+    own.find(isSwitching) ??
+    groupVolumesOf(view, task).find(
+      (each) => isSwitching(each) && (each.move?.to !== each.home || (borrows && each.keptAt)),
+    )
+  );
+}
+
+/** The volumes of all members of the slot's group. Empty: it has no group. */
+export function groupVolumesOf(view: View, { serviceId, slot }: Pick<Task, "serviceId" | "slot">): readonly Volume[] {
+  const service = view.table("service").get(serviceId);
+  if (slot === 0 || service === undefined || !isGrouped(view, specOf(view, service))) return [];
+  return groupMembersOf(view, serviceId).flatMap((member) => memberVolumesOf(view, member, slot));
 }

@@ -4,21 +4,25 @@ import { TaskState } from "../../gen/skep/v1/objects.js";
 import { drain } from "../drain/drain.js";
 import type { MakeTaskStep } from "./task-step.js";
 
-export const connectionDrainingStep: MakeTaskStep = (task, { connections, isServed, clock, log }) => {
-  if (!connections || task.assignment.addresses.length === 0) return undefined;
+export const connectionDrainingStep: MakeTaskStep = (task, { connections, isServed, neighbours, clock, log }) => {
+  const isSidecar = task.assignment.ties?.ownerTaskId && task.assignment.desiredState !== TaskState.COMPLETE;
+  if (!connections || (task.assignment.addresses.length === 0 && !isSidecar)) return undefined;
   let hasWaited = false;
   return {
     async beforeStop(cause, signal) {
       if (hasWaited || cause === "unhealthy" || task.wasUnhealthy) return;
       if (task.isRemoved || task.status.state !== TaskState.RUNNING) return;
       hasWaited = true;
+      // A sidecar serves at the addresses of its owner.
+      const { assignment } = neighbours.networkOwnerOf(task);
+      if (assignment.addresses.length === 0) return;
       const { observed } = task.container;
       if ("kind" in observed || observed.state.kind !== "running") return;
       const { pid } = observed.state;
       const report = (message: string): void => task.announce({ message });
       const count = (ports?: readonly number[]) => connections(pid, ports);
-      const hasOtherTasks = (): boolean => isServed?.(task.assignment.serviceId) === true;
-      const open = await drain(task.assignment, { clock, count, hasOtherTasks, report }, signal);
+      const hasOtherTasks = (): boolean => isServed?.(assignment.serviceId) === true;
+      const open = await drain(assignment, { clock, count, hasOtherTasks, report }, signal);
       if (open > 0) log.info("stopping task with open connections", { task: task.name, connections: open });
     },
   };

@@ -13,6 +13,7 @@ import { lateAddressStep } from "./late-address.js";
 import { localRestartStep } from "./local-restart.js";
 import { newDirectoriesStep } from "./new-directories.js";
 import { oneOffStep } from "./one-off.js";
+import { ownerStep } from "./owner.js";
 import { pauseReportStep } from "./pause-report.js";
 import { payloadsStep } from "./payloads.js";
 import { prePullReportStep } from "./pre-pull-report.js";
@@ -21,14 +22,17 @@ import { fetchedFilesStep, syncedFilesStep } from "./project-files.js";
 import { quiesceStep } from "./quiesce.js";
 import { requiredDataStep } from "./required-data.js";
 import { routedPortsStep } from "./routed-ports.js";
+import { sidecarStep } from "./sidecar.js";
 import { apiSocketStep, roleSocketStep } from "./sockets.js";
 import { successorPullStep } from "./successor-pull.js";
 import { takeOverStep } from "./take-over.js";
 import type { MakeTaskStep } from "./task-step.js";
 import { unnamedVolumesStep } from "./unnamed-volumes.js";
+import { volumesFromStep } from "./volumes-from.js";
 import { writeGateStep } from "./write-gate.js";
 
 export const taskSteps: readonly MakeTaskStep[] = [
+  sidecarStep,
   lateAddressStep,
   quiesceStep,
   writeGateStep,
@@ -41,6 +45,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   hostPortsStep,
   confinedImagesStep,
   unnamedVolumesStep,
+  volumesFromStep,
   // It comes after the steps that may wait, so that the engine acts right after the check.
   requiredDataStep,
   // These come after that check, or they would put a new directory in place of lost data.
@@ -53,6 +58,8 @@ export const taskSteps: readonly MakeTaskStep[] = [
   healthAfterPauseStep,
   closedPortsStep,
   probeStep,
+  // It must see the probe's result, and not yet that of the routed ports.
+  ownerStep,
   routedPortsStep,
   takeOverStep,
   pauseReportStep,

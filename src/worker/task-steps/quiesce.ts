@@ -60,8 +60,8 @@ class QuiescedStart implements TaskStep, QuiescibleTask {
     this.#task.wake.notify();
   }
 
-  mustStop(): boolean {
-    return this.#modules.quiesced.mustStop(this);
+  mustStop(): "backup" | false {
+    return this.#modules.quiesced.mustStop(this) && "backup";
   }
 
   async guardStart(start: () => Promise<void>, signal: AbortSignal): Promise<void> {

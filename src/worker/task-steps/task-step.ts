@@ -4,9 +4,14 @@ import type { Container, CreateContainer } from "../../engine/index.js";
 import type { TaskState, TaskStatus } from "../../gen/skep/v1/objects.js";
 import type { LocalTask } from "../tasks/local-task.js";
 import type { TaskModules } from "../tasks/modules.js";
+import { type Neighbours } from "../tasks/neighbours.js";
 
 /** Makes the step of one task, which keeps its own state. Undefined: the task does not need the step. */
-export type MakeTaskStep = (task: LocalTask, modules: TaskModules) => TaskStep | undefined;
+export type MakeTaskStep = (task: LocalTask, modules: StepModules) => TaskStep | undefined;
+
+export interface StepModules extends TaskModules {
+  readonly neighbours: Neighbours;
+}
 
 /**
  * An error in `prepare`, `beforeStart` or `afterStart` ends the task with the error's text. An error of the kind
@@ -28,8 +33,8 @@ export interface TaskStep {
   holdsReport?(state: TaskState): boolean;
   /** Asked about a container that an earlier daemon started. True: it is restarted, and no end is reported. */
   needsRestart?(container: Container): boolean;
-  /** True: the running container is stopped, no end is reported, and it starts again when `guardStart` lets it. */
-  mustStop?(): boolean;
+  /** With a cause, the running container is stopped, no end is reported, and it starts again when `guardStart` lets it. */
+  mustStop?(): "backup" | "owner" | false;
   /** Runs before the container is stopped for good. */
   beforeStop?(cause: "unhealthy" | "unwanted", signal: AbortSignal): Promise<void>;
   /** The container of a wanted task has ended with this status. True: it starts again, and no end is reported. */

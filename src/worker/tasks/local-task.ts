@@ -42,6 +42,10 @@ export class LocalTask {
   readonly wake = new Wake();
   /** The last result of the task's probes. `reason` is absent if the probe passed. */
   probed: { readonly reason: string | undefined; readonly isUnknown: boolean } | undefined;
+  /** Runs before each stop signal. It returns nothing if no sidecar runs. */
+  stopSidecars: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
+  /** Whether the container of this sidecar is being started. */
+  isJoining = false;
   readonly #modules: TaskModules;
   readonly #waitAbort = new AbortController();
   readonly #callAbort = new AbortController();

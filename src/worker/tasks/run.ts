@@ -9,7 +9,7 @@ import { isTerminal, taskStartError, withoutPayloads } from "../../model/index.j
 import { slotName } from "../container/names.js";
 import type { PayloadsById } from "../payloads/files.js";
 import { taskSteps } from "../task-steps/list.js";
-import type { TaskStep } from "../task-steps/task-step.js";
+import { type StepModules, type TaskStep } from "../task-steps/task-step.js";
 import { writesData } from "../volumes/write-conflicts.js";
 import { TaskActions } from "./actions.js";
 import type { ContainerIdentity } from "./container.js";
@@ -27,7 +27,7 @@ export class TaskRun {
   readonly #steps: readonly TaskStep[];
   readonly #actions: TaskActions;
 
-  constructor(options: LocalTaskOptions, modules: TaskModules) {
+  constructor(options: LocalTaskOptions, modules: StepModules) {
     this.task = new LocalTask(options, modules);
     this.#modules = modules;
     this.#steps = taskSteps.flatMap((make) => make(this.task, modules) ?? []);

@@ -4,6 +4,7 @@
 import { type Clock, sleep } from "../../base/index.js";
 import { stopGraceSeconds } from "../container/config.js";
 import type { LocalTask } from "./local-task.js";
+import { type Report } from "./step.js";
 
 /** The engine's grace period for a container without its own. */
 export const graceDefaultSeconds = 10;
@@ -14,6 +15,8 @@ const killMarginMs = 2_000;
 /** Resolves when the container has ended and was inspected. */
 export async function stopOnce(task: LocalTask, clock: Clock, signal: AbortSignal): Promise<void> {
   const startedAt = startOf(task);
+  const sidecars = task.stopSidecars?.(signal);
+  if (sidecars) await sidecars;
   if (await endsByEarlierStop(task, clock, signal)) return;
   const onSend = (): void => task.note({ stop: startedAt ? { startedAt, atMs: clock.now() } : undefined });
   try {
@@ -24,6 +27,13 @@ export async function stopOnce(task: LocalTask, clock: Clock, signal: AbortSigna
     throw error;
   }
   await task.container.inspect(signal);
+}
+
+/** Stops the container, and then gives the task its last status. The run repeats a stop that failed. */
+export async function endTask(task: LocalTask, report: Report, clock: Clock, signal: AbortSignal): Promise<void> {
+  await stopOnce(task, clock, signal).catch(() => signal.throwIfAborted());
+  task.report(report);
+  task.wake.notify();
 }
 
 /**
@@ -44,6 +54,6 @@ async function endsByEarlierStop(task: LocalTask, clock: Clock, signal: AbortSig
 }
 
 /** When the container's process began. Undefined: no process is known. */
-function startOf({ container: { observed } }: LocalTask): string | undefined {
+export function startOf({ container: { observed } }: LocalTask): string | undefined {
   return "state" in observed && "startedAt" in observed.state ? observed.state.startedAt : undefined;
 }

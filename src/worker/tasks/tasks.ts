@@ -16,6 +16,7 @@ import type { PayloadsById } from "../payloads/files.js";
 import { MemoryFolder, type PayloadFolder } from "../payloads/folder.js";
 import { NodePayloads } from "../payloads/node-payloads.js";
 import type { LocalContent, LocalState, LocalTask } from "../state.js";
+import { type StepModules } from "../task-steps/task-step.js";
 import type { RunningTask } from "../usage/sampler.js";
 import { QuiescedVolumes } from "../volumes/quiesced.js";
 import { type OutsideWriters, WriteGate } from "../volumes/write-gate.js";
@@ -23,6 +24,7 @@ import { AbortFanOut } from "./abort-fan-out.js";
 import { ContainerWatch } from "./container-watch.js";
 import { type LocalTaskOptions } from "./local-task.js";
 import type { TaskModules } from "./modules.js";
+import { Neighbours } from "./neighbours.js";
 import { OtherContainers, type OtherContainersModules } from "./other-containers.js";
 import { TaskRun } from "./run.js";
 import { Semaphore } from "./semaphore.js";
@@ -85,7 +87,7 @@ export interface TasksModules extends Environment {
 export class Tasks {
   readonly #options: TasksOptions;
   readonly #modules: TasksModules;
-  readonly #taskModules: TaskModules;
+  readonly #taskModules: StepModules;
   /** Writes to the local state, those of others included: there is one such writer. */
   readonly journal: Journal;
   readonly payloads: NodePayloads;
@@ -256,7 +258,7 @@ export class Tasks {
     return this.journal.flushed();
   }
 
-  #makeTaskModules(stops: Semaphore): TaskModules {
+  #makeTaskModules(stops: Semaphore): StepModules {
     const { engine, engineWatch, joining, clock, random, log } = this.#modules;
     const { nodeId, clusterId, name } = this.#options;
     const help = "Containers that this node started again while it had no manager.";
@@ -294,6 +296,7 @@ export class Tasks {
       starts: new Semaphore(() => this.#options.startsMax ?? startConcurrency(engineWatch.info)),
       stops,
       quiesced: this.quiesced,
+      neighbours: new Neighbours(),
       gate: new WriteGate(this.others, () => this.#taskModules.node(), this.#modules.outsideWriters),
       clock,
       random,

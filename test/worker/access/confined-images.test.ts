@@ -4,8 +4,8 @@ import type { CreateContainer } from "../../../src/engine/index.js";
 import { TaskAssignment } from "../../../src/gen/skep/v1/dispatcher.js";
 import { MountType } from "../../../src/gen/skep/v1/specs.js";
 import { confinedImagesStep } from "../../../src/worker/task-steps/confined-images.js";
+import { type StepModules } from "../../../src/worker/task-steps/task-step.js";
 import type { LocalTask } from "../../../src/worker/tasks/local-task.js";
-import type { TaskModules } from "../../../src/worker/tasks/modules.js";
 
 const own = (stack: string) => `skep.internal/${stack}/web:linux-amd64`;
 const images = [
@@ -28,7 +28,7 @@ const engine = {
 async function prepare(container: object) {
   const assignment = { ...TaskAssignment.fromPartial({ spec: { container } }), deployerStacks: { names: ["Shop"] } };
   const task = { assignment, waits: new AbortController().signal } as unknown as LocalTask;
-  return await confinedImagesStep(task, { engine } as unknown as TaskModules)?.prepare?.({} as CreateContainer);
+  return await confinedImagesStep(task, { engine } as unknown as StepModules)?.prepare?.({} as CreateContainer);
 }
 
 test.each(["blog:2", "blog:1"])(

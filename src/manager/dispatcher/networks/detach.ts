@@ -4,7 +4,7 @@
 import type { Counter, Environment, Timer } from "../../../base/index.js";
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { isWanted, nodeName, overlayUnsupportedReason, stateOf } from "../../../model/index.js";
-import type { RowChange, View } from "../../../store/index.js";
+import { networkOwnerOf, type RowChange, type View } from "../../../store/index.js";
 import type { NetworkFeeds } from "./feeds.js";
 
 /** The longest wait for the answers of the nodes. */
@@ -70,6 +70,10 @@ export class Detach {
       if (task && this.#isLeaving(task)) leaving.set(task.id, task);
       yield;
     }
+    for (const task of store.table("task").all()) {
+      if (task.ownerTaskId && this.#isLeaving(task)) leaving.set(task.id, task);
+      yield;
+    }
     for (const id of this.#tasks.keys()) if (!leaving.has(id)) this.#tasks.delete(id);
     this.#begin([...leaving.values()]);
   }
@@ -97,7 +101,9 @@ export class Detach {
   /** Whether the task runs in an overlay network and should stop. */
   #isLeaving(task: Task): boolean {
     if (isWanted(task) || stateOf(task) !== TaskState.RUNNING) return false;
-    return task.networkIds.some((id) => this.#modules.feeds.networkOf(id) !== undefined);
+    return networkOwnerOf(this.#modules.store, task).networkIds.some(
+      (id) => this.#modules.feeds.networkOf(id) !== undefined,
+    );
   }
 
   #begin(leaving: readonly Task[]): void {
@@ -117,7 +123,7 @@ export class Detach {
   #nodesInNetworksOf(tasks: readonly Task[]): Set<string> {
     const { feeds, store } = this.#modules;
     const nodeIds = new Set<string>();
-    for (const networkId of new Set(tasks.flatMap(({ networkIds }) => networkIds))) {
+    for (const networkId of new Set(tasks.flatMap((task) => networkOwnerOf(store, task).networkIds))) {
       for (const nodeId of feeds.of(networkId)?.members ?? []) {
         const node = store.table("node").get(nodeId);
         if (node && node.status?.state !== NodeState.DOWN && overlayUnsupportedReason(node) === "") nodeIds.add(nodeId);

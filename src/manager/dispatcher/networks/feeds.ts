@@ -2,7 +2,7 @@
 
 import { type Address, type Network, type Node, type Service, type Task } from "../../../gen/skep/v1/objects.js";
 import { deepEqual, isWanted, portStateOf, roleOf, zoneOf } from "../../../model/index.js";
-import { type RowChange, specOf, type View } from "../../../store/index.js";
+import { networkOwnerOf, type RowChange, sidecarsNaming, specOf, type View } from "../../../store/index.js";
 import { NetworkFeed } from "./feed.js";
 import { endpointRow, ipOf, isPlaced, isServing, isUnready, serviceRow } from "./rows.js";
 
@@ -62,6 +62,8 @@ export class NetworkFeeds {
       else if (change.table === "network" && change.row === undefined) this.#feeds.delete(change.id);
     }
     for (const id of changes.flatMap(formerService)) this.#noteService(id, changed, undefined);
+    for (const serviceId of this.#ownersIn(changes))
+      for (const { id } of this.#view.table("task").by("service", serviceId)) this.#noteOwner(id, changed);
     if (changes.some(({ table }) => table === "protection"))
       for (const { id, hidden } of this.#view.table("service").all()) if (hidden) this.#noteOwner(id, changed);
     if (changes.some(encryptionChanged))
@@ -99,6 +101,22 @@ export class NetworkFeeds {
       const feed = this.#feeds.get(address.networkId);
       if (feed && this.#putAddress(feed, address)) changed.add(address.networkId);
     }
+  }
+
+  /** The services with sidecars in which a pod may have become complete or incomplete. That concerns all their pods. */
+  #ownersIn(changes: readonly RowChange[]): ReadonlySet<string> {
+    const view = this.#view;
+    const ids = new Set<string>();
+    const phaseOf = (task: Task | undefined) => task && `${roleOf(task)} ${isServing(task)}`;
+    for (const change of changes) {
+      if (change.table !== "task" || this.#feeds.size === 0 || phaseOf(change.row) === phaseOf(change.previous))
+        continue;
+      const { serviceId = "", ownerTaskId = "" } = change.row ?? change.previous ?? {};
+      const owner = view.table("task").get(ownerTaskId);
+      if (owner) ids.add(networkOwnerOf(view, owner).serviceId);
+      if (sidecarsNaming(view, view.table("service").get(serviceId)?.name ?? "").length > 0) ids.add(serviceId);
+    }
+    return ids;
   }
 
   #noteNode(nodeId: string, changed: Set<string>): void {

@@ -42,6 +42,7 @@ import {
   zoneOf,
 } from "../../../model/index.js";
 import {
+  isIncompletePod,
   openPortsOf,
   previewOf,
   protectedPortsOf,
@@ -126,7 +127,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     ...returnPathOf(view, address, node, task),
     ...routesOf(view, address, task),
     ...(task && !endedAt && trafficSettingsOf(view, address, task)),
-    ...(endedAt ? { state: EndpointState.ENDED } : endpointState(node, task)),
+    ...(endedAt ? { state: EndpointState.ENDED } : endpointState(node, task, task && isIncompletePod(view, task))),
     taskId: owner.$case === "taskId" ? owner.value : "",
     // The row of an ended address must not depend on its task, whose row may be deleted at any time.
     serviceId: endedAt ? "" : (task?.serviceId ?? ""),
@@ -260,8 +261,12 @@ export function ipOf({ id, networkId }: Address): string {
 }
 
 /** A node that is Down may still run its containers. So each sender decides for itself until the task is replaced. */
-function endpointState({ status }: Node, task: Task | undefined): Pick<NetworkEndpoint, "state" | "presumedState"> {
-  const state = task === undefined || isServing(task) ? EndpointState.SERVING : EndpointState.IDLE;
+function endpointState(
+  { status }: Node,
+  task: Task | undefined,
+  isIncomplete = false,
+): Pick<NetworkEndpoint, "state" | "presumedState"> {
+  const state = task === undefined || (isServing(task) && !isIncomplete) ? EndpointState.SERVING : EndpointState.IDLE;
   if (status?.state !== NodeState.DOWN) return { state };
   const isGone = status.hasLeft || (task !== undefined && !isWanted(task));
   return { state: EndpointState.LOST, ...(!isGone && { presumedState: state }) };

@@ -94,6 +94,10 @@ const remedies: Readonly<Record<FilterName, (each: HintContext, check: FilterRes
   constraint: constraintHint,
   "host port": hostPortHint,
   affinity: affinityHint,
+  group: ({ node }, { failure }) => ({
+    rank: 7,
+    text: `let the whole group run on ${nodeName(node.info.node)} (${failure?.detail ?? ""})`,
+  }),
   resource: resourceHint,
   "max replicas": ({ request, subject }) => ({
     rank: 5,

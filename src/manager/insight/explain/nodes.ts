@@ -93,6 +93,7 @@ const filterNames: Readonly<Record<FilterName, string>> = {
   encryption: "encryption",
   network: "network",
   affinity: "affinity",
+  group: "group",
 };
 
 function explainCheck(view: View, { filter, failure }: FilterResult): NodeCheck {

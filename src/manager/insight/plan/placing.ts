@@ -5,7 +5,7 @@ import type { ExplainedWait, PlacedTasks, Plan, PlannedData } from "../../../doc
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import { effectiveUpdateConfig, newTask, singleWriterDataOf, updatesReaders } from "../../../model/index.js";
-import { type NodeSet, type PlannedPlacement, placementRequest } from "../../../scheduler/index.js";
+import { type NodeSet, type PlannedPlacement, placementRequest, withGroup } from "../../../scheduler/index.js";
 import { networkIdsOf, type Transaction, type View } from "../../../store/index.js";
 import { isRollingBack } from "../../orchestrator/index.js";
 import type { MoveFacts } from "../../volumes/mover/index.js";
@@ -123,7 +123,7 @@ function explainUnplaced(
   },
 ): { readonly wait: ExplainedWait; readonly help: readonly string[] } {
   const { unschedulable, names, nowMs } = found;
-  const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec));
+  const request = withGroup(view, placementRequest(view, service.id, spec, networkIdsOf(view, spec)), { slot: 1 });
   const data = unschedulable[0]?.data;
   // Other nodes do not matter to a task that waits for its home.
   const home = view.table("node").get(view.table("volume").get(data?.volume ?? "")?.home ?? "");

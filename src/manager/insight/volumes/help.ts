@@ -5,13 +5,13 @@ import { encodeVolumeRecord } from "../../../docker/index.js";
 import type { Task } from "../../../gen/skep/v1/objects.js";
 import { dataLabel, hasLocalMounts, isBindFolder } from "../../../model/index.js";
 import { answerWaitIn, type DataWait, dataWaitOf, type NodeSet, nodeSetOf } from "../../../scheduler/index.js";
-import { taskSpecOf, type View } from "../../../store/index.js";
+import { groupVolumesOf, taskSpecOf, type View } from "../../../store/index.js";
 
 /** A lost node makes many services wait at once, and a set of nodes costs a pass over all tasks. */
 const nodeSets = new WeakMap<View, { readonly version: number; readonly nodes: NodeSet }>();
 
 export function dataWaitIn(view: View, task: Task, nowMs: number): DataWait | undefined {
-  if (!hasLocalMounts(taskSpecOf(view, task))) return undefined;
+  if (!hasLocalMounts(taskSpecOf(view, task)) && groupVolumesOf(view, task).length === 0) return undefined;
   const known = nodeSets.get(view);
   const nodes = known?.version === view.version ? known.nodes : nodeSetOf(view, nowMs);
   nodeSets.set(view, { version: view.version, nodes });
@@ -50,6 +50,7 @@ export function dataHelp(view: View, { cause, volume }: DataWait, nowMs: number)
       ];
     case "stale":
       return [`'skep volume rm --node NODE ${volume}' to delete a stale copy`];
+    case "group":
     case "imported":
     case "unavailable":
     case "moving":

@@ -9,6 +9,7 @@ import type { PlannedPlacement } from "../../../scheduler/index.js";
 import {
   dataUserForSpec,
   isBoundToHome,
+  isGrouped,
   slotsWithData,
   type Transaction,
   taskSpecOf,
@@ -62,7 +63,7 @@ export class DataPlanner {
     spec: ServiceSpec,
     tasks: readonly T[],
   ): readonly T[] {
-    if (!hasLocalMounts(spec)) return tasks;
+    if (!hasLocalMounts(spec) && !isGrouped(this.#draft, spec)) return tasks;
     return tasks.filter((task) => {
       const [volume] = volumesToMove(this.#draft, spec, task);
       if (volume === undefined || ++this.#tries > movesTriedMax) return true;

@@ -86,7 +86,8 @@ function create(context: ServiceContext, nodeId: string, others: readonly Task[]
  * often return together, so their running tasks wait for an update with its parallelism.
  */
 function missedUpdate(context: ServiceContext, slot: Slot): boolean {
-  if (context.service.updateStatus === undefined || hasUpdate(context.service)) return false;
+  if (context.group?.followsOwner || context.service.updateStatus === undefined || hasUpdate(context.service))
+    return false;
   return isOutdated(context, slot) && (isJob(context.spec) || !slot.replica.some(({ outage }) => outage));
 }
 

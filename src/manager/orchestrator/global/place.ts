@@ -25,5 +25,9 @@ export function nodeEligibility(context: ServiceContext, node: Node | undefined)
 
 /** Whether a task that ended there may be followed by another. For a global service, only where one is wanted. */
 export function mayReplaceOn(context: ServiceContext, nodeId: string): boolean {
-  return !isGlobal(context.spec) || nodeEligibility(context, context.node(nodeId)) === "wanted";
+  return (
+    !isGlobal(context.spec) ||
+    context.ownerTask !== undefined ||
+    nodeEligibility(context, context.node(nodeId)) === "wanted"
+  );
 }

@@ -1,11 +1,12 @@
-// Decides what happens to one task on a drained node (R-206, R-209). A running task gets its candidate first. It
+// Decides what happens to one task on a drained node (R-206, R-209), or away from its group.
+// A running task gets its candidate first. It
 // stops when that one runs or, under stop-first, is prepared (prepare.ts). The node's drain timeout ends the wait, except
 // for a task that alone writes a bind folder: it needs a node with that folder. Every other task stops at once.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { createdAtMs, hasFailed, isLive, isWanted, replicasOf, stateOf } from "../../../model/index.js";
-import { isLost, isYounger, needsFolder, remainingMs, type ServiceContext } from "../service-context.js";
+import { isDraining, isLost, isYounger, needsFolder, remainingMs, type ServiceContext } from "../service-context.js";
 import { isGivenUp } from "./fallback.js";
 import { startsFirst } from "./order.js";
 import type { RuleDecision } from "./rule-decision.js";
@@ -26,11 +27,13 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
     return { kind: "replace" };
   const node = context.node(task.nodeId);
   const younger = slot.filter((other) => other.id !== task.id && isYounger(other, task));
-  const sinceMs = millis(node?.drainingSince);
+  const sinceMs = isDraining(node) ? millis(node?.drainingSince) : 0;
   // A change to stop-first dismisses a candidate that would have started.
   const counts = (other: Task): boolean => hasFailed(other) || startsFirst(context, slot);
   const tried = younger.filter(
-    (other) => isWanted(other) || (createdAtMs(other) >= sinceMs && !isGivenUp(context, other, slot) && counts(other)),
+    (other) =>
+      isWanted(other) ||
+      (isDraining(node) && createdAtMs(other) >= sinceMs && !isGivenUp(context, other, slot) && counts(other)),
   );
   const timeout = node?.spec?.drainTimeout;
   const timeoutMs = timeout === undefined ? drainTimeoutDefaultMs : millis(timeout);
@@ -39,9 +42,10 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
   const requeueAfterMs = remainingMs(fromMs + timeoutMs, context.nowMs, timeoutMs);
   if (requeueAfterMs > 0) return { kind: "wait", requeueAfterMs };
   const name = node?.description?.hostname || task.nodeId;
+  const cause = isDraining(node) ? `node ${name} is drained` : `its group has left node ${name}`;
   return {
     kind: "replace",
-    reason: `node ${name} is drained, and no replacement was running within ${durationText(timeoutMs)}`,
+    reason: `${cause}, and no replacement was running within ${durationText(timeoutMs)}`,
   };
 }
 

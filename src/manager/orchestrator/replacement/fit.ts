@@ -2,19 +2,31 @@
 
 import { type Service, type Task } from "../../../gen/skep/v1/objects.js";
 import {
+  deepEqual,
   isOnNode,
   isResponsive,
   isWanted,
   payloadUses,
   placementConstraints,
   satisfiesAll,
+  sidecarLabel,
 } from "../../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequestOfTask } from "../../../scheduler/index.js";
-import { dataUserForSpec, homedVolumesOf, revisionOf, type View } from "../../../store/index.js";
+import {
+  dataUserForSpec,
+  homedVolumesOf,
+  revisionOf,
+  sidecarTasksOf,
+  specOf,
+  type View,
+} from "../../../store/index.js";
 
 /** Whether all that the revision names still exists, and its constraints allow the homes of the slot's data. */
-export function canRun(view: View, { id: serviceId }: Service, revision: number, slot: number): boolean {
+export function canRun(view: View, service: Service, revision: number, slot: number): boolean {
+  const serviceId = service.id;
   const { spec } = revisionOf(view, serviceId, revision);
+  // A sidecar never falls back to another network.
+  if (!deepEqual(sidecarLabel.of(spec), sidecarLabel.of(specOf(view, service)))) return false;
   const networks = spec.task?.networks.map(({ target }) => view.table("network").get(target)) ?? [];
   const homes = homedVolumesOf(view, dataUserForSpec(view, { serviceId, slot }, spec)).flatMap(
     ({ home, move }) => view.table("node").get(move?.to ?? home) ?? [],
@@ -33,7 +45,7 @@ export function needsRoomOf(view: View, candidate: Task, old: Task): boolean {
   const request = placementRequestOfTask(view, candidate);
   const info = nodeInfoOf(view, node);
   if (firstFilterFailure(request, info) === undefined) return false;
-  info.remove(old.id);
+  for (const { id } of [old, ...sidecarTasksOf(view, old)]) info.remove(id);
   if (firstFilterFailure(request, info) !== undefined) return false;
   return ![...view.table("task").by("service", old.serviceId)].some(
     (task) => !isWanted(task) && isOnNode(task) && isResponsive(view.table("node").get(task.nodeId)),

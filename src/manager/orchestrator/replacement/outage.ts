@@ -42,7 +42,7 @@ export function decideOutage(context: ServiceContext, task: Task, slot: readonly
   const outage = { startedAt: context.now, endedAt: undefined, ...(isLost && { isLost }) };
   const node = context.node(task.nodeId);
   if (!isStranded) {
-    const defers = isInMassFailure(node) && task.slot > 0 && !isLost && others.length === 0;
+    const defers = isInMassFailure(node) && task.slot > 0 && !isLost && !context.ownerTask && others.length === 0;
     if (!defers) return { kind: "begin", step: [{ kind: "outage", taskId: task.id, outage }] };
     return { kind: "wait", step: [{ kind: "outage", taskId: task.id, outage: { ...outage, isDeferred: true } }] };
   }

@@ -36,7 +36,10 @@ export function outgoingIn(context: ServiceContext, slot: readonly Task[]): Task
 /** The old task and its delayed candidate. A candidate that has failed is part of it until its next try. */
 export function handoverIn(context: ServiceContext, slot: readonly Task[]): Handover | undefined {
   const delayed = slot.filter((task) => task.desiredState === TaskState.READY && roleOf(task) === "replica");
-  const old = delayed.length > 0 ? outgoingIn(context, slot) : undefined;
+  // The sidecar of a new pod replaces no task of the old pod.
+  const hasCandidate = (task: Task): boolean =>
+    !context.group?.followsOwner || delayed.some(({ ownerTaskId }) => ownerTaskId === task.ownerTaskId);
+  const old = delayed.length > 0 ? outgoingIn(context, slot.filter(hasCandidate)) : undefined;
   // While an update is paused, a drain makes candidates of the old revision.
   const candidate =
     old && delayed.find((task) => mayStay(context, task) && !(isTaskDirty(context, task) && mayStay(context, old)));

@@ -102,6 +102,7 @@ export function isOnTrial(context: ServiceContext, task: Task, slot: readonly Ta
 
 /** Puts a task of the current spec into a slot that has none (R-402, R-403, R-417). */
 export function beginUpdate(context: ServiceContext, slot: Slot): Step {
+  if (context.group?.followsOwner && !context.ownerTask) return beginSidecarUpdate(context, slot);
   // An earlier update may have left two tasks. Only one stays, so that the slot never runs three.
   const wanted = slot.replica.filter(isWanted).sort(youngestFirst);
   const runs = wanted.filter((task) => stateOf(task) === TaskState.RUNNING);
@@ -113,6 +114,15 @@ export function beginUpdate(context: ServiceContext, slot: Slot): Step {
   const of = (kept ?? slot.replica.at(-1))?.id ?? "";
   const task = newSlotTask(context, slot, tasksAfter(slot.tasks, stops), freshRecord(of));
   return [...stops, ...create(task, of, "update")];
+}
+
+/** Updates each pod of the slot by itself. */
+function beginSidecarUpdate(context: ServiceContext, slot: Slot): Step {
+  return (context.group?.ownerTasks(slot) ?? []).filter(isLive).flatMap((ownerTask) => {
+    const isInPod = ({ ownerTaskId }: Task): boolean => ownerTaskId === ownerTask.id;
+    const pod = { ...slot, replica: slot.replica.filter(isInPod), tasks: slot.tasks.filter(isInPod) };
+    return pod.replica.length > 0 ? beginUpdate({ ...context, ownerTask }, pod) : [];
+  });
 }
 
 /** Starts a canary beside the slot's task. `context` has the new spec. */
@@ -195,6 +205,8 @@ function begin(
   slot: readonly Task[],
   fields?: Partial<Task>,
 ): Step {
+  // A sidecar's replacement comes with that of its owner.
+  if (context.ownerTask && cause === "outage") return [];
   if (isGlobal(context.spec) || isLastAttempt(context, old) || hasSuccessor(context, old, slot)) return [];
   return create(
     { ...newSlotTask(context, slotOf(old), slot, recordFor(context, old, slot)), ...fields },

@@ -134,6 +134,9 @@ function handleProgress(context: ServiceContext, task: Task, slot: readonly Task
 
 /** Whether a staged service's task has started or has an old spec. It is replaced without a rolling update. */
 function mustBePreparedAgain(context: ServiceContext, task: Task): boolean {
+  // A pod that does not serve yet gets the sidecar's new spec at once.
+  if (context.ownerTask && stateOf(context.ownerTask) < TaskState.RUNNING)
+    return isTaskDirty(context, task) && !isHalted(context) && !isUnreachable(context, task);
   if (activityOf(context.service).startsTasks) return false;
   return task.desiredState > TaskState.READY || isTaskDirty(context, task);
 }

@@ -105,7 +105,9 @@ function advance(context: ServiceContext, progress: UpdateProgress, slots: reado
 function nextSlots(context: ServiceContext, progress: UpdateProgress): NextSlots {
   const { busy } = progress;
   const todoDown = progress.todoDown.filter((slot) => !waitsForMove(context, slot));
-  const todoUp = progress.todoUp.filter((slot) => !waitsForMove(context, slot));
+  // The owner's update replaces these sidecars anyway, and two updates at once would take twice as many pods down.
+  const owner = context.group?.owner;
+  const todoUp = (owner && isUpdating(owner) ? [] : progress.todoUp).filter((slot) => !waitsForMove(context, slot));
   const { parallelism } = effectiveUpdateConfig(context.spec, isRollingBack(context.service));
   if (parallelism === 0) return withRunningSlots(context, todoDown, todoUp, todoUp.length);
   const free = Math.max(0, parallelism - busy);

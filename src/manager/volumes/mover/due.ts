@@ -5,7 +5,7 @@ import { NodeState, type Service, type Task, TaskState } from "../../../gen/skep
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
 import { createdAtMs, isGlobal, localDataOf, stateOf } from "../../../model/index.js";
-import { slotsWithData, specOf, type View, volumesToMove } from "../../../store/index.js";
+import { isGrouped, slotsWithData, specOf, type View, volumesToMove } from "../../../store/index.js";
 import { isLive } from "./group.js";
 
 /** The wait after a failed move doubles from the first time to the last, because a move can restart its tasks. */
@@ -29,7 +29,7 @@ export interface DueMoves {
 
 export function dueMoves(view: View, service: Service, nowMs: number): DueMoves {
   const spec = specOf(view, service);
-  if (!mayHaveHomes(view, spec, service.id)) return { isWaiting: false, ready: [] };
+  if (!mayHaveHomes(view, spec, service.id) && !isGrouped(view, spec)) return { isWaiting: false, ready: [] };
   const leaving = new Set<Volume>();
   let isStarting = false;
   for (const task of view.table("task").by("service", service.id)) {

@@ -7,7 +7,9 @@ import type { Volume } from "../../../gen/skep/v1/volume.js";
 import { hasLocalMounts, isGlobal, isOnNode, isTerminal, isWanted, stateOf } from "../../../model/index.js";
 import {
   dataUserForSpec,
+  groupVolumesOf,
   homedVolumesOf,
+  isGrouped,
   slotsWithData,
   specOf,
   taskSpecOf,
@@ -68,7 +70,7 @@ export function isLive(task: Task): boolean {
 
 function consumersOf(view: View, service: Service): readonly VolumeConsumer[] {
   const spec = specOf(view, service);
-  if (!hasLocalMounts(spec)) return [];
+  if (!hasLocalMounts(spec) && !isGrouped(view, spec)) return [];
   const slots = new Map<number, Task[]>(
     (isGlobal(spec) ? [0] : slotsWithData(view, service)).map((slot) => [slot, []]),
   );
@@ -81,7 +83,12 @@ function consumersOf(view: View, service: Service): readonly VolumeConsumer[] {
     const data = users.flatMap<{ readonly id: string }>((user) =>
       slot === 0 ? user.data : homedVolumesOf(view, user),
     );
-    const ids = new Set(data.map(({ id }) => id));
+    // A member of a group moves with the data of the others, unless its own data keeps it on another node.
+    const homes = users.flatMap((user) => homedVolumesOf(view, user)).map(({ home }) => home);
+    const shared = groupVolumesOf(view, { serviceId: service.id, slot }).filter(
+      ({ home }) => homes.length === 0 || homes.includes(home),
+    );
+    const ids = new Set([...data, ...shared].map(({ id }) => id));
     return { service, spec, slot, ids, task: tasks.find(isLive) };
   });
 }

@@ -4,7 +4,7 @@ import { type Metrics, messageOf, millis, newId, type Random, sleep, wallTime } 
 import { NodeState, type Task } from "../../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume, type VolumeMove } from "../../../gen/skep/v1/volume.js";
 import { type CopyProgress, hasLocalMounts, isJob, type VolumeMoves } from "../../../model/index.js";
-import { LeaderLoop, type RowChange, specOf, type Transaction, type View } from "../../../store/index.js";
+import { isGrouped, LeaderLoop, type RowChange, specOf, type Transaction, type View } from "../../../store/index.js";
 import { type RequestHooks, Writes } from "../../control/index.js";
 import { evaluateArrival } from "./arrival.js";
 import { dueMoves, isBeforeUpdate } from "./due.js";
@@ -141,7 +141,9 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   #noteService(id: string): void {
     const { store } = this.modules;
     const service = store.table("service").get(id);
-    if (service === undefined || !hasLocalMounts(specOf(store, service))) return void this.#withVolumes.delete(id);
+    const spec = service && specOf(store, service);
+    if (spec === undefined || !(hasLocalMounts(spec) || isGrouped(store, spec)))
+      return void this.#withVolumes.delete(id);
     this.#withVolumes.add(id);
     this.#due.add(id);
     this.#noTargetAtMs.clear();

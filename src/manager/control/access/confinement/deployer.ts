@@ -23,14 +23,17 @@ import {
   stackIn,
   stackOf,
   unmetNeeds,
+  volumesFrom,
 } from "../../../../model/index.js";
 import {
   certificateFor,
   findImage,
   imageIdsOf,
+  ownersOf,
   revisionOf,
   type ServiceClaim,
   specOf,
+  stackServiceNamed,
 } from "../../../../store/index.js";
 import { certificateUsers } from "../../certificates/users.js";
 import { currentOf, versionsOf } from "../../payloads/versions.js";
@@ -153,6 +156,18 @@ export class Deployer extends Reach {
   }
 
   #needsOf(spec: ServiceSpec): readonly Need[] {
+    // Whoever shares a service's namespaces or volumes can act with that service's permissions.
+    const sources = volumesFrom.of(spec)?.flatMap(({ service }) => stackServiceNamed(this.view, spec, service) ?? []);
+    const shared = [...ownersOf(this.view, spec), ...(sources ?? [])].flatMap((service) =>
+      this.#ownNeeds(specOf(this.view, service)).map((need) => ({
+        ...need,
+        what: `sharing with ${service.name}: ${need.what}`,
+      })),
+    );
+    return [...this.#ownNeeds(spec), ...shared];
+  }
+
+  #ownNeeds(spec: ServiceSpec): readonly Need[] {
     return [
       ...serviceNeeds(spec, this.facts),
       ...this.#imageNeeds(spec),

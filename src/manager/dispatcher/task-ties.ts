@@ -1,0 +1,73 @@
+// Tells a node how a task depends on its other tasks.
+
+import type { TaskAssignment, VolumeSource } from "../../gen/skep/v1/dispatcher.js";
+import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import {
+  hasOneSlot,
+  isLive,
+  isReady,
+  isServing,
+  placementConstraints,
+  roleOf,
+  routedPortsOf,
+  satisfiesAll,
+  siteClaimsOf,
+  volumesFrom,
+} from "../../model/index.js";
+import {
+  networkOwnerOf,
+  servingTaskBeside,
+  sidecarsOf,
+  specOf,
+  stackServiceNamed,
+  taskSpecOf,
+  unnamedVolumesOf,
+  type View,
+} from "../../store/index.js";
+
+export function taskTies(view: View, task: Task, spec: ServiceSpec): Pick<TaskAssignment, "ties" | "routed"> {
+  const { ownerTaskId = "" } = task;
+  const ties = {
+    ownerTaskId,
+    awaitedSidecars: awaitedSidecars(view, task, spec),
+    volumesFrom: volumeSources(view, spec),
+  };
+  if (ownerTaskId === "" && ties.awaitedSidecars.length + ties.volumesFrom.length === 0) return {};
+  // The owner checks the ports of its sites only when it starts, and they may belong to this sidecar.
+  const owner = networkOwnerOf(view, task);
+  const served = owner.id !== task.id && isReady(owner) ? taskSpecOf(view, owner) : undefined;
+  if (!served?.sites) return { ties };
+  return { ties, routed: { ports: routedPortsOf(served), isCanary: false, siteName: siteClaimsOf(served)[0]?.name } };
+}
+
+/**
+ * A new task waits for the sidecars that work in the pods which serve meanwhile. So a sidecar that fails everywhere blocks
+ * no update of its owner, and an only task is not kept from its other clients.
+ */
+function awaitedSidecars(view: View, task: Task, spec: ServiceSpec): readonly string[] {
+  const sidecars = sidecarsOf(view, spec);
+  const service = view.table("service").get(task.serviceId);
+  const node = view.table("node").get(task.nodeId);
+  if (sidecars.length === 0 || !service || !node) return [];
+  const overlaps = roleOf(task) === "canary" || task.desiredState !== TaskState.READY;
+  if (hasOneSlot(specOf(view, service)) && !(overlaps && servingTaskBeside(view, task))) return [];
+  return sidecars
+    .filter((sidecar) => task.slot > 0 || satisfiesAll(node, placementConstraints(specOf(view, sidecar))))
+    .filter((sidecar) => hasTask(view, sidecar, isServing))
+    .map(({ name }) => name);
+}
+
+/** Leaves out the services that do not run and have left no anonymous volume. */
+function volumeSources(view: View, spec: ServiceSpec): readonly VolumeSource[] {
+  return (volumesFrom.of(spec) ?? []).flatMap(({ service: name, readOnly }) => {
+    const source = stackServiceNamed(view, spec, name);
+    const counts = source && hasTask(view, source, (task) => isLive(task) || unnamedVolumesOf(task).length > 0);
+    return counts ? { serviceId: source.id, serviceName: source.name, readOnly } : [];
+  });
+}
+
+function hasTask(view: View, { id }: Service, matches: (task: Task) => boolean): boolean {
+  for (const task of view.table("task").by("service", id)) if (matches(task)) return true;
+  return false;
+}

@@ -1,0 +1,130 @@
+// Reads what a service's group means for its tasks.
+
+import { getOrInsert } from "../../../base/index.js";
+import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  fixedHostPortOf,
+  isJob,
+  isLive,
+  isOnNode,
+  isResponsive,
+  sidecarLabel,
+  singleWriterDataOf,
+  stateOf,
+} from "../../../model/index.js";
+import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../../scheduler/index.js";
+import {
+  boundVolumesOf,
+  type GroupMember,
+  groupMembersOf,
+  groupNodeOf,
+  heldFolderOf,
+  isGrouped,
+  isSingleWriterSlot,
+  memberTasksOf,
+  ownersOf,
+  sidecarTasksOf,
+  slotKeyOf,
+  specOf,
+  type View,
+} from "../../../store/index.js";
+import type { SlotId } from "../slot-ref.js";
+
+/** Undefined: the service runs on its own. */
+export function groupFactsOf(view: View, service: Service, spec: ServiceSpec): GroupFacts | undefined {
+  return isGrouped(view, spec) ? new GroupFacts(view, service, spec) : undefined;
+}
+
+export class GroupFacts {
+  /** Whether the service has one task for each task of its owner. A job keeps its own count. */
+  readonly followsOwner: boolean;
+  readonly owner: Service | undefined;
+  readonly #view: View;
+  readonly #service: Service;
+  readonly #spec: ServiceSpec;
+  readonly #mustMove = new Map<Task, boolean>();
+  #knownMembers: readonly GroupMember[] | undefined;
+
+  constructor(view: View, service: Service, spec: ServiceSpec) {
+    this.#view = view;
+    this.#service = service;
+    this.#spec = spec;
+    this.followsOwner = sidecarLabel.of(spec) !== undefined && !isJob(spec);
+    this.owner = ownersOf(view, spec)[0];
+  }
+
+  get ownerSpec(): ServiceSpec | undefined {
+    return this.owner && specOf(this.#view, this.owner);
+  }
+
+  /** The owner's tasks in one slot, or in all. */
+  ownerTasks(slot?: SlotId): readonly Task[] {
+    if (this.owner === undefined) return [];
+    const tasks = this.#view.table("task");
+    const serviceId = this.owner.id;
+    return [...(slot ? tasks.by("slot", slotKeyOf({ ...slot, serviceId })) : tasks.by("service", serviceId))];
+  }
+
+  /** Whether the task must be replaced on another node: its group is there, or its sidecar fits only there. */
+  mustMove(task: Task): boolean {
+    if (task.slot === 0 || !isOnNode(task) || isJob(this.#spec)) return false;
+    const lacksRoom = (sidecar: Task): boolean => isLive(sidecar) && sidecar.wait?.fitsElsewhere === true;
+    return getOrInsert(
+      this.#mustMove,
+      task,
+      () => sidecarTasksOf(this.#view, task).some(lacksRoom) || this.#isLeftBehind(task),
+    );
+  }
+
+  /** Whether a member writes a directory on the task's node. */
+  holdsFolder({ slot, nodeId }: Task): boolean {
+    return this.#tasksOn(nodeId, slot).some((task) => heldFolderOf(this.#view, task) !== undefined);
+  }
+
+  /** Whether two pods of the slot would write to the only copy of a sidecar's data, or need its host port. */
+  hasExclusiveSidecar(slot: number): boolean {
+    return this.#members.some(
+      ({ service, spec, isInPod }) =>
+        isInPod &&
+        service.id !== this.#service.id &&
+        !isJob(spec) &&
+        ((singleWriterDataOf(spec) ?? fixedHostPortOf(spec)) !== undefined ||
+          isSingleWriterSlot(this.#view, service, slot)),
+    );
+  }
+
+  /** A task follows only once the new node has proven usable, and never stops for a node that would refuse it. */
+  #isLeftBehind(task: Task): boolean {
+    const view = this.#view;
+    const target = groupNodeOf(view, this.#members, task.slot);
+    const node = view.table("node").get(target?.nodeId ?? "");
+    if (node === undefined || node.id === task.nodeId || !isResponsive(node)) return false;
+    // A task with data is where the rules for its data have put it.
+    if (boundVolumesOf(view, task).length > 0 || heldFolderOf(view, task)) return false;
+    const there = this.#tasksOn(node.id, task.slot);
+    if (!target?.data && !there.some((each) => stateOf(each) >= TaskState.READY)) return false;
+    if (there.some(({ serviceId }) => serviceId === task.serviceId)) return true;
+    // The scheduler has placed it after the others, so it lacks a directory on their node.
+    if (task.filledFolders.length > 0 && there.every((each) => (each.groupEpoch ?? 0) < (task.groupEpoch ?? 0)))
+      return false;
+    const request = placementRequest(view, task.serviceId, this.#spec, task.networkIds);
+    const from = view.table("node").get(task.nodeId);
+    return firstFilterFailure(replacingOn(request, from ? [from] : []), nodeInfoOf(view, node)) === undefined;
+  }
+
+  #tasksOn(nodeId: string, slot: number): readonly Task[] {
+    const tasks = this.#members.flatMap((member) => memberTasksOf(this.#view, member, slot));
+    return tasks.filter((task) => task.nodeId === nodeId && isLive(task) && isOnNode(task));
+  }
+
+  /** Whether the task is away from its group. No event tells when the group's node has room for it. */
+  isApart(task: Task): boolean {
+    if (!isLive(task) || !isOnNode(task) || isJob(this.#spec)) return false;
+    return (groupNodeOf(this.#view, this.#members, task.slot)?.nodeId ?? task.nodeId) !== task.nodeId;
+  }
+
+  get #members(): readonly GroupMember[] {
+    return (this.#knownMembers ??= groupMembersOf(this.#view, this.#service.id));
+  }
+}

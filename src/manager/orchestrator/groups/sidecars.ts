@@ -1,0 +1,76 @@
+// Keeps one sidecar task beside each task of the owner. While the owner replaces a task, a slot has two pods, and the
+// usual rules see each pod's tasks as a slot of their own.
+
+import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
+import { activityOf, asReplacement, isLive, isOnNode, isWanted, replicasOf } from "../../../model/index.js";
+import { removeStep, type Step, stopStep, tasksAfter } from "../action.js";
+import { newSlotTask } from "../new-task.js";
+import { revisionFor } from "../replacement/fallback.js";
+import { bySlot, type Slots, slotOfTasks } from "../replicated/slots.js";
+import { freshRecord } from "../restart/policy.js";
+import { type SuperviseResult, supervise } from "../restart/supervise.js";
+import { isUnreachable, type ServiceContext, youngestFirst } from "../service-context.js";
+import type { SlotId } from "../slot-ref.js";
+
+/** A task that is away from its group checks this often whether it can follow. */
+const apartRecheckMs = 5_000;
+
+/** As `supervise`, for a slot of any service. */
+export function superviseSlot(context: ServiceContext, slot: SlotId, tasks: readonly Task[]): SuperviseResult {
+  const { group, service } = context;
+  if (group?.followsOwner && activityOf(service).hasTasks) return superviseSidecars(context, slot, tasks);
+  const result = supervise(context, tasks);
+  if (!group || !tasks.some((task) => group.isApart(task))) return result;
+  return { ...result, requeueAfterMs: Math.min(apartRecheckMs, result.requeueAfterMs ?? apartRecheckMs) };
+}
+
+/** Takes over the owner's number of replicas, and fills the slots that have no sidecar yet. */
+export function* scaleSidecars(context: ServiceContext, { live, dead }: Slots, mayGrow: boolean): Iterable<Step> {
+  const { group, service, spec } = context;
+  const replicas = group?.ownerSpec && replicasOf(group.ownerSpec);
+  if (replicas !== undefined && replicas !== (replicasOf(spec) ?? replicas))
+    yield [{ kind: "replicas", serviceId: service.id, replicas }];
+  const known = new Set([...live, ...dead].map(({ slot, nodeId }) => slot || nodeId));
+  for (const { ref } of mayGrow ? bySlot(group?.ownerTasks() ?? []) : [])
+    if (!known.has(ref.slot || ref.nodeId)) yield* superviseSidecars(context, ref, []).steps;
+}
+
+function superviseSidecars(context: ServiceContext, slot: SlotId, tasks: readonly Task[]): SuperviseResult {
+  const all = context.group?.ownerTasks(slot) ?? [];
+  const owners = all.filter(
+    (task) => isLive(task) && (isOnNode(task) || context.isDryRun) && mayRunBeside(context, task),
+  );
+  const isSlotGone = all.every(({ desiredState }) => desiredState >= TaskState.REMOVE);
+  const orphans = tasks.filter(({ ownerTaskId }) => !owners.some(({ id }) => id === ownerTaskId));
+  const steps = orphans.map(isSlotGone ? removeStep : stopStep);
+  // A task from before the service became a sidecar may run on another node. Its successor waits until it has stopped.
+  const earlier = tasksAfter(orphans, steps.flat()).filter((task) => !task.ownerTaskId && isOnNode(task));
+  const waits: number[] = [];
+  for (const ownerTask of owners) {
+    const pod = { ...context, ownerTask };
+    const own = tasks.filter(({ ownerTaskId }) => ownerTaskId === ownerTask.id);
+    const result = supervise(pod, [...earlier, ...own]);
+    steps.push(...result.steps);
+    if (result.requeueAfterMs !== undefined) waits.push(result.requeueAfterMs);
+    const left = tasksAfter(own, result.steps.flat());
+    if (!left.some(isWanted) && !slotOfTasks(pod, slot, left) && !isUnreachable(context, ownerTask))
+      steps.push(create(pod, slot, [...earlier, ...left], tasks));
+  }
+  return {
+    steps: steps.filter((step) => step.length > 0),
+    requeueAfterMs: waits.length > 0 ? Math.min(...waits) : undefined,
+  };
+}
+
+/** The constraints of a global sidecar select nodes, as in any global service. */
+function mayRunBeside(context: ServiceContext, owner: Task): boolean {
+  const node = context.node(owner.nodeId);
+  return owner.slot > 0 || (node !== undefined && context.fits(node));
+}
+
+/** The task replaces the sidecar of the previous pod, so that an update counts its failure. */
+function create(pod: ServiceContext, slot: SlotId, own: readonly Task[], all: readonly Task[]): Step {
+  const [last] = all.toSorted(youngestFirst);
+  const task = { ...newSlotTask(pod, slot, own, last && freshRecord(last.id)), revision: revisionFor(pod, all) };
+  return [{ kind: "create", task: last ? asReplacement(task, { of: last.id, cause: "update" }) : task }];
+}

@@ -1,0 +1,48 @@
+// What a spec says about the services that it runs with.
+
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { stackOf } from "../access/confinement/stacks.js";
+import { autoscalingOf } from "../labels/autoscale.js";
+import { noGroup, placementGroup, sidecarLabel } from "../labels/groups.js";
+import { hasOneSlot } from "../volumes/uses.js";
+
+/** Identifies the service's group in the swarm. Empty: it has none, spreads its tasks, or follows its owner instead. */
+export function groupKeyOf(spec: ServiceSpec): string {
+  const name = placementGroup.of(spec) ?? noGroup;
+  if (name === noGroup || !hasOneSlot(spec) || autoscalingOf(spec) || sidecarLabel.of(spec)) return "";
+  return `${stackOf(spec) ?? ""}/${name}`;
+}
+
+/** A deploy creates services in their start order. This label lets the first one choose a node that suits the rest. */
+export const expectedMembersLabel = "skep.stack.members";
+/** @limit Stacks: members of a group whose placement requirements count before a deploy has created them */
+export const expectedMembersMax = 64;
+
+export interface ExpectedMember {
+  readonly name: string;
+  readonly isSidecar: boolean;
+  readonly cpus: number;
+  readonly memory: number;
+  readonly constraints: readonly string[];
+  readonly allowances: readonly string[];
+}
+
+/** Skips malformed entries, because any client can set the label. */
+export function expectedMembersOf({ annotations }: ServiceSpec): readonly ExpectedMember[] {
+  try {
+    const list: unknown = JSON.parse(annotations?.labels[expectedMembersLabel] ?? "[]");
+    return Array.isArray(list) ? list.slice(0, expectedMembersMax).filter(isExpectedMember) : [];
+  } catch {
+    return [];
+  }
+}
+
+function isExpectedMember(value: Partial<Record<keyof ExpectedMember, unknown>> | null): value is ExpectedMember {
+  const { name, isSidecar, cpus, memory, constraints, allowances } = value ?? {};
+  return (
+    typeof name === "string" &&
+    typeof isSidecar === "boolean" &&
+    [cpus, memory].every((amount) => typeof amount === "number" && amount >= 0) &&
+    [constraints, allowances].every((list) => Array.isArray(list) && list.every((each) => typeof each === "string"))
+  );
+}

@@ -1,0 +1,91 @@
+// What the rest of its group requires of a task's node.
+
+import { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import {
+  allowances,
+  type ExpectedMember,
+  expectedMembersOf,
+  groupKeyOf,
+  isJob,
+  isLive,
+  isOnNode,
+  isStopped,
+  placementGroup,
+  replicasOf,
+  sidecarLabel,
+} from "../../model/index.js";
+import { type GroupMember, memberTasksOf, networkIdsOf, type View } from "../../store/index.js";
+import { Affinity } from "../affinity/affinity.js";
+import type { Census } from "../affinity/census.js";
+import { ruleIndexOf } from "../affinity/rule-index.js";
+import { type GroupNeeds, type MemberRequest, needsOf } from "../decide/needs.js";
+import { needsWithNetworks } from "../networks.js";
+
+interface Subject {
+  readonly serviceId: string;
+  readonly slot: number;
+}
+
+export function groupNeedsOf(
+  view: View,
+  members: readonly GroupMember[],
+  { serviceId, slot }: Subject,
+  census: Census,
+): GroupNeeds {
+  const self = members.find(({ service }) => service.id === serviceId);
+  const ids = new Set(members.map(({ service }) => service.id));
+  const requestOf = (member: GroupMember): MemberRequest => {
+    const { service, spec, isInPod } = member;
+    const needs = ruleIndexOf(view).apply(needsWithNetworks(view, spec, networkIdsOf(view, spec)), service.id, census);
+    const rules = needs.affinity?.rules;
+    // The group meets the affinities between its members, including those that a deploy has yet to create.
+    const list =
+      rules?.list.filter((rule) => rule.kind === "away" || (rule.serviceId && !ids.has(rule.serviceId))) ?? [];
+    const replaced = memberTasksOf(view, member, slot)
+      .filter((task) => isLive(task) && isOnNode(task))
+      .flatMap(({ nodeId }) => view.table("node").get(nodeId) ?? []);
+    const affinity = rules && new Affinity({ ...rules, list }, census, replaced);
+    // A job needs its resources only while it runs.
+    const idle = isJob(spec) && { cpus: 0, memory: 0, generic: [], hostPorts: [] };
+    return {
+      name: service.name,
+      serviceId: service.id,
+      isInPod: isInPod && !idle,
+      needs: { ...needs, ...idle, affinity },
+    };
+  };
+  const others = members.filter(
+    (each) => each !== self && !isStopped(each.service) && (each.isInPod || replicasOf(each.spec) !== 0),
+  );
+  return {
+    name: groupNameOf(members),
+    others: [...others.map(requestOf), ...(self ? expected(view, self, members) : [])],
+  };
+}
+
+/** The value of the label, or the name of the owner. */
+export function groupNameOf(members: readonly GroupMember[]): string {
+  const [first] = members;
+  return (first && groupKeyOf(first.spec) && placementGroup.of(first.spec)) || (first?.service.name ?? "");
+}
+
+/** The members that do not exist yet. The list may be out of date once the service has run. */
+function expected(
+  view: View,
+  { service, spec }: GroupMember,
+  members: readonly GroupMember[],
+): readonly MemberRequest[] {
+  const missing = expectedMembersOf(spec).filter(({ name }) => !members.some((each) => each.service.name === name));
+  if (missing.length === 0) return [];
+  const tasks = [...view.table("task").by("service", service.id)];
+  if (service.lastGoodRevision !== undefined || tasks.some((task) => task.status?.container?.containerId)) return [];
+  return missing.map((member) => expectedRequest(member, groupKeyOf(spec) === ""));
+}
+
+function expectedRequest(member: ExpectedMember, isInPod: boolean): MemberRequest {
+  const { name, constraints, cpus, memory, isSidecar } = member;
+  const container = { labels: isSidecar ? { [sidecarLabel.name]: name } : {} };
+  const needs = needsOf(ServiceSpec.fromPartial({ task: { container, placement: { constraints } } }));
+  const needed = allowances.filter((each) => member.allowances.includes(each));
+  return { name, serviceId: name, isInPod, needs: { ...needs, cpus, memory, allowances: needed } };
+}

@@ -1,0 +1,249 @@
+// Decides where a member of a group goes: beside its owner, to its group's node, or to a node that fits the whole group.
+// It only narrows the nodes, and leaves the choice among them to the rules for data and to the scorers. Pure.
+
+import { NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import {
+  dataName,
+  effectiveUpdateConfig,
+  groupKeyOf,
+  isGlobal,
+  isJob,
+  isLive,
+  isOnNode,
+  isReady,
+  isResponsive,
+  isUpdating,
+  noSuitableNodeText,
+  replacedIdOf,
+  sidecarLabel,
+  targetNodeOf,
+} from "../../model/index.js";
+import {
+  type DataUser,
+  dataUserForSpec,
+  type GroupMember,
+  type GroupNode,
+  groupMembersOf,
+  groupNodeOf,
+  homedVolumesOf,
+  isGrouped,
+  memberTasksOf,
+  nodeNameById,
+  ownersOf,
+  servingTaskBeside,
+  switchingVolumeOf,
+  taskSpecOf,
+  volumesToMove,
+} from "../../store/index.js";
+import { Candidates } from "../decide/candidates.js";
+import { activeFilters, countRejections, explain, type Filter } from "../decide/filters.js";
+import type { GroupNeeds } from "../decide/needs.js";
+import { isOnlyPaused, type NodeInfo } from "../decide/node-info.js";
+import { type Group, mayExceedLimit } from "../decide/place.js";
+import { comparator } from "../decide/scorers.js";
+import { anyNode, type DataPlacement, decideDataPlacement, type PlacementContext } from "../homes/placement.js";
+import { blockerFor, type DataWait, dataWait } from "../homes/waits.js";
+import { groupNeedsOf } from "./needs.js";
+
+/** As `decideDataPlacement`, for a task that may belong to a group. */
+export function decidePlacement(user: DataUser, context: PlacementContext): DataPlacement {
+  const { view, task } = context;
+  const isSidecar = sidecarLabel.of(task ? taskSpecOf(view, task) : user.spec) !== undefined;
+  if (!isSidecar && (isGlobal(user.spec) || !isGrouped(view, user.spec))) return decideDataPlacement(user, context);
+  return new GroupDecision(user, context).choose(isSidecar);
+}
+
+/** Stands for the tasks of a service in `watched`. */
+export const tasksKey = (serviceId: string): string => `tasks of ${serviceId}`;
+
+/** `ignoresOwn`: the group's present tasks do not count, because they would make way. */
+interface Search extends Partial<GroupNeeds> {
+  readonly ignoresOwn?: boolean;
+  readonly waived?: readonly Filter["name"][];
+}
+
+class GroupDecision {
+  readonly #user: DataUser;
+  readonly #context: PlacementContext;
+  readonly #members: readonly GroupMember[];
+  readonly #needs: GroupNeeds;
+  readonly #node: GroupNode | undefined;
+  readonly #watched = new Set([anyNode]);
+
+  constructor(user: DataUser, context: PlacementContext) {
+    const { view, nodes } = context;
+    this.#user = user;
+    this.#context = context;
+    this.#members = groupMembersOf(view, user.serviceId);
+    this.#needs = groupNeedsOf(view, this.#members, user, nodes.census);
+    this.#node = groupNodeOf(view, this.#members, user.slot);
+  }
+
+  choose(isSidecar: boolean): DataPlacement {
+    const owner = isSidecar ? this.#ownerTask() : undefined;
+    const placement = this.#awaitMove() ?? (isSidecar ? this.#besideOwner(owner) : this.#withGroup());
+    const followsTasks = this.#hasLabel || isJob(this.#user.spec);
+    const members = this.#members.flatMap(({ service: { id } }) => (followsTasks ? [id, tasksKey(id)] : id));
+    const group = { ownerTaskId: owner?.id, nodeId: this.#node?.nodeId };
+    const watched = [...this.#watched, ...members, this.#node?.data ?? anyNode];
+    return { ...placement, watched, inputs: { ...placement.inputs, group } };
+  }
+
+  #awaitMove(): DataPlacement | undefined {
+    const { view, task } = this.#context;
+    const { id = "", move } = (task && switchingVolumeOf(view, { ...task, nodeId: this.#node?.nodeId ?? "" })) ?? {};
+    if (move === undefined) return undefined;
+    this.#watched.add(id);
+    return this.#wait(dataWait("moving", id, `${dataName(id)} is moving to ${nodeNameById(view, move.to)}`));
+  }
+
+  #besideOwner(owner: Task | undefined): DataPlacement {
+    const { task } = this.#context;
+    const nodeId = task ? owner?.nodeId : this.#plannedOwnerNode();
+    const name = sidecarLabel.of(this.#user.spec)?.owner ?? "its owner";
+    if (nodeId === undefined) return task ? this.#wait(`waiting for a task of ${name}`) : this.#search({});
+    const placement = this.#on(nodeId, `its owner ${name} is`, true);
+    const mayMoveOwner = !isJob(this.#user.spec) && !isGlobal(this.#user.spec);
+    if (placement.kind !== "wait" || !mayMoveOwner || !this.#mustLeave(nodeId)) return placement;
+    const elsewhere = this.#search({ ignoresOwn: true });
+    if (elsewhere.kind !== "node") return placement;
+    return task ? { ...placement, wait: { ...placement.wait, fitsElsewhere: true } } : elsewhere;
+  }
+
+  /** The orchestrator chooses the owner's task, except for a job. A job avoids tasks that an update will replace. */
+  #ownerTask(): Task | undefined {
+    const { view, task } = this.#context;
+    const isUsable = (each: Task | undefined): each is Task => each !== undefined && isLive(each) && isOnNode(each);
+    if (!task || !isJob(this.#user.spec)) return [view.table("task").get(task?.ownerTaskId ?? "")].find(isUsable);
+    const [owner] = ownersOf(view, taskSpecOf(view, task));
+    if (owner === undefined) return undefined;
+    const rank = (each: Task): number =>
+      2 * Number(this.#on(each.nodeId, "", true).kind === "node") + Number(isReady(each));
+    return [...view.table("task").by("service", owner.id)]
+      .filter((each) => isUsable(each) && (task.nodeId === "" || each.nodeId === task.nodeId))
+      .filter((each) => each.revision === owner.revision || !isUpdating(owner))
+      .map((each) => ({ each, rank: rank(each) }))
+      .sort((a, b) => b.rank - a.rank || a.each.slot - b.each.slot)[0]?.each;
+  }
+
+  #plannedOwnerNode(): string | undefined {
+    const { view, nodes } = this.#context;
+    const id = ownersOf(view, this.#user.spec)[0]?.id ?? "";
+    const lacksSidecar = (info: NodeInfo) => info.isReady && info.countOf(id) > info.countOf(this.#user.serviceId);
+    return [...(nodes.holders(id) ?? [])].find(lacksSidecar)?.id;
+  }
+
+  #withGroup(): DataPlacement {
+    const { view, task } = this.#context;
+    // A task's own data comes first, and its rules know when it may leave its home.
+    if (this.#node?.data && homedVolumesOf(view, this.#user).some(({ id }) => id === this.#node?.data))
+      return this.#search({ others: [] });
+    const target = this.#node?.data ? undefined : targetNodeOf(task);
+    const onTarget = target === undefined ? undefined : this.#search({ nodeId: target });
+    if (onTarget?.kind === "node") return onTarget;
+    const nodeId = this.#node?.nodeId ?? this.#undecidedNode();
+    return nodeId === undefined ? this.#anywhere() : this.#near(nodeId);
+  }
+
+  /** The node of a member whose placement is only planned, or is still being written. */
+  #undecidedNode(): string | undefined {
+    const others = this.#hasLabel ? this.#members : [];
+    const holders = others.flatMap(({ service }) => [...(this.#context.nodes.holders(service.id) ?? [])]);
+    return holders.find(({ isReady }) => isReady)?.id;
+  }
+
+  /** If no node fits the group, a task that has run before still restarts. Only the member that does not fit waits. */
+  #anywhere(): DataPlacement {
+    const { view, task } = this.#context;
+    const whole = this.#search({});
+    if (whole.kind !== "wait" || whole.wait.cause !== "group" || !replacedIdOf(task)) return whole;
+    const isReachable = ({ nodeId }: Task) => isResponsive(view.table("node").get(nodeId));
+    const mayFreeRoom = this.#tasks(({ isInPod }) => isInPod).some((each) => isOnNode(each) && isReachable(each));
+    return mayFreeRoom ? whole : this.#search({ others: [] });
+  }
+
+  /** Joins the group on its node, or leads the group to another node if it no longer fits there. */
+  #near(nodeId: string): DataPlacement {
+    const { view, task } = this.#context;
+    const { spec } = this.#user;
+    const there = this.#on(nodeId, `its group ${this.#needs.name} is`, false);
+    // Only one node has the directory, and nothing can move it.
+    if (there.kind === "wait" && there.wait.cause === "folder") return this.#search({ others: [] });
+    if (spec.task?.isOneOff)
+      return there.kind === "wait" && there.wait.cause === "group" ? this.#search({ others: [] }) : there;
+    const overlaps = task?.desiredState === TaskState.RUNNING && servingTaskBeside(view, task) !== undefined;
+    const needsRoomForBoth = overlaps && !effectiveUpdateConfig(spec, false).isDefaultOrder;
+    if (!this.#mustLeave(nodeId, !needsRoomForBoth)) return there;
+    const elsewhere = this.#search({});
+    return elsewhere.kind === "node" ? elsewhere : there;
+  }
+
+  /** Whether the group is free to move, and the node will not take it even after the replaced tasks have stopped. */
+  #mustLeave(nodeId: string, ignoresOwn = true): boolean {
+    if (this.#node?.data) return false;
+    const trial = this.#search({ nodeId, ignoresOwn, waived: ["ready"] });
+    return trial.kind === "wait" && (trial.wait.cause === "group" || trial.wait.cause === "folder");
+  }
+
+  /** Tries one node. A node that takes no new tasks still completes the group that it keeps. */
+  #on(nodeId: string, subject: string, isBesideOwner: boolean): DataPlacement {
+    const { view, nodes } = this.#context;
+    const info = nodes.get(nodeId);
+    if (info === undefined) return this.#wait(`${subject} on a node that has left the swarm`);
+    const awaitsMove = volumesToMove(view, this.#user.spec, this.#user).length > 0;
+    const isUp = info.node.status?.state === NodeState.READY && !info.node.status.suspended;
+    const isKept = isUp && !info.isReady && (isBesideOwner || awaitsMove || isOnlyPaused(info.node));
+    const search = { nodeId, others: [], waived: isKept ? (["ready"] as const) : [] };
+    const placement = this.#search(search);
+    if (placement.kind === "node" && isKept) placement.inputs.keptHome = nodeId;
+    if (placement.kind !== "wait" || placement.wait.cause !== "group") return placement;
+    const request = this.#request(search);
+    const failed = request.filters.find((filter) => !filter.passes(info, request));
+    return failed
+      ? this.#wait(`${noSuitableNodeText} (${blockerFor(subject, info, failed, request).text})`)
+      : placement;
+  }
+
+  /** Returns a node or a wait, never "anywhere". */
+  #search(search: Search): DataPlacement {
+    const { view, nodes, nowMs } = this.#context;
+    const group = this.#request(search);
+    const { slot } = this.#user;
+    const companions = this.#members
+      .filter(({ service }) => group.needs.group?.others.some(({ serviceId }) => serviceId === service.id))
+      .map(({ service, spec }) => dataUserForSpec(view, { serviceId: service.id, slot }, spec));
+    const placement = decideDataPlacement(this.#user, { ...this.#context, group, companions });
+    for (const id of placement.watched) this.#watched.add(id);
+    if (placement.kind !== "anywhere") return placement;
+    const info = new Candidates(nodes, group, comparator({ ...group, nodes, nowMs }), 1).take();
+    if (info) return { ...placement, kind: "node", info };
+    return this.#wait(explain(countRejections(nodes.all(), group)));
+  }
+
+  #request({ ignoresOwn, waived = [], ...narrowed }: Search): Group {
+    const { group, task } = this.#context;
+    const needs = { ...group.needs, group: { ...this.#needs, ...narrowed } };
+    const own = ignoresOwn ? this.#tasks(() => true).map(({ id }) => id) : [];
+    const adapted = (filter: Filter): Filter => ({
+      ...filter,
+      passes: (info, request) =>
+        filter.passes(own.some((id) => info.occupants.has(id)) ? info.without(own) : info, request) ||
+        (filter.name === "max replicas" && mayExceedLimit(info, group, replacedIdOf(task))),
+    });
+    const filters = activeFilters(needs).filter(({ name }) => !waived.includes(name));
+    return { ...group, needs, filters: filters.map(adapted) };
+  }
+
+  #wait(why: string | DataWait): DataPlacement {
+    const wait: DataWait = typeof why === "string" ? { cause: "group", volume: "", reason: why } : why;
+    return { kind: "wait", wait, watched: [], inputs: { signature: "", locations: new Map(), folders: new Map() } };
+  }
+
+  #tasks(isSelected: (member: GroupMember) => boolean): readonly Task[] {
+    return this.#members.filter(isSelected).flatMap((each) => memberTasksOf(this.#context.view, each, this.#user.slot));
+  }
+
+  get #hasLabel(): boolean {
+    return this.#members.some(({ spec }) => groupKeyOf(spec) !== "");
+  }
+}

@@ -1,0 +1,26 @@
+// Checks a placement against its group inside the transaction. Another member may have been placed since the decision.
+
+import type { Task } from "../../gen/skep/v1/objects.js";
+import { groupKeyOf, isLive, isOnNode } from "../../model/index.js";
+import { groupMembersOf, groupNodeOf, nextGroupEpoch, type View } from "../../store/index.js";
+import type { DecisionInputs } from "../homes/placement.js";
+
+/** Returns the fields that tie the task to its group. Undefined: the decision is out of date. */
+export function groupFieldsOf(
+  view: View,
+  task: Task,
+  nodeId: string,
+  seen: DecisionInputs["group"],
+): Partial<Task> | undefined {
+  if (seen === undefined) return {};
+  const { ownerTaskId } = seen;
+  if (ownerTaskId !== undefined) {
+    const owner = view.table("task").get(ownerTaskId);
+    return owner && isLive(owner) && isOnNode(owner) && owner.nodeId === nodeId ? { ownerTaskId } : undefined;
+  }
+  const members = groupMembersOf(view, task.serviceId);
+  const current = groupNodeOf(view, members, task.slot)?.nodeId;
+  if (current !== seen.nodeId && current !== nodeId) return undefined;
+  const hasLabel = members.some(({ spec }) => groupKeyOf(spec) !== "");
+  return hasLabel ? { groupEpoch: nextGroupEpoch(view, members, task.slot, nodeId) } : {};
+}

@@ -1,0 +1,131 @@
+// Finds the services and tasks that run together. An owner with its sidecars is a *pod*, of which each slot has one. A
+// *group* consists of the pods with the same `skep.group`, or of one pod without that label.
+
+import type { Revision, Service, Task } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import {
+  expectedMembersLabel,
+  groupKeyOf,
+  isJob,
+  isReady,
+  isRunning,
+  isWanted,
+  sharesNetwork,
+  sidecarLabel,
+  stackOf,
+} from "../../model/index.js";
+import { specOf, taskSpecOf } from "../joins.js";
+import { nameKey, slotKeyOf } from "../schema.js";
+import type { View } from "../view.js";
+
+export interface GroupMember {
+  readonly service: Service;
+  readonly spec: ServiceSpec;
+  /** Whether it belongs to the same pod as the service that was asked about. */
+  readonly isInPod: boolean;
+}
+
+/** Whether the spec's tasks may have to run with others. It is cheap, so that other services pay little for groups. */
+export function isGrouped(view: View, spec: ServiceSpec): boolean {
+  if (groupKeyOf(spec) !== "" || sidecarLabel.of(spec) || spec.annotations?.labels[expectedMembersLabel]) return true;
+  return sidecarsOf(view, spec).length > 0;
+}
+
+/** All services of the group, including this one. A `service run` joins a group, but the others do not count it. */
+export function groupMembersOf(view: View, serviceId: string): readonly GroupMember[] {
+  const self = view.table("service").get(serviceId);
+  if (self === undefined) return [];
+  const root = ownersOf(view, specOf(view, self)).at(-1) ?? self;
+  const key = groupKeyOf(specOf(view, root));
+  const roots = key === "" ? [root] : currentServices(view, view.table("revision").by("group", key));
+  return roots.flatMap((first) => {
+    const pod = new Map([[first.id, first]]);
+    for (const each of pod.values())
+      for (const sidecar of sidecarsOf(view, specOf(view, each))) pod.set(sidecar.id, sidecar);
+    return [...pod.values()]
+      .filter(({ id, oneOffOf }) => !oneOffOf || id === serviceId)
+      .map((service) => ({ service, spec: specOf(view, service), isInPod: first.id === root.id }));
+  });
+}
+
+/** The member's tasks that belong on one node with this slot. */
+export function memberTasksOf(view: View, { service, spec, isInPod }: GroupMember, slot: number): readonly Task[] {
+  const tasks = view.table("task");
+  const serviceId = service.id;
+  const hasSameSlots = isInPod && !isJob(spec);
+  return [
+    ...(hasSameSlots ? tasks.by("slot", slotKeyOf({ serviceId, slot, nodeId: "" })) : tasks.by("service", serviceId)),
+  ];
+}
+
+/** The service with this name, if it is in the same stack as the spec. No label reaches into another stack. */
+export function stackServiceNamed(view: View, spec: ServiceSpec, name: string): Service | undefined {
+  const [service] = view.table("service").by("name", nameKey(name));
+  return service && stackOf(specOf(view, service)) === stackOf(spec) ? service : undefined;
+}
+
+/** The owner of a sidecar, then the owner's owner, and so on. */
+export function ownersOf(view: View, spec: ServiceSpec): readonly Service[] {
+  const owners: Service[] = [];
+  for (let sidecar = sidecarLabel.of(spec); sidecar; ) {
+    const owner = stackServiceNamed(view, spec, sidecar.owner);
+    if (owner === undefined || owners.some(({ id }) => id === owner.id)) break;
+    owners.push(owner);
+    sidecar = sidecarLabel.of(specOf(view, owner));
+  }
+  return owners;
+}
+
+export function sidecarsOf(view: View, spec: ServiceSpec): readonly Service[] {
+  const named = sidecarsNaming(view, spec.annotations?.name ?? "");
+  return named.filter((sidecar) => stackOf(specOf(view, sidecar)) === stackOf(spec));
+}
+
+/** The services whose label names this owner, in any stack. */
+export function sidecarsNaming(view: View, owner: string): readonly Service[] {
+  return currentServices(view, view.table("revision").by("owner", nameKey(owner)));
+}
+
+/** The tasks of the sidecars that follow this task, directly or through another sidecar, with their history. */
+export function sidecarTasksOf(view: View, owner: Task): readonly Task[] {
+  return sidecarsNaming(view, view.table("service").get(owner.serviceId)?.name ?? "")
+    .flatMap(({ id }) => [...view.table("task").by("slot", slotKeyOf({ ...owner, serviceId: id }))])
+    .filter(({ ownerTaskId, jobIteration }) => ownerTaskId === owner.id && jobIteration === undefined)
+    .flatMap((task) => [task, ...sidecarTasksOf(view, task)]);
+}
+
+/** The task that has the addresses at which this task can serve. That is the task itself, unless it is a sidecar. */
+export function networkOwnerOf(view: View, task: Task): Task {
+  if (!task.ownerTaskId || task.jobIteration !== undefined || !view.table("task").get(task.id)) return task;
+  const owner = view.table("task").get(task.ownerTaskId);
+  return owner && sharesNetwork(taskSpecOf(view, task)) ? networkOwnerOf(view, owner) : task;
+}
+
+/**
+ * Whether connections should avoid the task, because one of its sidecars is down and another pod is complete. Without such
+ * a pod, the task's other ports may still work.
+ */
+export function isIncompletePod(view: View, task: Task): boolean {
+  if (!lacksSidecar(view, task)) return false;
+  for (const other of view.table("task").by("service", task.serviceId))
+    if (isWanted(other) && isRunning(other) && !lacksSidecar(view, other)) return true;
+  return false;
+}
+
+/** Whether a sidecar in the task's network namespace should run and does not. */
+function lacksSidecar(view: View, task: Task): boolean {
+  const wanted = sidecarTasksOf(view, task).filter(
+    (each) => isWanted(each) && networkOwnerOf(view, each).id === task.id,
+  );
+  const running = new Set(wanted.filter(isReady).map(({ serviceId }) => serviceId));
+  return wanted.some(({ serviceId }) => !running.has(serviceId));
+}
+
+function currentServices(view: View, revisions: Iterable<Revision>): readonly Service[] {
+  const services: Service[] = [];
+  for (const { serviceId, number } of revisions) {
+    const service = view.table("service").get(serviceId);
+    if (service?.revision === number) services.push(service);
+  }
+  return services.sort((a, b) => (a.name < b.name ? -1 : 1));
+}

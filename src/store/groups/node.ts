@@ -1,0 +1,103 @@
+// Finds the node on which a group belongs. Its data decides, and otherwise the member that was placed last.
+
+import { NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../gen/skep/v1/specs.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  createdAtMs,
+  dataPolicyOf,
+  groupKeyOf,
+  hasChosenPrefer,
+  hasLocalMounts,
+  isLive,
+  isOnNode,
+  singleWriterUsesOf,
+  volumesFrom,
+} from "../../model/index.js";
+import { taskSpecOf } from "../joins.js";
+import type { View } from "../view.js";
+import { dataUserForSpec, homedVolumesOf } from "../volumes/homes.js";
+import { type GroupMember, memberTasksOf } from "./members.js";
+
+export interface GroupNode {
+  readonly nodeId: string;
+  /** The volume or directory that keeps the group there. Absent: the scheduler may choose another node. */
+  readonly data?: string;
+}
+
+/** Undefined: any node will do. A pod stays with its own data, even if the rest of its group is elsewhere. */
+export function groupNodeOf(view: View, members: readonly GroupMember[], slot: number): GroupNode | undefined {
+  if (slot === 0) return undefined;
+  const pod = members.filter(({ isInPod }) => isInPod);
+  const own = dataNodeOf(view, pod, slot);
+  if (own || !members.some(({ spec }) => groupKeyOf(spec))) return own;
+  const others = members.filter(({ isInPod }) => !isInPod);
+  const [latest] = stayingTasks(view, members, slot).sort(
+    (a, b) => (b.groupEpoch ?? 0) - (a.groupEpoch ?? 0) || (a.nodeId < b.nodeId ? -1 : 1),
+  );
+  return (
+    dataNodeOf(view, others, slot) ?? finishedSourceOf(view, members, slot) ?? (latest && { nodeId: latest.nodeId })
+  );
+}
+
+/** The epoch for a task that is placed on this node now. It outranks the group's tasks on all other nodes. */
+export function nextGroupEpoch(view: View, members: readonly GroupMember[], slot: number, nodeId: string): number {
+  return members
+    .flatMap((member) => memberTasksOf(view, member, slot).filter(isOnNode))
+    .reduce((most, task) => Math.max(most, (task.groupEpoch ?? 0) + Number(task.nodeId !== nodeId)), 0);
+}
+
+/** The rows whose homes the member belongs on. `slot`: that of the service that was asked about. */
+export function memberVolumesOf(view: View, { service, spec }: GroupMember, slot: number): readonly Volume[] {
+  return hasLocalMounts(spec) ? homedVolumesOf(view, dataUserForSpec(view, { serviceId: service.id, slot }, spec)) : [];
+}
+
+/** A directory with content that only this task writes. Such a directory may have no home. */
+export function heldFolderOf(view: View, task: Task): string | undefined {
+  const spec = taskSpecOf(view, task);
+  const written = singleWriterUsesOf(spec).map(({ id }) => id);
+  return task.filledFolders.find((path) => written.includes(path));
+}
+
+function dataNodeOf(view: View, members: readonly GroupMember[], slot: number): GroupNode | undefined {
+  for (const member of members) {
+    const volume = memberVolumesOf(view, member, slot).find((each) => waitsFor(view, member, each));
+    if (volume) return { nodeId: volume.home, data: volume.id };
+  }
+  for (const task of stayingTasks(view, members, slot)) {
+    const data = heldFolderOf(view, task);
+    if (data) return { nodeId: task.nodeId, data };
+  }
+  return undefined;
+}
+
+/** A data container exits at once, and leaves its anonymous volumes on its node for the members with `volumes_from`. */
+function finishedSourceOf(view: View, members: readonly GroupMember[], slot: number): GroupNode | undefined {
+  const sources = members.flatMap(({ spec }) => volumesFrom.of(spec)?.map(({ service }) => service) ?? []);
+  for (const member of members.filter(({ service }) => sources.includes(service.name))) {
+    const [last] = memberTasksOf(view, member, slot).toSorted((a, b) => createdAtMs(b) - createdAtMs(a));
+    const data = last?.status?.state === TaskState.COMPLETE && last.status.container?.unnamed?.volumes[0]?.name;
+    if (data && !isLost(view, last.nodeId) && !isDrained(view, last.nodeId)) return { nodeId: last.nodeId, data };
+  }
+  return undefined;
+}
+
+/** False if the member would start elsewhere without this volume. */
+function waitsFor(view: View, { spec }: GroupMember, { home, keptAt }: Volume): boolean {
+  if (isLost(view, home)) return keptAt === undefined && dataPolicyOf(spec, view.cluster) !== "prefer";
+  return !isDrained(view, home) || !hasChosenPrefer(spec, view.cluster);
+}
+
+function stayingTasks(view: View, members: readonly GroupMember[], slot: number): Task[] {
+  return members
+    .flatMap((member) => memberTasksOf(view, member, slot))
+    .filter((task) => isLive(task) && isOnNode(task) && !isLost(view, task.nodeId) && !isDrained(view, task.nodeId));
+}
+
+function isLost(view: View, nodeId: string): boolean {
+  return (view.table("node").get(nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
+}
+
+function isDrained(view: View, nodeId: string): boolean {
+  return view.table("node").get(nodeId)?.spec?.availability === NodeAvailability.DRAIN;
+}

@@ -1,0 +1,83 @@
+// Runs a sidecar only while its owner's container runs. Each start of that container makes new namespaces, so the sidecar
+// restarts with it. This needs no leader.
+
+import { SwarmError } from "../../base/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { isTerminal, sidecarIn, startingText } from "../../model/index.js";
+import { inNamespacesOf } from "../container/namespaces.js";
+import { isRunning, toFailure } from "../tasks/step.js";
+import { endTask, startOf } from "../tasks/stop-once.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+export const sidecarStep: MakeTaskStep = (task, { neighbours, engine, clock }) => {
+  const sidecar = sidecarIn(task.assignment.spec?.container);
+  if (sidecar === undefined) return undefined;
+  const isJob = task.assignment.desiredState === TaskState.COMPLETE;
+  const ownerEnded = `its owner ${sidecar.owner} has stopped`;
+  let waitReason: string | undefined;
+
+  /** Whether the process whose namespaces the container has joined is known to have ended, or is about to. */
+  const hasLostOwner = (): boolean => {
+    const owner = neighbours.ownerOf(task);
+    if (owner === undefined || owner.isStopping || isTerminal(owner.task.status.state)) return true;
+    const { observed } = owner.task.container;
+    if ("kind" in observed) return observed.kind === "absent";
+    return !isRunning(observed) || startOf(owner.task) !== (task.memo.ownerStartedAt ?? startOf(owner.task));
+  };
+
+  /** The leader stops the other sidecars of an owner that has ended. */
+  const currentOwner = () => {
+    const owner = neighbours.ownerOf(task);
+    const isGone = owner && (!owner.task.isWanted || isTerminal(owner.task.status.state));
+    if (!task.assignment.ties?.ownerTaskId || (isJob && isGone)) throw new SwarmError("FailedPrecondition", ownerEnded);
+    return isGone || owner?.isStopping ? undefined : owner;
+  };
+
+  return {
+    follow(signal) {
+      const mustEnd =
+        isJob &&
+        task.isWanted &&
+        !isTerminal(task.status.state) &&
+        isRunning(task.container.observed) &&
+        hasLostOwner();
+      return mustEnd ? endTask(task, toFailure(task.status, ownerEnded), clock, signal) : undefined;
+    },
+    async prepare(config) {
+      for (; ; await task.wake.wait(task.waits)) {
+        const owner = currentOwner()?.task;
+        if (owner && owner.status.state >= TaskState.READY) return inNamespacesOf(owner.name, sidecar.options, config);
+      }
+    },
+    async guardStart(start, signal) {
+      const owner = currentOwner();
+      const needsHealth = sidecar.options.includes("healthy");
+      const isDue = owner && startOf(owner.task) !== undefined && (owner.isHealthy || !needsHealth);
+      const reason = isDue ? undefined : `waiting for ${sidecar.owner} to ${needsHealth ? "be healthy" : "start"}`;
+      if (reason && !waitReason && task.status.state === TaskState.STARTING)
+        task.announce({ message: startingText(reason) });
+      waitReason = reason;
+      if (!isDue) return task.wake.wait(signal);
+      const ownerStartedAt = startOf(owner.task);
+      if (ownerStartedAt !== task.memo.ownerStartedAt) task.note({ ownerStartedAt });
+      task.isJoining = true;
+      await start().finally(() => {
+        task.isJoining = false;
+        neighbours.changed(task);
+      });
+    },
+    mustStop: () => hasLostOwner() && "owner",
+    /** The kernel kills all processes in the PID namespace of an owner that ends, which is not their failure. */
+    async restartsAfter() {
+      const owner = neighbours.ownerOf(task)?.task;
+      if (isJob || !owner || !sidecar.options.includes("pid")) return false;
+      if (!hasLostOwner() && isRunning((await engine.inspect(owner.name, task.waits)) ?? { kind: "absent" }))
+        return false;
+      task.markInterrupted();
+      owner.container.invalidate();
+      owner.wake.notify();
+      return true;
+    },
+    whyNotRunning: () => waitReason,
+  };
+};
