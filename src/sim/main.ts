@@ -8,7 +8,7 @@ import { isMainThread } from "./host/threads.js";
 import { raftSimulator } from "./raft/main.js";
 
 const usage = `usage: npm run sim -- [raft] --seeds A..B [--jobs N] [--seconds S] [--stack]
-       npm run sim -- cluster --seeds A..B [--jobs N] [--seconds S] [--steps N] [--policies|--data] [--trace] [--stack]
+       npm run sim -- cluster --seeds A..B [--jobs N] [--seconds S] [--steps N] [--policies|--data|--groups] [--trace] [--stack]
        npm run sim -- cluster --plan JSON [--trace] [--stack]`;
 
 const simulator = terminal.args()[0] === "cluster" ? clusterSimulator : raftSimulator;
@@ -30,6 +30,7 @@ async function main(args: readonly string[]): Promise<void> {
   const switches = {
     hasPolicies: has("--policies"),
     hasData: has("--data"),
+    hasGroups: has("--groups"),
     isStackShown: has("--stack"),
     isTraced: has("--trace"),
   };

@@ -2,7 +2,7 @@
 // then becomes a test with a name.
 
 import { describe, expect, test } from "vitest";
-import { drawDataPlan, drawPlan, drawPolicyPlan, runPlan, Totals } from "../../src/sim/cluster/index.js";
+import { drawDataPlan, drawGroupPlan, drawPlan, drawPolicyPlan, runPlan, Totals } from "../../src/sim/cluster/index.js";
 import { drawSeeds } from "../support/seeds.js";
 
 const transcriptTail = 40;
@@ -26,6 +26,10 @@ describe("seeds", () => {
 
   test.each([1, 2, 3, 4, 5, 6, 7, 8])("all checks pass for seed %i with data", async (seed) => {
     expect((await runPlan(drawDataPlan(seed))).failure).toBeUndefined();
+  });
+
+  test.each([1, 2, 3, 4, 5, 6])("all checks pass for seed %i with a group", async (seed) => {
+    expect((await runPlan(drawGroupPlan(seed))).failure).toBeUndefined();
   });
 
   test("a task says why it waits while its home does not answer", async () => {

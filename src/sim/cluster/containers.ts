@@ -14,6 +14,9 @@ export interface SimContainer {
   readonly image: string;
   readonly taskId: string;
   readonly serviceName: string;
+  /** The label `skep.sidecar`. */
+  readonly sidecar?: string | undefined;
+  readonly networkMode?: string | undefined;
   readonly hasStarted: boolean;
   readonly isRunning: boolean;
   readonly isUnhealthy: boolean;
@@ -74,6 +77,8 @@ function containersOn(host: SimHost): readonly SimContainer[] {
         taskId,
         image: machine.config.Image,
         serviceName: labels["com.docker.swarm.service.name"] ?? "",
+        sidecar: labels["skep.sidecar"],
+        networkMode: machine.config.HostConfig.NetworkMode,
         hasStarted: machine.phase.kind !== "created",
         isRunning: machine.phase.kind === "running",
         isUnhealthy,

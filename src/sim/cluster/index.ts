@@ -8,7 +8,7 @@
  * run.ts turn a seed into a run, and checks/ contains the invariant checkers.
  */
 export { SimCluster, type SimClusterOptions } from "./cluster.js";
-export { drawDataPlan, drawPlan, drawPolicyPlan, type Plan } from "./plan.js";
+export { drawDataPlan, drawGroupPlan, drawPlan, drawPolicyPlan, type Plan } from "./plan.js";
 export { runPlan, type SeedResult } from "./run.js";
 export type { SimServiceOptions } from "./spec.js";
 export { Totals } from "./totals.js";

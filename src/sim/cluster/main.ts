@@ -2,7 +2,7 @@
 
 import type { Seeds, Simulator } from "../host/seeds.js";
 import { terminal } from "../host/terminal.js";
-import { drawDataPlan, drawPlan, drawPolicyPlan, type Plan } from "./plan.js";
+import { drawDataPlan, drawGroupPlan, drawPlan, drawPolicyPlan, type Plan } from "./plan.js";
 import { runPlan, type SeedResult } from "./run.js";
 import { shrink } from "./shrink.js";
 import { Totals } from "./totals.js";
@@ -18,7 +18,8 @@ export const clusterSimulator: Simulator<SeedResult> = {
   trace: async (seed, asked) => (await runPlan(planOf(seed, asked), true)).transcript.join("\n"),
 };
 
-function planOf(seed: number, { hasPolicies, hasData, steps }: Seeds): Plan {
+function planOf(seed: number, { hasPolicies, hasData, hasGroups, steps }: Seeds): Plan {
+  if (hasGroups) return drawGroupPlan(seed, steps);
   if (hasData) return drawDataPlan(seed, steps);
   return (hasPolicies ? drawPolicyPlan : drawPlan)(seed, steps);
 }

@@ -4,7 +4,7 @@
 import { drawMix, type Mix } from "../mix.js";
 import { SeededRandom } from "../random.js";
 import { faultNames } from "./faults/index.js";
-import { dataWorkNames, workNames } from "./workload.js";
+import { dataWorkNames, groupWorkNames, workNames } from "./workload.js";
 
 export interface Step {
   /** The time since the step before. */
@@ -128,6 +128,25 @@ export function drawDataPlan(seed: number, stepsWanted?: number): Plan {
     hasData: true,
     steps: [...firsts, ...others],
   };
+}
+
+/** Three or four nodes with one group of services (groups.ts). */
+export function drawGroupPlan(seed: number, stepsWanted?: number): Plan {
+  const random = new SeededRandom(seed).fork("groups");
+  const pauseMs = random.pick(policyPausesMs) ?? 400;
+  const faults = drawEnabledKinds(faultNames, random);
+  const steps = Array.from({ length: stepsWanted ?? 12 + random.int(12) }, (_, at): Step => {
+    const isWork = at < 3 || random.chance(dataWorkShare);
+    const what = (at < 3 ? undefined : drawWeighted(isWork ? groupWorkNames : faults, random)) ?? "add member";
+    return {
+      afterMs: random.int(pauseMs),
+      kind: isWork ? "user" : "fault",
+      what,
+      detail: random.uint32(),
+      lastsMs: drawLastsMs(random),
+    };
+  });
+  return { ...drawPlan(seed, 0), managers: 1, hosts: 2 + random.int(2), isForced: false, tickMs: 200, steps };
 }
 
 function drawSteps(random: SeededRandom, count: number, hasPolicies: boolean): readonly Step[] {

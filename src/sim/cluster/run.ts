@@ -13,6 +13,7 @@ import { checkReturn, restartDatabase } from "./data/settle.js";
 import { dataCpus } from "./data/workload.js";
 import { type EndFault, faultNamed } from "./faults/index.js";
 import { loseAllButOne } from "./forced.js";
+import { settleGroup } from "./groups.js";
 import { Model } from "./model.js";
 import { type Plan, type Step } from "./plan.js";
 import { policies } from "./policies/index.js";
@@ -185,6 +186,7 @@ class Run {
     }
     if (cluster.data) await checkReturn(cluster);
     await this.#makeSchedulable();
+    await settleGroup(cluster, this.#model);
     if (cluster.data) await restartDatabase(cluster, this.#model);
     if (this.#model.hasPolicies)
       for (const policy of Object.values(policies)) await policy.settle?.(cluster, this.#model);

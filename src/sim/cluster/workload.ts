@@ -6,6 +6,7 @@ import { NodeRole } from "../../gen/skep/v1/specs.js";
 import type { SeededRandom } from "../random.js";
 import type { SimCluster } from "./cluster.js";
 import { dataWorkload } from "./data/workload.js";
+import { groupWorkload } from "./groups.js";
 import type { SimHost } from "./host.js";
 import type { SimManager } from "./manager.js";
 import type { Model } from "./model.js";
@@ -59,8 +60,15 @@ export const dataWorkNames: readonly (readonly [name: string, weight: number])[]
   ["join", 0.5],
 ];
 
+export const groupWorkNames: readonly (readonly [name: string, weight: number])[] = [
+  ...Object.entries(groupWorkload).map(([name, [weight]]) => [name, weight] as const),
+  ["availability", 6],
+  ["label", 4],
+  ["move volume", 3],
+];
+
 export function workNamed(name: string): RequestGenerator | undefined {
-  return (workload[name] ?? policyWorkload[name] ?? dataWorkload[name])?.[1];
+  return (workload[name] ?? policyWorkload[name] ?? dataWorkload[name] ?? groupWorkload[name])?.[1];
 }
 
 function create(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {

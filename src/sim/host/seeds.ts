@@ -14,6 +14,7 @@ export interface Seeds {
   readonly steps: number | undefined;
   readonly hasPolicies: boolean;
   readonly hasData: boolean;
+  readonly hasGroups: boolean;
   readonly isTraced: boolean;
   readonly isStackShown: boolean;
 }

@@ -12,6 +12,7 @@ import { ConsensusCheck } from "./consensus.js";
 import { ContainersCheck } from "./containers.js";
 import { DetachCheck } from "./detach.js";
 import { backwardTransitions } from "./forward.js";
+import { splitPlacements, straySidecars } from "./groups.js";
 import { HealthyCheck } from "./healthy.js";
 import { homeViolations } from "./homes.js";
 import { stopsForFailedRevision } from "./last-good.js";
@@ -65,6 +66,7 @@ export class Checks {
       for (const what of foreignWrites(part, change)) this.add("one writer per field", `${what} (${change.id})`);
     }
     for (const what of misplacements(changes, view)) this.add("placement fits", what);
+    for (const what of splitPlacements(changes, view)) this.add("a group stays together", what);
     for (const what of brokenAffinities(changes, view)) this.add("hard affinity holds at placement", what);
     for (const what of homeViolations(part, changes, view)) this.add("no task starts away from its home unasked", what);
     for (const what of prematureStops(changes, view)) this.add("a short outage restarts nothing", what);
@@ -120,6 +122,7 @@ export class Checks {
     this.#visitors.check(containers, hosts, store);
     for (const what of this.#containers.check(containers)) this.add("one container per task", what);
     for (const what of this.#networks.check(containers, hosts)) this.add("addresses lead to one container", what);
+    for (const what of straySidecars(containers)) this.add("a sidecar has no other network", what);
     for (const what of this.#writers.check(hosts)) this.add("an only copy has one writer", what);
     if (!store || !isLed) {
       this.#surplus.reset();

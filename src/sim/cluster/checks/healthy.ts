@@ -6,6 +6,7 @@ import { NodeState, type Service, type Task, TaskState, UpdateState } from "../.
 import { NodeAvailability, UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import { deepEqual, isReady, replicasOf } from "../../../model/index.js";
 import { type RowChange, slotKeyOf, specOf, taskSpecOf, type View } from "../../../store/index.js";
+import { hasLostOwner, hasRefusedSidecar, hasWritingSidecar, stopsForGroup } from "./groups.js";
 import { hasOneWriter, isSwitching } from "./homes.js";
 import { satisfiesAll } from "./placement.js";
 
@@ -51,7 +52,7 @@ export class HealthyCheck {
     if (status?.canary) return `lost the old task ${first.id} while canaries wait`;
     const spec = specOf(view, service);
     const config = status?.state === UpdateState.ROLLBACK_STARTED ? spec.rollback : spec.update;
-    if (config?.order === UpdateOrder.START_FIRST && !hasOneWriter(first, view))
+    if (config?.order === UpdateOrder.START_FIRST && !hasOneWriter(first, view) && !hasWritingSidecar(first, view))
       return `lost task ${first.id} before its replacement ran`;
     const update = `${service.revision} ${millis(status?.startedAt)}`;
     const earlier = this.#filling.get(service.id);
@@ -96,6 +97,9 @@ function emptiedBy(change: RowChange, view: View): Task | undefined {
   if (service.imported?.isHeld || service.stoppedAt) return undefined;
   const node = view.table("node").get(row.nodeId);
   if (node?.status?.state !== NodeState.READY || node.spec?.availability === NodeAvailability.DRAIN) return undefined;
+  // A pod that lacks a sidecar, or that does not serve yet, has no healthy task to lose.
+  if (hasLostOwner(row, view) || stopsForGroup(row, view) || hasRefusedSidecar(row, view)) return undefined;
+  if (view.table("task").get(row.ownerTaskId ?? "")?.status?.state === TaskState.STARTING) return undefined;
   const specs = [taskSpecOf(view, row), specOf(view, service)];
   if (isSwitching(row, view) || specs.some((spec) => !satisfiesAll(spec, node))) return undefined;
   return slotOf(row, view).some(isHealthy) ? undefined : row;

@@ -4,6 +4,7 @@
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import { dataUserOf, type RowChange, slotKey, specOf, type View } from "../../../store/index.js";
+import { hasLostOwner } from "./groups.js";
 import { satisfiesAll } from "./placement.js";
 
 /** Tasks that were told to stop only because their node was silent; `view` includes the changes. */
@@ -19,6 +20,7 @@ export function prematureStops(changes: readonly RowChange[], view: View): reado
       isInOutage(previous, view) &&
       !hasOtherReason(task, view) &&
       !isReplaced(task, view) &&
+      !hasLostOwner(task, view) &&
       !isOnStaleCopy(task, view)
     )
       wrong.push(`task ${task.id} on node ${task.nodeId} was told to stop, and no replacement runs`);

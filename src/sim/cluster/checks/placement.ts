@@ -3,6 +3,7 @@
 import { type Node, NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { type RowChange, type TableName, taskSpecOf, type View } from "../../../store/index.js";
+import { completesGroup } from "./groups.js";
 import { homeOf, staysUntilMoved } from "./homes.js";
 
 /** The wrong placements among `changes`; `view` includes the changes. */
@@ -43,7 +44,8 @@ function problems(task: Task, view: View): readonly string[] {
   if (node.status?.suspended) wrong.push("it takes nothing new");
   const isPausedHome = node.spec?.availability === NodeAvailability.PAUSE && homeOf(task, view) === node.id;
   const isKept = staysUntilMoved(task, view);
-  if (node.spec?.availability !== NodeAvailability.ACTIVE && !isPausedHome && !isKept) wrong.push("it is not active");
+  if (node.spec?.availability !== NodeAvailability.ACTIVE && !isPausedHome && !isKept && !completesGroup(task, view))
+    wrong.push("it is not active");
   for (const kind of ["nanoCpus", "memoryBytes"] as const) {
     const used = tasksOnNode.reduce((sum, each) => sum + reservedResources(taskSpecOf(view, each), kind), 0);
     const isAsked = reservedResources(spec, kind) > 0;

@@ -3,6 +3,7 @@
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import { type RowChange, specOf, type View } from "../../../store/index.js";
+import { hasLostOwner } from "./groups.js";
 import { satisfiesAll } from "./placement.js";
 
 /** Running tasks that were told to stop without a reason; `view` includes the changes. */
@@ -33,7 +34,7 @@ function isStop(change: RowChange): change is Stop {
 function hasReason(task: Task, stopped: readonly Task[], view: View): boolean {
   const service = view.table("service").get(task.serviceId);
   const node = view.table("node").get(task.nodeId);
-  if (!service) return true;
+  if (!service || hasLostOwner(task, view)) return true;
   // The canary is one too many, or its node has been away.
   if (task.isCanary) return true;
   if (service.imported?.isHeld || service.stoppedAt) return true;

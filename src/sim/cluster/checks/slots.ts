@@ -60,7 +60,8 @@ export class SlotsCheck {
         this.#writtenOff.add(taskId);
         continue;
       }
-      const key = slotOf(task, view);
+      // Each task of an owner has its own sidecars.
+      const key = `${slotOf(task, view)}${task.ownerTaskId ? ` beside ${task.ownerTaskId}` : ""}`;
       append(slots, key, task);
       if (isOfPresentRun(task, view)) jobs.set(task.serviceId, (jobs.get(task.serviceId) ?? 0) + 1);
     }
