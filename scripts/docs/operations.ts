@@ -143,7 +143,14 @@ export interface Operations {
   };
   /** Lists the `skep.` labels that the leader supports. */
   "GET /labels": {
-    answer: { Name: string; On: "service" | "container"; Values: string; Default: string; Help: string }[];
+    answer: {
+      Name: string;
+      On: "service" | "container";
+      Values: string;
+      Default: string;
+      Help: string;
+      NeedsUpgrade?: true;
+    }[];
   };
 
   /** Shows the caller's name and permissions. */

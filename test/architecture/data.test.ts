@@ -11,6 +11,7 @@ const others: Readonly<Record<string, string>> = {
   "model/volumes/uses.ts": "the definition",
   "model/volumes/data.ts": "merges the uses of one volume, which dataUsesOf has found",
   "compose/convert/pre-start.ts": "a warning about a Compose file, which has no stored spec yet",
+  "compose/convert/groups.ts": "the groups of a Compose file, which has no stored spec yet",
   "model/volumes/unnamed.ts": "the volume that can take the files of an anonymous volume",
   "worker/container/role-socket.ts": "the container's root file system",
   "manager/control/previews/rules.ts": "a preview may write no path of a host, also one that holds no data",

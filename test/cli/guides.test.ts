@@ -22,6 +22,7 @@ const guides = [
   "scaling#autoscaling",
   "secrets",
   "services",
+  "sidecars",
   "stacks",
   "stacks#releases-and-rollbacks",
   "storage",

@@ -1,7 +1,9 @@
 // `depends_on`: the order in which the services of a stack start.
 import { quoted, suggestion } from "../messages.js";
+import { volumeSourceOf } from "./mounts.js";
 import { serviceNameOf } from "./names.js";
 import type { Scope } from "./scope.js";
+import { sharingOf } from "./sharing.js";
 import type { Value } from "./value.js";
 
 export interface Dependency {
@@ -11,6 +13,8 @@ export interface Dependency {
   readonly isRequired: boolean;
   /** Whether new tasks of the dependency also replace the tasks of the dependent service. */
   readonly restarts: boolean;
+  /** The dependent service is its sidecar, which waits on the node. The owner may not get ready without it. */
+  readonly isOwner?: boolean;
 }
 
 /**
@@ -45,7 +49,19 @@ export function startOrder(scope: Scope): ReadonlyMap<string, readonly Dependenc
       else entry.ignore(instead, "no waiting");
       return entry.accept() ?? [];
     });
-    order.set(key, dependencies);
+    const service = scope.root.at("services").at(key);
+    // `container:NAME` implies no entry in `depends_on`.
+    const owners = sharingOf(service, scope)?.named ?? [];
+    const sources = service.at("volumes_from").items.flatMap((line) => volumeSourceOf(line, scope)?.key ?? []);
+    const all = new Map(dependencies.map((each) => [each.service, each]));
+    for (const other of [...owners, ...sources].filter((each) => services.has(each) && !chain.includes(each))) {
+      visit(other, chain);
+      const name = serviceNameOf(other, scope);
+      const started = { service: name, condition: "service_started", isRequired: true, restarts: false } as const;
+      const isOwner = owners.includes(other) && all.get(name)?.condition !== "service_completed_successfully";
+      all.set(name, isOwner ? { ...started, isOwner } : (all.get(name) ?? started));
+    }
+    order.set(key, [...all.values()]);
   };
   for (const key of services.keys()) visit(key, []);
   return order;

@@ -3,6 +3,7 @@ import { decodeLeniently, definedFields } from "../../base/index.js";
 import type { DeviceRequest, HostAccess } from "../../docker/index.js";
 import { resolvePath } from "../paths.js";
 import type { Scope } from "./scope.js";
+import { namesAnother } from "./sharing.js";
 import { type Value } from "./value.js";
 
 export async function convertHostAccess(service: Value, scope: Scope): Promise<HostAccess> {
@@ -47,9 +48,7 @@ function convertDeviceRequest(request: Value, implied: readonly string[]): Devic
 }
 
 function convertNamespace(mode: Value): string | undefined {
-  return /^(service|container):/.test(mode.text ?? "")
-    ? mode.ignore("tasks cannot share this namespace with another container")
-    : mode.text;
+  return namesAnother(mode) ? undefined : mode.text;
 }
 
 const noNewPrivileges = /^no-new-privileges(?:[:=](true|false|[tf10]))?$/i;

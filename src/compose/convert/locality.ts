@@ -1,6 +1,6 @@
 // Warns where a file assumes one host. A service with constraints gets no warning, because its author chose its nodes.
 import type { Mount, ServiceSpec } from "../../docker/index.js";
-import { dataLabel, dataWriters } from "../../model/index.js";
+import { dataLabel, dataWriters, sidecarLabel } from "../../model/index.js";
 import { resolvePath } from "../paths.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
@@ -10,7 +10,8 @@ export function warnOfLocalData(services: ReadonlyMap<string, { readonly spec: S
   const users = new Map<string | undefined, Set<string>>();
   for (const [key, { spec }] of services) {
     const { Placement, ContainerSpec } = spec.TaskTemplate;
-    if (Placement?.Constraints?.length) continue;
+    // A sidecar always runs on its owner's node.
+    if (Placement?.Constraints?.length || ContainerSpec?.Labels?.[sidecarLabel.name]) continue;
     const mounts = ContainerSpec?.Mounts ?? [];
     for (const { Source } of mounts.filter(isLocalVolume)) users.set(Source, (users.get(Source) ?? new Set()).add(key));
   }

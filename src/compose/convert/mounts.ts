@@ -4,6 +4,7 @@ import type { Mount, MountType, VolumeOptions } from "../../docker/index.js";
 import { checkDepth } from "../budget.js";
 import { quoted } from "../messages.js";
 import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
+import { serviceWithContainerName } from "./sharing.js";
 import { definedFieldsIfAny, type Value } from "./value.js";
 
 export function convertMounts(service: Value, scope: Scope): readonly Mount[] {
@@ -102,22 +103,27 @@ function convertTmpfs(line: Value): Mount {
 
 function volumesFromMounts(service: Value, scope: Scope, seen: Set<Value>): readonly Mount[] {
   return service.at("volumes_from").items.flatMap((line) => {
-    const [key = "", access] = (line.text ?? "").split(":");
-    if (key === "container")
-      return line.ignore("a task cannot use the mounts of another container. List the volumes explicitly") ?? [];
+    const { key, isReadOnly } = volumeSourceOf(line, scope) ?? {};
+    if (key === undefined) return [];
     const sourceService = scope.root.definition("service", key, line);
     if (seen.has(sourceService)) return [];
     checkDepth(line.place, seen.add(sourceService).size);
-    line.warn(
-      `the service gets the named volumes and bind mounts of ${key}. Tasks share their data only when they run on the same node`,
-      "volumes_from",
-    );
     const inherited = [
       ...volumesFromMounts(sourceService, scope, seen),
       ...sourceService.at("volumes").items.map((each) => convertMount(each, scope)),
     ];
-    return inherited
-      .filter(({ Source }) => Source)
-      .map((mount) => (access === "ro" ? { ...mount, ReadOnly: true } : mount));
+    return inherited.filter(({ Source }) => Source).map((mount) => (isReadOnly ? { ...mount, ReadOnly: true } : mount));
   });
+}
+
+/** Reads `SERVICE[:ro]` or `container:NAME[:ro]`. */
+export function volumeSourceOf(
+  line: Value,
+  scope: Scope,
+): { readonly key: string; readonly isReadOnly: boolean } | undefined {
+  const [first = "", ...rest] = (line.text ?? "").split(":");
+  const key = first === "container" ? serviceWithContainerName(rest.shift() ?? "", scope) : first;
+  if (key === undefined)
+    return line.ignore("no service of this stack has that container_name. List the volumes explicitly");
+  return { key, isReadOnly: rest[0] === "ro" };
 }

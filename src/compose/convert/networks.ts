@@ -7,6 +7,7 @@ import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import { auxiliaryAddresses, convertFixedAddress } from "./fixed-addresses.js";
 import { dnsLabel, networkNameOf } from "./names.js";
 import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
+import { namesAnother } from "./sharing.js";
 import { definedFieldsIfAny, sortedBy, type Value } from "./value.js";
 
 export interface StackNetwork {
@@ -106,7 +107,7 @@ export function mustLeaveBridge({ root }: Scope): boolean {
   const networks = child(root.tree, "networks");
   return entriesOf(services).some(([, service]) => {
     if (!itemsOf(child(service, "ports")).some((port) => textAt(port, "mode") === "ingress")) return false;
-    const peer = child(service, "networks") ? undefined : sharedWith(textAt(service, "network_mode"));
+    const peer = sharedWith(textAt(service, "network_mode"));
     const owner = peer === undefined ? service : child(services, peer);
     const joined = entriesOf(child(owner, "networks")).map(([key]) => textAt(child(networks, key), "name"));
     return joined.length > 0 ? joined.includes("bridge") : isBridgeMode(textAt(owner, "network_mode"));
@@ -127,12 +128,12 @@ export function convertAttachments(
   joining: AttachmentOptions,
   scope: Scope,
 ): readonly NetworkAttachmentConfig[] {
-  const peer = networkModePeer(service, scope);
-  const owner = peer ?? service;
-  const attachments = requestedAttachments(owner, { ...joining, isPeer: peer !== undefined }, scope);
+  // A sidecar gets no network of its own, even from a manager or a node that ignores its label.
+  if (namesAnother(service.at("network_mode"))) return [{ Target: "none" }];
+  const attachments = requestedAttachments(service, joining, scope);
   const others = attachments.filter(({ Target }) => Target !== "bridge");
   if (!joining.leavesBridge || others.length === attachments.length) return attachments;
-  const cause = owner.at("networks").exists ? owner.at("networks") : owner.at("network_mode");
+  const cause = service.at("networks").exists ? service.at("networks") : service.at("network_mode");
   const reason = "published ports cannot reach the default bridge network, so the service";
   const remedy = "To stay on the bridge, publish with mode: host";
   const fallback = scope.root.at("networks").at("default");
@@ -147,36 +148,23 @@ export function convertAttachments(
 
 function requestedAttachments(
   owner: Value,
-  { names, isPeer }: AttachmentOptions & { readonly isPeer: boolean },
+  { names }: AttachmentOptions,
   scope: Scope,
 ): readonly NetworkAttachmentConfig[] {
   const mode = owner.at("network_mode");
   const joined = owner.at("networks").entries;
   if (joined.length > 0) mode.ignore("the key networks takes precedence");
-  else if (/^(service|container):/.test(mode.text ?? ""))
-    mode.ignore("a task cannot share the network of another container. It uses the default bridge network of its node");
   else return [{ Target: isBridgeMode(mode.text) ? "bridge" : dnsLabel(mode.text ?? "") }];
   const attachments = joined.map(([key, options]) => {
     const network = scope.root.definition("network", key, options);
     scope.used.add(network);
     const Target = networkNameOf(network);
     if (engineNetworks.includes(Target)) return { Target };
-    const Aliases = [...(isPeer ? [] : (options.at("aliases").texts ?? [])), ...names];
-    const IPv4Address = isPeer ? undefined : convertFixedAddress(options.at("ipv4_address"), owner, network, scope);
+    const Aliases = [...(options.at("aliases").texts ?? []), ...names];
+    const IPv4Address = convertFixedAddress(options.at("ipv4_address"), owner, network, scope);
     return { Target, Aliases, ...definedFields({ IPv4Address, DriverOpts: options.at("driver_opts").record }) };
   });
   return sortedBy(attachments, ({ Target }) => Target);
-}
-
-function networkModePeer(service: Value, { root }: Scope): Value | undefined {
-  const mode = service.at("network_mode");
-  const key = sharedWith(mode.text);
-  if (key === undefined || child(service.tree, "networks")) return undefined;
-  mode.warn(
-    `tasks cannot share a network namespace. The service joins the networks of ${key}, but localhost and the routes of ${key} are not shared`,
-    "shared network",
-  );
-  return root.definition("service", key, mode);
 }
 
 /** For each service: its key, its `container_name`, and the aliases that `links` give it. */

@@ -3,7 +3,7 @@
 
 import { definedFields } from "../../base/index.js";
 import { type ContainerSpec, type Labels, type ServiceSpec, stackImageLabel, stackLabel } from "../../docker/index.js";
-import { preStartOfLabel } from "../../model/index.js";
+import { preStartOfLabel, sharingLabelsIn } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { scalarText } from "../tree.js";
 import type { Dependency } from "./dependencies.js";
@@ -68,7 +68,10 @@ function jobSpec(Name: string, step: Value, service: ServiceSpec, scope: Scope):
   if (perReplica.flag) perReplica.ignore("the step runs once for the whole service");
   const { Resources, Placement, Networks, LogDriver } = TaskTemplate;
   const own = { [stackLabel]: scope.name };
-  const container = stepContainer(step, TaskTemplate.ContainerSpec ?? {}, own);
+  const container = stepContainer(step, TaskTemplate.ContainerSpec ?? {}, {
+    ...own,
+    ...sharingLabelsIn(TaskTemplate.ContainerSpec?.Labels ?? {}),
+  });
   const inherited = Object.entries(Labels ?? {}).filter(([name]) => mountLabels.includes(name));
   const link = Name.replace(/-pre-start-\d+$/, "") === owner ? {} : { [preStartOfLabel]: owner };
   return {

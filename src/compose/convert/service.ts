@@ -17,6 +17,7 @@ import { convertPorts, type TakenPorts } from "./ports.js";
 import type { PullPolicy } from "./pull-policy.js";
 import { convertResources } from "./resources.js";
 import { type Scope, stackLabels } from "./scope.js";
+import { namesAnother } from "./sharing.js";
 import { checkTemplates } from "./templates.js";
 import { definedFieldsIfAny, type Value } from "./value.js";
 
@@ -30,6 +31,8 @@ export interface StackService {
   readonly pullPolicy?: PullPolicy | undefined;
   /** A spec with the build of its tag that the service gets, in place of the one that it runs. */
   readonly currentBuild?: ServiceSpec;
+  /** Whether the file itself has the label `skep.group`. */
+  readonly asksForGroup?: boolean;
   /** Set when a build has decided the image, so that no registry is asked. */
   readonly isPinned?: boolean;
   /** Only for the job of a `pre_start` step: the service that waits for it. */
@@ -55,7 +58,8 @@ export async function convertService(key: string, role: Role, scope: Scope): Pro
   const Mode = convertMode(service, role);
   const isJob = Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
   const Networks = convertAttachments(service, role, scope);
-  const portless = Networks.find(({ Target }) => Target === "host" || Target === "none");
+  const portless =
+    !namesAnother(service.at("network_mode")) && Networks.find(({ Target }) => Target === "host" || Target === "none");
   // Loading has applied the profiles.
   service.at("profiles");
   const Name = serviceNameOf(key, scope);

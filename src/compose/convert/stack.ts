@@ -1,6 +1,6 @@
 // Turns a merged Compose file into the objects of a swarm, in Docker's JSON.
 
-import { TemplateChecker } from "../../model/index.js";
+import { placementGroup, TemplateChecker } from "../../model/index.js";
 import type { Project } from "../load.js";
 import { mergedPlaceText, Warnings } from "../messages.js";
 import { normalize } from "../read/normalize.js";
@@ -9,6 +9,7 @@ import { child, mapping, withDefaults, withKeys } from "../tree.js";
 import { convertBuilds, type StackBuild } from "./build.js";
 import { withComposeDefaults } from "./defaults.js";
 import { stackServicesMax, startOrder } from "./dependencies.js";
+import { withGroups } from "./groups.js";
 import { projectFoldersOf, warnOfLocalData } from "./locality.js";
 import { serviceNameOf } from "./names.js";
 import { convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames } from "./networks.js";
@@ -19,6 +20,7 @@ import { projectPathsOf } from "./project-paths.js";
 import { convertPullPolicy } from "./pull-policy.js";
 import type { Defaults, Scope } from "./scope.js";
 import { convertService, type StackService } from "./service.js";
+import { withSidecars } from "./sidecars.js";
 import { withLiteralBraces } from "./templates.js";
 import { unsupportedKeys } from "./unsupported.js";
 import { Value } from "./value.js";
@@ -92,7 +94,7 @@ export async function convertStack(
     name,
     networks,
     payloads,
-    services: defaults === "compose" ? withComposeDefaults(all) : all,
+    services: withGroups(defaults === "compose" ? withComposeDefaults(all) : all, projectFoldersOf(scope)),
     defaults,
     selinuxWarnings: scope.selinuxWarnings.all,
     unsupported: unsupportedKeys(root),
@@ -142,9 +144,10 @@ async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackS
       name,
       origin: mergedPlaceText(service.place),
       pullPolicy: convertPullPolicy(service),
+      ...(service.at("deploy").at("labels").at(placementGroup.name).exists && { asksForGroup: true }),
       spec: await convertService(key, role, scope),
       dependencies,
     });
   }
-  return services;
+  return withSidecars(services, names, scope);
 }

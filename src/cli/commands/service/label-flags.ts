@@ -34,12 +34,21 @@ export async function requireKnownLabels(client: Client, spec: ServiceSpec, befo
     return level > 2 && textIn(spec) !== undefined && textIn(spec) !== textIn(before);
   });
   if (added.length === 0) return;
-  const known = await client.get<readonly { readonly Name: string }[]>("/skep/v1/labels").catch((error: unknown) => {
+  const known = await knownLabels(client);
+  const unknown = added.find(({ name }) => !known.some(({ Name }) => Name === name));
+  if (unknown) throw new CliError(`the label ${unknown.name} needs a newer Skep on every manager`);
+}
+
+interface KnownLabel {
+  readonly Name: string;
+  readonly NeedsUpgrade?: boolean;
+}
+
+export function knownLabels(client: Client): Promise<readonly KnownLabel[]> {
+  return client.get<readonly KnownLabel[]>("/skep/v1/labels").catch((error: unknown) => {
     if (!hasCode(error, "unknown-route")) throw error;
     return [];
   });
-  const unknown = added.find(({ name }) => !known.some(({ Name }) => Name === name));
-  if (unknown) throw new CliError(`the label ${unknown.name} needs a newer Skep on every manager`);
 }
 
 /** The labels of the service or of its container after these flags. An empty value removes the label. */

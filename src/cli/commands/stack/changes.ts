@@ -3,6 +3,7 @@
 
 import type { StackService, Takeover } from "../../../compose/index.js";
 import type { Convergence, Plan, Service, ServiceSpec } from "../../../docker/index.js";
+import { sidecarLabel } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, DaemonError } from "../../errors.js";
@@ -15,6 +16,7 @@ import { requireKnownLabels } from "../service/label-flags.js";
 import { requireSameDefaults } from "./defaults.js";
 import type { ReadStack } from "./files.js";
 import { validateData, withFoldersJoined } from "./folders.js";
+import { withUsableGroups } from "./groups.js";
 import { Images } from "./image-choice.js";
 import { byName, listStackObjects, objectName } from "./members.js";
 import type { PlannedMount } from "./mounts/describe.js";
@@ -129,7 +131,7 @@ export async function stackChanges(
     },
     parts,
   );
-  const withCopies = await files.withCopies(stack);
+  const withCopies = await files.withCopies(await withUsableGroups(stack, client));
   const covered = members.filter((service) => !flags.spares?.(service));
   const prunesAll = flags.prune === true && covered.length === members.length;
   const validate = () => validateData(withCopies, members, prunesAll, parts);
@@ -259,7 +261,9 @@ async function planServiceChange(candidate: Candidate, facts: StackFacts): Promi
     const causes = facts.unsentFiles.get(candidate.name)?.map((path) => `the deploy sends ${path}`) ?? [];
     return { ...change, action: "create", causes, plan: await ask({ Spec: dryRun }) };
   }
-  if (isJob(present.Spec) !== isJob(spec)) {
+  // A sidecar takes its owner's mode.
+  const isSidecar = spec.TaskTemplate.ContainerSpec?.Labels?.[sidecarLabel.name] !== undefined;
+  if (isJob(present.Spec) !== isJob(spec) || (isSidecar && !present.Spec.Mode.Global !== !spec.Mode.Global)) {
     await withErrorOrigin(candidate, requireRightToRemove(present, facts.client));
     // The old service still has the name and the ports.
     const Name = `${candidate.name.slice(0, trialNameLength)}-trial`;

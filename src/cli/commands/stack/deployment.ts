@@ -198,6 +198,7 @@ export class Deployment<Change extends DeployedChange> {
     if (action === "keep" && !present?.Stopped && !isIdle) return [];
     return dependencies.flatMap((dependency) => {
       const other = this.#members.get(dependency.service);
+      if (dependency.isOwner) return other && !other.sent && gate === "closed" ? [dependency.service] : [];
       return other && dependencyGate(dependency, other.convergence) === gate ? [dependency.service] : [];
     });
   }

@@ -2,6 +2,7 @@
 
 import type { ContainerSpec, Mount, PayloadKind, PortConfig, ServiceSpec } from "../../../docker/index.js";
 import { isPlatform } from "../../../model/index.js";
+import { keepExpectedMembers } from "./groups.js";
 
 /** A file describes the whole service. In an older version of the API, an update would keep the settings of swap. */
 export const wholeSpecPrefix = "/v1.52";
@@ -91,7 +92,9 @@ export function keepEquivalentValues(spec: ServiceSpec, present: ServiceSpec, is
     const { CreateMountpoint: _, ...options } = mount.BindOptions;
     return { ...mount, BindOptions: Object.keys(options).length === 0 ? null : options };
   });
-  const kept = withTemplate(withContainer(spec, { Mounts }), { ForceUpdate: present.TaskTemplate.ForceUpdate });
+  const kept = withTemplate(withContainer(isRunning ? keepExpectedMembers(spec, present) : spec, { Mounts }), {
+    ForceUpdate: present.TaskTemplate.ForceUpdate,
+  });
   // Docker and earlier releases also store `unknown/unknown`.
   const { Placement } = spec.TaskTemplate;
   const Platforms = present.TaskTemplate.Placement?.Platforms;

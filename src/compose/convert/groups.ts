@@ -1,0 +1,164 @@
+// Finds the services that must run on one node because they share local data, and gives them a group.
+import { getOrInsert, groupBy } from "../../base/index.js";
+import { decodeService, type Mount, parseJson, Reader, type ServiceSpec, toJson } from "../../docker/index.js";
+import {
+  allowancesOf,
+  dataLabel,
+  type ExpectedMember,
+  expectedMembersLabel,
+  expectedMembersMax,
+  holdsData,
+  isLocalVolume,
+  noGroup,
+  placementGroup,
+  sidecarLabel,
+  volumesFrom,
+} from "../../model/index.js";
+import type { StackService } from "./service.js";
+
+/** `projectFolders`: the sources of the bind mounts that belong to the project. */
+export function withGroups(
+  services: readonly StackService[],
+  projectFolders: ReadonlyMap<string, string>,
+): readonly StackService[] {
+  const byName = new Map(services.map((service) => [service.name, service]));
+  /** A sidecar goes with its owner, and a `pre_start` step with its service. */
+  const leaderOf = (service: StackService): StackService => {
+    const chain = new Set([service]);
+    for (const each of chain) chain.add(byName.get(each.precedes?.service ?? ownerOf(each) ?? "") ?? each);
+    return [...chain].at(-1) ?? service;
+  };
+  const eligible = services.filter((service) => mayJoin(leaderOf(service).spec));
+  const ties = [
+    ...usersOfSharedData(eligible, projectFolders),
+    ...eligible.map((service) => [service, ...sourcesOf(service).flatMap((name) => byName.get(name) ?? [])]),
+  ];
+  const names = groupNames(ties.map((tied) => tied.map(leaderOf).filter(({ spec }) => mayJoin(spec))));
+  const groupOf = (service: StackService): string | undefined => {
+    const leader = leaderOf(service);
+    const name = labelOf(leader) ?? names.get(leader);
+    return hasOneTask(leader.spec) && name !== noGroup ? name : undefined;
+  };
+  const members = groupBy(services, (service) => groupOf(service) ?? leaderOf(service));
+  const needs = new Map<StackService, ExpectedMember | undefined>();
+  return services.map((service) => {
+    if (ownerOf(service) !== undefined) return service;
+    const name = groupOf(service);
+    const expected = (name === undefined && service.precedes ? [] : (members.get(name ?? service) ?? []))
+      .flatMap((other) =>
+        other === service || other.precedes ? [] : (getOrInsert(needs, other, () => needsOf(other)) ?? []),
+      )
+      .slice(0, expectedMembersMax);
+    const Labels = {
+      ...service.spec.Labels,
+      ...(name !== undefined && { [placementGroup.name]: name }),
+      ...(expected.length > 0 && { [expectedMembersLabel]: JSON.stringify(expected) }),
+    };
+    return { ...service, spec: { ...service.spec, Labels } };
+  });
+}
+
+export function hasOneTask({ Mode: { Replicated, ReplicatedJob }, Labels }: ServiceSpec): boolean {
+  if (!(Replicated ?? ReplicatedJob) || Object.keys(Labels ?? {}).some((name) => name.startsWith("skep.autoscale")))
+    return false;
+  return (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1) <= 1;
+}
+
+export function isJob({ Mode }: ServiceSpec): boolean {
+  return Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
+}
+
+function mayJoin(spec: ServiceSpec): boolean {
+  return hasOneTask(spec) && spec.Labels?.[placementGroup.name] !== noGroup && spec.Labels?.[dataLabel] !== "prefer";
+}
+
+/**
+ * The services that mount each volume or directory that one of them writes.
+ *
+ * A directory or an external volume may exist on several nodes, as on NFS, so different constraints keep their users
+ * apart. Outside the project it counts only if a user also shares something else with other services. Otherwise its home
+ * brings the users together, if it turns out to be local.
+ */
+function usersOfSharedData(
+  services: readonly StackService[],
+  projectFolders: ReadonlyMap<string, string>,
+): readonly (readonly StackService[])[] {
+  const uses = services.flatMap((service) =>
+    (service.precedes ? [] : mountsOf(service).filter(mayBeLocal)).map((mount) => ({ service, mount })),
+  );
+  const shared = [...groupBy(uses, ({ mount }) => mount.Source ?? "")]
+    .filter(([, list]) => list.some(({ mount }) => !mount.ReadOnly))
+    .map(([source, list]) => ({
+      source,
+      isOwnVolume: list.some(({ mount }) => mount.VolumeOptions?.Labels !== undefined),
+      users: new Set(list.map(({ service }) => service)),
+    }))
+    .filter(({ users }) => users.size > 1);
+  const overlaps = (a: ReadonlySet<StackService>, b: ReadonlySet<StackService>): boolean =>
+    [...a].some((each) => b.has(each)) && [...a].some((each) => !b.has(each)) && [...b].some((each) => !a.has(each));
+  return shared
+    .filter(({ source, isOwnVolume, users }) => {
+      if (isOwnVolume) return true;
+      const constraints = new Set(
+        [...users].flatMap(({ spec }) => spec.TaskTemplate.Placement?.Constraints?.join() || []),
+      );
+      return (
+        constraints.size <= 1 && (projectFolders.has(source) || shared.some((other) => overlaps(users, other.users)))
+      );
+    })
+    .map(({ users }) => [...users]);
+}
+
+function mayBeLocal({ Type, Source = "", VolumeOptions }: Mount): boolean {
+  const { Name = "", Options } = VolumeOptions?.DriverConfig ?? {};
+  return (
+    (Type === "bind" || Type === "volume") &&
+    holdsData(Source) &&
+    !Source.includes("{{") &&
+    isLocalVolume(Name, Options ?? {})
+  );
+}
+
+/** Merges the ties. A group takes the label that one of its members has, or else the name of its first member. */
+function groupNames(ties: readonly (readonly StackService[])[]): ReadonlyMap<StackService, string | undefined> {
+  const sets = new Map<StackService, ReadonlySet<StackService>>();
+  for (const tied of ties) {
+    const merged = new Set([...new Set(tied.map((each) => sets.get(each) ?? [each]))].flatMap((set) => [...set]));
+    if (merged.size > 1) for (const each of merged) sets.set(each, merged);
+  }
+  return new Map(
+    [...new Set(sets.values())].flatMap((set) => {
+      const members = [...set];
+      const name = members.map(labelOf).find(Boolean) ?? members.map((each) => each.name).sort()[0];
+      return members.map((each) => [each, name] as const);
+    }),
+  );
+}
+
+/** Undefined: any node suits the service. */
+function needsOf(service: StackService): ExpectedMember | undefined {
+  const { Placement, Resources, ContainerSpec } = service.spec.TaskTemplate;
+  const { NanoCPUs: cpus = 0, MemoryBytes: memory = 0 } =
+    (isJob(service.spec) ? undefined : Resources?.Reservations) ?? {};
+  const constraints = Placement?.Constraints ?? [];
+  const access = { TaskTemplate: { ContainerSpec: { HostAccess: ContainerSpec?.HostAccess } } };
+  const allowances = allowancesOf(decodeService(Reader.of(parseJson(toJson(access)), "Spec")));
+  const isSidecar = ownerOf(service) !== undefined || sourcesOf(service).length > 0;
+  const hasNeeds = isSidecar || cpus + memory + constraints.length + allowances.length > 0;
+  return hasNeeds ? { name: service.name, isSidecar, cpus, memory, constraints, allowances } : undefined;
+}
+
+const labelOf = ({ spec }: StackService): string | undefined => spec.Labels?.[placementGroup.name];
+const mountsOf = ({ spec }: StackService): readonly Mount[] => spec.TaskTemplate.ContainerSpec?.Mounts ?? [];
+
+function ownerOf({ spec }: StackService): string | undefined {
+  return sidecarLabel.parse(spec.TaskTemplate.ContainerSpec?.Labels?.[sidecarLabel.name] ?? "")?.owner;
+}
+
+function sourcesOf({ spec }: StackService): readonly string[] {
+  return (
+    volumesFrom
+      .parse(spec.TaskTemplate.ContainerSpec?.Labels?.[volumesFrom.name] ?? "")
+      ?.map(({ service }) => service) ?? []
+  );
+}
