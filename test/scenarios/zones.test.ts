@@ -87,6 +87,25 @@ test("a database that is created last joins its stack", async () => {
   expect(cluster.spread("db")).toEqual({ w1: 1 });
 });
 
+test("a volume on the distant node does not attract the stack", async () => {
+  const { cluster, user, run } = await shop();
+  await run(user.create(inShop("cache", { volume: "cache", constraints: ["node.hostname==w2"] })));
+  await run(user.force("web"));
+  expect(cluster.spread("web")).toEqual({ w1: 1 });
+});
+
+test("all tasks of an autoscaled service run near the data", async () => {
+  const labels = {
+    "skep.autoscale.min": "3",
+    "skep.autoscale.max": "5",
+    "skep.autoscale.prometheus": "http://prometheus",
+    "skep.autoscale.query": "web",
+    "skep.autoscale.target": "10",
+  };
+  const { cluster } = await shop({ replicas: 3, labels });
+  expect(cluster.spread("web")).toEqual({ w1: 3 });
+});
+
 test.each<[string, Options]>([
   ["a constraint", { constraints: ["node.hostname==w2"] }],
   ["a preferred anti-affinity", { labels: { "skep.anti-affinity.preferred": "/db" } }],

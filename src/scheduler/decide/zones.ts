@@ -1,9 +1,17 @@
 // Finds the zones in which a service needs a task in order to be near its stack's data.
 
-import { groupBy } from "../../base/index.js";
-import { NodeState, type Service } from "../../gen/skep/v1/objects.js";
+import { groupBy, millis } from "../../base/index.js";
+import { type Node, NodeState, type Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
-import { createdAtMs, hasLocalMounts, isWanted, replicasOf, stackOf, zoneOf } from "../../model/index.js";
+import {
+  autoscalingOf,
+  createdAtMs,
+  hasLocalMounts,
+  isWanted,
+  replicasOf,
+  stackOf,
+  zoneOf,
+} from "../../model/index.js";
 import { boundVolumesOf, slotKeyOf, specOf, type View } from "../../store/index.js";
 import { homesOf } from "../affinity/census.js";
 import type { PlacementRequest } from "./needs.js";
@@ -31,9 +39,9 @@ export class StackZones {
     this.#hasSeveralZones = undefined;
   }
 
-  /** The zones with the data of the other services in the stack. */
+  /** The zone with the data of the other services in the stack, if they have any. */
   withData(request: PlacementRequest): ReadonlySet<string> {
-    return new Set(this.#siblingsOf(request).flatMap((service) => homeZonesOf(this.#view, service)));
+    return mainZoneOf(this.#view, this.#siblingsOf(request));
   }
 
   /**
@@ -45,6 +53,9 @@ export class StackZones {
     if (siblings.length === 0) return none;
     const withData = this.withData(request);
     const zones = withData.size > 0 ? withData : this.#withMostOf(siblings);
+    // A distant task would take no load from the near ones, so the autoscaler would add it in vain.
+    const service = this.#view.table("service").get(request.serviceId);
+    if (service && autoscalingOf(specOf(this.#view, service))) return zones;
     const stays = (each: Occupant): boolean => each.serviceId === request.serviceId && this.#stays(each);
     const hasTask = (info: NodeInfo): boolean =>
       zones.has(zoneOf(info.node)) && [...info.occupants.values()].some(stays);
@@ -97,12 +108,20 @@ export function dataZonesOf(view: View, service: Service): ReadonlySet<string> {
   const stack = stackOf(specOf(view, service));
   if (stack === undefined) return none;
   const isSibling = (each: Service): boolean => each.id !== service.id && stackOf(specOf(view, each)) === stack;
-  return new Set([...view.table("service").all()].filter(isSibling).flatMap((each) => homeZonesOf(view, each)));
+  return mainZoneOf(view, [...view.table("service").all()].filter(isSibling));
 }
 
-function homeZonesOf(view: View, service: Service): readonly string[] {
+/** The zone in which most of the services have data. In a tie, a node that joined later does not attract tasks. */
+function mainZoneOf(view: View, services: readonly Service[]): ReadonlySet<string> {
+  const homes = services.flatMap((service) => [...new Set(homeNodesOf(view, service))]);
+  homes.sort((a, b) => millis(a.meta?.createdAt) - millis(b.meta?.createdAt));
+  const [main] = [...groupBy(homes, zoneOf)].sort(([, a], [, b]) => b.length - a.length);
+  return main ? new Set([main[0]]) : none;
+}
+
+function homeNodesOf(view: View, service: Service): readonly Node[] {
   if (!hasLocalMounts(specOf(view, service))) return [];
   const tasks = [...view.table("task").by("service", service.id)].filter(isWanted);
   const bound = tasks.flatMap((task) => boundVolumesOf(view, task));
-  return [...homesOf(view, service.id), ...bound.flatMap(({ home }) => view.table("node").get(home) ?? [])].map(zoneOf);
+  return [...homesOf(view, service.id), ...bound.flatMap(({ home }) => view.table("node").get(home) ?? [])];
 }
