@@ -52,12 +52,13 @@ onRealHosts(...needs(["docker-registry", "htpasswd"], "a deployer on real nodes"
     await untilRelease("three");
   });
 
-  test("the swarm's login is not lent, the deploy fails without a digest, and the deployer's login works", async () => {
+  test("the swarm's login is enough, the deploy fails without any login, and the deployer's own works", async () => {
     const flags = stackFlags(closed);
     await hosts.host(1).skep(words(`registry login -u user --password-stdin ${closed}`), { input: "hush" });
     await push(closed, "four");
-    expect((await skep(`stack deploy ${flags}`)).stderr).toContain("could not be accessed");
+    expect((await skep(`stack deploy ${flags}`)).stderr).not.toContain("could not be accessed");
     await untilRelease("four");
+    await admin(`registry logout ${closed}`);
     await push(closed, "five");
     const unsure = await skep(`stack deploy ${flags}`);
     expect(unsure).toMatchObject({ code: 1, stderr: expect.stringContaining("cannot tell whether shop_app runs") });
