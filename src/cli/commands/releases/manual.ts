@@ -20,7 +20,11 @@ export async function requireManualCommit(
   const isContained = await containsCommit(directory, Commit, io);
   const deployed = escapeControls(`${Author} deployed commit ${Commit.slice(0, 7)}`);
   if (isContained === false)
-    throw heldError(stack, `${deployed}, which this branch does not contain`, "Merge that commit");
+    throw heldError(
+      stack,
+      `${deployed}, which this branch does not contain`,
+      "Merge that commit. If it was squashed or rebased, or is not needed, deploy once without --auto",
+    );
   if (isContained === undefined)
     io.stderr.write(
       `WARNING: ${deployed} manually, and this checkout has too little Git history to tell whether the deploy undoes it. ` +
@@ -33,7 +37,7 @@ export function checkRotations(stack: string, payloads: readonly PayloadChange[]
   return payloads.flatMap(({ action, kind, name, rotatedBy }) => {
     if (action !== "rotate" || !rotatedBy) return [];
     const reason = `${escapeControls(rotatedBy)} changed the ${kind} ${name}`;
-    if (isAuto) throw heldError(stack, reason, "Give the CI the same content");
+    if (isAuto) throw heldError(stack, reason, "Give the CI the same content, or deploy once without --auto");
     return `${reason} manually, and this deploy overwrites it.`;
   });
 }
@@ -50,7 +54,5 @@ export function manualScaleOf({ name, spec, present }: Candidate, isAuto: boolea
 }
 
 function heldError(stack: string, reason: string, fix: string): CliError {
-  return new CliError(
-    `Stack ${stack} is held: ${reason}. Nothing was changed.\n${fix}, or deploy once without --auto.`,
-  );
+  return new CliError(`Stack ${stack} is held: ${reason}. Nothing was changed.\n${fix}.`);
 }
