@@ -31,11 +31,12 @@ onRealHosts("a short outage", { timeout: 4 * withinMs }, () => {
   test.each([
     {
       what: "frozen daemon",
+      page: /^web 1/,
       begin: async (host: Host) => signal(host, "SIGSTOP"),
       end: async (host: Host) => signal(host, "SIGCONT"),
     },
-    { what: "cut link", begin: (host: Host) => host.linkDown(), end: (host: Host) => host.linkUp() },
-  ])("a worker with a $what keeps the task whose data it has, and its global task", async ({ begin, end }) => {
+    { what: "cut link", page: /^$/, begin: (host: Host) => host.linkDown(), end: (host: Host) => host.linkUp() },
+  ])("a worker with a $what keeps the task whose data it has, and its global task", async ({ page, begin, end }) => {
     await untilAllReady();
     await expect.poll(served, poll).toMatch(/^web 1/);
     const before = await containers();
@@ -50,7 +51,7 @@ onRealHosts("a short outage", { timeout: 4 * withinMs }, () => {
         await lines("service", "ps", "everywhere", "--filter", "desired-state=running", "--format", "{{.Node}}"),
       ).toEqual(["h1", "h2", "h3"]);
       await expect.poll(replicas, poll).toEqual(["db 0/1", "everywhere 3/3"]);
-      await expect.poll(served, poll).toBe("");
+      await expect.poll(served, poll).toMatch(page);
     } finally {
       await end(hosts.host(4));
     }
