@@ -313,13 +313,14 @@ export class Member {
 
   #newWorker({ bootId, name, version }: MemberOptions): Worker {
     const { workerState: state, identity, connector, random } = this.#modules;
-    const { nodeId, clusterId, advertiseAddr, duplicateError } = this.membership;
+    const { nodeId, clusterId, advertiseAddr, duplicateError, sessionBootId } = this.membership;
     return new Worker(
       {
         nodeId,
         clusterId,
         bootId,
         instanceId: newId(random),
+        sessionBootId,
         duplicateError,
         advertiseAddr: advertiseAddr === "" ? "" : hostOf(advertiseAddr),
       },
@@ -377,6 +378,10 @@ export class Member {
     // @log This node was upgraded too far ahead of its managers. Containers keep running. Follow `reason`.
     if (reason && !tooOldManagersIn(this.#state)) this.#modules.log.error("the managers are too old", { reason });
     this.#state = state;
+    const { bootId, sessionBootId } = this.membership;
+    // A full disk must not end the node. The record's next write stores the field too.
+    if (bootId !== sessionBootId)
+      this.#modules.record.change((known) => ({ ...known, sessionBootId: bootId })).catch(() => undefined);
     this.#alternateAddresses.follow(
       state.managers,
       this.#modules.connector.last,

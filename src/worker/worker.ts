@@ -36,6 +36,8 @@ import { AnonymousKeeper } from "./volumes/anonymous/keeper.js";
 import { TransferJobs } from "./volumes/transfer/jobs.js";
 
 export interface WorkerOptions extends Omit<TasksOptions, "name">, AgentOptions {
+  /** The boot in which the node last had a session, if that is known. */
+  readonly sessionBootId?: string | undefined;
   /** The maximum number of creates and starts at once. Absent: as many as the engine has processors, but at least 2. */
   readonly startsMax?: number;
 }
@@ -258,8 +260,11 @@ export class Worker {
         modules.duplicated?.(message);
         this.#stopAsDuplicate(message);
       },
-      contested: () => this.#tasks.postponeResume(),
-      isRebooted: () => this.#tasks.isRebooted,
+      contested: () => {
+        this.#tasks.postponeResume();
+        this.#networks.postponeTunnel();
+      },
+      isRebooted: () => this.#tasks.isRebooted || (options.sessionBootId ?? options.bootId) !== options.bootId,
     });
     this.#usage = new UsageSampler({
       ...modules,

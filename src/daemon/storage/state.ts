@@ -29,6 +29,8 @@ export interface SwarmMembership {
   readonly followedDevice?: string | undefined;
   /** The boot in which the member last started. */
   readonly bootId?: string;
+  /** The boot in which a leader last accepted it. */
+  readonly sessionBootId?: string | undefined;
   /** Set once another host was found running as this node. The data here is stale from then on, so the mark stays. */
   readonly duplicateError?: string | undefined;
   /** The managers known at the last session, the most recent first; empty on the first manager. */

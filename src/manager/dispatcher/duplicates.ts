@@ -16,6 +16,10 @@ export class Duplicates {
       this.#byNode.set(nodeId, { addr, atMs: nowMs });
   }
 
+  has(nodeId: string, addr: string): boolean {
+    return this.#byNode.get(nodeId)?.addr === addr;
+  }
+
   /** Forgets the duplicates that fell silent, and returns their nodes. */
   expire(nowMs: number): readonly string[] {
     const nodeIds = [...this.#byNode].flatMap(([nodeId, { atMs }]) => (nowMs >= atMs + forgetMs ? nodeId : []));

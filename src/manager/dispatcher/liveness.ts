@@ -182,10 +182,10 @@ export class Liveness {
     return { changed, nextMs };
   }
 
-  /** Whether the node has been silent for the usual grace period. It may have a longer one before it is lost. */
+  /** Whether the node has been silent for its whole grace period. */
   isOverdue(nodeId: string, nowMs: number): boolean {
     const presence = this.#nodes.get(nodeId);
-    return presence !== undefined && (presence.kind === "lost" || this.#usualDueMs(presence) <= nowMs);
+    return presence !== undefined && (presence.kind === "lost" || this.#dueMs(nodeId, presence, nowMs) <= nowMs);
   }
 
   isLost(nodeId: string): boolean {

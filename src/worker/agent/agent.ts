@@ -78,7 +78,7 @@ export interface AgentModules extends Omit<Environment, "metrics"> {
   readonly contested?: () => void;
   /** Another host runs as this node. Called once. */
   readonly duplicated?: (message: string) => void;
-  /** Whether the host has rebooted since the previous daemon ran. */
+  /** Whether the host has rebooted since its last session. */
   readonly isRebooted?: () => boolean;
 }
 

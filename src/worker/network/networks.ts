@@ -256,6 +256,11 @@ export class Networks {
     this.#reconciler.confirm();
   }
 
+  /** Keeps the tunnel from starting until a leader accepts this host. */
+  postponeTunnel(): void {
+    this.#tunnelGate.contest();
+  }
+
   /** Ends all traffic through the tunnel, because another host uses its key. */
   closeTunnel(): void {
     this.#tunnelGate.close();

@@ -17,7 +17,7 @@ interface TunnelGateModules {
 
 export class TunnelGate {
   readonly #modules: TunnelGateModules;
-  #state: "waiting" | "leaderless" | "open" | "closed" = "waiting";
+  #state: "waiting" | "leaderless" | "contested" | "open" | "closed" = "waiting";
 
   constructor(modules: TunnelGateModules) {
     this.#modules = modules;
@@ -38,7 +38,12 @@ export class TunnelGate {
     this.#modules.changed();
   }
 
-  /** waiting, leaderless → open. */
+  /** waiting, leaderless → contested: a leader suspects a clone, so only a leader may open the gate. */
+  contest(): void {
+    if (this.#state === "waiting" || this.#state === "leaderless") this.#state = "contested";
+  }
+
+  /** any but closed → open. */
   open(): void {
     if (this.#state !== "closed") this.#state = "open";
   }
