@@ -1,13 +1,14 @@
 // `skep compose exec` and `run`
 import { splitCommand } from "../../../base/index.js";
 import type { Service, ServiceSpec } from "../../../docker/index.js";
+import { sidecarLabel } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import { CliError, isNotFound, needsNewerManagers } from "../../errors.js";
 import { commandBody, execIn } from "../service/exec.js";
 import { RunSession } from "../service/run-session.js";
 import { resourceChanges } from "../stack/resources.js";
 import type { ServiceChange } from "../stack/service-change.js";
-import { wholeSpecPrefix, withPayloadIds } from "../stack/specs.js";
+import { wholeSpecPrefix, withContainer, withPayloadIds } from "../stack/specs.js";
 import { deployProject } from "./deploy.js";
 import type { ComposeCall, execFlags, runFlags } from "./flags.js";
 import { findProject, keyOf, listMembers, ownerKeyOf, readProject } from "./project.js";
@@ -95,8 +96,10 @@ function withoutTasks(spec: ServiceSpec): ServiceSpec {
   const labels = Object.entries(spec.Labels ?? {}).filter(
     ([name]) => !/^skep\.(cron|autoscale|http|client-address)/.test(name),
   );
+  // A sidecar would get a task for each task of its owner.
+  const { [sidecarLabel.name]: _, ...containerLabels } = spec.TaskTemplate.ContainerSpec?.Labels ?? {};
   return {
-    ...spec,
+    ...withContainer(spec, { Labels: containerLabels }),
     Labels: Object.fromEntries(labels),
     Mode: { Replicated: { Replicas: 0 } },
     EndpointSpec: { ...spec.EndpointSpec, Ports: [] },
