@@ -13,6 +13,8 @@ import {
   replacesAllTasks,
   replicasOf,
   routeKey,
+  sharesNetwork,
+  sidecarLabel,
   siteClaimsOf,
   writtenDataOf,
 } from "../../../model/index.js";
@@ -155,9 +157,12 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
   if (changes.length === 0 && state !== UpdateState.PAUSED && state !== UpdateState.ROLLBACK_PAUSED)
     return { steps, warnings };
   const data = inputs.isAutomatic ? dataAtRisk(inputs, service, spec) : undefined;
-  if (data !== undefined) {
+  const leaves =
+    sharesNetwork(present) && !sharesNetwork(spec) && `leave the network of ${sidecarLabel.of(present)?.owner}`;
+  if (data !== undefined || (leaves && inputs.isAutomatic)) {
     const command = `skep stack rollback --to ${inputs.target.number} ${stack.name}`;
-    const text = `${name} is not rolled back, because its new task may have written to ${data}. '${command}' rolls it back too.`;
+    const reason = leaves ? `it would ${leaves}` : `its new task may have written to ${data}`;
+    const text = `${name} is not rolled back, because ${reason}. '${command}' rolls it back too.`;
     return { warnings: [text] };
   }
   const own =
@@ -166,7 +171,7 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
       : [step({ action: "remove", name, id: service.id, after }), step({ ...fields, action: "create", spec })];
   return {
     steps: [...steps, ...own],
-    warnings: [...warnings, ...tagWarnings(name, present, spec)],
+    warnings: [...warnings, ...tagWarnings(name, present, spec), ...(leaves ? [`${name} will ${leaves}.`] : [])],
   };
 }
 
