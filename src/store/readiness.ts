@@ -1,7 +1,8 @@
 // A task's readiness, from its own revision and the last good revision of its service.
 
-import type { Task } from "../gen/skep/v1/objects.js";
-import { evaluateReadiness, type Readiness, routedPortsOf } from "../model/index.js";
+import { type Task, TaskState } from "../gen/skep/v1/objects.js";
+import { evaluateReadiness, isLive, type Readiness, routedPortsOf, stateOf, writtenDataOf } from "../model/index.js";
+import { sidecarTasksOf } from "./groups/members.js";
 import { revisionOf, taskSpecOf } from "./joins.js";
 import type { View } from "./view.js";
 
@@ -10,7 +11,12 @@ export function readinessOf(view: View, task: Task, isSiteDown = false): Readine
   const good = view.table("service").get(task.serviceId)?.lastGoodRevision;
   const isNeeded = good !== undefined && task.status?.container?.closedPorts !== undefined;
   const provenPorts = isNeeded ? routedPortsOf(revisionOf(view, task.serviceId, good).spec) : [];
-  return evaluateReadiness(task, { spec: taskSpecOf(view, task), provenPorts, isSiteDown });
+  const own = evaluateReadiness(task, { spec: taskSpecOf(view, task), provenPorts, isSiteDown });
+  if (own.kind !== "starting" || own.evidence === "tls-only") return own;
+  // The task may wait for the port of a sidecar that migrates its data. The node measures only the task's own activity.
+  const mayMigrate = (sidecar: Task): boolean =>
+    isLive(sidecar) && stateOf(sidecar) >= TaskState.STARTING && writtenDataOf(taskSpecOf(view, sidecar)).length > 0;
+  return own.closed && sidecarTasksOf(view, task).some(mayMigrate) ? { ...own, mayBeMigrating: true } : own;
 }
 
 /** The task's own timeout while it starts, and otherwise 0. */

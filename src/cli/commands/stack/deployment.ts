@@ -258,7 +258,9 @@ export class Deployment<Change extends DeployedChange> {
 
   #abortReason(startMs: number, nowMs: number): string | undefined {
     const { timeoutMs } = this.#options;
-    const convergences = this.#allMembers.filter(({ sent }) => sent).map(({ convergence }) => convergence);
+    const convergences = this.#allMembers
+      .filter(({ sent, change }) => sent && !this.#hasFailingOwner(change))
+      .map(({ convergence }) => convergence);
     const open = convergences.filter(
       (convergence) => !["converged", "failed", "waiting"].includes(convergence?.State ?? ""),
     );
@@ -270,6 +272,17 @@ export class Deployment<Change extends DeployedChange> {
     const idleMs = Math.min(...convergences.map((convergence) => convergence?.IdleMs ?? 0));
     const isStalled = idleMs >= stallLimitMs && open.every((convergence) => convergence?.State === "stalled");
     return isStalled ? `made no progress for ${humanDuration(idleMs)}` : undefined;
+  }
+
+  /** Each try of such an owner starts a new sidecar task, which is no progress. */
+  #hasFailingOwner({ dependencies }: DeployedChange): boolean {
+    return dependencies.some(({ service, isOwner }) => {
+      const owner = isOwner ? this.#members.get(service) : undefined;
+      if (owner === undefined) return false;
+      return (
+        owner.convergence?.State === "failed" || !!owner.convergence?.CrashLoop || this.#hasFailingOwner(owner.change)
+      );
+    });
   }
 
   async #failure(reason: string, exitCode = 1): Promise<CliError> {
