@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { AccessRole } from "../../src/gen/skep/v1/access.js";
 import { SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
+import { startProject } from "./compose/support.js";
 import { commandLineOf } from "./support/cluster.js";
 
 type Services = Readonly<Record<string, object>>;
@@ -179,13 +180,21 @@ describe("a sidecar", () => {
     expect(running("app"), failed.out).toEqual(before);
   });
 
+  test("does not delay the end of a deploy whose owner has failed", async () => {
+    const { cluster, attempt, deploy } = await start({ hosts: 1 });
+    await deploy({ vpn: {}, app });
+    const startMs = cluster.clock.monotonic();
+    expect((await attempt({ vpn: sim("health=bad"), app: { ...app, image: "app:2" } })).exit).toBe(1);
+    expect(cluster.clock.monotonic() - startMs).toBeLessThan(30_000);
+  });
+
   test("never falls back to the network that it had before", async () => {
     const { cluster, attempt, deploy, running } = await start();
     const rollsBack = { deploy: { update_config: { failure_action: "rollback" } } };
     await deploy({ vpn: {}, app: rollsBack });
     const file = { vpn: {}, app: { ...app, ...rollsBack, ...sim("fail=start") } };
     expect((await attempt(file, "plan")).out).toContain("Each task runs beside a task of s_vpn");
-    expect((await attempt(file)).exit).toBe(1);
+    expect((await attempt(file, "deploy --rollback-on-failure")).out).toContain("it would leave the network of s_vpn");
     await cluster.throughout("it does not run", () => running("app").length === 0, 30_000);
   });
 
@@ -199,6 +208,22 @@ describe("a sidecar", () => {
     await skep("service rm s_vpn");
     await untilPaired(0);
     expect((await skep("service explain s_app")).out).toContain("until its owner s_vpn exists");
+  });
+
+  test("follows the commands of skep compose, and a run does not start it", async () => {
+    const { cluster, ok, skep, tasks } = await startProject(
+      "vpn: {image: vpn}",
+      "app: {image: app, network_mode: 'service:vpn'}",
+    );
+    // The embedded engine cannot attach, so the run ends once its task is ready.
+    await skep("compose run --rm app true");
+    const counts = [[tasks("vpn").length, tasks("app").length]];
+    for (const command of ["up -d", "stop app", "start app", "restart vpn", "down"]) {
+      await ok(command);
+      await cluster.advance(15_000);
+      counts.push([tasks("vpn").length, tasks("app").length]);
+    }
+    expect(counts.join(" ")).toBe("1,0 1,1 1,0 1,1 1,1 0,0");
   });
 
   test("moves with its owner in a rebalance", async () => {
@@ -325,6 +350,7 @@ describe("a group", () => {
       return (await skep("service ls -q --filter label=skep.group")).out;
     };
     expect(await groupsIn({ a: { volumes: ["/mnt/x:/d"] }, b: { volumes: ["/mnt/x:/d"] } })).toBe("");
-    expect(await groupsIn(chain(), { hosts: 0, areManagersHosts: true, level: 6 })).toBe("");
+    expect(await groupsIn({ a: on("w1"), b: { volumes_from: ["a"], ...on("w2") } })).toBe("");
+    expect(await groupsIn(chain({ volumes_from: ["db:ro"] }), { hosts: 0, areManagersHosts: true, level: 6 })).toBe("");
   });
 });

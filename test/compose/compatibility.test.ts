@@ -35,9 +35,11 @@ describe("the engine's bridge", () => {
   test("the other services leave it too, and keep their names", async () => {
     const rest = "  db: {image: a, network_mode: bridge}\n  side: {image: a, network_mode: 'service:web'}";
     const { stack } = await read(web("network_mode: bridge, ports: [80]", rest));
-    expect(stack.services.map(({ spec }) => spec.TaskTemplate.Networks)).toEqual(
-      ["web", "db", "side"].map((key) => [{ Target: "demo_default", Aliases: [key] }]),
-    );
+    expect(stack.services.map(({ spec }) => spec.TaskTemplate.Networks)).toEqual([
+      [{ Target: "demo_default", Aliases: ["web", "side"] }],
+      [{ Target: "demo_default", Aliases: ["db"] }],
+      [{ Target: "none" }],
+    ]);
     expect(stack.networks).toMatchObject([{ name: "demo_default" }]);
   });
 

@@ -18,7 +18,7 @@ const recorded = realNames.filter((name) => publicNames("real").includes(`${name
 const printed = realNames.filter((name) => publicNames("real").includes(`${name}.config-28.2.2.yml`));
 const stockText = (file: string): string => publicText(`real/${file}`).replaceAll("@DIR@", `${publicStacks}/real`);
 
-/** Ids and tags come later in a deploy. The stock CLI drops the keys behind the other fields. */
+/** Ids and tags come later in a deploy. The stock CLI drops the keys behind the other fields, and forms no groups. */
 const notInStock = [
   "SecretID",
   "ConfigID",
@@ -28,6 +28,8 @@ const notInStock = [
   "HostIP",
   "ShmSize",
   "NoNewPrivileges",
+  "skep.group",
+  "skep.stack.members",
 ];
 
 const byName = (objects: readonly object[]): unknown =>

@@ -76,6 +76,8 @@ describe.skipIf(!hasPublicStacks)(`the specification's cases ${whereAbsent}`, ()
     if (/server-certificate|credential_spec|provider:|models:/.test(yaml)) {
       return expect(loaded.stack()).rejects.toThrow(/undefined (secret|config)|nothing to deploy|no image specified/);
     }
+    if (/network_mode: "?container:/.test(yaml))
+      return expect(loaded.stack()).rejects.toThrow("has that container_name");
     await loaded.stack();
     expect(loaded.warnings.all.join("\n")).not.toContain("it has no effect");
   });

@@ -3,6 +3,7 @@ import { getOrInsert, groupBy } from "../../base/index.js";
 import { decodeService, type Mount, parseJson, Reader, type ServiceSpec, toJson } from "../../docker/index.js";
 import {
   allowancesOf,
+  antiAffinity,
   dataLabel,
   type ExpectedMember,
   expectedMembersLabel,
@@ -68,15 +69,36 @@ export function isJob({ Mode }: ServiceSpec): boolean {
   return Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
 }
 
+/** Whether the file may ask for different nodes for these services. */
+export function areKeptApart(specs: readonly ServiceSpec[]): boolean {
+  const differ = (valueIn: (spec: ServiceSpec) => string | undefined) =>
+    new Set(specs.map(valueIn).filter(Boolean)).size > 1;
+  const hostPorts = specs.flatMap(({ EndpointSpec }) =>
+    (EndpointSpec?.Ports ?? []).flatMap(({ PublishMode, PublishedPort, Protocol }) =>
+      PublishMode === "host" && PublishedPort ? `${PublishedPort}/${Protocol}` : [],
+    ),
+  );
+  return (
+    specs.some((spec) => optsOut(spec) || spec.Labels?.[antiAffinity.name] !== undefined) ||
+    differ(({ TaskTemplate }) => TaskTemplate.Placement?.Constraints?.join()) ||
+    differ(({ Labels }) => Labels?.[placementGroup.name]) ||
+    new Set(hostPorts).size < hostPorts.length
+  );
+}
+
+function optsOut({ Labels }: ServiceSpec): boolean {
+  return Labels?.[placementGroup.name] === noGroup || Labels?.[dataLabel] === "prefer";
+}
+
 function mayJoin(spec: ServiceSpec): boolean {
-  return hasOneTask(spec) && spec.Labels?.[placementGroup.name] !== noGroup && spec.Labels?.[dataLabel] !== "prefer";
+  return hasOneTask(spec) && !optsOut(spec);
 }
 
 /**
  * The services that mount each volume or directory that one of them writes.
  *
- * A directory or an external volume may exist on several nodes, as on NFS, so different constraints keep their users
- * apart. Outside the project it counts only if a user also shares something else with other services. Otherwise its home
+ * A directory or an external volume may exist on several nodes, as on NFS, so its users may be meant
+ * to run apart. Outside the project it counts only if a user also shares something else with other services. Otherwise its home
  * brings the users together, if it turns out to be local.
  */
 function usersOfSharedData(
@@ -99,11 +121,9 @@ function usersOfSharedData(
   return shared
     .filter(({ source, isOwnVolume, users }) => {
       if (isOwnVolume) return true;
-      const constraints = new Set(
-        [...users].flatMap(({ spec }) => spec.TaskTemplate.Placement?.Constraints?.join() || []),
-      );
       return (
-        constraints.size <= 1 && (projectFolders.has(source) || shared.some((other) => overlaps(users, other.users)))
+        !areKeptApart([...users].map(({ spec }) => spec)) &&
+        (projectFolders.has(source) || shared.some((other) => overlaps(users, other.users)))
       );
     })
     .map(({ users }) => [...users]);

@@ -1,7 +1,7 @@
 // Turns services that share another's namespaces or anonymous volumes into its sidecars and followers.
 import type { Labels, ServiceSpec } from "../../docker/index.js";
 import { clientAddressLabel, deepEqual, httpRoutes, sidecarLabel, volumesFrom } from "../../model/index.js";
-import { hasOneTask, isJob } from "./groups.js";
+import { areKeptApart, hasOneTask, isJob } from "./groups.js";
 import { volumeSourceOf } from "./mounts.js";
 import type { Scope } from "./scope.js";
 import type { StackService } from "./service.js";
@@ -38,8 +38,12 @@ class Sidecars {
     const owner = this.services.get(sharing.owner) ?? cause.refuse(`${sharing.owner} has no container to share`);
     const root = this.#spec(this.#provider(key, () => true));
     if (isJob(owner.spec)) cause.refuse(`${sharing.owner} is a job, so its namespaces end with it`);
-    if (this.#spec(key).Mode.Replicated?.Replicas === 0)
+    if (this.#spec(key).Mode.Replicated?.Replicas === 0) {
+      cause.warn(
+        `with 0 replicas the service shares nothing with ${sharing.owner}, even in a run. Use a profile instead`,
+      );
       return this.#change(key, (spec) => ({ ...spec, EndpointSpec: {} }));
+    }
     this.#follow(key, `${owner.name}:${options.join()}`, root);
     if (options.includes("network")) this.#shareNetwork(key, names);
     if (options.includes("ipc"))
@@ -62,7 +66,7 @@ class Sidecars {
           visit(from.key, isReadOnly || from.isReadOnly);
         } else
           line.warn(
-            `the service gets only the named volumes and bind mounts of ${from.key}, because the two have different replicas. Tasks share their data only when they run on the same node`,
+            `the service gets only the named volumes and bind mounts of ${from.key}, because the two have different replicas or placement. Tasks share their data only when they run on the same node`,
             "volumes_from",
           );
       }
@@ -75,7 +79,9 @@ class Sidecars {
   #meets(key: string, source: StackService): boolean {
     const spec = this.#spec(key);
     const owner = spec.TaskTemplate.ContainerSpec?.Labels?.[sidecarLabel.name]?.split(":")[0];
-    if (owner === source.name || (hasOneTask(spec) && hasOneTask(source.spec))) return true;
+    if (owner === source.name) return true;
+    if (areKeptApart([spec, source.spec])) return false;
+    if (hasOneTask(spec) && hasOneTask(source.spec)) return true;
     if (owner !== undefined || isJob(spec) || !deepEqual(spec.Mode, source.spec.Mode)) return false;
     this.#follow(key, source.name, source.spec);
     return true;

@@ -31,7 +31,7 @@ export function taskTies(view: View, task: Task, spec: ServiceSpec): Pick<TaskAs
   const ties = {
     ownerTaskId,
     awaitedSidecars: awaitedSidecars(view, task, spec),
-    volumesFrom: volumeSources(view, spec),
+    volumesFrom: volumeSources(view, task, spec),
   };
   if (ownerTaskId === "" && ties.awaitedSidecars.length + ties.volumesFrom.length === 0) return {};
   // The owner checks the ports of its sites only when it starts, and they may belong to this sidecar.
@@ -58,11 +58,17 @@ function awaitedSidecars(view: View, task: Task, spec: ServiceSpec): readonly st
     .map(({ name }) => name);
 }
 
-/** Leaves out the services that do not run and have left no anonymous volume. */
-function volumeSources(view: View, spec: ServiceSpec): readonly VolumeSource[] {
+/** Leaves out the services that have no anonymous volume, unless a task may yet report one on this node. */
+function volumeSources(view: View, { nodeId }: Task, spec: ServiceSpec): readonly VolumeSource[] {
   return (volumesFrom.of(spec) ?? []).flatMap(({ service: name, readOnly }) => {
     const source = stackServiceNamed(view, spec, name);
-    const counts = source && hasTask(view, source, (task) => isLive(task) || unnamedVolumesOf(task).length > 0);
+    const counts =
+      source &&
+      hasTask(
+        view,
+        source,
+        (task) => (isLive(task) && (task.nodeId === nodeId || !isReady(task))) || unnamedVolumesOf(task).length > 0,
+      );
     return counts ? { serviceId: source.id, serviceName: source.name, readOnly } : [];
   });
 }

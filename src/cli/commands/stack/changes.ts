@@ -131,7 +131,7 @@ export async function stackChanges(
     },
     parts,
   );
-  const withCopies = await files.withCopies(await withUsableGroups(stack, client));
+  const withCopies = await files.withCopies(await withUsableGroups(stack, parts));
   const covered = members.filter((service) => !flags.spares?.(service));
   const prunesAll = flags.prune === true && covered.length === members.length;
   const validate = () => validateData(withCopies, members, prunesAll, parts);

@@ -1,8 +1,7 @@
 // Fits a spec from a Compose file to the swarm as it is. Pure.
 
 import type { ContainerSpec, Mount, PayloadKind, PortConfig, ServiceSpec } from "../../../docker/index.js";
-import { isPlatform } from "../../../model/index.js";
-import { keepExpectedMembers } from "./groups.js";
+import { expectedMembersLabel, isPlatform } from "../../../model/index.js";
 
 /** A file describes the whole service. In an older version of the API, an update would keep the settings of swap. */
 export const wholeSpecPrefix = "/v1.52";
@@ -105,4 +104,20 @@ export function keepEquivalentValues(spec: ServiceSpec, present: ServiceSpec, is
 function platformsKey({ TaskTemplate }: ServiceSpec): string {
   const platforms = TaskTemplate.Placement?.Platforms?.filter(({ OS, Architecture }) => isPlatform(OS, Architecture));
   return (platforms ?? []).map(({ OS = "", Architecture = "" }) => `${OS}/${Architecture}`).join();
+}
+
+/** The expected members count only until a service has run, so a change of them is no reason for an update. */
+function keepExpectedMembers(spec: ServiceSpec, present: ServiceSpec): ServiceSpec {
+  const text = present.Labels?.[expectedMembersLabel];
+  if (text === spec.Labels?.[expectedMembersLabel]) return spec;
+  return text === undefined
+    ? withoutLabels(spec, [expectedMembersLabel])
+    : { ...spec, Labels: { ...spec.Labels, [expectedMembersLabel]: text } };
+}
+
+export function withoutLabels(spec: ServiceSpec, labels: readonly string[]): ServiceSpec {
+  return {
+    ...spec,
+    Labels: Object.fromEntries(Object.entries(spec.Labels ?? {}).filter(([name]) => !labels.includes(name))),
+  };
 }
