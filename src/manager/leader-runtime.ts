@@ -100,7 +100,13 @@ export class LeaderRuntime {
     this.usage = new UsageCollector(modules);
     const usageReported = this.usage.report.bind(this.usage);
     const disksReported = this.usage.reportDisks.bind(this.usage);
-    this.dispatcher = new Dispatcher({ ...modulesOf("dispatcher"), ...agentSources, usageReported, disksReported });
+    this.dispatcher = new Dispatcher({
+      ...modulesOf("dispatcher"),
+      ...agentSources,
+      leaderId: modules.self.nodeId,
+      usageReported,
+      disksReported,
+    });
     this.volumes = this.dispatcher.volumes;
     const proxies = this.dispatcher.sites;
     this.nodeImages = { find: (image) => findOnNodes(modules.store, this.dispatcher.calls, image) };

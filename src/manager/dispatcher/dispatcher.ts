@@ -51,6 +51,7 @@ const scannedMax = 1_000;
 
 export interface DispatcherModules extends LoopModules {
   readonly random: Random;
+  readonly leaderId?: string;
   /** The managers and their present addresses, which agents remember. */
   managers(): readonly ManagerPeer[];
   /** The logs that nodes are asked for; absent: none. */
@@ -67,7 +68,7 @@ export class Dispatcher {
   readonly #wakeup = new Wake();
   readonly #liveness: Liveness = new Liveness(
     () => reconnectSpreadMs(this.#modules.store),
-    (nodeId) => graceMinMs(this.#modules.store, nodeId, this.#liveness.origins.get(nodeId)),
+    (nodeId) => graceMinMs(this.#modules.store, nodeId, this.#liveness.origins.get(nodeId), this.#modules.leaderId),
   );
   readonly #rows: NodeRows;
   readonly #reports: StatusReports;

@@ -35,17 +35,22 @@ function every(stepMs: number, fromMs: number, toMs: number): number[] {
 }
 
 describe("a silent node", () => {
-  test.each([
-    ["in a rack", "10.0.0.2", "10.0.0.2", 0, 3_000],
-    ["on a public address", "203.0.113.2", "203.0.113.2", 0, 20_000],
-    ["that advertises a public address, and reaches the leader privately", "203.0.113.2", "10.0.0.2", 0, 3_000],
-    ["on a public address, with a period that the user set", "203.0.113.2", "203.0.113.2", 1, 3_000],
-  ])("%s has its own grace period", (_, addr, origin, seconds, graceMs) => {
-    const overlay = { dataPathAddr: addr, own: { addresses: [addr, origin] } };
-    const nodes = new Map([["a", Node.fromPartial({ status: { addr }, description: { overlay } })]]);
+  test.each<[string, { addr?: string; origin?: string; zoneIndex?: number; seconds?: number }, number]>([
+    ["on a private network", { addr: "10.0.0.2" }, 3_000],
+    ["on a public address in the leader's rack", {}, 3_000],
+    ["in another zone", { zoneIndex: 1 }, 20_000],
+    ["behind a home router", { addr: "192.168.1.2", origin: "203.0.113.2" }, 20_000],
+    ["that reaches the leader privately", { zoneIndex: 1, origin: "10.0.0.2" }, 3_000],
+    ["in another zone, with a period that the user set", { zoneIndex: 1, seconds: 1 }, 3_000],
+  ])("%s has its own grace period", (_, { addr = "203.0.113.2", origin = addr, zoneIndex, seconds = 0 }, graceMs) => {
+    const description = { overlay: { dataPathAddr: addr, own: { addresses: [addr] } } };
+    const nodes = new Map([
+      ["a", Node.fromPartial({ status: { addr }, addressing: { seenAddr: origin }, description, zoneIndex })],
+      ["leader", Node.fromPartial({})],
+    ]);
     const cluster = { spec: { dispatcher: { heartbeatPeriod: { seconds, nanos: 0 } } } };
     const view = { cluster, table: () => nodes } as unknown as View;
-    const liveness = new Liveness(undefined, (id) => graceMinMs(view, id, origin));
+    const liveness = new Liveness(undefined, (id) => graceMinMs(view, id, origin, "leader"));
     liveness.open("a", 0, periodMs, undefined);
     expect(lostAt(liveness, every(500, 0, 30_000))).toEqual({ a: graceMs });
   });
