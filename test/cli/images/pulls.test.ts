@@ -107,7 +107,7 @@ describe("a mistyped tag", () => {
         expect((await stack("deploy", bad)).exit).toBe(1);
         const { exit, err } = await skep("service rollback shop_db");
         expect([exit, running()]).toEqual([0, before]);
-        expect(err).toContain("stays on its last good revision");
+        expect(err).toContain("remains on its current revision");
       }
       await skep("service rollback shop_db");
       expect(running()[0]?.image).toContain("db:1");
@@ -119,6 +119,16 @@ describe("a mistyped tag", () => {
       await stack("deploy", db);
       await skep("service rollback shop_db");
       expect(running()[0]?.image).toContain("db:1");
+    });
+
+    test("keeps a detached repair of a first release that never worked", async () => {
+      const { cluster, stack, skep, fail, running } = await start();
+      fail("reg.test/db:22", texts.unknown);
+      await stack("deploy -d", typo);
+      await stack("deploy -d", db);
+      await cluster.eventually("the repair runs", () => running().length === 1);
+      await stack("deploy", typo);
+      expect((await skep("service rollback -d shop_db")).err).toContain("remains on its current revision");
     });
 
     test("still leaves a revision that has never worked", async () => {

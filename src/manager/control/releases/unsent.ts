@@ -3,7 +3,7 @@
 
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { StackLock } from "../../../gen/skep/v1/releases.js";
-import { stackOf } from "../../../model/index.js";
+import { isJob, stackOf } from "../../../model/index.js";
 import { lastGoodRevisionOf, mayWrite, releasesOf, specOf, type Transaction, type View } from "../../../store/index.js";
 
 /** Notes on the newest release which services a deploy has failed to send. Call it after the lock has ended. */
@@ -17,14 +17,15 @@ export function recordUnsent(tx: Transaction, { id, deploy }: StackLock, result?
   } else if ((result || deploy) && newest.unsent) tx.put("release", { ...newest, unsent: undefined });
 }
 
-/** Whether the service is on a good revision, and the last attempt to change it was a deploy that never sent it. */
+/** Whether the last attempt to change the service was a deploy that never sent it, and no other revision is better. */
 export function staysOnRollback(view: View, service: Service): boolean {
-  const unsent = releasesOf(view, stackOf(specOf(view, service)) ?? "")[0]?.unsent;
+  const spec = specOf(view, service);
+  const unsent = releasesOf(view, stackOf(spec) ?? "")[0]?.unsent;
   if (!unsent?.names.includes(service.name) || service.specVersion > unsent.version) return false;
-  return lastGoodRevisionOf(view, service) === service.revision;
+  return !isJob(spec) && (lastGoodRevisionOf(view, service) ?? service.revision) === service.revision;
 }
 
 export function stayWarning({ name, previousRevision }: Service): string {
   const further = previousRevision === undefined ? "" : ` Roll back again to return to revision ${previousRevision}.`;
-  return `The last deploy failed before it changed ${name}, so the service stays on its last good revision.${further}`;
+  return `The last deploy failed before it changed ${name}, so the service remains on its current revision.${further}`;
 }

@@ -81,7 +81,7 @@ test("no operation may start to fail", () => {
 });
 
 test("a service rollback may change nothing only after a failed deploy", () => {
-  const stayed = { ...success, stderr: "the service stays on its last good revision" };
+  const stayed = { ...success, stderr: "the service remains on its current revision" };
   const ran = (kind: string, was = success, is = was) => ({ step: { kind, line: "", stack: "prod" }, was, is });
   const coversAfter = (deploy: typeof success, rollback: typeof success) => {
     const earlier = [ran("deploy", deploy), ran("service rollback", success, rollback)];

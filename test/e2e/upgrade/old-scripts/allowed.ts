@@ -63,7 +63,7 @@ function hasStayed({ step, is }: Ran, earlier: readonly Ran[]): boolean {
   const last = earlier.findLast((ran) => !ran.step.reads);
   const followsFailure = last?.step.kind === "deploy" && last.was.code !== 0 && last.is.code !== 0;
   return (
-    followsFailure && step.kind === "service rollback" && is.code === 0 && is.stderr.includes("last good revision")
+    followsFailure && step.kind === "service rollback" && is.code === 0 && is.stderr.includes("its current revision")
   );
 }
 
