@@ -254,7 +254,7 @@ describe("findings", () => {
       service("db", "a", "./postgres:/d"),
       service("web", "a", "./repos:/r, ./log:/l"),
     ]);
-    expect(err.match(/(?<=the directory )\S+(?= cannot move)/g)).toEqual(["/git/postgres", "/git/repos", "/git/log"]);
+    expect(err).toContain("the directories /git/postgres, /git/repos, /git/log cannot move");
   });
 
   test("a plan and a deploy print all of them, and the same", async () => {
