@@ -15,6 +15,7 @@ import { whenUnlocked } from "../releases/when-unlocked.js";
 import { requireKnownLabels } from "../service/label-flags.js";
 import { requireSameDefaults } from "./defaults.js";
 import type { ReadStack } from "./files.js";
+import { withUsableAddresses } from "./fixed-addresses.js";
 import { validateData, withFoldersJoined } from "./folders.js";
 import { withUsableGroups } from "./groups.js";
 import { Images } from "./image-choice.js";
@@ -131,7 +132,9 @@ export async function stackChanges(
     },
     parts,
   );
-  const withCopies = await files.withCopies(await withUsableGroups(stack, parts));
+  const withCopies = await files.withCopies(
+    await withUsableGroups(await withUsableAddresses(stack, members, parts), parts),
+  );
   const covered = members.filter((service) => !flags.spares?.(service));
   const prunesAll = flags.prune === true && covered.length === members.length;
   const validate = () => validateData(withCopies, members, prunesAll, parts);
