@@ -94,3 +94,11 @@ test.each([true, false])(
     for (const _ of [1, 2]) expect([(await deploy(app)).exit, seen().sort()]).toEqual([0, ["index", "upload"]]);
   },
 );
+
+test("the defaults survive down, and end with stack rm", async () => {
+  const { ok, skep } = await startProject("web: {image: a, ports: ['25:25']}");
+  await ok("up -d", "down");
+  expect(await skep("stack deploy -d")).toMatchObject({ exit: 0, err: "" });
+  await skep("stack rm --detach=false shop");
+  expect((await skep("stack deploy -d")).err).toContain("open relay");
+});

@@ -7,6 +7,7 @@ import { withSlowNotice } from "../../slow-notice.js";
 import { removePreview } from "../previews.js";
 import { unlessSkipped } from "../releases/auto.js";
 import type { StackLock } from "../releases/lock.js";
+import { defaultsOf } from "../stack/defaults.js";
 import { objectName } from "../stack/members.js";
 import { removeAll, removeStack, removeVolumes, untilStopped, whileLocked } from "../stack/rm.js";
 import { membersOf, stopWaves } from "../stack/state.js";
@@ -87,6 +88,7 @@ function withKeptImages(
   );
   return {
     ...record,
+    ...(defaultsOf(members) === "compose" && { hadDefaults: true }),
     images: images.filter(({ image }) => !dropped || (dropped === "local" && !isStoredImage(image))),
   };
 }

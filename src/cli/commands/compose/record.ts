@@ -12,6 +12,8 @@ export interface ProjectRecord {
   readonly sent: readonly string[];
   /** The unsent files and unsupported keys that the user has accepted. */
   readonly accepted: readonly string[];
+  /** Whether the services that `down` removed had Compose's defaults. A later `stack deploy` restores them. */
+  readonly hadDefaults?: boolean;
 }
 
 export interface RecordedImage {

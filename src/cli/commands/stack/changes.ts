@@ -113,7 +113,7 @@ export async function stackChanges(
   const members = byName(await listStackObjects(stack.name, "services", client, { status: true })).filter(
     ({ OneOffOf }) => !OneOffOf,
   );
-  requireSameDefaults(stack, members);
+  await requireSameDefaults(stack, members, client);
   const resources = await resourceChanges(stack, parts);
   if (flags.expires !== undefined) await checkPreviewNetworks(stack, client);
   const isAuto = flags.auto !== undefined;
