@@ -245,7 +245,7 @@ export interface ContainerSummary {
 /** An event about a container. It is only a hint to check the container again. */
 export interface ContainerEvent {
   readonly containerId: string;
-  readonly action: "create" | "start" | "die" | "destroy" | "oom" | "health" | "other";
+  readonly action: "create" | "start" | "kill" | "die" | "destroy" | "oom" | "health" | "other";
   readonly labels: Readonly<Record<string, string>>;
 }
 

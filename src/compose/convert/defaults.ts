@@ -8,6 +8,7 @@ import {
   dockerSocketPaths,
   placementGroup,
   socketRole,
+  stoppedLabel,
   unhealthyAction,
 } from "../../model/index.js";
 import { isPublic } from "./ports.js";
@@ -39,11 +40,13 @@ const differences: Readonly<Record<string, Difference>> = {
   "a published port sees its client": (spec) =>
     spec.EndpointSpec?.Ports?.some(isPublic) ? withLabels(spec, { [clientAddressLabel]: "strict" }) : spec,
 
-  // With "none", a server would not return after the loss of its host.
+  // With "none", a server would not return after the loss of its host. Many servers also exit with 0 on `docker stop`.
   "exit code 0 is final": (spec) =>
     spec.TaskTemplate.RestartPolicy || isJob(spec)
       ? spec
-      : withTemplate(spec, { RestartPolicy: { Condition: "on-failure", MaxAttempts: 0 } }),
+      : withTemplate(withLabels(spec, { [stoppedLabel]: "restart" }), {
+          RestartPolicy: { Condition: "on-failure", MaxAttempts: 0 },
+        }),
 
   // The check may come from the image. A job has no use for its result.
   "a health check only reports": (spec) =>

@@ -179,9 +179,20 @@ function parseEndpoint(value: unknown): ContainerEndpoint[] {
 }
 
 /** The events that the engine should send. Probes of healthchecks (`exec_*`) are left out. */
-export const eventNames = ["create", "start", "die", "destroy", "oom", "health_status", "pause", "unpause", "rename"];
+export const eventNames = [
+  "create",
+  "start",
+  "kill",
+  "die",
+  "destroy",
+  "oom",
+  "health_status",
+  "pause",
+  "unpause",
+  "rename",
+];
 
-const passthroughActions: readonly string[] = ["create", "start", "die", "destroy", "oom"];
+const passthroughActions: readonly string[] = ["create", "start", "kill", "die", "destroy", "oom"];
 
 /** One event of `GET /events`; undefined if it is not about a container. */
 export function parseEvent(value: unknown): ContainerEvent | undefined {

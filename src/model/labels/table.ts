@@ -57,6 +57,7 @@ export const internalLabels: readonly string[] = [
   "skep.stack.anonymous",
   "skep.stack.client",
   "skep.stack.defaults",
+  "skep.stack.on-stop",
   "skep.stack.pull",
   "skep.stack.container-name",
   "skep.stack.record",

@@ -5,6 +5,9 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 
 export const defaultsLabel = "skep.stack.defaults";
 
+/** With the value `restart`, a container that `docker stop` or `docker restart` ends has failed, even with exit code 0. */
+export const stoppedLabel = "skep.stack.on-stop";
+
 /** The Docker CLI's `stack deploy` replaces the whole spec, and knows only Swarm's defaults. */
 export function lostDefaultsWarning(spec: ServiceSpec, before: ServiceSpec | undefined): string | undefined {
   if (!before?.annotations?.labels[defaultsLabel] || spec.annotations?.labels[defaultsLabel]) return undefined;

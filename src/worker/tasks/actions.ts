@@ -152,6 +152,7 @@ export class TaskActions {
     await this.#modules.joining(task.assignment, task.waits);
     for (const step of this.#steps) if (step.beforeStart) await step.beforeStart();
     task.setOomEvent(false);
+    task.setKillEvent(false);
     this.#hasWaitedForOomEvent = false;
     await task.container.start(task.waits, task.calls);
   }

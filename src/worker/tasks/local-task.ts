@@ -3,7 +3,7 @@
 import { SwarmError, type Timer, Wake } from "../../base/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type RestartRecord, TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
-import { keepsUnhealthy, stateText, unhealthyError } from "../../model/index.js";
+import { keepsUnhealthy, stateText, stoppedLabel, unhealthyError } from "../../model/index.js";
 import { taskName } from "../container/names.js";
 import type { TaskPayloads } from "../payloads/task-payloads.js";
 import { type ContainerMemo } from "../state.js";
@@ -55,7 +55,7 @@ export class LocalTask {
   #standing: Standing;
   #memo: ContainerMemo;
   /** What the container's end means, beyond its exit code. */
-  readonly #end = { isInterrupted: false, wasUnhealthy: false, hadOomEvent: false };
+  readonly #end = { isInterrupted: false, wasUnhealthy: false, hadOomEvent: false, hadKillEvent: false };
   #startedMs: number | undefined;
   #isIdle = false;
 
@@ -116,6 +116,11 @@ export class LocalTask {
   /** Whether the engine has sent an `oom` event since the container's start. */
   get hadOomEvent(): boolean {
     return this.#end.hadOomEvent;
+  }
+
+  /** Whether the container got a stop signal since its start, and its service does not count that as finishing. */
+  get wasStopped(): boolean {
+    return this.#end.hadKillEvent && this.#assignment.serviceLabels[stoppedLabel] === "restart";
   }
 
   get keepsUnhealthy(): boolean {
@@ -187,6 +192,10 @@ export class LocalTask {
 
   markUnhealthy(): void {
     this.#end.wasUnhealthy = true;
+  }
+
+  setKillEvent(hadKillEvent: boolean): void {
+    this.#end.hadKillEvent = hadKillEvent;
   }
 
   setOomEvent(hadOomEvent: boolean): void {

@@ -161,6 +161,7 @@ export class TaskRun {
       mustRestart:
         this.#needsRestart || (isRunning(container.observed) && this.#steps.some((step) => step.mustStop?.())),
       wasUnhealthy,
+      wasStopped: this.task.wasStopped,
       hadOomEvent: this.task.hadOomEvent,
       keepsUnhealthy: this.task.keepsUnhealthy,
       isRemoved,

@@ -28,6 +28,8 @@ export interface StepInput {
   readonly wasUnhealthy: boolean;
   /** Whether an `oom` event came since the start. Engines do not store one that comes after the exit. */
   readonly hadOomEvent?: boolean;
+  /** Whether someone stopped the container through the engine, so that exit code 0 does not mean it has finished. */
+  readonly wasStopped?: boolean;
   /** Whether an unhealthy container keeps running. */
   readonly keepsUnhealthy?: boolean;
   /** Whether the assignment is gone. Then the container is removed, too. */
@@ -235,7 +237,7 @@ function unhealthyStep({ keepsUnhealthy }: StepInput): Step {
 type ExitedState = Extract<ContainerState, { kind: "exited" | "dead" }>;
 
 function hasFailed(input: StepInput, state: ExitedState): boolean {
-  return state.exitCode !== 0 || input.wasUnhealthy;
+  return state.exitCode !== 0 || input.wasUnhealthy || input.wasStopped === true;
 }
 
 function failedStep(input: StepInput, state: ExitedState): Step {
@@ -245,7 +247,7 @@ function failedStep(input: StepInput, state: ExitedState): Step {
 function exitText(state: ExitedState, { wasUnhealthy, hadOomEvent }: StepInput): string {
   const isOomKilled = state.oomKilled || (hadOomEvent && state.exitCode === sigkillExitCode);
   const cause = wasUnhealthy ? unhealthyError : state.error || (isOomKilled ? "OOM killed" : "");
-  if (state.exitCode === 0) return cause;
+  if (state.exitCode === 0) return cause || "task: the container was stopped";
   return taskExitError(state.exitCode, cause);
 }
 

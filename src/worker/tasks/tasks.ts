@@ -415,6 +415,9 @@ export class Tasks {
         return;
       case "start":
         return run?.started({ id: containerId, name: run.task.assignment.serviceName, labels });
+      case "kill":
+        // SIGHUP, SIGUSR1 and SIGUSR2 ask for a reload.
+        return ["1", "10", "12"].includes(labels["signal"] ?? "") ? undefined : run?.task.setKillEvent(true);
       case "oom":
         run?.task.setOomEvent(true);
         return run?.onContainerEvent();

@@ -14,7 +14,7 @@ import { layBusybox, layProgram } from "../support/images.js";
 import { type Hosts, type Image, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { sh } from "../support/peers.js";
-import { setHeartbeat, startSwarm } from "../support/swarm.js";
+import { setHeartbeat, startSwarm, untilRunning } from "../support/swarm.js";
 
 const server = '#!/bin/sh\n[ -z "$FINISHES" ] || exit 0\ntrap "exit 0" TERM\nsleep 9000 & wait\n';
 const servers =
@@ -53,6 +53,15 @@ onRealHosts("published applications", () => {
         await hosts.host(1).skep(["node", "update", "--allow", "privileged,devices", name]);
     });
     afterAll(() => hosts?.end());
+
+    test("a server without a restart policy returns after docker stop, although it exits with 0", async () => {
+      const input = "services: {web: {image: stand-in, pull_policy: never}}";
+      await hosts.host(1).skep("compose -p plain -f - up --wait".split(" "), { input });
+      const running = async () => (await untilRunning(hosts, "plain_web", 1, 60_000)).containers[0];
+      const first = await running();
+      await hosts.host(Number(first?.host.slice(1))).docker(["stop", first?.id ?? ""], { to: "engine" });
+      expect((await running())?.id).not.toBe(first?.id);
+    });
 
     test.concurrent.each(publishedApps)(
       "$name is installed, replaced and dumped",
