@@ -99,6 +99,7 @@ describe("events", () => {
   for (const [action, expected] of [
     ["create", "create"],
     ["start", "start"],
+    ["kill", "kill"],
     ["die", "die"],
     ["destroy", "destroy"],
     ["oom", "oom"],

@@ -20,7 +20,7 @@ export async function withUsableAddresses<S extends Stack>(
   if (!reason) return stack;
   warn([`ipv4_address is ignored for ${fixed.map(({ name }) => name).join(", ")}: ${reason}`], io);
   const without = (service: StackService): StackService => {
-    const Networks = service.spec.TaskTemplate.Networks?.map(({ IPv4Address: _, ...rest }) => rest) ?? [];
+    const Networks = service.spec.TaskTemplate.Networks?.map((each) => ({ ...each, IPv4Address: "" })) ?? [];
     return { ...service, spec: withTemplate(service.spec, { Networks }) };
   };
   return { ...stack, services: stack.services.map(without) };
