@@ -18,13 +18,13 @@ import { enginePath } from "./engine-path.js";
 import { type EngineFacts, EngineProbe } from "./engine-probe.js";
 import { SwarmEvents } from "./events/log.js";
 import { type ApiRequest, type ApiResponse, bytesOf, done, errorResponse, type ForwardedRequest } from "./http.js";
-import { ImageLookups } from "./image-lookups.js";
 import { LeaderWatch } from "./leader-watch.js";
 import type { ApiModules, ApiOptions, NotLeading } from "./modules.js";
 import { NetworkAliases } from "./network-aliases.js";
 import { readEngine } from "./redact/engine-reads.js";
 import { seesHost } from "./redact/sight.js";
 import { refuseHiddenValues } from "./redact/write-back.js";
+import { RegistryLookups } from "./registry-lookups.js";
 import { RemoteContainers, remoteExecPrefix } from "./remote-containers.js";
 import type { EngineRoute, LeaderRoute, LocalRoute, Route } from "./route.js";
 import { type Destination, Router } from "./router.js";
@@ -67,7 +67,7 @@ export class Api {
       modules,
       engineProbe,
       aliases: new NetworkAliases(modules),
-      imageLookups: new ImageLookups(modules),
+      registryLookups: new RegistryLookups(modules),
       search,
       forwarded,
       rows: new RowJsonCache(),

@@ -7,10 +7,10 @@ import type { Query } from "./decode/query.js";
 import type { EngineProbe } from "./engine-probe.js";
 import type { SwarmEvents } from "./events/log.js";
 import type { ApiRequest, ApiResponse } from "./http.js";
-import type { ImageLookups } from "./image-lookups.js";
 import type { LeaderWatch } from "./leader-watch.js";
 import type { ApiModules, ApiOptions } from "./modules.js";
 import type { NetworkAliases } from "./network-aliases.js";
+import type { RegistryLookups } from "./registry-lookups.js";
 import type { RowJsonCache } from "./rows.js";
 
 export interface SharedState {
@@ -21,7 +21,7 @@ export interface SharedState {
   readonly redactedRows: RowJsonCache;
   readonly engineProbe: EngineProbe;
   readonly aliases: NetworkAliases;
-  readonly imageLookups: ImageLookups;
+  readonly registryLookups: RegistryLookups;
   /** For calls that look for a leader, and `forwarded` for those that wait for a leader's answer. */
   readonly search: LeaderWatch;
   readonly forwarded: LeaderWatch;

@@ -51,7 +51,7 @@ async function inspect(call: Call): Promise<HandlerResult> {
   const path = `/distribution/${encodeURI(image)}/json`;
   const askEngine = (registryAuth: string) =>
     requestEngine(call, { method: "GET", path, query: "", registryAuth, signal });
-  const { status, text } = await shared.imageLookups.find(image, logins, askEngine, signal);
+  const { status, text } = await shared.registryLookups.find(image, logins, askEngine, signal);
   return status === 200 ? jsonText(text.trimEnd()) : errorResponse(status, text);
 }
 

@@ -14,12 +14,12 @@ export type RegistryFault = "unknown" | "login" | "limit" | "silent";
 /** Classifies the error of a look-up. Docker Hub asks for a login for every unknown repository. */
 export function registryFaultOf(image: string, reason: string): RegistryFault {
   const { domain, path = "" } = parseImage(image) ?? {};
-  const text = reason.replaceAll(`/${path}/`, "/");
+  const message = reason.replaceAll(`/${path}/`, "/");
   // Docker Hub's text for its limit contains "unauthenticated".
-  if (rateLimit.test(text)) return "limit";
-  if (unknownName.test(text)) return "unknown";
-  if (!loginRequest.test(text)) return "silent";
+  if (rateLimit.test(message)) return "limit";
+  if (unknownName.test(message)) return "unknown";
+  if (!loginRequest.test(message)) return "silent";
   // No official image is private. But a wrong password or a proxy can refuse its look-up.
   const isOfficial = domain === "docker.io" && path.startsWith("library/");
-  return isOfficial && text.includes("requested access to the resource is denied") ? "unknown" : "login";
+  return isOfficial && message.includes("requested access to the resource is denied") ? "unknown" : "login";
 }

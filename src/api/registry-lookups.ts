@@ -25,7 +25,7 @@ interface Known {
   nextHeadMs: number;
 }
 
-export class ImageLookups {
+export class RegistryLookups {
   readonly #modules: LookupModules;
   readonly #known = new Map<string, Known>();
 
