@@ -1,8 +1,11 @@
 // What commands need to know about a project without converting it.
+import { dnsLabel } from "./convert/names.js";
 import type { Project } from "./load.js";
 import { child, entriesOf, itemsOf, scalarText, type Tree, textAt } from "./tree.js";
 
 export interface ServiceOutline {
+  /** In the swarm. */
+  readonly name: string;
   /** False: none of its profiles is enabled. */
   readonly isActive: boolean;
   readonly isAlwaysBuilt: boolean;
@@ -21,7 +24,7 @@ export function outlineOf({ name, tree, allServices }: Project) {
     services: new Map(
       all.map(([key, service]) => [
         key,
-        serviceOutline(child(active, key) ?? service, child(active, key) !== undefined),
+        serviceOutline(dnsLabel(`${name}_${key}`), child(active, key) ?? service, child(active, key) !== undefined),
       ]),
     ),
     names: {
@@ -38,10 +41,11 @@ export function outlineOf({ name, tree, allServices }: Project) {
   };
 }
 
-function serviceOutline(service: Tree, isActive: boolean): ServiceOutline {
+function serviceOutline(name: string, service: Tree, isActive: boolean): ServiceOutline {
   const where = (test: (entry: Tree) => boolean) =>
     entriesOf(child(service, "depends_on")).flatMap(([key, entry]) => (test(entry) ? key : []));
   return {
+    name,
     isActive,
     isAlwaysBuilt: textAt(service, "pull_policy") === "build",
     dependencies: where(() => true),

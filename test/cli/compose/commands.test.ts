@@ -34,6 +34,38 @@ describe("up", () => {
     expect(await ok("stop")).toBe("Stopping service shop_web\nStopping service shop_db\n");
   });
 
+  test("neither a renamed service of an older stack nor a pre_start step is an orphan", async () => {
+    const { ok, skep, services, allTasks } = await startProject(
+      db,
+      "app.v1: {image: app, pre_start: [{command: 'true'}]}",
+    );
+    await skep("stack deploy");
+    const steps = allTasks("app-v1-pre-start-1");
+    await ok("up -d --remove-orphans db");
+    expect((await skep("compose run --remove-orphans app.v1 sh")).err).toContain("did not start the command");
+    expect([services(), allTasks("app-v1-pre-start-1")]).toEqual([["app-v1", "app-v1-pre-start-1", "db"], steps]);
+    await ok("down");
+    expect(services()).toEqual([]);
+  });
+
+  test.each([
+    ["y", ["web"]],
+    ["n", []],
+  ])("asks on a terminal, and follows the answer %s", async (stdin, created) => {
+    const { skep, services } = await startProject("web: {image: app, post_start: [{command: setup}]}");
+    const { err } = await skep("compose up -d", { stdin, isInteractive: true });
+    expect([err, services()]).toEqual([expect.stringContaining("Start it anyway? [y/N]"), created]);
+  });
+
+  test.each([
+    ["--scale db=2", "db: {image: db, scale: 3}"],
+    ["--scale db=2", "db: {image: db, deploy: {replicas: 1}}"],
+  ])("%s overrides %s", async (flag, line) => {
+    const { ok, tasks } = await startProject(line);
+    await ok(`up -d ${flag}`);
+    expect(tasks("db")).toHaveLength(2);
+  });
+
   // https://github.com/docker/compose/issues/9093
   test("--scale with --no-recreate adds replicas, and replaces none", async () => {
     const { ok, tasks, state } = await startProject(db);
@@ -155,7 +187,7 @@ describe("a tag with a newer build", () => {
 
   test("run uses the pulled build before up, and leaves the service alone", async () => {
     const { ok, skep, state, buildOf, cluster, tasks } = await startProject(db, web);
-    // The embedded engine cannot attach, so the run ends once its task is ready.
+    // A simulated node cannot attach, so the run ends once its task is ready.
     const run = async () => {
       const images = new Set<string | undefined>();
       const look = (): void => {

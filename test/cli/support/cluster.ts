@@ -23,6 +23,8 @@ export interface CommandOptions {
   readonly isMerged?: boolean;
   /** Takes both outputs. */
   readonly screen?: Screen;
+  /** Whether stdin and both outputs are a terminal. */
+  readonly isInteractive?: boolean;
   readonly interruptAtMs?: number;
   readonly runProgram?: Io["runProgram"] | undefined;
 }
@@ -49,7 +51,8 @@ export function commandLineOf(cluster: SimCluster, { isOlderLeader = false, regi
   return async (line: string | readonly string[], options: CommandOptions = {}) => {
     const { files = {}, stdin = "", env = {}, interruptAtMs, screen } = options;
     const named = Object.entries(files).map(([name, text]) => [resolve(name), text] as const);
-    const fake = fakeIo({ transport, stdin, env, files: Object.fromEntries(named) });
+    const terminal = options.isInteractive && { isTerminal: true, hasKeyboard: true };
+    const fake = fakeIo({ ...terminal, transport, stdin, env, files: Object.fromEntries(named) });
     const opened = new Wake();
     const io: Io = {
       ...fake,

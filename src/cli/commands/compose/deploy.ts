@@ -25,8 +25,11 @@ import { hasFinished, hasStarted } from "./started.js";
 
 type UpCall = ComposeCall<typeof upFlags>;
 
-/** `adjust` has the last word on each change. Resolves with undefined if `--auto` skips the deploy. */
-export async function deployProject(project: ReadProject, call: UpCall, adjust = (change: ServiceChange) => change) {
+/** Has the last word on each change. Undefined leaves the service alone. */
+type Adjust = (change: ServiceChange) => ServiceChange | undefined;
+
+/** Resolves with undefined if `--auto` skips the deploy. */
+export async function deployProject(project: ReadProject, call: UpCall, adjust: Adjust = (change) => change) {
   const { flags, io } = call;
   const rollsBack = flags["rollback-on-failure"] === true;
   const options = {
@@ -68,12 +71,7 @@ async function untilRemoved(
     );
 }
 
-async function plan(
-  project: ReadProject,
-  call: UpCall,
-  prune: boolean,
-  adjust: (change: ServiceChange) => ServiceChange,
-) {
+async function plan(project: ReadProject, call: UpCall, prune: boolean, adjust: Adjust) {
   const { flags, args, client, io } = call;
   const [members, record] = await Promise.all([listMembers(project.name, client), readRecord(project.name, client)]);
   if (members.length === 0) await requireHandover(project.name, call);
@@ -87,11 +85,14 @@ async function plan(
     ...flags,
     ...(flags.pull === "always" && { "resolve-image": "always" }),
     prune,
+    timeoutMs: flags["wait-timeout"] ? flags["wait-timeout"] * 1000 : undefined,
     quiet: flags.progress === "quiet" || flags["quiet-build"],
-    spares: ({ Spec }: Service) =>
-      project.services.has(ownerKeyOf(Spec)) && !selected.services.some(({ spec }) => keyOf(spec) === ownerKeyOf(Spec)),
+    spares({ Spec }: Service) {
+      const key = ownerKeyOf(Spec, project.services);
+      return project.services.has(key) && !selected.services.some(({ spec }) => keyOf(spec) === key);
+    },
     restartCause(service: Service, convergence: Convergence | undefined) {
-      const isNamed = args.length === 0 || args.includes(ownerKeyOf(service.Spec));
+      const isNamed = args.length === 0 || args.includes(ownerKeyOf(service.Spec, project.services));
       if (flags[isNamed ? "force-recreate" : "always-recreate-deps"]) return "a flag asks for new tasks";
       return hasFinished(service, convergence) ? "it has finished, and runs again" : undefined;
     },
@@ -100,17 +101,19 @@ async function plan(
   const planned = await firstUp.confirmFiles((paths) =>
     stackChanges(stack, { ...options, "send-untracked": paths }, call),
   );
+  const services = planned.services.flatMap(
+    (change) => adjust(flags["no-recreate"] ? withoutUpdate(change) : change) ?? [],
+  );
   const changes: StackChanges = {
     ...planned,
-    services: planned.services.map((change) => ({
-      ...adjust(flags["no-recreate"] ? withoutUpdate(change) : change),
+    services: services.map((change) => ({
+      ...change,
       isScaledManually:
         flags.auto === undefined && flags.scale?.some((pair) => pair.startsWith(`${keyOf(change.spec)}=`)),
     })),
     orphans: project.isSet("COMPOSE_IGNORE_ORPHANS") && !prune ? [] : planned.orphans,
     unselected: project.stack.services.filter(
-      ({ name }) =>
-        members.some((each) => objectName(each) === name) && !stack.services.some((each) => each.name === name),
+      ({ name }) => members.some((each) => objectName(each) === name) && !services.some((each) => each.name === name),
     ),
   };
   requireDeployable(changes, { detaches: false, prunes: prune, isForced: flags.force === true }, io);

@@ -70,7 +70,7 @@ function chooseRemoved(
   return members.filter(
     (each) =>
       named.includes(each) ||
-      (prunes && project.services?.has(ownerKeyOf(each.Spec)) === false) ||
+      (prunes && project.services?.has(ownerKeyOf(each.Spec, project.services)) === false) ||
       (args.length === 0 && each.Spec.Mode.Replicated?.Replicas === 0),
   );
 }

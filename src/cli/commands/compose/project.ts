@@ -1,6 +1,7 @@
 // Finds the project of a command line: its files, its name, and its services in the swarm.
 import { type LoadOptions, outlineOf, type Project, type ServiceOutline } from "../../../compose/index.js";
 import { composeServiceLabel, type Service, type ServiceSpec, stackLabel } from "../../../docker/index.js";
+import { preStartOfLabel } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";
 import type { Io } from "../../io.js";
@@ -78,11 +79,17 @@ export function chooseMembers({ services }: ProjectOutline, members: readonly Se
   const unknown = keys.find((key) => !services?.has(key) && !members.some(({ Spec }) => keyOf(Spec) === key));
   if (unknown !== undefined) throw new CliError(`no such service: ${unknown}`);
   const isChosen = (key: string) => (keys.length > 0 ? keys.includes(key) : !services || services.get(key)?.isActive);
-  return members.filter(({ Spec }) => isChosen(keyOf(Spec)) || isChosen(ownerKeyOf(Spec)));
+  return members.filter(({ Spec }) => isChosen(keyOf(Spec)) || isChosen(ownerKeyOf(Spec, services)));
 }
 
-/** A `pre_start` step belongs to its service. */
-export const ownerKeyOf = (spec: ServiceSpec): string => keyOf(spec).replace(/-pre-start-\d+$/, "");
+/** The key of the service or, for a `pre_start` step, of its owner. Only the file knows a key that the swarm's name alters. */
+export function ownerKeyOf(spec: ServiceSpec, services?: ProjectOutline["services"]): string {
+  const owner = spec.Labels?.[preStartOfLabel] ?? spec.Name?.replace(stepSuffix, "");
+  const [key] = [...(services ?? [])].find(([, { name }]) => name === spec.Name || name === owner) ?? [];
+  return key ?? keyOf(spec).replace(stepSuffix, "");
+}
+
+const stepSuffix = /-pre-start-\d+$/;
 
 /** Adds every key that `next` reaches from them. */
 export function closureOf(

@@ -69,8 +69,10 @@ async function deployDependencies(key: string, call: ComposeCall<typeof runFlags
     overrides: new Map(flags.volume ? [[key, { volumes: flags.volume }]] : []),
   });
   let target: ServiceChange | undefined;
-  const adjust = (change: ServiceChange): ServiceChange => {
-    if (keyOf(change.spec) !== key) return change;
+  const adjust = (change: ServiceChange): ServiceChange | undefined => {
+    if (ownerKeyOf(change.spec, project.services) !== key) return change;
+    // A `pre_start` step runs only before the service itself starts.
+    if (change.precedes) return undefined;
     target = change;
     return {
       ...change,
@@ -79,12 +81,7 @@ async function deployDependencies(key: string, call: ComposeCall<typeof runFlags
       ...(change.present ? { action: "keep" } : { spec: withoutTasks(change.spec) }),
     };
   };
-  const services = project.stack.services.filter(({ spec, precedes }) => !precedes || ownerKeyOf(spec) !== key);
-  const done = await deployProject(
-    { ...project, stack: { ...project.stack, services } },
-    { ...call, args: [key], io },
-    adjust,
-  );
+  const done = await deployProject(project, { ...call, args: [key], io }, adjust);
   if (!done || !target) throw new CliError(`no such service: ${key}`);
   const { resources } = done.changes;
   const { ids } = resources.payloads.length > 0 ? await resourceChanges(done.stack, { client, io }) : resources;

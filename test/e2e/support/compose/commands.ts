@@ -8,7 +8,7 @@ export function drawCommands(project: Project, isFirst: boolean, random: SeededR
   const one = <T>(items: readonly T[]): T => random.pick(items) as T;
   const service = one(project.services);
   const { name } = service;
-  const run = `compose run --rm -e GIVEN=1 --entrypoint sh ${name} -c 'echo $BUILD $GIVEN "$MODE"; id -u; pwd; exit 3'`;
+  const run = `compose run --rm -e GIVEN=1 -v ./token.txt:/given:ro --entrypoint sh ${name} -c 'echo $BUILD $GIVEN "$MODE"; id -u; pwd; cat /given; exit 3'`;
   const down = "compose down --remove-orphans >&2";
   const before = isFirst
     ? [[], [], [], ["compose pull"], [run], [`compose up -d ${name} >&2`, "compose ps --services | sort"]]

@@ -104,7 +104,7 @@ export async function containersOf({ hosts }: Side, { name }: Project) {
     (await host.containers([`com.docker.compose.project=${name}`])).map(({ id, labels }) => ({
       host,
       id,
-      service: labels["com.docker.compose.service"],
+      service: labels["com.docker.compose.service"] ?? "",
     })),
   );
   return (await Promise.all(lists)).flat();
