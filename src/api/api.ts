@@ -96,9 +96,12 @@ export class Api {
       /^(\/v[\d.]+)?\/(containers|exec)\/(\w[\w.-]{0,254})(?:\/(\w+))?$/.exec(path) ?? [];
     if (kind === "exec" && name.startsWith(remoteExecPrefix))
       return Promise.resolve((request) => this.#remote.exec(request, name, action));
-    if (kind !== "containers" || /^(json|create|prune|[0-9a-f]{12,})$/.test(name)) return undefined;
+    if (kind !== "containers" || /^(json|create|prune)$/.test(name)) return undefined;
     return findNamedContainer(name, this.#modules).then((found) => {
       if (found === undefined) return path;
+      if (found === "ambiguous")
+        return async () =>
+          errorResponse(409, `several services have the container name ${name}: use 'skep compose exec'`);
       const { task, isLocal, containerId } = found;
       const needsSwarm = !isLocal || (method === "POST" && action === "exec" && caller.kind !== "local");
       if (task && needsSwarm) return (request) => this.#remote.container(request, name, action, task.id);

@@ -1,7 +1,8 @@
 // Gives the tasks of a Compose project the names that Docker Compose gives containers. The engine keeps the task's name,
 // because two tasks of a slot may exist at once.
 
-import { composeServiceLabel, containerNameOf } from "../docker/index.js";
+import { groupBy } from "../base/index.js";
+import { containerNameLabel, containerNameOf } from "../docker/index.js";
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { specOf, type View } from "../manager/control/index.js";
 import { createdAtMs, isWanted, stateOf } from "../model/index.js";
@@ -28,38 +29,59 @@ export interface NamedContainer {
 const taskNameLabel = "com.docker.swarm.task.name";
 const listTimeoutMs = 10_000;
 
-/** A container that really has the name wins. A name that two services claim matches neither. */
-export async function findNamedContainer(name: string, modules: Modules): Promise<NamedContainer | undefined> {
+/** Takes a name, or the ID of a running container. A container that really has the name wins. */
+export async function findNamedContainer(
+  name: string,
+  modules: Modules,
+): Promise<NamedContainer | "ambiguous" | undefined> {
   const { node } = modules;
   const state = node.state();
   if (state.local !== "active") return undefined;
   const view = (node.control() ?? node.localControl())?.view;
-  const task = view && taskNamed(view, name);
-  const containerId = view ? task?.status?.container?.containerId : await localContainerNamed(name, modules);
-  if (!containerId) return undefined;
-  const isTaken = (await list({ name: [name] }, modules)).some(({ Names }) => Names?.includes(`/${name}`));
-  return isTaken ? undefined : { containerId, isLocal: !task || task.nodeId === state.nodeId, ...(task && { task }) };
+  const describe = (task: Task | undefined): NamedContainer | undefined =>
+    task && { containerId: task.status?.container?.containerId ?? "", isLocal: task.nodeId === state.nodeId, task };
+  if (/^[0-9a-f]{12,}$/.test(name)) return describe(view && taskWithId(view, name));
+  const claims = view ? tasksNamed(view, name).map(describe) : await localContainersNamed(name, modules);
+  if (claims.length === 0) return undefined;
+  if ((await list({ name: [name] }, modules)).some(({ Names }) => Names?.includes(`/${name}`))) return undefined;
+  return claims.length > 1 ? "ambiguous" : claims[0];
 }
 
-function taskNamed(view: View, name: string): Task | undefined {
-  const slots = [1, Number(/\d+$/.exec(name)?.[0])];
-  const claims = [...view.table("service").all()].flatMap((service) => {
+function composeServices(view: View) {
+  return [...view.table("service").all()].flatMap((service) => {
     const labels = specOf(view, service).task?.container?.labels;
-    return slots.some((slot) => containerNameOf(labels, slot) === name) ? { id: service.id, labels } : [];
+    return labels?.[containerNameLabel] === undefined ? [] : { id: service.id, labels };
   });
-  const [only] = claims;
-  if (only === undefined || claims.length > 1) return undefined;
-  const rank = (task: Task) =>
-    stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.STARTING ? 1 + Number(isWanted(task)) : 0;
-  return [...view.table("task").by("service", only.id)]
-    .filter(({ slot, status }) => status?.container?.containerId && containerNameOf(only.labels, slot) === name)
-    .sort((a, b) => rank(b) - rank(a) || createdAtMs(b) - createdAtMs(a))[0];
 }
 
-async function localContainerNamed(name: string, modules: Modules): Promise<string | undefined> {
+const isUp = (task: Task): boolean => stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.STARTING;
+
+function taskWithId(view: View, prefix: string): Task | undefined {
+  return composeServices(view)
+    .flatMap(({ id }) => [...view.table("task").by("service", id)])
+    .find((task) => isUp(task) && task.status?.container?.containerId.startsWith(prefix));
+}
+
+/** One entry for each service that claims the name: its best task, if it has any. */
+function tasksNamed(view: View, name: string): readonly (Task | undefined)[] {
+  const slots = [1, Number(/\d+$/.exec(name)?.[0] ?? 1)];
+  const rank = (task: Task) => (isUp(task) ? 1 + Number(isWanted(task)) : 0);
+  return composeServices(view)
+    .filter(({ labels }) => slots.some((slot) => containerNameOf(labels, slot) === name))
+    .map(({ id, labels }) =>
+      [...view.table("task").by("service", id)]
+        .filter(({ slot, status }) => status?.container?.containerId && containerNameOf(labels, slot) === name)
+        .sort((a, b) => rank(b) - rank(a) || createdAtMs(b) - createdAtMs(a))
+        .at(0),
+    );
+}
+
+async function localContainersNamed(name: string, modules: Modules): Promise<readonly NamedContainer[]> {
   const found = (await listTasks(modules)).filter(({ Labels }) => composeNameOf(Labels) === name);
-  if (new Set(found.map(({ Labels }) => Labels?.["com.docker.swarm.service.name"])).size > 1) return undefined;
-  return (found.find(({ State }) => State === "running") ?? found[0])?.Id;
+  return [...groupBy(found, ({ Labels }) => Labels?.["com.docker.swarm.service.name"]).values()].map((own) => ({
+    containerId: (own.find(({ State }) => State === "running") ?? own[0])?.Id ?? "",
+    isLocal: true,
+  }));
 }
 
 /** Adds the engine's names of the tasks that a `name` filter selects. Of a pattern, only ^ and $ are understood. */
@@ -73,7 +95,7 @@ export async function engineNameFilter(values: readonly string[], modules: Modul
 
 /** Changes the engine's list or inspection of containers. In a list, the task's name stays as a second name. */
 export function withComposeNames(text: string): string {
-  if (!text.includes(composeServiceLabel) || !text.includes(taskNameLabel)) return text;
+  if (!text.includes(containerNameLabel) || !text.includes(taskNameLabel)) return text;
   const containers = [JSON.parse(text)].flat() as readonly { Labels?: Labels; Config?: { Labels?: Labels } }[];
   const names = new Map(
     containers.map(({ Config, Labels = Config?.Labels }) => [Labels?.[taskNameLabel], composeNameOf(Labels)]),
@@ -88,7 +110,7 @@ function composeNameOf(labels: Labels): string | undefined {
   return containerNameOf(labels, Number(labels?.[taskNameLabel]?.split(".").at(-2)) || 1);
 }
 
-const listTasks = (modules: Modules) => list({ label: [taskNameLabel, composeServiceLabel] }, modules);
+const listTasks = (modules: Modules) => list({ label: [taskNameLabel, containerNameLabel] }, modules);
 
 /** Empty if the engine fails, which the client's own request then reports. */
 function list(filters: object, modules: Modules): Promise<readonly Listed[]> {

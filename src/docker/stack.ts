@@ -7,7 +7,7 @@ export const stackImageLabel = "com.docker.stack.image";
 
 export const composeProjectLabel = "com.docker.compose.project";
 export const composeServiceLabel = "com.docker.compose.service";
-/** A container label with the `container_name` of its Compose file. */
+/** A container label with the `container_name` of its Compose file, or empty. The two above may come from an image. */
 export const containerNameLabel = "skep.stack.container-name";
 
 /** The name that Docker Compose would give the container. Undefined: it is not in a Compose project. */
@@ -16,8 +16,8 @@ export function containerNameOf(
   slot: number,
 ): string | undefined {
   const { [composeProjectLabel]: project, [composeServiceLabel]: service, [containerNameLabel]: own } = labels ?? {};
-  if (project === undefined || service === undefined) return undefined;
-  return own !== undefined && slot <= 1 ? own : `${project}-${service}-${Math.max(1, slot)}`;
+  if (project === undefined || service === undefined || own === undefined) return undefined;
+  return own !== "" && slot <= 1 ? own : `${project}-${service}-${Math.max(1, slot)}`;
 }
 
 /** One node in the response of `/skep/v1/stacks/{name}/volumes/prune`. */

@@ -2,7 +2,7 @@
 
 import { escapeControls } from "../../base/index.js";
 import type { Stack } from "../../compose/index.js";
-import type { ServiceSpec } from "../../docker/index.js";
+import { containerNameLabel, type ServiceSpec } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
 import { validity } from "../flags/quantities.js";
 import { pollMs, retryDuringOutage } from "../progress/wait.js";
@@ -39,7 +39,13 @@ function previewSpec(spec: ServiceSpec): ServiceSpec {
   });
   const labels = Object.entries(spec.Labels ?? {}).filter(([name]) => !name.startsWith("skep.backup."));
   return {
-    ...withContainer(limited, { OomScoreAdj: ContainerSpec?.OomScoreAdj || oomScore }),
+    ...withContainer(limited, {
+      OomScoreAdj: ContainerSpec?.OomScoreAdj || oomScore,
+      // The name belongs to production.
+      ...(ContainerSpec?.Labels?.[containerNameLabel] && {
+        Labels: { ...ContainerSpec.Labels, [containerNameLabel]: "" },
+      }),
+    }),
     Labels: { ...Object.fromEntries(labels), "skep.backup": "off" },
     EndpointSpec: { ...spec.EndpointSpec, Ports: [] },
   };

@@ -27,7 +27,7 @@ export function withComposeLabels(
 ): ContainerSpec {
   if (defaults !== "compose") return container;
   const own = root.at("services").at(key).at("container_name").text;
-  const labels = { [composeProjectLabel]: name, [composeServiceLabel]: key, ...(own && { [containerNameLabel]: own }) };
+  const labels = { [composeProjectLabel]: name, [composeServiceLabel]: key, [containerNameLabel]: own ?? "" };
   return { ...container, Labels: { ...container.Labels, ...labels } };
 }
 

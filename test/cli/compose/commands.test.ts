@@ -222,6 +222,52 @@ test("ps and ls follow stop, start and down", async () => {
   expect(cluster.store.table("config").size).toBe(0);
 });
 
+test("the commands work on a sidecar and its owner", async () => {
+  const { ok, skep, tasks, services } = await startProject(
+    "vpn: {image: vpn}",
+    "app: {image: app, network_mode: 'service:vpn'}",
+  );
+  expect((await skep("compose run app sh")).err).toContain("did not start the command");
+  expect([tasks("vpn").length, tasks("app").length]).toEqual([1, 0]);
+  for (const commands of [
+    ["up -d app"],
+    ["restart"],
+    ["stop", "start"],
+    ["stop app", "up -d"],
+    ["up -d --force-recreate"],
+  ])
+    expect(await ok(...commands, "ps --services --status running"), commands.join()).toBe("app\nvpn\n");
+  await ok("down");
+  expect(services()).toEqual([]);
+});
+
+test("run and up SERVICE leave an older stack its defaults", async () => {
+  const { ok, skep, tasks } = await startProject(db, web, tool);
+  await skep("stack deploy");
+  const before = [tasks("db"), tasks("web")];
+  await skep("compose run web migrate");
+  await ok("up -d web tool");
+  expect((await skep("stack deploy")).exit).toBe(0);
+  expect([tasks("db"), tasks("web")]).toEqual(before);
+});
+
+test("a global service starts after a run", async () => {
+  const { ok, skep, tasks } = await startProject("db: {image: db, deploy: {mode: global}}");
+  await skep("compose run db sh");
+  await ok("up -d");
+  expect(tasks("db")).toHaveLength(3);
+});
+
+test("a second project cannot take a container_name, and a preview does without it", async () => {
+  const { ok, skep } = await startProject("db: {image: db, container_name: pg}");
+  const copy = "--project-name shop-pr-1 -f compose.yaml";
+  await ok("up -d");
+  expect((await skep(`compose ${copy} up -d`)).err).toContain('name "/pg" is already in use by service shop_db');
+  expect(await ok(`${copy} up -d --expires 1h`, `${copy} ps --format {{.Name}}`)).toBe("shop-pr-1-db-1\n");
+  expect((await skep(`compose ${copy} down`)).err).toContain("add --volumes");
+  await ok(`${copy} down -v`);
+});
+
 test("down -v deletes nothing while a service would stay", async () => {
   const { ok, skep, services } = await startProject(db, tool);
   await ok("--profile tools up -d");

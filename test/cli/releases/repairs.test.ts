@@ -78,7 +78,7 @@ const repairs: readonly Repair[] = [
   {
     line: "compose up -d -y db",
     before: ["service update --env-add A=1 shop_web"],
-    held: "local deployed uncommitted",
+    held: "someone changed shop_web (env)",
   },
   { line: "config create fix -", kept: "config ls -q" },
   { line: "config prune shop_page", after: { PAGE: "later" } },

@@ -43,6 +43,7 @@ onRealHosts(...needs(["docker-compose-2", "docker-buildx"], "skep compose"), () 
       "3000000\n4\n",
     );
     expect(await sh(shop, "docker exec -t pg id -u; docker inspect -f {{.State.Status}} pg")).toBe("1000\r\nrunning\n");
+    expect(await sh(shop, "docker exec $(compose ps -q db) id -u")).toBe("1000\n");
     await expect(sh(shop, "docker stop pg")).rejects.toThrow("is on another node");
     const onWorker = shop.with({ SKEP_HOST: `unix://${hosts.host(2).daemon.socketPath}` });
     const lookups = "docker exec pg id -u; docker ps -f name=^pg$ --format {{.Names}}; docker inspect -f {{.Name}} pg";

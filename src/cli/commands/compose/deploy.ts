@@ -17,7 +17,7 @@ import type { ServiceChange } from "../stack/service-change.js";
 import { payloadKey, payloadKeysOf } from "../stack/specs.js";
 import { FirstUp } from "./first-up.js";
 import type { ComposeCall, upFlags } from "./flags.js";
-import { confirmNewDefaults, requireHandover } from "./handover.js";
+import { confirmNewDefaults, requireFreeNames, requireHandover } from "./handover.js";
 import { withCurrentBuilds, withImages } from "./images.js";
 import { keyOf, listMembers, ownerKeyOf, type ReadProject, selectServices } from "./project.js";
 import { readRecord, updateRecord } from "./record.js";
@@ -76,6 +76,7 @@ async function plan(project: ReadProject, call: UpCall, prune: boolean, adjust: 
   const [members, record] = await Promise.all([listMembers(project.name, client), readRecord(project.name, client)]);
   if (members.length === 0) await requireHandover(project.name, call);
   const selected = narrow(project, call);
+  await requireFreeNames(selected, members, client);
   const firstUp = new FirstUp({ stack: selected, members, record }, call);
   await firstUp.confirmKeys();
   const mustRebuild = ({ key }: StackBuild) =>
@@ -89,7 +90,9 @@ async function plan(project: ReadProject, call: UpCall, prune: boolean, adjust: 
     quiet: flags.progress === "quiet" || flags["quiet-build"],
     spares({ Spec }: Service) {
       const key = ownerKeyOf(Spec, project.services);
-      return project.services.has(key) && !selected.services.some(({ spec }) => keyOf(spec) === key);
+      return (
+        project.services.has(key) && !selected.services.some(({ spec }) => ownerKeyOf(spec, project.services) === key)
+      );
     },
     restartCause(service: Service, convergence: Convergence | undefined) {
       const isNamed = args.length === 0 || args.includes(ownerKeyOf(service.Spec, project.services));
@@ -117,7 +120,7 @@ async function plan(project: ReadProject, call: UpCall, prune: boolean, adjust: 
     ),
   };
   requireDeployable(changes, { detaches: false, prunes: prune, isForced: flags.force === true }, io);
-  await confirmNewDefaults(changes, call);
+  if (stack.defaults === "compose") await confirmNewDefaults(changes, call);
   // Services that this command leaves alone get a fresh build at their next `up`.
   const fresh = flags.build || flags.pull === "always" ? planned.services.map(({ spec }) => spec) : [];
   if (fresh.length > 0 || firstUp.hasAnswers)
@@ -129,7 +132,9 @@ async function plan(project: ReadProject, call: UpCall, prune: boolean, adjust: 
 function narrow(project: ReadProject, { args, flags }: UpCall): ReadStack {
   const stack = selectServices(project, args, !flags["no-deps"]);
   const kind = flags.pull === "never" || flags.pull === "missing" ? flags.pull : undefined;
-  const services = stack.services.map((each) => (kind ? { ...each, pullPolicy: { kind } } : each));
+  const services = stack.services.map(
+    (each) => ({ ...each, pullPolicy: kind ? { kind } : (each.pullPolicy ?? { kind: "missing" }) }) as const,
+  );
   if (args.length === 0) return { ...stack, services };
   const payloads = services.flatMap(({ spec }) => payloadKeysOf(spec));
   const networks = services.flatMap(({ spec }) => spec.TaskTemplate.Networks ?? []).map(({ Target }) => Target);

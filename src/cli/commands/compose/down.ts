@@ -38,7 +38,12 @@ export async function down(call: DownCall): Promise<void> {
 async function remove(project: ProjectOutline, lock: StackLock | undefined, call: DownCall): Promise<void> {
   const { flags, args, client, io } = call;
   const { name } = project;
-  if (lock?.answer.Preview && args.length === 0) return removePreview(name, lock, false, call);
+  if (lock?.answer.Preview && args.length === 0) {
+    if (flags.volumes) return removePreview(name, lock, false, call);
+    throw new CliError(
+      `${name} is a preview, which is removed only with its volumes: add --volumes, or use 'skep compose stop'`,
+    );
+  }
   const members = await listMembers(name, client);
   const chosen = chooseRemoved(project, members, call);
   const staying = members

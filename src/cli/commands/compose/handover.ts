@@ -1,7 +1,16 @@
-// `up` on a project that Docker Compose or `stack deploy` has started.
+// What `up` does about things that already run: Docker Compose's containers, an older stack, and other projects.
 import { escapeControls, listSome } from "../../../base/index.js";
-import { composeProjectLabel, composeServiceLabel } from "../../../docker/index.js";
-import { filtersParam } from "../../client.js";
+import type { Stack } from "../../../compose/index.js";
+import {
+  composeProjectLabel,
+  composeServiceLabel,
+  containerNameOf,
+  type Service,
+  type ServiceSpec,
+  stackLabel,
+} from "../../../docker/index.js";
+import { defaultsLabel } from "../../../model/index.js";
+import { type Client, filtersParam } from "../../client.js";
 import { paintFor } from "../../colour.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, ignoreCliError } from "../../errors.js";
@@ -51,6 +60,23 @@ export async function requireHandover(project: string, { client, io }: CommandCo
       ...note,
     ].join("\n"),
   );
+}
+
+/** `docker exec NAME` must keep reaching the project that had the name first. */
+export async function requireFreeNames(stack: Stack, members: readonly Service[], client: Client): Promise<void> {
+  const nameOf = ({ TaskTemplate }: ServiceSpec) => containerNameOf(TaskTemplate.ContainerSpec?.Labels, 1);
+  const held = new Set(members.map(({ Spec }) => nameOf(Spec)));
+  const added = stack.services.map(({ spec }) => nameOf(spec)).filter((name) => name && !held.has(name));
+  if (added.length === 0) return;
+  const all = await client.get<readonly Service[]>("/services", {
+    query: { filters: filtersParam({ label: [defaultsLabel] }) },
+  });
+  const other = all.find(({ Spec }) => Spec.Labels?.[stackLabel] !== stack.name && added.includes(nameOf(Spec)))?.Spec;
+  if (other)
+    throw new CliError(
+      `Conflict. The container name "/${nameOf(other)}" is already in use by service ${other.Name}. ` +
+        "Nothing was changed. Set another container_name, or remove that key.",
+    );
 }
 
 /** Lists what changes in services that have had Swarm's defaults so far. */

@@ -47,7 +47,7 @@ export async function followUntilExit(project: ProjectOutline, call: LogsCall): 
 
 function print(services: readonly Service[], { flags, client, io }: LogsCall, until?: AbortSignal): Promise<number> {
   const nameOf = ({ Spec }: Service, slot: number): string =>
-    Spec.TaskTemplate.ContainerSpec?.Labels?.[containerNameLabel] ?? `${keyOf(Spec)}-${slot || 1}`;
+    Spec.TaskTemplate.ContainerSpec?.Labels?.[containerNameLabel] || `${keyOf(Spec)}-${slot || 1}`;
   const width = Math.max(...services.map((each) => nameOf(each, 1).length));
   const prefixOf = (id: string, slot: string): string => {
     const service = services.find(({ ID }) => ID === id);

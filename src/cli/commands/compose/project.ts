@@ -1,10 +1,17 @@
 // Finds the project of a command line: its files, its name, and its services in the swarm.
-import { type LoadOptions, outlineOf, type Project, type ServiceOutline } from "../../../compose/index.js";
+import {
+  type Defaults,
+  type LoadOptions,
+  outlineOf,
+  type Project,
+  type ServiceOutline,
+} from "../../../compose/index.js";
 import { composeServiceLabel, type Service, type ServiceSpec, stackLabel } from "../../../docker/index.js";
 import { preStartOfLabel } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";
 import type { Io } from "../../io.js";
+import { defaultsOf } from "../stack/defaults.js";
 import { checkStackName, convertProject, type ReadStack, withProject } from "../stack/files.js";
 import { byName, listStackObjects } from "../stack/members.js";
 import type { ComposeCall } from "./flags.js";
@@ -33,11 +40,21 @@ export function loadWith<T>(
   return withProject(flags["project-name"] || undefined, files, io, use, all);
 }
 
+interface ReadOptions extends Pick<LoadOptions, "targets" | "overrides"> {
+  readonly defaults?: (project: string) => Promise<Defaults>;
+}
+
+/** Only an `up` of the whole project changes the defaults of an existing stack, because it lists all that follows. */
+export async function defaultsForPart(project: string, client: Client): Promise<Defaults> {
+  const members = await listMembers(project, client);
+  return members.length > 0 ? defaultsOf(members) : "compose";
+}
+
 /** Converts the files. Naming a service in `targets` enables its profile. */
-export function readProject(source: Source, options: Pick<LoadOptions, "targets" | "overrides">): Promise<ReadProject> {
+export function readProject(source: Source, { defaults, ...options }: ReadOptions): Promise<ReadProject> {
   return loadWith(source, options, async (project, compose) => ({
     ...describe(project),
-    stack: await convertProject(project, false, "compose", compose),
+    stack: await convertProject(project, false, defaults ?? "compose", compose),
   }));
 }
 
@@ -109,11 +126,7 @@ export function selectServices(
 ): ReadStack {
   if (keys.length === 0) return stack;
   const chosen = withDependencies ? closureOf(keys, (key) => all.get(key)?.dependencies) : keys;
-  const names = stack.services.flatMap(({ name, spec }) => (chosen.includes(keyOf(spec)) ? name : []));
-  return {
-    ...stack,
-    services: stack.services.filter(({ name, precedes }) => names.includes(precedes?.service ?? name)),
-  };
+  return { ...stack, services: stack.services.filter(({ spec }) => chosen.includes(ownerKeyOf(spec, all))) };
 }
 
 export function warnOfTimeout(timeout: number | undefined, io: Io): void {

@@ -11,7 +11,7 @@ import type { ServiceChange } from "../stack/service-change.js";
 import { wholeSpecPrefix, withContainer, withPayloadIds } from "../stack/specs.js";
 import { deployProject } from "./deploy.js";
 import type { ComposeCall, execFlags, runFlags } from "./flags.js";
-import { findProject, keyOf, listMembers, ownerKeyOf, readProject } from "./project.js";
+import { defaultsForPart, findProject, keyOf, listMembers, ownerKeyOf, readProject } from "./project.js";
 
 export async function exec(call: ComposeCall<typeof execFlags>): Promise<number> {
   const [key = "", ...words] = call.args;
@@ -66,6 +66,7 @@ async function deployDependencies(key: string, call: ComposeCall<typeof runFlags
     );
   const project = await readProject(call, {
     targets: [key],
+    defaults: (name) => defaultsForPart(name, client),
     overrides: new Map(flags.volume ? [[key, { volumes: flags.volume }]] : []),
   });
   let target: ServiceChange | undefined;

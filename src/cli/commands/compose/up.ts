@@ -4,7 +4,7 @@ import { asPreview } from "../previews.js";
 import { deployProject } from "./deploy.js";
 import type { ComposeCall, upFlags } from "./flags.js";
 import { followUntilExit } from "./logs.js";
-import { readProject, warnOfTimeout } from "./project.js";
+import { defaultsForPart, readProject, warnOfTimeout } from "./project.js";
 
 export async function up(call: ComposeCall<typeof upFlags>): Promise<number> {
   const { flags, args, io } = call;
@@ -13,7 +13,11 @@ export async function up(call: ComposeCall<typeof upFlags>): Promise<number> {
   warnOfTimeout(flags.timeout, io);
   const scales = (flags.scale ?? []).map((pair) => pair.split("="));
   const overrides = new Map(scales.map(([key = "", replicas = ""]) => [key, { deploy: { replicas } }]));
-  const project = await readProject(call, { targets: args, overrides });
+  const project = await readProject(call, {
+    targets: args,
+    overrides,
+    ...(args.length > 0 && { defaults: (name) => defaultsForPart(name, call.client) }),
+  });
   const since = new Date(io.now()).toISOString();
   const done = await deployProject({ ...project, stack: asPreview(project.stack, flags.expires) }, call);
   return done && !flags.detach && !flags.wait ? followUntilExit(project, { ...call, flags: { ...flags, since } }) : 0;

@@ -266,7 +266,12 @@ async function planServiceChange(candidate: Candidate, facts: StackFacts): Promi
   }
   // A sidecar takes its owner's mode.
   const isSidecar = spec.TaskTemplate.ContainerSpec?.Labels?.[sidecarLabel.name] !== undefined;
-  if (isJob(present.Spec) !== isJob(spec) || (isSidecar && !present.Spec.Mode.Global !== !spec.Mode.Global)) {
+  // `compose run` creates a service without replicas, whatever its mode will be.
+  const isUnstarted = present.Spec.Mode.Replicated?.Replicas === 0;
+  if (
+    isJob(present.Spec) !== isJob(spec) ||
+    ((isSidecar || isUnstarted) && !present.Spec.Mode.Global !== !spec.Mode.Global)
+  ) {
     await withErrorOrigin(candidate, requireRightToRemove(present, facts.client));
     // The old service still has the name and the ports.
     const Name = `${candidate.name.slice(0, trialNameLength)}-trial`;

@@ -103,7 +103,8 @@ export class Deployment<Change extends DeployedChange> {
         this.#show(true);
         this.#printHints();
         await this.#awaitSites(poller, startMs);
-        return this.#view.note(this.#successText());
+        // Nothing is known about a service that was not awaited.
+        return this.#allMembers.some(({ change }) => change.isIdle) ? undefined : this.#view.note(this.#successText());
       }
       const reason = this.#abortReason(startMs, io.monotonic());
       if (reason !== undefined) {
@@ -231,7 +232,7 @@ export class Deployment<Change extends DeployedChange> {
     for (const { convergence } of this.#allMembers)
       if (convergence) printEarlyUrls(convergence, this.#view, this.#printedUrls);
     this.#lines.show(
-      this.#allMembers.map((member) => this.#lineOf(member)),
+      this.#allMembers.filter(({ change }) => !change.isIdle).map((member) => this.#lineOf(member)),
       isLast,
     );
   }
