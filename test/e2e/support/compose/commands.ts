@@ -27,6 +27,7 @@ export function checksOf(project: Project, service: Service) {
   const { name, keys, mounts } = service;
   const ps = "compose ps -a --format '{{.Name}} {{.Service}} {{.State}}' | sort";
   const container = (keys["container_name"] as string | undefined) ?? `${project.name}-${name}-1`;
+  const start = `$(docker inspect ${container} | grep -E '"(Id|StartedAt)"')`;
   const canScale = !keys["container_name"] && Object.keys(mounts).length + unnamedVolumes(service).length === 0;
   return {
     exec: [`echo in | compose exec -T -u 0 -w /etc -e A=b ${name} sh -c 'cat; id -u; pwd; echo $A; exit 7'`],
@@ -34,7 +35,11 @@ export function checksOf(project: Project, service: Service) {
     cp: [
       `compose cp conf ${name}:/var/copy && compose cp ${name}:/var/copy/. copy && find copy -type f | sort | xargs stat -c '%n %a %s'`,
     ],
-    restart: [`compose restart ${name} >&2`],
+    // The view needs new containers, because exec may fail after `docker restart`: https://github.com/moby/moby/issues/43402
+    restart: [
+      `old=${start}; compose restart ${name} >&2 && [ "$old" != "${start}" ] && ${ps}`,
+      "compose up -d --force-recreate >&2",
+    ],
     stop: [`compose stop ${name} >&2`, ps, `compose start ${name} >&2`],
     config: ["compose config --services | sort"],
     errors: ["compose up -d nothing", "compose exec nothing true"],
