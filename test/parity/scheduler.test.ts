@@ -79,6 +79,7 @@ describe("R-501 the filters, with Docker's messages", () => {
       "network",
       "encryption",
       "affinity",
+      "group",
     ]);
   });
 
