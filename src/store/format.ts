@@ -52,6 +52,7 @@ export const additions = {
   "node.status.diskPressure": 4,
   "node.status.isMassFailure": 4,
   "node.zoneIndex": 7,
+  "node.namesakes": 7,
   "node.status.diskFault": 7,
   "node.status.duplicate": 7,
   "node.description.overlay.warnings.causes": 7,

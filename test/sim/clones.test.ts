@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Claims } from "../../src/manager/dispatcher/claims.js";
 import { Liveness } from "../../src/manager/dispatcher/liveness.js";
+import { NodeRows } from "../../src/manager/dispatcher/node-rows.js";
 import type { SimHost } from "../../src/sim/cluster/host.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { addressOf } from "../../src/sim/cluster/network.js";
@@ -128,7 +129,36 @@ test("a manager's clone cannot take its place in Raft", async () => {
   expect(cluster.node("m2").manager).toEqual(manager);
 });
 
+async function homeAfterJoin(event: string, isClone: boolean): Promise<string | undefined> {
+  const cluster = await withDatabase("w1", event === "an election" ? 3 : 1);
+  const original = cluster.host("w1");
+  if (!isClone) original.powerOff();
+  const { engine, disk } = await cluster.do(cluster.join("w2", { engine: { hostname: "w1" } }));
+  await cluster.do(engine.createVolume("data", {}, new AbortController().signal));
+  Object.assign(disk?.folderOf("data") ?? expect.unreachable(), original.disk?.folderOf("data"));
+  if (isClone) await cluster.advance(3_000);
+  original.powerOff();
+  if (event === "an election") await events[event](cluster);
+  if (event === "node rm") await cluster.do(cluster.user.removeNode(original.nodeId, true));
+  await cluster.advance(25_000);
+  const home = cluster.store.table("volume").get("data")?.home;
+  return cluster.hosts.find(({ nodeId }) => nodeId === home)?.name;
+}
+
+describe.each(["nothing", "an election", "node rm"])("a new node with w1's hostname and volume, after %s,", (event) => {
+  test("is not the home if the original outlived the join", async () =>
+    expect(await homeAfterJoin(event, true)).toBe("w1"));
+  // The cluster's check knows no rejoins, so it reports the scheduler's change of the home.
+  test("takes over the home if the original had stopped", () =>
+    expect(homeAfterJoin(event, false)).rejects.toThrow("volume data lost its home"));
+});
+
 describe("the check finds", () => {
+  test("a leader that takes a former clone for the rejoined original", async () => {
+    vi.spyOn(NodeRows.prototype, "noteBeat").mockResolvedValue();
+    await expect(homeAfterJoin("nothing", true)).rejects.toThrow("volume data lost its home");
+  });
+
   test("a leader that lets the newest session win", async () => {
     vi.spyOn(Claims.prototype, "isContested").mockReturnValue(false);
     await expect(bootClones("nothing")).rejects.toThrow(lostWrites);

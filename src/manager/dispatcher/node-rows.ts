@@ -7,6 +7,7 @@ import { asStored, type LoopModules, mayWrite, type View } from "../../store/ind
 import { withClockOffset } from "./clock-offsets.js";
 import { withDiskPressure } from "./disk-pressure.js";
 import type { Liveness } from "./liveness.js";
+import { namesakesAfterBeat } from "./namesakes.js";
 import { addressingOf } from "./networks/addressing.js";
 import { type NodeCondition, withCondition } from "./presence.js";
 
@@ -68,6 +69,15 @@ export class NodeRows {
     });
     if (after !== undefined) this.#logTransition(nodeId, before, after);
     return found;
+  }
+
+  /** Stores what a heartbeat proves about the node's namesakes. It writes only if needed. */
+  async noteBeat(view: View, nodeId: string): Promise<void> {
+    const known = new Set(namesakesAfterBeat(view, nodeId).map(({ id }) => id));
+    if (known.size === 0) return;
+    await this.#modules.writer.update((tx) => {
+      for (const node of namesakesAfterBeat(tx, nodeId)) if (known.has(node.id)) tx.put("node", node);
+    });
   }
 
   #condition(nodeId: string): NodeCondition | undefined {

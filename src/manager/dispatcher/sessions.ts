@@ -351,6 +351,7 @@ export class Sessions {
     const periodMs = Math.max(session.beat(number), heartbeatPeriodMs(store));
     const silentMs = liveness.beat(session.nodeId, clock.monotonic(), periodMs);
     if (silentMs !== undefined && silentMs >= 2 * periodMs) this.#lateHeartbeats.add();
+    this.#modules.rows.noteBeat(store, session.nodeId).catch((error: unknown) => session.fail(error));
     const offsetMs = wallMs === undefined ? 0 : wallMs - clock.now();
     const isNews = liveness.clocks.sample(session.nodeId, offsetMs, clock.monotonic());
     if (isNews && this.#modules.rows.isStale(store, session.nodeId)) this.#storeNode(session, {});

@@ -15,7 +15,7 @@ export function rejoinedNodes(view: View, row: Volume): readonly Node[] {
   if (row.home === "" || (former !== undefined && former.status?.state !== NodeState.DOWN)) return [];
   const afterMs = Math.max(millis(row.meta?.createdAt), former ? millis(former.status?.since) - rejoinSlackMs : 0);
   return [...view.table("node").by("hostname", former?.description?.hostname ?? row.hostname)].filter(
-    (node) => isResponsive(node) && !row.stale.includes(node.id) && millis(node.meta?.createdAt) >= afterMs,
+    (node) => isResponsive(node) && !isOtherHost(row, node) && millis(node.meta?.createdAt) >= afterMs,
   );
 }
 
@@ -25,6 +25,10 @@ export function isNewerNamesake(view: View, row: Volume, node: Node): boolean {
   return (
     node.description?.hostname === (former?.description?.hostname ?? row.hostname) &&
     millis(node.meta?.createdAt) > millis((former ?? row).meta?.createdAt) &&
-    !row.stale.includes(node.id)
+    !isOtherHost(row, node)
   );
+}
+
+function isOtherHost({ home, stale }: Volume, { id, namesakes }: Node): boolean {
+  return stale.includes(id) || namesakes?.ids.includes(home) === true;
 }

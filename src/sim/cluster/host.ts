@@ -477,7 +477,11 @@ export class SimHost {
         log: simLog(program, log.with({ program: this.name })),
         metrics: silentMetrics,
         connect: (signal) => this.#connector.connect(program, signal),
-        daemonFacts: () => ({ name: this.name, skepVersion: "simulated", level: this.level }),
+        daemonFacts: () => ({
+          name: this.#options.engine?.hostname ?? this.name,
+          skepVersion: "simulated",
+          level: this.level,
+        }),
         stateChanged: (state) => {
           this.#connector.managersAre(state.managers);
           this.#modules.stateChanged?.(state);

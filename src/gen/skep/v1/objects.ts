@@ -161,6 +161,13 @@ export interface Node {
     | undefined;
   /** The zone that the leader has measured, counted from 0. Absent: the first zone. A node label overrides it. */
   readonly zoneIndex?: number | undefined;
+  readonly namesakes?: Namesakes | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Older nodes with a node's hostname that sent a heartbeat after it had joined, and so are other hosts. */
+export interface Namesakes {
+  readonly ids: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1237,6 +1244,7 @@ function createBaseNode(): Node {
     drainingSince: undefined,
     addressing: undefined,
     zoneIndex: undefined,
+    namesakes: undefined,
   };
 }
 
@@ -1277,6 +1285,9 @@ export const Node = {
     }
     if (message.zoneIndex !== undefined) {
       writer.uint32(6808).uint32(message.zoneIndex);
+    }
+    if (message.namesakes !== undefined) {
+      Namesakes.encode(message.namesakes, writer.uint32(6890).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1373,6 +1384,13 @@ export const Node = {
 
           message.zoneIndex = reader.uint32();
           continue;
+        case 861:
+          if (tag !== 6890) {
+            break;
+          }
+
+          message.namesakes = Namesakes.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1412,6 +1430,56 @@ export const Node = {
       ? NodeAddressing.fromPartial(object.addressing)
       : undefined;
     message.zoneIndex = object.zoneIndex ?? undefined;
+    message.namesakes = (object.namesakes !== undefined && object.namesakes !== null)
+      ? Namesakes.fromPartial(object.namesakes)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseNamesakes(): Namesakes {
+  return { ids: [] };
+}
+
+export const Namesakes = {
+  encode(message: Namesakes, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.ids) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): Namesakes {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseNamesakes() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.ids.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<Namesakes>): Namesakes {
+    return Namesakes.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Namesakes>): Namesakes {
+    const message = createBaseNamesakes() as any;
+    copyUnknown(object, message);
+    message.ids = object.ids?.map((e) => e) || [];
     return message;
   },
 };

@@ -43,6 +43,7 @@ const owners: Readonly<
       drainingSince: ["control"],
       description: ["dispatcher"],
       addressing: ["dispatcher"],
+      namesakes: ["dispatcher"],
       zoneIndex: ["zones"],
       status: ["dispatcher"],
       role: ["roles"],

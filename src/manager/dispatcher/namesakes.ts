@@ -1,0 +1,24 @@
+// Tells a second host with a node's hostname, such as a former clone, from the node's own host after a rejoin. Pure.
+
+import { millis } from "../../base/index.js";
+import type { Node } from "../../gen/skep/v1/objects.js";
+import { mayWrite, type View } from "../../store/index.js";
+
+/** @limit Nodes: older nodes with the same hostname that a node is known to differ from */
+const namesakesMax = 32;
+
+/**
+ * The rows to write after a heartbeat. A host is one node at a time, so a namesake that has already joined is another
+ * host. The namesake's row stores this, because it must outlast `node rm` of the older node.
+ */
+export function namesakesAfterBeat(view: View, nodeId: string): readonly Node[] {
+  const nodes = view.table("node");
+  const heard = nodes.get(nodeId);
+  const [volume] = view.table("volume").by("home", nodeId);
+  if (!heard?.description || !volume || !mayWrite(view, "node.namesakes")) return [];
+  return [...nodes.by("hostname", heard.description.hostname)].flatMap((node) => {
+    const ids = node.namesakes?.ids ?? [];
+    const isNews = millis(node.meta?.createdAt) > millis(heard.meta?.createdAt) && !ids.includes(nodeId);
+    return isNews && ids.length < namesakesMax ? { ...node, namesakes: { ids: [...ids, nodeId] } } : [];
+  });
+}
