@@ -108,6 +108,8 @@ export interface DeployStartRequest {
 export interface DeployEndRequest {
   /** Absent: the deploy did not wait, so the leader finds the result. */
   readonly Result?: "converged" | "failed";
+  /** The deploy ends with an error that says nothing about a release, such as a failed build. */
+  readonly Aborted?: boolean;
 }
 
 export interface StackRollbackRequest {

@@ -31,6 +31,7 @@ import {
 } from "../../manager/control/index.js";
 import { acceptFindings, findingText, stackOf, withDefaults } from "../../model/index.js";
 import { plansService, plansStack } from "../access/deployer-rules.js";
+import { userOf } from "../audit/record.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { type ApiResponse, jsonText } from "../http.js";
@@ -132,10 +133,12 @@ async function validated<T extends ServiceRequest>(call: LeaderCall, request: T)
   const { view } = call.control;
   const { rollback } = request.options;
   const service = request.service === undefined ? undefined : findService(view, request.service);
-  const targetOf = rollback && service && staysOnRollback(view, service) ? specOf : previousSpecOf;
+  const author = userOf(call.request.caller);
+  const stays = service && staysOnRollback(view, service, author, call.shared.modules.clock.now());
+  const targetOf = stays ? specOf : previousSpecOf;
   const spec = (rollback && service && targetOf(view, service)) || request.spec;
   const data = await validateServiceData(call, spec, service && specOf(view, service), rollback);
-  return { ...request, options: { ...request.options, data } };
+  return { ...request, author, options: { ...request.options, data } };
 }
 
 /** The plan of each service alone has had its refusals. */

@@ -139,8 +139,9 @@ async function start(call: LeaderCall): Promise<ApiResponse> {
 }
 
 async function unlock(call: LeaderCall): Promise<ApiResponse> {
-  const result = decodeResult(readBody(call.request, "DeployEndRequest"));
-  await call.control.releases.unlock(call.request.id, nameOf(call), tokenOf(call), result);
+  const body = readBody(call.request, "DeployEndRequest");
+  const end = { result: decodeResult(body), isAborted: body.flag("Aborted") };
+  await call.control.releases.unlock(call.request.id, nameOf(call), tokenOf(call), end);
   return done();
 }
 

@@ -42,6 +42,7 @@ import {
 } from "../../model/index.js";
 import { changesService, createsService, updatesService } from "../access/deployer-rules.js";
 import { isDeployer } from "../access/permits.js";
+import { userOf } from "../audit/record.js";
 import { type Call, type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
@@ -173,7 +174,8 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     deploySince: deploySinceOf(call, spec),
     hasFileReplicas: call.query.get("lock") !== "" && !call.query.flag("manualScale"),
   };
-  const stays = options.rollback && staysOnRollback(control.view, service);
+  const stays =
+    options.rollback && staysOnRollback(control.view, service, userOf(request.caller), shared.modules.clock.now());
   const previous = stays ? stored : previousSpecOf(control.view, service);
   const wanted = options.rollback ? previous : spec;
   const data = await validateServiceData(call, wanted ?? stored, stored, options.rollback);

@@ -46,6 +46,8 @@ export interface ServiceRequest {
   readonly version: number | undefined;
   readonly spec: ServiceSpec;
   readonly options: UpdateOptions;
+  /** Who asks, which may decide the target of a rollback. */
+  readonly author?: string;
 }
 
 export interface StackRequest {
@@ -120,6 +122,7 @@ export class Services {
     if (!request.options.rollback) validateService(named);
     if (known === undefined) validateHealthTest(named);
     const id = known?.id ?? newId(this.#modules.random);
+    if (request.options.rollback) draft.author = request.author;
     const guarded = this.#modules.writes.guard(draft);
     // All changes on one draft belong to one deploy.
     const options = { ...request.options, deploySince: this.#modules.store.version, hasFileReplicas: true };

@@ -155,9 +155,10 @@ export function putSpec(
 }
 
 function rollBack(tx: Transaction, service: Service, now: WallTime): void {
-  if (staysOnRollback(tx, service)) {
+  if (staysOnRollback(tx, service, tx.author, millis(now))) {
     // This counts as a change, so the next rollback goes further.
-    const updateStatus = isUpdating(service) ? service.updateStatus : undefined;
+    // The status of a manual rollback may be what holds the stack.
+    const updateStatus = isUpdating(service) || service.rolledBack?.user ? service.updateStatus : undefined;
     return tx.put("service", { ...service, specVersion: tx.version + 1, updateStatus });
   }
   const { previousRevision } = service;

@@ -24,7 +24,7 @@ export const releaseFlags = {
   "rollback-on-failure": toggle("Roll the whole stack back to its last successful release if the deploy fails"),
 };
 
-/** A refusal that counts as a failed release, so that `deploy || rollback` stays at the release that runs. */
+/** A refusal that counts as a failed release, so that `stack rollback` stays at the release that runs. */
 export class FailedRelease extends CliError {}
 
 interface ReleaseOptions extends FollowOptions {
@@ -81,7 +81,8 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
     await lock.release(hasConverged && !prepared.changes.unselected?.length ? "converged" : undefined);
     return prepared;
   } finally {
-    await lock.release();
+    // Every successful deploy has freed the stack by now.
+    await lock.abort();
   }
 }
 
@@ -103,7 +104,7 @@ async function afterFailure(
     if (!(failure instanceof CliError)) throw failure;
     lines.push(`--rollback-on-failure: ${failure.message}`);
   }
-  await lock.release(hasFailed ? "failed" : undefined);
+  await (hasFailed ? lock.release("failed") : lock.abort());
   const state = await readState(options.stack, error.message, context);
   const step = steps?.fix ?? state.wayBack ?? [state.standing ?? [], steps?.otherwise ?? []].flat().join(" ");
   return new CliError([...lines, ...state.lines, step].filter(Boolean).join("\n"), error.exitCode, error);

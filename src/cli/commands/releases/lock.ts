@@ -87,18 +87,27 @@ export class StackLock {
   }
 
   /** Frees the stack, once. If the request fails, the lock runs out and the leader finds the result. */
-  async release(Result?: DeployEndRequest["Result"]): Promise<void> {
+  release(Result?: DeployEndRequest["Result"]): Promise<void> {
+    return this.#unlock(Result ? { Result } : {});
+  }
+
+  /** Frees the stack after an error that says nothing about the release. */
+  abort(): Promise<void> {
+    return this.#unlock({ Aborted: true });
+  }
+
+  async #unlock(body: DeployEndRequest): Promise<void> {
     if (this.#released.signal.aborted) return;
     this.#released.abort();
     await this.#renewing;
-    await this.client.post(stackPath(this.#stack, "unlock"), { body: { Result } }).catch(ignoreCliError);
+    await this.client.post(stackPath(this.#stack, "unlock"), { body }).catch(ignoreCliError);
   }
 
   /** Runs work that a signal ends on the spot, such as a build. The stack is freed before the process ends. */
   async freeOnSignal<T>(work: () => Promise<T>): Promise<T> {
     let ending: Promise<void> | undefined;
     const end = async (signal: string): Promise<void> => {
-      await Promise.race([this.release(), this.#io.sleep(unlockWaitMs)]);
+      await Promise.race([this.abort(), this.#io.sleep(unlockWaitMs)]);
       for (const forget of listeners) forget();
       this.#io.endBy(signal);
     };

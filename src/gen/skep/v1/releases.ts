@@ -49,6 +49,8 @@ export interface UnsentServices {
   readonly names: readonly string[];
   /** The store's version when the deploy failed. */
   readonly version: number;
+  readonly author: string;
+  readonly failedAt: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -434,7 +436,7 @@ export const Release = {
 };
 
 function createBaseUnsentServices(): UnsentServices {
-  return { names: [], version: 0 };
+  return { names: [], version: 0, author: "", failedAt: undefined };
 }
 
 export const UnsentServices = {
@@ -444,6 +446,12 @@ export const UnsentServices = {
     }
     if (message.version !== 0) {
       writer.uint32(16).uint64(message.version);
+    }
+    if (message.author !== "") {
+      writer.uint32(26).string(message.author);
+    }
+    if (message.failedAt !== undefined) {
+      Timestamp.encode(message.failedAt, writer.uint32(34).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -470,6 +478,20 @@ export const UnsentServices = {
 
           message.version = longToNumber(reader.uint64() as Long);
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.author = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.failedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -487,6 +509,10 @@ export const UnsentServices = {
     copyUnknown(object, message);
     message.names = object.names?.map((e) => e) || [];
     message.version = object.version ?? 0;
+    message.author = object.author ?? "";
+    message.failedAt = (object.failedAt !== undefined && object.failedAt !== null)
+      ? Timestamp.fromPartial(object.failedAt)
+      : undefined;
     return message;
   },
 };

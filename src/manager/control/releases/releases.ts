@@ -20,7 +20,7 @@ import { planRollback, type RollbackOptions, type RollbackPlan } from "./plan.js
 import { endLock, openRelease, recordWrite } from "./record.js";
 import { Stack } from "./stack.js";
 import { trySteps } from "./steps.js";
-import { recordUnsent } from "./unsent.js";
+import { forgetUnsent, recordUnsent } from "./unsent.js";
 
 interface RollbackRequest extends RollbackOptions {
   readonly author: string;
@@ -29,6 +29,11 @@ interface RollbackRequest extends RollbackOptions {
   readonly token: string;
   readonly caller: Omit<RunningRollback, "steps">;
   readonly wasConverged: boolean;
+}
+
+interface DeployEnd {
+  readonly result: "converged" | "failed" | undefined;
+  readonly isAborted: boolean;
 }
 
 interface LockResult {
@@ -58,6 +63,7 @@ export class Releases {
     const token = newId(random);
     const answer = await writes.once(requestId, (tx) => {
       const denial = takeLock(tx, name, request, token, clock.now());
+      if (denial && "held" in denial && !isRemoval) recordUnsent(tx, name, { ...origin, release: 0 }, clock.now());
       // A leader of any release can repeat the bare token.
       return denial ? JSON.stringify(denial) : token;
     });
@@ -89,11 +95,13 @@ export class Releases {
     });
   }
 
-  async unlock(requestId: string, stack: string, token: string, result?: "converged" | "failed"): Promise<void> {
+  async unlock(requestId: string, stack: string, token: string, { result, isAborted }: DeployEnd): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
       const lock = heldLock(tx, stack, token);
       endLock(tx, lock, result);
-      recordUnsent(tx, lock, result);
+      const deploy = { author: lock.origin?.author ?? "", release: lock.release };
+      if (isAborted || result === "failed") recordUnsent(tx, stack, deploy, this.#modules.clock.now());
+      else forgetUnsent(tx, stack);
       extendPreview(tx, stack, this.#modules.clock.now());
       dropUnusedPreview(tx, stack, this.#modules.clock.now());
       return "";

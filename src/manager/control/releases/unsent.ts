@@ -1,27 +1,42 @@
-// Makes `stack deploy || service rollback` end on the last good release. A deploy can fail before it sends a service, for
-// example on an unknown tag. The rollback then has nothing to undo, and must not undo the release before.
+// Makes `stack deploy || service rollback` end on the last good release. Whatever a deploy fails on, the rollback has
+// nothing to undo in a service that the deploy did not change, and must not undo the release before.
 
+import { millis, wallTime } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import type { StackLock } from "../../../gen/skep/v1/releases.js";
 import { isJob, stackOf } from "../../../model/index.js";
 import { lastGoodRevisionOf, mayWrite, releasesOf, specOf, type Transaction, type View } from "../../../store/index.js";
+import { Stack } from "./stack.js";
 
-/** Notes on the newest release which services a deploy has failed to send. Call it after the lock has ended. */
-export function recordUnsent(tx: Transaction, { id, deploy }: StackLock, result?: "converged" | "failed"): void {
-  const [newest] = releasesOf(tx, id);
-  if (newest === undefined || !mayWrite(tx, "release.unsent")) return;
-  if (result === "failed") {
-    // A deploy that is refused has not announced its services.
-    const services = deploy?.services.filter(({ isPending }) => isPending) ?? newest.services;
-    tx.put("release", { ...newest, unsent: { names: services.map(({ name }) => name), version: tx.version } });
-  } else if ((result || deploy) && newest.unsent) tx.put("release", { ...newest, unsent: undefined });
+/** @limit Stacks: time after a failed deploy in which its user's `service rollback` undoes only that deploy */
+const followUpMs = 600_000;
+
+interface FailedDeploy {
+  readonly author: string;
+  /** 0 if the deploy made no release. */
+  readonly release: number;
 }
 
-/** Whether the last attempt to change the service was a deploy that never sent it, and no other revision is better. */
-export function staysOnRollback(view: View, service: Service): boolean {
+/** Notes on the newest release which services a failed deploy left unchanged. */
+export function recordUnsent(tx: Transaction, name: string, { author, release }: FailedDeploy, nowMs: number): void {
+  const stack = new Stack(tx, name);
+  const [newest] = stack.releases;
+  if (newest === undefined || !mayWrite(tx, "release.unsent")) return;
+  const changed = new Set(stack.release(release)?.changed);
+  const names = newest.services.map((each) => each.name).filter((each) => !changed.has(each));
+  tx.put("release", { ...newest, unsent: { names, version: tx.version, author, failedAt: wallTime(nowMs) } });
+}
+
+export function forgetUnsent(tx: Transaction, name: string): void {
+  const [newest] = releasesOf(tx, name);
+  if (newest?.unsent) tx.put("release", { ...newest, unsent: undefined });
+}
+
+/** Whether the user's deploy has just failed without changing the service, and no other revision is better. */
+export function staysOnRollback(view: View, service: Service, user: string | undefined, nowMs: number): boolean {
   const spec = specOf(view, service);
   const unsent = releasesOf(view, stackOf(spec) ?? "")[0]?.unsent;
   if (!unsent?.names.includes(service.name) || service.specVersion > unsent.version) return false;
+  if (user !== unsent.author || nowMs - millis(unsent.failedAt) > followUpMs) return false;
   return !isJob(spec) && (lastGoodRevisionOf(view, service) ?? service.revision) === service.revision;
 }
 
