@@ -23,9 +23,6 @@ export const imageNames = Object.keys(habits);
 export const declaredVolumes = (image: string): readonly string[] =>
   (habits[image] ?? []).flatMap((line) => /^VOLUME (.*)/.exec(line)?.[1] ?? []);
 
-/** Every image has files in these folders. */
-export const filledFolders = ["/seed", "/var/www"];
-
 /** It keeps its arguments in process 1, and tells each caller which container has answered. */
 const program = "#!/bin/sh\ntrap exit TERM\n/bin/nc -ll -p 7000 -e /bin/readlink /proc/self/ns/net &\nwait\n";
 
