@@ -100,10 +100,11 @@ export class Releases {
       const lock = heldLock(tx, stack, token);
       endLock(tx, lock, result);
       const deploy = { author: lock.origin?.author ?? "", release: lock.release };
-      if (isAborted || result === "failed") recordUnsent(tx, stack, deploy, this.#modules.clock.now());
+      const hasFailed = isAborted || result === "failed";
+      if (hasFailed) recordUnsent(tx, stack, deploy, this.#modules.clock.now());
       else forgetUnsent(tx, stack);
       extendPreview(tx, stack, this.#modules.clock.now());
-      dropUnusedPreview(tx, stack, this.#modules.clock.now());
+      if (hasFailed) dropUnusedPreview(tx, stack, this.#modules.clock.now());
       return "";
     });
   }

@@ -82,7 +82,6 @@ await opened(2, "runs.tar.gz", ["m1", "m2", "w1", "w2"], async (hosts) => {
     console.log(`skip  ${pattern}: it has expired`);
   else
     await check(pattern, async () => {
-      const unlocks = [];
       const answers = [];
       for (const stack of ["pr-plain", "other", "pr-1", "pr-2", "pr-3"]) {
         const { Token, refused: text } = await askWith(
@@ -92,11 +91,9 @@ await opened(2, "runs.tar.gz", ["m1", "m2", "w1", "w2"], async (hosts) => {
           `/skep/v1/stacks/${stack}/lock`,
           stack === "pr-plain" ? {} : { Auto: 8, ExpiresIn: 3600e9 },
         );
-        if (Token) unlocks.push(`/skep/v1/stacks/${stack}/unlock?lock=${Token}`);
+        if (Token) await hosts.ask("m1", "POST", `/skep/v1/stacks/${stack}/unlock?lock=${Token}`, {});
         answers.push(Token ? "lock" : text?.replace(/^403 .*/s, "403"));
       }
-      // A preview without a service counts towards the quota only while it is locked.
-      for (const path of unlocks) await hosts.ask("m1", "POST", path, {});
       return expected("the answers", answers, ["403", "403", "lock", "lock", "403"]);
     });
   await check("a preview takes no ordinary deploy, and goes with its volume", async () => {
