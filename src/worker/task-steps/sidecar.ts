@@ -3,8 +3,9 @@
 
 import { SwarmError } from "../../base/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
-import { isTerminal, sidecarIn, startingText } from "../../model/index.js";
+import { isTerminal, sidecarIn } from "../../model/index.js";
 import { inNamespacesOf } from "../container/namespaces.js";
+import { type Neighbour } from "../tasks/neighbours.js";
 import { isRunning, toFailure } from "../tasks/step.js";
 import { endTask, startOf } from "../tasks/stop-once.js";
 import type { MakeTaskStep } from "./task-step.js";
@@ -28,9 +29,18 @@ export const sidecarStep: MakeTaskStep = (task, { neighbours, engine, clock }) =
   /** The leader stops the other sidecars of an owner that has ended. */
   const currentOwner = () => {
     const owner = neighbours.ownerOf(task);
-    const isGone = owner && (!owner.task.isWanted || isTerminal(owner.task.status.state));
-    if (!task.assignment.ties?.ownerTaskId || (isJob && isGone)) throw new SwarmError("FailedPrecondition", ownerEnded);
-    return isGone || owner?.isStopping ? undefined : owner;
+    if (!task.assignment.ties?.ownerTaskId || (isJob && isGone(owner)))
+      throw new SwarmError("FailedPrecondition", ownerEnded);
+    return isGone(owner) || owner?.isStopping ? undefined : owner;
+  };
+
+  const mustWaitFor = (owner: Neighbour | undefined): boolean => {
+    const needsHealth = sidecar.options.includes("healthy");
+    const isDue = owner && startOf(owner.task) !== undefined && (owner.isHealthy || !needsHealth);
+    const message = isDue ? undefined : `waiting for ${sidecar.owner} to ${needsHealth ? "be healthy" : "start"}`;
+    if (message && !waitReason && task.status.state === TaskState.READY) task.announce({ message });
+    waitReason = message;
+    return !isDue;
   };
 
   return {
@@ -49,15 +59,15 @@ export const sidecarStep: MakeTaskStep = (task, { neighbours, engine, clock }) =
         if (owner && owner.status.state >= TaskState.READY) return inNamespacesOf(owner.name, sidecar.options, config);
       }
     },
+    /** Managers assume that a STARTING task may have changed its data, so the first wait comes before that state. */
+    holdsReport(state) {
+      const owner = neighbours.ownerOf(task);
+      if (state !== TaskState.STARTING || (isJob && isGone(owner))) return false;
+      return mustWaitFor(isGone(owner) ? undefined : owner);
+    },
     async guardStart(start, signal) {
       const owner = currentOwner();
-      const needsHealth = sidecar.options.includes("healthy");
-      const isDue = owner && startOf(owner.task) !== undefined && (owner.isHealthy || !needsHealth);
-      const reason = isDue ? undefined : `waiting for ${sidecar.owner} to ${needsHealth ? "be healthy" : "start"}`;
-      if (reason && !waitReason && task.status.state === TaskState.STARTING)
-        task.announce({ message: startingText(reason) });
-      waitReason = reason;
-      if (!isDue) return task.wake.wait(signal);
+      if (mustWaitFor(owner) || !owner) return task.wake.wait(signal);
       const ownerStartedAt = startOf(owner.task);
       if (ownerStartedAt !== task.memo.ownerStartedAt) task.note({ ownerStartedAt });
       task.isJoining = true;
@@ -81,3 +91,7 @@ export const sidecarStep: MakeTaskStep = (task, { neighbours, engine, clock }) =
     whyNotRunning: () => waitReason,
   };
 };
+
+function isGone(owner: Neighbour | undefined): boolean {
+  return owner !== undefined && (!owner.task.isWanted || isTerminal(owner.task.status.state));
+}
