@@ -41,6 +41,18 @@ export const rows: readonly Row[] = [
   { service: "pinned", name: "host", mount: ["/srv/host"], log: "log", isAdded: true },
 ];
 
+/**
+ * A group: a sidecar shares the network and, read-only, all mounts of `portable`. This volume of its own must follow them
+ * to another node.
+ */
+export const sidecarRow: Row = {
+  service: "portable",
+  name: "../sidecar",
+  mount: ["sidecar"],
+  log: "log",
+  isAdded: true,
+};
+
 export const owner = "1000:1001";
 
 /** Prints each entry's path, mode and owner, and a file's link count and content. A deleted file has no links. */
@@ -53,11 +65,11 @@ for file in $(find "$@" -type f); do echo $(stat -c '%n %a %u:%g %h' $file) $(ca
 const imageOf = (role: Role): Image => ({
   name: `${role}:1`,
   changes: ['CMD ["sleep", "1d"]', "USER shop", ...(role === "portable" ? ["VOLUME /m/declared"] : [])],
-  recipe: "matrix-1",
+  recipe: "matrix-2",
   keepsOwners: true,
   async fill(root) {
     await layBusybox(root);
-    for (const name of ["named", "declared", "anonymous"]) {
+    for (const name of ["named", "declared", "anonymous", sidecarRow.name]) {
       mkdirSync(join(root, "m", name), { recursive: true });
       chownSync(join(root, "m", name), 1000, 1001);
     }

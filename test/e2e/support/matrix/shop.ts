@@ -2,13 +2,13 @@
 
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
 import { startBucket } from "../bucket.js";
 import { DataSwarm } from "../data-swarm.js";
 import type { Host } from "../host.js";
 import { Laptop } from "../laptop.js";
 import { serviceContainers } from "../swarm.js";
-import { expectedIn, images, type Role, type Row, rows } from "./rows.js";
+import { expectedIn, images, type Role, type Row, rows, sidecarRow } from "./rows.js";
 
 export const roles: readonly Role[] = ["portable", "pinned"];
 
@@ -72,7 +72,8 @@ export class Shop {
       Object.entries(row.files?.(version) ?? {}).map(([name, text]) => [join(row.name, name), text]),
     );
     const services = roles.map((role) => [role + this.suffix, { ...this.#serviceOf(role, isPreview), ...keys }]);
-    const compose = JSON.stringify({ services: Object.fromEntries(services), volumes: { named: {} } });
+    if (this.hasAddedRows) services.push(["sidecar", this.#sidecar()]);
+    const compose = JSON.stringify({ services: Object.fromEntries(services), volumes: { named: {}, sidecar: {} } });
     await this.laptop.add({ ...Object.fromEntries(files), "compose.yaml": compose });
     await this.laptop.commit();
     const script = "find . -name '*.key' -exec chmod 600 {} +";
@@ -88,6 +89,16 @@ export class Shop {
     for (const role of roles)
       for (const seen of await this.inTasks(this.nameOf(role), lookAt(this.rowsOf(role))))
         expect(linesOf(seen)).toEqual(this.expected(role));
+    if (this.hasAddedRows) await vi.waitFor(() => this.#checkSidecar(), { timeout: 30_000, interval: 500 });
+  }
+
+  /** The sidecar starts a moment after its owner. */
+  async #checkSidecar(): Promise<void> {
+    const network = "readlink /proc/self/ns/net";
+    const [owners = ""] = await this.inTasks(this.nameOf("portable"), network);
+    const seen = await this.inTasks("shop_sidecar", `${network}; ${lookAt([...this.rowsOf("portable"), sidecarRow])}`);
+    const own = expectedIn(sidecarRow, this.release, this.logs.get(sidecarRow) ?? []);
+    expect(seen.map(linesOf)).toEqual([[owners.trim(), ...this.expected("portable"), ...own].sort()]);
   }
 
   expected(role: Role): readonly string[] {
@@ -99,6 +110,9 @@ export class Shop {
   /** Lets the tasks append a word in every writable row. */
   async write(word: string): Promise<void> {
     for (const role of roles) await this.inTasks(this.nameOf(role), this.noteWrite(role, word));
+    if (!this.hasAddedRows) return;
+    this.logs.set(sidecarRow, [...(this.logs.get(sidecarRow) ?? []), word]);
+    await this.inTasks("shop_sidecar", `umask 022; echo ${word} >> /sidecar/log`);
   }
 
   /** Adds the word to the model, and returns the script that writes it. */
@@ -120,6 +134,20 @@ export class Shop {
 
   async containersOf(role: Role): Promise<readonly string[]> {
     return (await serviceContainers(this.swarm.hosts, this.nameOf(role))).map(({ id }) => id);
+  }
+
+  #sidecar(): object {
+    const owner = `portable${this.suffix}`;
+    const shared = { network_mode: `service:${owner}`, volumes_from: [`${owner}:ro`], volumes: ["sidecar:/sidecar"] };
+    const update = { monitor: "1ms" };
+    return {
+      image: "pinned:1",
+      stop_signal: "SIGKILL",
+      ...shared,
+      // An automatic rollback would spare a sidecar that has run with its volume.
+      depends_on: { [owner]: { condition: "service_healthy" } },
+      deploy: { update_config: update, rollback_config: update },
+    };
   }
 
   #serviceOf(role: Role, isPreview: boolean): object {
