@@ -5,7 +5,6 @@ import { millis, wallTime } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { isJob, stackOf } from "../../../model/index.js";
 import { lastGoodRevisionOf, mayWrite, releasesOf, specOf, type Transaction, type View } from "../../../store/index.js";
-import { Stack } from "./stack.js";
 
 /** @limit Stacks: time after a failed deploy in which its user's `service rollback` undoes only that deploy */
 const followUpMs = 600_000;
@@ -18,10 +17,10 @@ interface FailedDeploy {
 
 /** Notes on the newest release which services a failed deploy left unchanged. */
 export function recordUnsent(tx: Transaction, name: string, { author, release }: FailedDeploy, nowMs: number): void {
-  const stack = new Stack(tx, name);
-  const [newest] = stack.releases;
+  const releases = releasesOf(tx, name);
+  const [newest] = releases;
   if (newest === undefined || !mayWrite(tx, "release.unsent")) return;
-  const changed = new Set(stack.release(release)?.changed);
+  const changed = new Set(releases.find(({ number }) => number === release)?.changed);
   const names = newest.services.map((each) => each.name).filter((each) => !changed.has(each));
   tx.put("release", { ...newest, unsent: { names, version: tx.version, author, failedAt: wallTime(nowMs) } });
 }
