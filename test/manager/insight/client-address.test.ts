@@ -71,5 +71,7 @@ test("explain says nothing about a service without the label", async () => {
 test.each(["true", "Keep", ""])("the label's value %j is refused", (text) => {
   const annotations = { name: "web", labels: { "skep.client-address": text } };
   const spec = ServiceSpec.fromPartial({ annotations, task: { container: { image: "nginx" } } });
-  expect(() => validateLabels(spec)).toThrow(`the label skep.client-address must be keep, strict or unset, not "${text}"`);
+  expect(() => validateLabels(spec)).toThrow(
+    `the label skep.client-address must be keep, strict or unset, not "${text}"`,
+  );
 });
