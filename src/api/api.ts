@@ -102,6 +102,12 @@ export class Api {
       if (found === "ambiguous")
         return async () =>
           errorResponse(409, `several services have the container name ${name}: use 'skep compose exec'`);
+      if (found === "foreign")
+        return async () =>
+          errorResponse(
+            404,
+            `No such container: ${name}. A deployer's container name must start with the name of its stack: use 'skep compose exec'`,
+          );
       const { task, isLocal, containerId } = found;
       const needsSwarm = !isLocal || (method === "POST" && action === "exec" && caller.kind !== "local");
       if (task && needsSwarm) return (request) => this.#remote.container(request, name, action, task.id);

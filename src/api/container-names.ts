@@ -4,8 +4,8 @@
 import { groupBy } from "../base/index.js";
 import { containerNameLabel, containerNameOf } from "../docker/index.js";
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
-import { specOf, type View } from "../manager/control/index.js";
-import { createdAtMs, isWanted, stateOf } from "../model/index.js";
+import { serviceConfinement, specOf, type View } from "../manager/control/index.js";
+import { createdAtMs, isWanted, stackOf, stateOf } from "../model/index.js";
 import { fetchText, withinEngineLimit } from "./collect.js";
 import type { ApiModules } from "./modules.js";
 
@@ -19,6 +19,12 @@ interface Listed {
   readonly Labels: Labels;
 }
 
+interface ComposeService {
+  readonly id: string;
+  readonly stack: string | undefined;
+  readonly labels: Labels;
+}
+
 export interface NamedContainer {
   readonly containerId: string;
   readonly isLocal: boolean;
@@ -29,11 +35,14 @@ export interface NamedContainer {
 const taskNameLabel = "com.docker.swarm.task.name";
 const listTimeoutMs = 10_000;
 
-/** Takes a name, or the ID of a running container. A container that really has the name wins. */
+/**
+ * Takes a name, or the ID of a running container. A container that really has the name wins.
+ * "foreign": only services that may not have the name claim it.
+ */
 export async function findNamedContainer(
   name: string,
   modules: Modules,
-): Promise<NamedContainer | "ambiguous" | undefined> {
+): Promise<NamedContainer | "ambiguous" | "foreign" | undefined> {
   const { node } = modules;
   const state = node.state();
   if (state.local !== "active") return undefined;
@@ -41,16 +50,21 @@ export async function findNamedContainer(
   const describe = (task: Task | undefined): NamedContainer | undefined =>
     task && { containerId: task.status?.container?.containerId ?? "", isLocal: task.nodeId === state.nodeId, task };
   if (/^[0-9a-f]{12,}$/.test(name)) return describe(view && taskWithId(view, name));
-  const claims = view ? tasksNamed(view, name).map(describe) : await localContainersNamed(name, modules);
-  if (claims.length === 0) return undefined;
+  const claimants = view ? servicesNamed(view, name) : [];
+  const claims = view
+    ? entitled(view, claimants, name).map((service) => describe(bestTask(view, service, name)))
+    : await localContainersNamed(name, modules);
+  if (claims.length + claimants.length === 0) return undefined;
   if ((await list({ name: [name] }, modules)).some(({ Names }) => Names?.includes(`/${name}`))) return undefined;
+  if (claims.length === 0) return "foreign";
   return claims.length > 1 ? "ambiguous" : claims[0];
 }
 
-function composeServices(view: View) {
+function composeServices(view: View): readonly ComposeService[] {
   return [...view.table("service").all()].flatMap((service) => {
-    const labels = specOf(view, service).task?.container?.labels;
-    return labels?.[containerNameLabel] === undefined ? [] : { id: service.id, labels };
+    const spec = specOf(view, service);
+    const labels = spec.task?.container?.labels;
+    return labels?.[containerNameLabel] === undefined ? [] : { id: service.id, stack: stackOf(spec), labels };
   });
 }
 
@@ -62,18 +76,29 @@ function taskWithId(view: View, prefix: string): Task | undefined {
     .find((task) => isUp(task) && task.status?.container?.containerId.startsWith(prefix));
 }
 
-/** One entry for each service that claims the name: its best task, if it has any. */
-function tasksNamed(view: View, name: string): readonly (Task | undefined)[] {
+function servicesNamed(view: View, name: string): readonly ComposeService[] {
   const slots = [1, Number(/\d+$/.exec(name)?.[0] ?? 1)];
+  return composeServices(view).filter(({ labels }) => slots.some((slot) => containerNameOf(labels, slot) === name));
+}
+
+/**
+ * A deployer that is limited to some stacks gets only names that start with the stack's name, and yields to other users.
+ * That a name is free proves nothing, because its project may be down for a restore.
+ */
+function entitled(view: View, claimants: readonly ComposeService[], name: string): readonly ComposeService[] {
+  const unlimited = claimants.filter(({ id }) => !serviceConfinement(view, id)?.stacks.length);
+  if (unlimited.length > 0) return unlimited;
+  return claimants.filter(
+    ({ stack }) => stack && name.startsWith(stack) && /^([-_.]|$)/.test(name.slice(stack.length)),
+  );
+}
+
+function bestTask(view: View, { id, labels }: ComposeService, name: string): Task | undefined {
   const rank = (task: Task) => (isUp(task) ? 1 + Number(isWanted(task)) : 0);
-  return composeServices(view)
-    .filter(({ labels }) => slots.some((slot) => containerNameOf(labels, slot) === name))
-    .map(({ id, labels }) =>
-      [...view.table("task").by("service", id)]
-        .filter(({ slot, status }) => status?.container?.containerId && containerNameOf(labels, slot) === name)
-        .sort((a, b) => rank(b) - rank(a) || createdAtMs(b) - createdAtMs(a))
-        .at(0),
-    );
+  return [...view.table("task").by("service", id)]
+    .filter(({ slot, status }) => status?.container?.containerId && containerNameOf(labels, slot) === name)
+    .sort((a, b) => rank(b) - rank(a) || createdAtMs(b) - createdAtMs(a))
+    .at(0);
 }
 
 async function localContainersNamed(name: string, modules: Modules): Promise<readonly NamedContainer[]> {

@@ -26,6 +26,7 @@ export {
   previewOf,
   revisionId,
   revisionsByImage,
+  serviceConfinement,
   specOf,
   taskSpecOf,
   withKeptVolumes,
