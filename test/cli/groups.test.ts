@@ -4,6 +4,7 @@ import { AccessRole } from "../../src/gen/skep/v1/access.js";
 import { SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
 import { startProject } from "./compose/support.js";
 import { commandLineOf } from "./support/cluster.js";
+import { addImageVolumes } from "./volumes/image-volumes.js";
 
 type Services = Readonly<Record<string, object>>;
 
@@ -236,6 +237,13 @@ describe("a sidecar", () => {
     expect(hosts("app")).toEqual(["w1", "w1", "w2"]);
   });
 
+  test("with 0 replicas has no network, and the deploy says so", async () => {
+    const { skep, deploy, running } = await start({ hosts: 1 });
+    expect(await deploy({ vpn: {}, app: { ...app, scale: 0 } })).toContain("Use a profile instead");
+    await skep("service scale s_app=1");
+    expect(running("app")).toMatchObject([{ networkMode: "none" }]);
+  });
+
   test("gets no node of 0.6", async () => {
     const { cluster, attempt } = await start({ hosts: 1 });
     cluster.host("w1").level = 6;
@@ -343,6 +351,18 @@ describe("a group", () => {
     expect((await skep("service rebalance")).out).toContain("No task has to move.");
   });
 
+  test("is reported as split until its volumes are on one node", async () => {
+    const { cluster, skep, deploy, hosts } = await start({ hosts: 2 });
+    const file = (extra: object) => ({ a: { volumes: ["rows:/d"], ...extra }, b: { volumes: ["media:/d"], ...extra } });
+    await deploy(file({}));
+    await deploy(file({ deploy: { labels: { "skep.group": "g" } } }));
+    expect((await skep("service explain s_a")).out).toContain("The group g is split across w1");
+    expect(await skep(`volume move s_media ${hosts("a")[0]}`)).toMatchObject({ exit: 0, err: "" });
+    await cluster.advance(10_000);
+    expect(hosts("b")).toEqual(hosts("a"));
+    expect((await skep("service explain s_a")).out).not.toContain("split");
+  });
+
   test("is not implied by a directory that may be on NFS, nor while a manager runs 0.6", async () => {
     const groupsIn = async (file: Services, options: SimClusterOptions = {}) => {
       const { skep, deploy } = await start(options);
@@ -352,5 +372,41 @@ describe("a group", () => {
     expect(await groupsIn({ a: { volumes: ["/mnt/x:/d"] }, b: { volumes: ["/mnt/x:/d"] } })).toBe("");
     expect(await groupsIn({ a: on("w1"), b: { volumes_from: ["a"], ...on("w2") } })).toBe("");
     expect(await groupsIn(chain({ volumes_from: ["db:ro"] }), { hosts: 0, areManagersHosts: true, level: 6 })).toBe("");
+  });
+});
+
+describe.each([
+  ["the files of its image", {}, ["/code/index"]],
+  ["a named volume", { volumes: ["rows:/d"] }, ["/code/index"]],
+  ["a retained volume", { volumes: ["/d"], environment: { TOUCH: "/d/x" } }, ["/code/index", "/d/x"]],
+])("a finished data container with %s", (_, extra, files) => {
+  test.each([
+    ["a restart of its user", 1],
+    ["a prune", 2],
+    ["a drain", 2],
+  ])("after %s has run %i times", async (event, runs) => {
+    const { cluster, skep, deploy, hosts, names } = await start({ hosts: 2 });
+    const { containersOf } = await addImageVolumes(cluster, { "code:1": { "/code": ["index"] } });
+    await deploy({
+      data: { image: "code:1", restart: "no", ...sim("exit=0@20s"), ...extra },
+      web: { volumes_from: ["data"] },
+    });
+    await cluster.advance(25_000);
+    const [host = ""] = hosts("web");
+    const before = names("web");
+    const { engine } = cluster.host(host);
+    if (event === "a prune")
+      for (const { id } of engine.containers.filter(({ phase }) => phase.kind === "exited"))
+        await cluster.do(engine.remove(id, new AbortController().signal));
+    if (event === "a drain") await skep(`node update --availability drain ${host}`);
+    else cluster.killContainer("s_web");
+    await cluster.advance(55_000);
+    const { out } = await skep("stack ps --no-trunc s");
+    expect(names("web"), out).not.toEqual(before);
+    expect(
+      containersOf("s_web").map((each) => each.files()),
+      out,
+    ).toEqual([files]);
+    expect([cluster.tasks("s_data").length, hosts("data")], out).toEqual([runs, []]);
   });
 });

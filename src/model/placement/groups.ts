@@ -13,6 +13,9 @@ export function groupKeyOf(spec: ServiceSpec): string {
   return `${stackOf(spec) ?? ""}/${name}`;
 }
 
+/** Starts the status message of a task whose node lacks a container of its `volumes_from`. The service's name follows. */
+export const awaitsSourcePrefix = "waiting for a container of ";
+
 /** A deploy creates services in their start order. This label lets the first one choose a node that suits the rest. */
 export const expectedMembersLabel = "skep.stack.members";
 /** @limit Stacks: members of a group whose placement requirements count before a deploy has created them */

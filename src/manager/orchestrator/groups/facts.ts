@@ -4,6 +4,8 @@ import { getOrInsert } from "../../../base/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  awaitsSourcePrefix,
+  createdAtMs,
   fixedHostPortOf,
   isJob,
   isLive,
@@ -12,6 +14,7 @@ import {
   sidecarLabel,
   singleWriterDataOf,
   stateOf,
+  statusAtMs,
 } from "../../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../../scheduler/index.js";
 import {
@@ -74,6 +77,19 @@ export class GroupFacts {
       this.#mustMove,
       task,
       () => sidecarTasksOf(this.#view, task).some(lacksRoom) || this.#isLeftBehind(task),
+    );
+  }
+
+  /**
+   * Whether a member with `volumes_from` lacks the container of this finished task, on the node that a new task would get.
+   * Only a member's task that was created after the end counts, so each one causes at most one run.
+   */
+  isMissed(finished: Task): boolean {
+    if (finished.slot === 0 || stateOf(finished) !== TaskState.COMPLETE || isJob(this.#spec)) return false;
+    const nodeId = groupNodeOf(this.#view, this.#members, finished.slot)?.nodeId ?? "";
+    const message = `${awaitsSourcePrefix}${this.#service.name}`;
+    return this.#tasksOn(nodeId, finished.slot).some(
+      (task) => task.status?.message === message && createdAtMs(task) > statusAtMs(finished),
     );
   }
 

@@ -19,6 +19,9 @@ const apartRecheckMs = 5_000;
 export function superviseSlot(context: ServiceContext, slot: SlotId, tasks: readonly Task[]): SuperviseResult {
   const { group, service } = context;
   if (group?.followsOwner && activityOf(service).hasTasks) return superviseSidecars(context, slot, tasks);
+  const last = group && !tasks.some(isWanted) ? tasks.toSorted(youngestFirst)[0] : undefined;
+  if (last?.desiredState === TaskState.SHUTDOWN && activityOf(service).startsTasks && group?.isMissed(last))
+    return { steps: [[{ kind: "create", task: newSlotTask(context, slot, tasks) }]], requeueAfterMs: undefined };
   const result = supervise(context, tasks);
   if (!group || !tasks.some((task) => group.isApart(task))) return result;
   return { ...result, requeueAfterMs: Math.min(apartRecheckMs, result.requeueAfterMs ?? apartRecheckMs) };
