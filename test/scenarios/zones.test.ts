@@ -184,6 +184,19 @@ test("a drain keeps a task in the data's zone", async () => {
   expect(cluster.spread("web")).toEqual({ w1: 1 });
 });
 
+test("a group starts near the data, stays in that zone in a drain, and leaves it for a member's constraint", async () => {
+  const labels = { "skep.group": "g" };
+  const { cluster, user, run } = await shop({ labels }, { hosts: 3 });
+  await run(user.create(inShop("cache", { labels })));
+  await run(user.create(inShop("proxy", { networks: [], containerLabels: { "skep.sidecar": "web:network" } })));
+  const hosts = () => ["web", "cache", "proxy"].flatMap((name) => cluster.running(name).map(({ host }) => host)).join();
+  expect(hosts()).toBe("w3,w3,w3");
+  await run(user.setAvailability("w3", "DRAIN"), 20_000);
+  expect(hosts()).toBe("w1,w1,w1");
+  await run(user.create(inShop("far", { labels, constraints: ["node.hostname==w2"] })), 30_000);
+  await cluster.throughout("it stays with that member", () => hosts() === "w2,w2,w2", 90_000);
+});
+
 test("a drain moves a volume within its zone", async () => {
   const { cluster, user, run } = await shop({ constraints: ["node.hostname==w1"] }, { hosts: 3, hasDb: false });
   await run(user.create(inShop("db", { volume: "data" })));

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { Address, Network, Node, Service, Task, TaskState } from "../../../src/gen/skep/v1/objects.js";
-import { type DeepPartial, NodeAvailability } from "../../../src/gen/skep/v1/specs.js";
+import { type DeepPartial, NodeAvailability, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { Volume } from "../../../src/gen/skep/v1/volume.js";
 import type { SimHost } from "../../../src/sim/cluster/host.js";
 import { type SimServiceOptions, serviceSpec } from "../../../src/sim/cluster/spec.js";
@@ -56,10 +56,15 @@ export class Fixture {
   }
 
   /** Makes the service, or gives it a new revision. Its id is its name. */
-  async service(name: string, options: Partial<SimServiceOptions> = {}, fields: DeepPartial<Service> = {}) {
+  async service(
+    name: string,
+    options: Partial<SimServiceOptions> & { hasSites?: true } = {},
+    fields: DeepPartial<Service> = {},
+  ) {
     const number = (this.store.table("service").get(name)?.revision ?? 0) + 1;
     const built = aService({ id: name, number });
-    const spec = serviceSpec({ name, ...options });
+    const sites = options.hasSites && { sites: ServiceSpec.fromPartial({ sites: {} }).sites };
+    const spec = { ...serviceSpec({ name, ...options }), ...sites };
     await this.#put("revision", { ...built.revision, id: revisionId(name, number), spec });
     return this.#put("service", Service.fromPartial({ ...built.service, specVersion: number, ...fields } as never));
   }
@@ -134,6 +139,7 @@ export function aHost(name: string, containers: Readonly<Record<string, Containe
         name: id,
         phase: phase === "unhealthy" ? { kind: "running", health: { status: phase } } : { kind: phase },
         config: {
+          HostConfig: {},
           Labels: { "com.docker.swarm.task.id": id, "com.docker.swarm.service.name": service, "skep.cluster.id": "c" },
           ...(ip && {
             NetworkingConfig: { EndpointsConfig: { net: { IPAMConfig: { IPv4Address: `10.0.0.${ip}` } } } },
