@@ -21,7 +21,7 @@ const integration = [
   "test/api/{access/deployer/certificates,certificates,cli,kept,modes}.test.ts",
   "test/architecture/{coverage,programs,wire-format,workflows}.test.ts",
   "test/cli/{machines,project-files/deploys,volumes/restore}.test.ts",
-  "test/compose/{published-apps,real-stacks,specification}.test.ts",
+  "test/compose/{real-stacks,specification}.test.ts",
   "test/manager/{ca/rotation,service-metrics}.test.ts",
   "test/restic/host.test.ts",
   "test/scripts/{steps,test-run}.test.ts",
