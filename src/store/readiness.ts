@@ -8,9 +8,8 @@ import type { View } from "./view.js";
 
 /** `isSiteDown`: no other task serves the site, and a rollback would bring it back. */
 export function readinessOf(view: View, task: Task, isSiteDown = false): Readiness {
-  const good = view.table("service").get(task.serviceId)?.lastGoodRevision;
-  const isNeeded = good !== undefined && task.status?.container?.closedPorts !== undefined;
-  const provenPorts = isNeeded ? routedPortsOf(revisionOf(view, task.serviceId, good).spec) : [];
+  const good = task.status?.container?.closedPorts && view.table("service").get(task.serviceId)?.lastGoodRevision;
+  const provenPorts = good === undefined ? [] : routedPortsOf(revisionOf(view, task.serviceId, good).spec);
   const own = evaluateReadiness(task, { spec: taskSpecOf(view, task), provenPorts, isSiteDown });
   if (own.kind !== "starting" || own.evidence === "tls-only") return own;
   // The task may wait for the port of a sidecar that migrates its data. The node measures only the task's own activity.
