@@ -45,7 +45,9 @@ describe("a replacement that no node can take", () => {
     const { version } = cluster.store;
     const file = `${after}  other: {image: a}\nconfigs: {c: {content: a}}`;
     const { exit, out, err } = await stack(`deploy${flags}`, file);
-    expect([exit, out, cluster.store.version]).toEqual([1, "", version]);
+    // The only write records the failure for a later `service rollback`.
+    expect([exit, out, cluster.store.version]).toEqual([1, "", version + 1]);
+    expect([...cluster.store.table("release").all()]).toMatchObject([{ unsent: { version } }]);
     expect(err).toMatch(/^compose.yaml:2: services.w\w+: .*--force/s);
     expect(err).toContain(reason);
     expect((await stack(`plan${flags}`, file)).out).toContain(`The deploy would be refused:\n${err}`);
