@@ -135,8 +135,8 @@ onRealHosts("volumes without a name", () => {
     await deploy("log", { ...service, image: "blog:2" });
     for (const command of ["service update --force log_app", "stack stop log", "stack start log"]) await skep(command);
     expect(await inTask("log", "cat /log/lines")).toBe("1\n");
-    // A run gets a new volume, as in Compose.
-    expect((await skep("service run log_app ls /log")).stdout).toBe("");
+    // A run shares the retained volume, as it does a named one.
+    expect((await skep("service run log_app cat /log/lines")).stdout).toBe("1\n");
     await skep("stack rm log");
     await deploy("log", service);
     expect(await inTask("log", "cat /log/lines")).toBe("1\n");
