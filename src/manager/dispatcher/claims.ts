@@ -1,7 +1,7 @@
 // Decides which host is the node when two have its files, as after a boot from a disk snapshot (DP4). The host that
 // has the session keeps it for as long as it responds.
 
-import { type Clock, sleep } from "../../base/index.js";
+import { type Clock, sleep, splitHostPort } from "../../base/index.js";
 import type { AgentOpen } from "../../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import type { SessionPeer } from "../../model/index.js";
@@ -95,8 +95,11 @@ export class Claims {
   }
 }
 
+/** Compares only what the row has recorded. Without `addressing`, it lacks the origin of a node that advertises an address. */
 function hasMoved({ status, addressing, description }: Node, origin: string, open: AgentOpen): boolean {
   const { dataPathAddr, own } = description?.overlay ?? {};
   const known = [status?.addr, addressing?.seenAddr, dataPathAddr, ...(own?.addresses ?? [])];
-  return [origin, open.description?.overlay?.dataPathAddr].some((address) => address && !known.includes(address));
+  const advertised = addressing ? undefined : splitHostPort(open.advertiseAddr, 0)?.host;
+  const current = [advertised || origin, dataPathAddr && open.description?.overlay?.dataPathAddr];
+  return current.some((address) => address && !known.includes(address));
 }
