@@ -8,7 +8,8 @@ type Modules = ConstructorParameters<typeof ManagerSupervisor>[0];
 test("a manager that fails during its demotion does not restart as a manager", async () => {
   const clock = new VirtualClock();
   // A part that was never started uses no other modules.
-  const modules: Partial<Modules> = { clock, random: new SeededRandom(1), log: silentLog };
+  const record = { current: {} } as Modules["record"];
+  const modules: Partial<Modules> = { clock, record, random: new SeededRandom(1), log: silentLog };
   const supervisor = new ManagerSupervisor(modules as Modules);
   supervisor.reportFailure(new Error("disk full"));
   expect({ state: supervisor.state, failure: supervisor.failure }).toEqual({ state: "no", failure: undefined });
