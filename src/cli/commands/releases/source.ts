@@ -48,7 +48,10 @@ export async function containsCommit(directory: string, commit: string, io: Io):
     : undefined;
   if (result?.code === 0) return true;
   const shallow = result && (await runGit(directory, ["rev-parse", "--is-shallow-repository"], io));
-  return shallow?.stdout.trim() === "false" ? false : undefined;
+  if (shallow?.stdout.trim() === "false") return false;
+  // The oldest commits of a shallow clone still name their parents.
+  const oldest = shallow && (await runGit(directory, ["rev-list", "--max-parents=0", "--pretty=raw", "HEAD"], io));
+  return oldest?.stdout.includes(`\nparent ${commit}`) || undefined;
 }
 
 function runGit(directory: string, args: readonly string[], io: Io) {
