@@ -11,7 +11,7 @@ const Accept = [
   "application/vnd.docker.distribution.manifest.v2+json",
 ].join(", ");
 
-/** Resolves with undefined for any response but a digest, and rejects if there is no response. */
+/** Resolves to undefined if the response has no digest. Rejects if the request fails. */
 export async function headManifest(
   image: string,
   { username, password }: Readonly<Record<string, unknown>>,

@@ -18,7 +18,7 @@ const restMs = 15_000;
 /** Leaves m1 enough CPUs for some members, but not for all. */
 const ballast = { name: "ballast", nanoCpus: 13e9, constraints: ["node.hostname==m1"] };
 
-/** The members in the order of their creation. The first is no sidecar. */
+/** The members in creation order. The first is never a sidecar. */
 const groups = new WeakMap<Model, SimServiceOptions[]>();
 
 type Action = (cluster: SimCluster, members: SimServiceOptions[], random: SeededRandom) => Promise<unknown> | undefined;

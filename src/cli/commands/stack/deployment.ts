@@ -275,7 +275,7 @@ export class Deployment<Change extends DeployedChange> {
     return isStalled ? `made no progress for ${humanDuration(idleMs)}` : undefined;
   }
 
-  /** Each try of such an owner starts a new sidecar task, which is no progress. */
+  /** Each retry of such an owner starts a new sidecar task, which does not count as progress. */
   #hasFailingOwner({ dependencies }: DeployedChange): boolean {
     return dependencies.some(({ service, isOwner }) => {
       const owner = isOwner ? this.#members.get(service) : undefined;

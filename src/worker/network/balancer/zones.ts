@@ -6,7 +6,7 @@ import type { KnownNetwork } from "../rows.js";
 /** Narrows serving tasks to those that get new connections. */
 export type Preference = (tasks: readonly NetworkEndpoint[]) => readonly NetworkEndpoint[];
 
-/** Returns undefined if the network lies in one zone. `local`: this host's data-path address. */
+/** Returns undefined if the network spans only one zone. `local`: this host's data-path address. */
 export function zonePreference({ index }: KnownNetwork, local: string): Preference | undefined {
   // A host that joined again also has the row of its former node, which sorts last.
   const [own] = [...index.on(local)].filter(({ taskId }) => taskId === "").sort((a, b) => a.state - b.state);
