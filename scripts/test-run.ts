@@ -2,7 +2,9 @@
 // See docs/internals/testing.md.
 
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { once } from "node:events";
+import { readFileSync, statSync } from "node:fs";
+import { createServer } from "node:net";
 import { cpus } from "node:os";
 import { relative, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -28,6 +30,7 @@ async function main(): Promise<void> {
   const commit = cleanCommit();
   if (commit === undefined) throw new Error("Results are recorded for a commit. Commit your changes first.");
   if (process.getuid?.() !== 0) throw new Error("The real-host tests need root.");
+  await lockCheckout();
 
   execFileSync("npm", ["run", "programs", "--", "--apps", "--machine"], { stdio: "inherit" });
   execFileSync("bash", ["scripts/engines.sh", "26"], { stdio: "inherit" });
@@ -49,6 +52,15 @@ async function main(): Promise<void> {
   });
   summarize(jobs, results);
   if (!isUnchanged()) throw new Error(`The run stopped, because the checkout no longer equals ${commit}.`);
+}
+
+/** A second run would rebuild dist/ and overwrite the results. The kernel frees an abstract socket with its process. */
+async function lockCheckout(): Promise<void> {
+  const { dev, ino } = statSync(".");
+  const server = createServer().listen(`\0skep-test-run-${dev}-${ino}`).unref();
+  await once(server, "listening").catch((cause: unknown) => {
+    throw new Error("Another test run is using this checkout.", { cause });
+  });
 }
 
 /** Many tests mostly wait for timers. */

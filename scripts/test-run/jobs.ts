@@ -37,6 +37,9 @@ const soakSizes: readonly Variant[] = [
   ["networks/load", { SKEP_LOAD: "full" }],
 ];
 
+/** The tests of a file build on each other. Without --bail, those after a failure would each wait for a timeout. */
+const vitest = ["node_modules/.bin/vitest", "run", "--reporter=verbose", "--bail=1", "--allowOnly=false"];
+
 const packagesScript = '.ci/packages "" "--node-$(dpkg --print-architecture)" "$(node scripts/skep-node.mjs)"';
 
 /** CI, the packages, random seeds for the simulators, every file that CI leaves out, and the host variants. */
@@ -82,8 +85,7 @@ function variantJobs(variants: readonly Variant[], files: readonly TestFile[]): 
 function jobOf({ file, projectName }: TestFile, env: Variant[1] = {}): Job {
   return {
     name: [file, ...Object.entries(env).map((pair) => pair.join("="))].join(" "),
-    // The tests of a file build on each other. After a failure, the rest would each wait for a timeout.
-    command: ["node_modules/.bin/vitest", "run", "--reporter=verbose", "--bail=1", "--project", projectName, file],
+    command: [...vitest, "--project", projectName, file],
     env,
     isExclusive: projectName.endsWith("-alone"),
   };

@@ -83,7 +83,7 @@ async function runAndRecord(job: Job, options: RunOptions): Promise<void> {
   const result = await runJob(job, directoryOf(job, options.root, options.commit), options.signal);
   if (!mayContinue(options)) return;
   const path = join(result.directory, "result.json");
-  writeFileSync(`${path}.new`, JSON.stringify(result));
+  writeFileSync(`${path}.new`, JSON.stringify(result), { flush: true });
   renameSync(`${path}.new`, path);
   options.onResult(result);
 }
@@ -98,8 +98,8 @@ async function runJob({ name, command, env }: Job, directory: string, signal: Ab
   // A variable left in the caller's shell could select another checkout, engine or size.
   const inherited = Object.fromEntries(Object.entries(process.env).filter(([key]) => !/^(SKEP|SIM)_/.test(key)));
   const startedMs = performance.now();
-  // timeout passes a signal on to its whole process group.
-  const child = spawn("timeout", ["--kill-after=30", jobTimeout, ...command], {
+  // timeout passes a signal on to its whole process group, including the one that it gets if the runner is killed.
+  const child = spawn("setpriv", ["--pdeathsig=TERM", "timeout", "--kill-after=30", jobTimeout, ...command], {
     env: { ...inherited, SKEP_REAL_HOSTS: "required", SKEP_LOGS: join(directory, "logs"), ...env },
     stdio: ["ignore", log, log],
     // Linux divides CPU time among sessions. In a shared one, a job with high-priority daemons would starve the others.
@@ -109,7 +109,17 @@ async function runJob({ name, command, env }: Job, directory: string, signal: Ab
   child.on("error", (error) => writeFileSync(log, `${error.message}\n`));
   const code = await new Promise((resolve) => child.on("close", resolve));
   closeSync(log);
+  if (child.pid !== undefined) stopGroup(child.pid);
   return { name, hasPassed: code === 0, seconds: (performance.now() - startedMs) / 1_000, directory };
+}
+
+/** If vitest itself is killed, its workers keep running, and so do their hosts. */
+function stopGroup(pid: number): void {
+  try {
+    process.kill(-pid, "SIGTERM");
+  } catch {
+    // No process is left.
+  }
 }
 
 function resultOf(job: Job, root: string, commit: string): Result | undefined {

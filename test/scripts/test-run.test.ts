@@ -110,6 +110,16 @@ describe.runIf(process.platform === "linux")("the runner", () => {
     expect([...seen, started()]).toEqual(["a", "a", "a", "ab"]);
   });
 
+  test("stops the processes that a killed job leaves behind", async () => {
+    const worker = "(trap ': > stopped; exit' TERM; kill -KILL $$; for i in $(seq 99); do sleep 1; done) & wait";
+    expect(await run([job("a", worker)])).toEqual({ a: false });
+    await expect.poll(() => existsSync(join(work, "stopped"))).toBe(true);
+  });
+
+  test("starts each job in its own session", async () => {
+    expect(await run([job("a", `[ "$(cut -d ' ' -f 6 /proc/$$/stat)" = $PPID ]`)])).toEqual({ a: true });
+  });
+
   test("records nothing once the checkout has changed", async () => {
     const isUnchanged = () => !existsSync(join(work, "edit"));
     expect(await run([job("a"), job("b", ": > edit"), job("c")], { isUnchanged })).toEqual({ a: true });
