@@ -138,8 +138,9 @@ onRealHosts(...needs(["postgres", "rsync", "docker-buildx"], "a database in ./da
     await writer.stop();
     const before = await containers();
 
-    expect(await bob.refusal(`${deploy} shop`)).toContain("was converted to the volume shop_data");
     expect(await bob.refusal("skep service rollback shop_db")).toContain("was converted to the volume shop_data");
+    expect(await bob.refusal(`${deploy} shop`)).toContain("was converted to the volume shop_data");
+    expect(await bob.run("skep service rollback shop_db")).toContain("remains on its current revision");
     expect(await alice.refusal(`${deploy} shop`)).toContain("is now in the volume shop_data");
     await bob.write({ "compose.yaml": databaseFile("data") });
     await bob.run(`rm -r data; ${deploy} shop; skep volume ls`);
@@ -170,9 +171,12 @@ onRealHosts(...needs(["postgres", "rsync", "docker-buildx"], "a database in ./da
     await alice.run("skep service update -q --force pages_web");
     expect(await alice.run("skep service exec pages_web ls /html")).toBe("new\n");
 
-    const before = (await serviceContainers(s.hosts, "pages_web")).map(({ id }) => id);
-    await alice.run("rm a.conf; skep service update -d --force pages_web");
-    expect(await s.outcomeOf("pages_web", before)).toContain("/srv/alice/a.conf had content on h1");
+    const running = async () => (await serviceContainers(s.hosts, "pages_web")).map(({ id }) => id);
+    const before = await running();
+    expect(await alice.refusal("rm a.conf; skep service update --force pages_web")).toContain(
+      "bind source path does not exist: /srv/alice/a.conf",
+    );
+    expect(await running()).toEqual(before);
     await alice.run("test ! -e a.conf");
   });
 
