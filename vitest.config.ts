@@ -59,7 +59,8 @@ class SlowFirst extends BaseSequencer {
 
 /** Only `npm run test:release` runs these tests on real hosts. */
 const long = ["test/e2e/**/*.long.test.ts"];
-const longAlone = ["test/e2e/{manual/demo,daily-work/full-streams}.long.test.ts"];
+/** These build dist/ again, or raise their CPU priority and would starve the hosts of other files. */
+const longAlone = ["test/e2e/{manual/{demo,postgres},daily-work/full-streams,install/machine}.long.test.ts"];
 
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000, expect: { poll: { timeout: 60_000, interval: 250 } } };
 const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };

@@ -4,7 +4,7 @@ export interface Job {
   readonly name: string;
   readonly command: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** It rebuilds dist/ or measures short times, so no other job runs beside it. */
+  /** It rebuilds dist/, measures short times or raises its priority, so no other job runs beside it. */
   readonly isExclusive?: boolean;
 }
 

@@ -107,7 +107,7 @@ export class Machine {
     ];
     const tap = await this.#network.addTap(number);
     this.#qemu = [
-      // The emulator gets a whole core beside other tests.
+      // The emulator gets a whole core, even on a busy machine.
       ...withNice(-10),
       ..."qemu-system-x86_64 -nodefaults -display none -serial stdio -no-reboot".split(" "),
       ..."-accel tcg,tb-size=1024 -cpu Nehalem -m 2048 -device virtio-rng-pci".split(" "),
