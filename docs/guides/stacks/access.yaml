@@ -1,6 +1,6 @@
 services:
   watcher:
-    image: docker:28-cli
+    image: docker:29-cli
     command: docker events
     deploy:
       labels:

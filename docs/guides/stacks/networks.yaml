@@ -1,6 +1,6 @@
 services:
   web:
-    image: nginx:1.29-alpine
+    image: nginx:1.31-alpine
     ports: ["8080:80"]
     networks: [front, back]
     deploy:

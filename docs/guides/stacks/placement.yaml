@@ -6,7 +6,7 @@ services:
       placement:
         constraints: [node.labels.disk == ssd]
   web:
-    image: nginx:1.29-alpine
+    image: nginx:1.31-alpine
     deploy:
       replicas: 4
       placement:

@@ -1,7 +1,7 @@
 # First: export API_TOKEN=...
 services:
   web:
-    image: nginx:1.29-alpine
+    image: nginx:1.31-alpine
     secrets: [token]
     configs:
       - { source: page, target: /usr/share/nginx/html/index.html }

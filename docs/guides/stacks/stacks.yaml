@@ -1,6 +1,6 @@
 services:
   web:
-    image: nginx:${TAG:-1.29-alpine}
+    image: nginx:${TAG:-1.31-alpine}
     ports: ["8080:80"]
     depends_on:
       cache: { condition: service_healthy }

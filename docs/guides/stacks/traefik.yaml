@@ -20,7 +20,7 @@ services:
         skep.socket: viewer
         skep.client-address: keep
   web:
-    image: traefik/whoami:v1.11
+    image: traefik/whoami:v1.12
     networks: [proxy]
     deploy:
       replicas: 2

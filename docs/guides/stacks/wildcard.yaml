@@ -1,6 +1,6 @@
 services:
   lego:
-    image: goacme/lego:v4.21.0
+    image: goacme/lego:v4.35.2   # v5 has other commands and flags
     environment:
       CF_DNS_API_TOKEN_FILE: /run/secrets/dns-token
     secrets: [dns-token]

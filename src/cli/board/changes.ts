@@ -109,7 +109,7 @@ async function prepareService(change: Change, { client, io }: CommandContext): P
 function updateFlagsFor({ kind, value = "" }: Change): UpdateValues {
   if (kind === "restart") return { force: true };
   if (kind !== "image") return {};
-  if (value.trim() === "") throw new CliError("no image specified: enter one, such as nginx:1.29");
+  if (value.trim() === "") throw new CliError("no image specified: enter one, such as nginx:1.31");
   return { image: value.trim() };
 }
 

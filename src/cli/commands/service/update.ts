@@ -12,7 +12,7 @@ export const update = verb({
   use: "[OPTIONS] SERVICE",
   about: "Update a service",
   examples: [
-    { about: "Roll out a new image", command: "skep service update --image nginx:1.29 web" },
+    { about: "Roll out a new image", command: "skep service update --image nginx:1.31 web" },
     {
       about: "Set an environment variable, updating two tasks at a time",
       command: "skep service update --env-add LOG_LEVEL=debug --update-parallelism 2 web",
