@@ -3,6 +3,7 @@ import { silentLog, silentMetrics, wallTime } from "../../src/base/index.js";
 import { sealerFor } from "../../src/daemon/keys/index.js";
 import { sha256 } from "../../src/daemon/storage/digest.js";
 import { BackupHeader } from "../../src/gen/skep/v1/backup.js";
+import { Image } from "../../src/gen/skep/v1/images.js";
 import { Cluster, TaskState } from "../../src/gen/skep/v1/objects.js";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
 import { HomeCopyState, Volume } from "../../src/gen/skep/v1/volume.js";
@@ -11,6 +12,7 @@ import { decodeBackupFile, encodeBackupFile, type Frame } from "../../src/manage
 import type { BackupSnapshot } from "../../src/model/index.js";
 import { noopSealer, RaftMember, type Sealer, seedMember } from "../../src/raft/index.js";
 import { SeededRandom, SimDisk, VirtualClock } from "../../src/sim/index.js";
+import { entryChangesMax } from "../../src/store/entry.js";
 import { newestLevel, Store, tableNames } from "../../src/store/index.js";
 import { aNode, aService, aTask, type MemoryStore, memoryStore, putService } from "../support/memory.js";
 
@@ -236,6 +238,26 @@ describe("the restored swarm", () => {
     await memory.writer.update((tx) => tx.put("volume", row));
     const kept = (await restored(await backup())).table("volume").get("data");
     expect([kept?.home, kept?.stale, kept?.isUnverified, kept?.move]).toEqual(["w1", ["m2"], true, undefined]);
+  });
+
+  test.each(["m1", "w1"])("claims no copy of an image, because the backup has no layers (on %s)", async (nodeId) => {
+    const image = { id: "web", isReady: true, backupSnapshot: "saved", holders: ["m1", "m2"], faults: { m3: "full" } };
+    await memory.writer.update((tx) => tx.put("image", Image.fromPartial(image)));
+    const kept = (await restored(await backup(), { ...first, nodeId })).table("image").get("web");
+    expect([kept?.holders, kept?.faults, kept?.isReady, kept?.backupSnapshot]).toEqual([[], {}, true, "saved"]);
+  });
+
+  test("may have more volumes and images than fit in one transaction", async () => {
+    const count = entryChangesMax + 1;
+    for (let at = 0; at < count; at += 1) {
+      await memory.writer.update((tx) => {
+        tx.put("volume", Volume.fromPartial({ id: `data${at}`, home: "w1" }));
+        tx.put("image", Image.fromPartial({ id: `image${at}`, holders: ["m1"] }));
+      });
+    }
+    const store = await restored(await backup());
+    expect([...store.table("volume").all()].filter(({ isUnverified }) => isUnverified)).toHaveLength(count);
+    expect([...store.table("image").all()].filter(({ holders }) => holders.length === 0)).toHaveLength(count);
   });
 
   test("makes no backups until a user resumes them", async () => {

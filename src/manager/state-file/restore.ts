@@ -8,7 +8,7 @@ import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { SnapshotChunk } from "../../gen/skep/v1/store.js";
 import { isOrBecomesManager } from "../../model/index.js";
 import type { Sealer } from "../../raft/index.js";
-import { Store, type Transaction } from "../../store/index.js";
+import { Store, type Transaction, type View, type Writer } from "../../store/index.js";
 import { retireRaftIds } from "../members/index.js";
 import { beginDrill, type DrillInputs } from "./drill.js";
 import { damaged, decodeBackupFile, type Frame, type NewDigest } from "./file.js";
@@ -83,10 +83,12 @@ export async function restoredSnapshot(
   const writer = store.lead(1);
   await writer.update((tx) => {
     makeOnlyManager(tx, manager);
-    markHomesUnverified(tx);
     suspendBackups(tx);
     if (tx.cluster?.isDrill) tx.put("cluster", { ...tx.cluster, isDrill: undefined });
   });
+  // These write one row at a time, because a table may not fit in one transaction.
+  await markHomesUnverified(store, writer);
+  await forgetImageCopies(store, writer);
   if (manager.nodeId !== header.nodeId) await removeLostManager(backup, writer, manager);
   if (drill) await beginDrill(store, writer, drill);
   store.stepDown();
@@ -107,9 +109,15 @@ function makeOnlyManager(tx: Transaction, { nodeId, raftId, addr, certificate }:
 }
 
 /** Has each home verified, and ends all moves. Data may have moved since the backup, and must not be overwritten. */
-function markHomesUnverified(tx: Transaction): void {
-  for (const row of [...tx.table("volume").all()])
-    tx.put("volume", { ...row, isUnverified: true, move: undefined, successor: "" });
+async function markHomesUnverified(view: View, writer: Writer): Promise<void> {
+  for (const row of [...view.table("volume").all()])
+    await writer.update((tx) => tx.put("volume", { ...row, isUnverified: true, move: undefined, successor: "" }));
+}
+
+/** The restored manager takes over a former node's id, but not the layers on its disk. */
+async function forgetImageCopies(view: View, writer: Writer): Promise<void> {
+  for (const row of [...view.table("image").all()])
+    await writer.update((tx) => tx.put("image", { ...row, holders: [], faults: {} }));
 }
 
 /** Suspends the backups. The restore may be a drill, while the original swarm still writes to the target. */
