@@ -22,6 +22,7 @@ import type { PartModules } from "./write.js";
 const imagesMax = 10_000;
 /** @limit Images: tags per stored image; the oldest is removed first */
 const tagsMax = 20;
+const prunedPerWrite = 1_000;
 
 export class Images {
   readonly #modules: PartModules;
@@ -41,16 +42,22 @@ export class Images {
   }
 
   /** Removes the images that match, unless a revision names them. Resolves with their ids. */
-  prune(requestId: string, matches: (image: Image) => boolean): Promise<readonly string[]> {
-    return this.#modules.writes.step((tx) => {
-      const used = revisionsByImage(tx);
-      const ids = [...tx.table("image").all()].flatMap((image) =>
-        matches(image) && !used.has(image.id) ? image.id : [],
-      );
-      for (const id of ids) tx.delete("image", id);
-      return ids;
-    }, requestId);
+  async prune(requestId: string, matches: (image: Image) => boolean): Promise<readonly string[]> {
+    const removed: string[] = [];
+    for (;;) {
+      const ids = await this.#modules.writes.step((tx) => pruneBatch(tx, matches), requestId);
+      removed.push(...ids);
+      if (ids.length < prunedPerWrite) return removed;
+    }
   }
+}
+
+function pruneBatch(tx: Transaction, matches: (image: Image) => boolean): readonly string[] {
+  const used = revisionsByImage(tx);
+  const unused = [...tx.table("image").all()].filter((image) => matches(image) && !used.has(image.id));
+  const ids = unused.slice(0, prunedPerWrite).map(({ id }) => id);
+  for (const id of ids) tx.delete("image", id);
+  return ids;
 }
 
 export function requireRoomForImage(view: View, id = ""): void {
