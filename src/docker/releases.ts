@@ -86,7 +86,7 @@ export interface StackLockResponse {
   readonly Skipped?: string;
   /** Why an automatic run must fail. There is no lock then, and the stack shows its hold from now on. */
   readonly Held?: string;
-  /** Repeats the request. A leader before 0.6 ignores that field. */
+  /** Repeats the request, so that a client can tell that the leader has applied it. */
   readonly Auto?: number;
   /** The stack is a preview. */
   readonly Preview?: true;

@@ -3,10 +3,10 @@
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { sentFilesOf, servesUnhealthy, sidecarLabel, strictPortsOf, volumesFrom } from "../model/index.js";
-import { newestLevel, nodeLevel } from "./format.js";
+import { nodeLevel } from "./format.js";
 
 /** A release runs beside the two before it. It still opens the data of every level. */
-export const oldestRunningLevel = newestLevel - 2;
+export const oldestRunningLevel = 5;
 
 /** The refusal of a node that runs a release below `oldestRunningLevel`. */
 export const tooOldText = "the node runs Skep 0.4 or older, which cannot run beside 0.7: upgrade that node";

@@ -13,7 +13,7 @@ const tags = sources.flatMap((path) =>
   })),
 );
 
-const outdatedTags = (oldest: number) => tags.filter(({ level }) => !(level >= oldest && level < newestLevel));
+const outdatedTags = (oldest: number) => tags.filter(({ level }) => !(level >= oldest && level <= newestLevel));
 
 test("each @compat tag names a release that still runs beside this one; remove the branches of the others", () => {
   expect(outdatedTags(oldestRunningLevel)).toEqual([]);

@@ -46,7 +46,7 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
   const answers = names.length === 0 ? [] : await requireNodeVolumes(call).list(query);
   const found = questions.map((question): PathPresence => {
     const known = names.includes(question.path) ? answers : undefined;
-    const { having, lacking, unknown, isSynced, isWritten, marks, entries, stacks, blocker } = countPath(
+    const { having, lacking, unknown, isSynced, isWritten, marks, entries, stacks } = countPath(
       call.control.view,
       question,
       known,
@@ -61,7 +61,6 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
       ...(marks.length > 0 && { Marks: marks }),
       ...(isWritten && { Written: true }),
       ...(question.lists && { Entries: entries }),
-      ...(blocker && { Obstacle: blocker }),
     };
   });
   return jsonText(JSON.stringify(found));

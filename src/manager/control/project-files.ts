@@ -1,6 +1,6 @@
 // Checks the sent files that a spec names, and tells a deploy which nodes have a path of its project.
 
-import { listSome, messageOf, rpcError, truncate } from "../../base/index.js";
+import { rpcError, truncate } from "../../base/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { MountType, NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
@@ -11,13 +11,12 @@ import {
   isWithin,
   mountsSentFiles,
   type NodeCopies,
-  nodeName,
   satisfiesAll,
   sentFilesOf,
   stackOf,
   writtenDataOf,
 } from "../../model/index.js";
-import { agentCan, firstLevels, imageIdsOf, requireLevel, specOf, type View } from "../../store/index.js";
+import { imageIdsOf, specOf, type View } from "../../store/index.js";
 
 /** Refuses files that no node could fetch. `current`: the spec that this spec replaces. */
 export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSpec | undefined): void {
@@ -32,8 +31,6 @@ export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSp
       throw refusal("InvalidArgument", "a stored image cannot be mounted");
     if (mount.image?.subpath)
       throw refusal("InvalidArgument", "project files cannot be mounted with a subpath: remove the subpath");
-    // An older leader would delete the files as unused.
-    requireFilesLevel(view);
     const remedy = "deploy the stack from the project directory";
     if (image === undefined) throw refusal("NotFound", `the managers do not have its files: ${remedy}`);
     if (!imageIdsOf(current).includes(id) && !(image.isReady && image.holders.length > 0))
@@ -50,7 +47,6 @@ export interface PathCounts {
   readonly marks: readonly string[];
   readonly entries: readonly string[];
   readonly stacks: readonly string[];
-  readonly blocker: string | undefined;
 }
 
 /** `answers`: undefined if the caller may not learn what the nodes have. Pure. */
@@ -83,7 +79,6 @@ export function countPath(
     entries: [...new Set(eligible.flatMap((node) => copiesOn(node)?.[0]?.listing?.names ?? []))],
     isSynced: eligible.some((node) => copiesOn(node)?.[0]?.laid),
     stacks: answers ? stacksMounting(view, path, true) : [],
-    blocker: blockerOf(view, active),
   };
 }
 
@@ -108,19 +103,4 @@ function isWritten(view: View, path: string): boolean {
   return [...view.table("service").all()].some((service) =>
     writtenDataOf(specOf(view, service), service.id).some(({ id }) => isWithin(id, path) || isWithin(path, id)),
   );
-}
-
-/** @compat 0.5 */
-function blockerOf(view: View, nodes: readonly Node[]): string | undefined {
-  try {
-    requireFilesLevel(view);
-  } catch (error) {
-    return messageOf(error);
-  }
-  const old = nodes.filter((node) => !agentCan(node, "sentFiles")).map(nodeName);
-  return old.length === 0 ? undefined : `sending files needs a newer Skep on ${listSome(old, 3)}`;
-}
-
-function requireFilesLevel(view: View): void {
-  requireLevel(view, firstLevels.sentFiles, "sending files");
 }

@@ -47,11 +47,14 @@ test.each(["0s", "1m"])("a failed deploy returns to a manual fix with an update 
   expect(image("web")).toBe("fix");
 });
 
-test("managers of 0.4 get no deploy, and the first release can return to services that predate it", async () => {
+test("unsupported managers get no deploy, and the first release can return to services that predate it", async () => {
   const { direct, deploy, ok, history, image } = await startShop();
   const older: HttpTransport = async (address, request) =>
     request.path.includes("/stacks/shop/") ? answer(404, { message: "page not found" }) : direct(address, request);
-  expect((await deploy(["web: {image: a}"], "", older)).err).toContain("requires Skep 0.5 or newer");
+  expect((await deploy(["web: {image: a}"], "", older)).err).toContain("requires Skep 0.6 or newer");
+  const fifth: HttpTransport = async (address, request) =>
+    request.path.endsWith("/data-plan") ? answer(404, { message: "page not found" }) : direct(address, request);
+  expect((await deploy(["web: {image: a, volumes: [/srv:/data]}"], "", fifth)).err).toContain("needs a newer Skep");
   expect(image("web")).toBeUndefined();
   await ok("service create --no-resolve-image --name shop_web --label com.docker.stack.namespace=shop a");
   await deploy([`web: {image: b, ${crash}}`]);

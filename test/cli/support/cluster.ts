@@ -104,7 +104,7 @@ export function apiOf(cluster: SimCluster, node = new FakeNode(), fetch: EngineH
 export function apiTransport(api: Api, caller: Caller, isOlderLeader = false): HttpTransport {
   return async (_, { method, path: url, headers, body = "", upload, signal = new AbortController().signal }) => {
     const [path = "", query = ""] = url.split("?");
-    if (isOlderLeader && /\/skep\/v1\/(convergence|drill|stacks\/plan|data-plan)$/.test(path))
+    if (isOlderLeader && /\/skep\/v1\/(convergence|drill|stacks\/plan)$/.test(path))
       return answer(404, { message: "page not found" });
     const bytes = upload ? await readAll(upload, 2 ** 22, () => new Error("the body is too long")) : Buffer.from(body);
     const request = { id: newId(), method, path, query, headers: lowerCase(headers), body: bytes };

@@ -2,7 +2,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { mountedSinceMs } from "../../../src/manager/control/volumes/mounted-folders.js";
 import { Store, type Transaction, type Writer } from "../../../src/store/index.js";
-import { commandLineOf } from "../support/cluster.js";
 import { startServer } from "./server.js";
 
 const site = 'deploy: {labels: {skep.http: "http://shop.test:80"}}';
@@ -87,20 +86,6 @@ describe("during an upgrade", () => {
       return mountedSinceMs(draft, "/2/html") ?? expect.unreachable();
     });
     expect(Math.abs(withoutRowMs - storedMs)).toBeLessThan(500);
-  });
-
-  test("the CLI keeps the folder of another checkout if the leader has no validator", async () => {
-    const { cluster, deploy, taskWrites, mountsOf } = await startServer();
-    await deploy("/1", web);
-    await taskWrites("shop_web", "/www");
-    const files = {
-      "/2/compose.yaml": "services: {web: {image: b, volumes: [{type: tmpfs, target: /t}, ./html:/www]}}",
-    };
-    const older = commandLineOf(cluster, { isOlderLeader: true });
-    const { err } = await older("stack deploy -d --resolve-image=never -c /2/compose.yaml shop", { files });
-    await cluster.advance(30_000);
-    expect(err).toContain("shop_web keeps its data in /1/html");
-    expect(mountsOf("shop_web")).toMatchObject([{ folder: "/1/html" }]);
   });
 });
 

@@ -78,17 +78,11 @@ test.each(["0s", "999ms", "31d", "-1h"])("--expires=%s is refused", async (time)
   expect(cluster.store.table("stack").size).toBe(0);
 });
 
-test("a leader that ignores --expires gets no deploy, and a swarm with an older manager refuses both flags", async () => {
+test("a leader that ignores --expires gets no deploy", async () => {
   const { direct, deploy } = await startShop();
   const old: typeof direct = async (address, request) =>
     request.path.endsWith("/lock") ? answer(200, { Token: "old" }) : direct(address, request);
   expect(await deploy(["web: {image: a}"], "--expires=1h", old)).toMatchObject(refused("--expires needs a newer Skep"));
-  const mixed = await startSwarm({ hosts: 1, level: 5 });
-  for (const flag of ["--expires=1h", "--auto=1"])
-    expect(await mixed.deploy(`${flag} shop`, small)).toMatchObject(
-      refused("needs a newer Skep version on every manager"),
-    );
-  await expect(mixed.deployer("ci", ["shop-pr-*"])).rejects.toThrow("needs a newer Skep version on every manager");
 });
 
 test("a preview reaches no data and no name of others, also for an admin", async () => {

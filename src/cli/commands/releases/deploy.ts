@@ -55,7 +55,7 @@ export async function deployAsRelease<T extends { readonly changes: StackChanges
   };
   const lock = await StackLock.take(options.stack, body, options.timeoutMs, context);
   if (lock === undefined)
-    throw new CliError("stack deploy requires Skep 0.5 or newer on every manager. Nothing was changed.");
+    throw new CliError("stack deploy requires Skep 0.6 or newer on every manager. Nothing was changed.");
   try {
     await requireManualCommit(options.stack, lock.answer, directory, io);
     const prepared = await lock

@@ -50,7 +50,7 @@ export class StackLock {
     if (answer?.Held) throw new CliError(answer.Held);
     if (answer?.Skipped) throw new Skipped(answer.Skipped);
     const lock = answer?.Token === undefined ? undefined : new StackLock(stack, answer, context);
-    // @compat 0.5
+    // An unsupported leader ignores these flags, and with them their safeguards.
     const ignored =
       answer?.Auto !== body.Auto ? "--auto" : body.ExpiresIn !== undefined && !answer?.Preview && "--expires";
     if (!ignored) return lock;

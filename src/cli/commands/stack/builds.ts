@@ -5,7 +5,7 @@ import { append, isStoredImage, shortestImageName, storedRepository } from "../.
 import type { StackBuild, StackService } from "../../../compose/index.js";
 import type { ServiceSpec, StoredImage } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
-import { CliError, hasCode } from "../../errors.js";
+import { CliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
 import type { buildFlags } from "./deploy-flags.js";
 import type { ReadStack } from "./files.js";
@@ -72,18 +72,10 @@ export async function planBuilds(
     if (build.fault) throw new CliError(build.fault);
     const { Constraints = [] } =
       stack.services.find(({ name }) => name === build.service)?.spec.TaskTemplate.Placement ?? {};
-    const { Platforms } = await client
-      .post<{ Platforms: string[] }>("/skep/v1/images/platforms", {
-        query: { stack: stack.name },
-        body: { Constraints },
-      })
-      .catch((error: unknown) => {
-        if (!hasCode(error, "unknown-route")) throw error;
-        throw new CliError(
-          `the build of ${build.service} needs a newer Skep on the managers. ` +
-            "Use --no-build to deploy without building.",
-        );
-      });
+    const { Platforms } = await client.post<{ Platforms: string[] }>("/skep/v1/images/platforms", {
+      query: { stack: stack.name },
+      body: { Constraints },
+    });
     planned.push({ build, platforms: build.platforms.length > 0 ? build.platforms : Platforms });
   }
   return planned;
@@ -127,11 +119,7 @@ export async function withPresentImages(
     // A service that names an image keeps only what --build has given it.
     if (!isWanted && !(spec && isStoredImage(imageOf(spec)))) continue;
     const query = { name: storedRepository(stack.name, key) };
-    const [last] = spec
-      ? []
-      : await client
-          .get<StoredImage[]>("/skep/v1/images", { query })
-          .catch((error: unknown) => (hasCode(error, "unknown-route") ? [] : Promise.reject(error)));
+    const [last] = spec ? [] : await client.get<StoredImage[]>("/skep/v1/images", { query });
     const own = spec ?? (isPlan ? stack.services.find(({ name }) => name === service)?.spec : undefined);
     if (last?.Ready && last.Stack === stack.name && !isPlan) kept.set(service, builtFrom(last));
     else if (own) kept.set(service, { image: imageOf(own), platforms: own.TaskTemplate.Placement?.Platforms });

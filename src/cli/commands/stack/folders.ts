@@ -2,29 +2,11 @@
 
 import { listSome } from "../../../base/index.js";
 import type { Stack } from "../../../compose/index.js";
-import {
-  type DataPlan,
-  decodeService,
-  encodeFinding,
-  type FolderContent,
-  parseJson,
-  Reader,
-  type Service,
-  type ServiceSpec,
-  toJson,
-} from "../../../docker/index.js";
-import {
-  isBindFolder,
-  isFolderPath,
-  isVolumeName,
-  isWithin,
-  validateLeftData,
-  writtenDataOf,
-} from "../../../model/index.js";
+import { type DataPlan, type Service, type ServiceSpec, toJson } from "../../../docker/index.js";
+import { isWithin } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { CliError, DaemonError, hasCode } from "../../errors.js";
-import { fetchVolumeRecords } from "../node/plan.js";
+import { CliError, DaemonError, needsNewerManagers } from "../../errors.js";
 import { stackPath } from "../releases/path.js";
 import { warn } from "../volumes/words.js";
 import { withContainer } from "./specs.js";
@@ -53,7 +35,7 @@ export async function validateData<S extends Stack>(
   const removes = prunes && members.some(({ Spec }) => !stack.services.some(({ name }) => name === Spec.Name));
   if (!removes && !specs.some(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts?.length))
     return { stack, warnings: [] };
-  const first = await requestValidation(stack, members, prunes, client).catch((error: unknown) =>
+  const first = await requestValidation(stack, prunes, client).catch((error: unknown) =>
     error instanceof DaemonError && error.status === 403 ? error : Promise.reject(error),
   );
   if (first instanceof DaemonError) return { stack, warnings: [], denial: first };
@@ -75,7 +57,7 @@ export async function validateData<S extends Stack>(
     torn.length > 0
       ? torn
       : kept.length > 0
-        ? [...keeping, ...(await requestValidation(validated, members, prunes, client))]
+        ? [...keeping, ...(await requestValidation(validated, prunes, client))]
         : first;
   const warnings = [...new Set(findings.filter(({ Refuses }) => !Refuses).map(({ Message }) => Message))];
   const originOf = (name: string) => stack.services.find((each) => each.name === name)?.origin ?? name;
@@ -105,51 +87,12 @@ export function withFoldersJoined(
   return { warnings: [joined, ...others] };
 }
 
-async function requestValidation(
-  stack: Stack,
-  members: readonly Service[],
-  Prune: boolean,
-  client: Client,
-): Promise<readonly DataPlanFinding[]> {
+async function requestValidation(stack: Stack, Prune: boolean, client: Client): Promise<readonly DataPlanFinding[]> {
   const body = { Services: stack.services.map(({ spec }) => spec), Prune, Folders: Object.fromEntries(stack.folders) };
-  try {
-    return (await client.post<DataPlan>(stackPath(stack.name, "data-plan"), { body })).Findings;
-  } catch (error) {
-    if (!hasCode(error, "unknown-route")) throw error;
-    return validateForOlderLeader(stack, members, client);
-  }
-}
-
-/** An older leader cannot tell whether a task has written a folder, so each folder with files counts. @compat 0.5 */
-async function validateForOlderLeader(
-  stack: Stack,
-  members: readonly Service[],
-  client: Client,
-): Promise<readonly DataPlanFinding[]> {
-  const decode = (spec: ServiceSpec) => decodeService(Reader.of(parseJson(toJson(spec)), "Spec"));
-  const before = members.map(({ Spec }) => decode(Spec));
-  const after = stack.services.map(({ spec }) => decode(spec));
-  const ids = [...before, ...after].flatMap((spec) => writtenDataOf(spec).map(({ id }) => id));
-  if (!ids.some(isBindFolder)) return [];
-  const records = await fetchVolumeRecords(client);
-  const removed = records.flatMap(({ Name: id, FormerService: service, Home }) =>
-    service && Home && stack.services.some(({ name }) => name === service) ? { service, id, target: "" } : [],
-  );
-  const Names = [...new Set([...ids, ...removed.map(({ id }) => id)])].filter(
-    (id) => isFolderPath(id) || isVolumeName(id),
-  );
-  const found = await client
-    .post<readonly FolderContent[]>("/skep/v1/folders/inspect", { body: { Names } })
-    .catch((error: unknown) => (hasCode(error, "unknown-route") ? [] : Promise.reject(error)));
-  const answerOn = (id: string) => found.find(({ Name }) => Name === id);
-  const findings = validateLeftData({ cause: "deploy", before, after, staying: before, ends: stack.folders }, removed, {
-    contentOf: (id) => answerOn(id)?.Content ?? "unknown",
-    realPathOf: (id) => answerOn(id)?.RealPath ?? id,
-    isWritten: () => true,
-    hasHome: (id) => records.some(({ Name, Home }) => Name === id && Home),
-    formerFolderOf: (id) => records.find(({ ConvertedTo }) => ConvertedTo === id)?.Name,
-  });
-  return findings.map(encodeFinding);
+  const { Findings } = await client
+    .post<DataPlan>(stackPath(stack.name, "data-plan"), { body })
+    .catch(needsNewerManagers("a stack with mounts"));
+  return Findings;
 }
 
 /** Readers follow the writer, also those that mount only a part of its folder. */

@@ -68,7 +68,6 @@ export class ImageSources {
     });
   }
 
-  /** An older manager cannot tell. */
   presence(image: string): Promise<ImagePresence> {
     return getOrInsert(this.#presences, image, async () => {
       const answer = await this.#context.client

@@ -33,7 +33,7 @@ export const ls = verb({
     const members = groupBy(all, ({ Spec }) => Spec.Labels?.[stackLabel] ?? "");
     const states = await client
       .get<readonly NamedStackState[]>("/skep/v1/stacks")
-      // @compat 0.5
+      // Docker's own swarm (SKEP_ALLOW_ENGINE) lacks the route.
       .catch((error: unknown) => (isNotFound(error) ? [] : Promise.reject(error)));
     const notes = new Map(states.map((state) => [state.Name, stateText(state, io.now())]));
     const rows = [...new Set([...members.keys(), ...notes.keys()])]

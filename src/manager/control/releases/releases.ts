@@ -9,7 +9,7 @@ import {
   type StartedDeploy,
 } from "../../../gen/skep/v1/releases.js";
 import { acceptFindings, lockLeaseMs, releasedServicesMax, withAllowed } from "../../../model/index.js";
-import { requireWritable, type Transaction, type View } from "../../../store/index.js";
+import type { Transaction, View } from "../../../store/index.js";
 import { dropUnusedPreview, endPreview, extendPreview } from "../previews/open.js";
 import type { NodeFacts } from "../volumes/facts.js";
 import type { PartModules } from "../write.js";
@@ -58,8 +58,6 @@ export class Releases {
   async lock(requestId: string, name: string, request: LockRequest): Promise<LockResult> {
     const { store, writes, random, clock } = this.#modules;
     const { origin, isRemoval } = request;
-    if (origin.auto !== undefined) requireWritable(store, "stack", "--auto");
-    if (request.preview) requireWritable(store, "stack", "--expires");
     const token = newId(random);
     const answer = await writes.once(requestId, (tx) => {
       const denial = takeLock(tx, name, request, token, clock.now());

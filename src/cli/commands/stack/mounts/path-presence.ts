@@ -1,10 +1,10 @@
 // Asks which nodes have the paths of a project, and whether this machine has them.
 
 import { readdirSync, statSync } from "node:fs";
-import type { FolderContent, PathPresence, PathQuestion } from "../../../../docker/index.js";
+import type { PathPresence } from "../../../../docker/index.js";
 import { directoryMark, folderPlaceholders } from "../../../../model/index.js";
 import type { Client } from "../../../client.js";
-import { DaemonError, hasCode } from "../../../errors.js";
+import { needsNewerManagers } from "../../../errors.js";
 import type { ProjectPath } from "./project-paths.js";
 
 /** Resolves with a function that gives the answers for a path, one for each set of constraints among its services. */
@@ -21,9 +21,7 @@ export async function locatePaths(
   const ask = () =>
     client
       .post<readonly PathPresence[]>("/skep/v1/folders/locate", { body: { Paths } })
-      .catch((error: unknown) =>
-        hasCode(error, "unknown-route") ? askOlderLeader(Paths, client) : Promise.reject(error),
-      );
+      .catch(needsNewerManagers("a stack with mounts"));
   const answers = asked.length === 0 ? [] : await ask();
   return (path) => answers.filter((_, at) => asked[at]?.each === path);
 }
@@ -43,18 +41,6 @@ export async function listOnNodes(
 export function isNodeDirectory(path: string, found: readonly PathPresence[]): boolean {
   const mark = localKindOf(path) === "directory" && directoryMark(statSync(path, { bigint: true }));
   return found.some(({ Marks }) => mark && Marks?.includes(mark));
-}
-
-/** It only knows whether any node has a path. @compat 0.5 */
-async function askOlderLeader(paths: readonly PathQuestion[], client: Client): Promise<readonly PathPresence[]> {
-  const found = await client
-    .post<readonly FolderContent[]>("/skep/v1/folders/inspect", { body: { Names: paths.map(({ Name }) => Name) } })
-    .catch((error: unknown) => (error instanceof DaemonError ? [] : Promise.reject(error)));
-  const Obstacle = "sending files needs a newer Skep on every manager";
-  return paths.map(({ Name }) => {
-    const Having = Number(found.some((each) => each.Name === Name && each.Content === "files"));
-    return { Name, Having, Lacking: 1 - Having, Unknown: 0, Laid: false, Stacks: [], Obstacle };
-  });
 }
 
 /** A directory that this user cannot read counts as filled. */

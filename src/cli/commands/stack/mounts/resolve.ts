@@ -104,6 +104,7 @@ function isUnknown({ path, found }: PathState): boolean {
 function plansFor({ path: { source, shown, present }, found }: PathState) {
   const bind = (reason: string): MountPlan => ({ kind: "bind", source, reason });
   const leftBehind = (reason: string): MountPlan => ({ ...bind(reason), isLeftBehind: true });
+  // @compat 0.7: its swarm may still have nodes that cannot receive files.
   const blocker = present ? undefined : found.find(({ Obstacle }) => Obstacle)?.Obstacle;
   const sent = (plan: MountPlan): MountPlan => (blocker ? leftBehind(blocker) : plan);
   return {
