@@ -21,6 +21,6 @@ export type { StackService } from "./convert/service.js";
 export { convertStack, type Stack } from "./convert/stack.js";
 export { type LoadOptions, loadProject, type Project } from "./load.js";
 export { ComposeError, Warnings } from "./messages.js";
-export { outlineOf, type ServiceOutline } from "./outline.js";
+export { outlineOf, type ServiceOutline, type VolumeOutline } from "./outline.js";
 export { printProject, withOnlyServices } from "./print.js";
 export { analyzeTakeover, type Takeover } from "./takeover.js";

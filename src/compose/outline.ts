@@ -16,6 +16,12 @@ export interface ServiceOutline {
   readonly restartsWith: readonly string[];
 }
 
+export interface VolumeOutline {
+  /** In the swarm. It may be a template. */
+  readonly name: string;
+  readonly isExternal: boolean;
+}
+
 export function outlineOf({ name, tree, allServices }: Project) {
   const active = child(tree, "services");
   const keysOf = (section: string) => entriesOf(child(tree, section)).map(([key]) => key);
@@ -26,6 +32,12 @@ export function outlineOf({ name, tree, allServices }: Project) {
         key,
         serviceOutline(dnsLabel(`${name}_${key}`), child(active, key) ?? service, child(active, key) !== undefined),
       ]),
+    ),
+    volumes: entriesOf(child(tree, "volumes")).map(
+      ([key, volume]): VolumeOutline => ({
+        name: textAt(volume, "name") ?? key,
+        isExternal: textAt(volume, "external") === "true",
+      }),
     ),
     names: {
       services: keysOf("services"),

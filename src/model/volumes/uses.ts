@@ -136,6 +136,19 @@ function sourceOfSlot(
   });
 }
 
+/** Whether a mount's source is this volume's name, or a template that may expand to it. */
+export function namesVolume(source: string, name: string): boolean {
+  const [first = "", ...rest] = source.split(/\{\{[^{}]*\}\}/);
+  const last = rest.pop();
+  if (last === undefined || !name.startsWith(first)) return source === name;
+  let at = first.length;
+  for (const part of rest) {
+    if (!name.includes(part, at)) return false;
+    at = name.indexOf(part, at) + part.length;
+  }
+  return name.slice(at).endsWith(last);
+}
+
 /** Whether the mount keeps data on the node's own disk, under a name. */
 export function isLocalMount(mount: Mount): boolean {
   const { name = "", options = {} } = mount.volume?.driver ?? {};

@@ -1,6 +1,7 @@
 // `skep compose down` and `rm`
 import { isStoredImage } from "../../../base/index.js";
 import type { Service } from "../../../docker/index.js";
+import { stackIn } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
@@ -83,7 +84,18 @@ async function remove(project: ProjectOutline, lock: StackLock | undefined, call
   if (staying) return args.length > 0 ? undefined : io.stderr.write(`WARNING: not removed: ${staying}. ${fix}\n`);
   const record = flags.volumes ? undefined : await findConfig(name, client);
   await removeStack(name, false, call, record && `config ${objectName(record)}`);
-  if (flags.volumes) await removeVolumes(name, call);
+  if (flags.volumes) await removeVolumes(name, call, ownVolumesOf(project, members));
+}
+
+/** A volume that the file or a deployed service calls external is never the project's own. Undefined: there is no file. */
+function ownVolumesOf({ name, volumes }: ProjectOutline, members: readonly Service[]): readonly string[] | undefined {
+  const external = new Set([
+    ...(volumes ?? []).flatMap((each) => (each.isExternal ? each.name : [])),
+    ...members
+      .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
+      .flatMap(({ Source = "", VolumeOptions }) => (stackIn(VolumeOptions?.Labels ?? {}) === name ? [] : Source)),
+  ]);
+  return volumes?.map((each) => each.name).filter((each) => !external.has(each));
 }
 
 /** As in Compose, orphans and the services of inactive profiles stay, unless they have no containers. */

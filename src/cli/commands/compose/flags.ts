@@ -98,7 +98,9 @@ export const downFlags = {
   "remove-orphans": removeOrphans,
   rmi: choice(["all", "local"], "Make the next 'up' pull or build the images again; local means built images"),
   timeout,
-  volumes: toggle("Also delete the volumes that the project created, on all nodes", { short: "v" }),
+  volumes: toggle("Also delete the project's anonymous volumes and those that the file declares, on all nodes", {
+    short: "v",
+  }),
 };
 
 export const rmFlags = {

@@ -7,6 +7,7 @@ import {
   outlineOf,
   type Project,
   type ServiceOutline,
+  type VolumeOutline,
   Warnings,
 } from "../../../compose/index.js";
 import { composeServiceLabel, type Service, type ServiceSpec, stackLabel } from "../../../docker/index.js";
@@ -25,6 +26,7 @@ export interface ProjectOutline {
   readonly name: string;
   /** By key, including those of inactive profiles. Undefined: only the project's name was given. */
   readonly services: ReadonlyMap<string, ServiceOutline> | undefined;
+  readonly volumes: readonly VolumeOutline[] | undefined;
   readonly isSet: (variable: string) => boolean;
 }
 
@@ -66,7 +68,7 @@ export async function readProject(source: Source, { defaults, ...options }: Read
 export async function findProject({ flags, io }: Source): Promise<ProjectOutline> {
   const byNameAlone = (name: string): ProjectOutline => {
     checkStackName(name);
-    return { name, services: undefined, isSet: () => false };
+    return { name, services: undefined, volumes: undefined, isSet: () => false };
   };
   if (flags["project-name"] && !flags.file) return byNameAlone(flags["project-name"]);
   const fallback = flags.file ? undefined : io.env["COMPOSE_PROJECT_NAME"];
@@ -81,7 +83,8 @@ function describe(project: Project) {
   const { name = "", reading } = project;
   checkStackName(name);
   const isSet = (variable: string): boolean => /^(1|true|y)$/i.test(reading.lookup(variable) ?? "");
-  return { name, services: outlineOf(project).services, isSet };
+  const { services, volumes } = outlineOf(project);
+  return { name, services, volumes, isSet };
 }
 
 export async function listMembers(project: string, client: Client): Promise<readonly Service[]> {

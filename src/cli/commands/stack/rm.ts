@@ -1,7 +1,7 @@
 // `skep stack rm`
 import { plural } from "../../../base/index.js";
-import type { Node, NodeVolumesReport, Task } from "../../../docker/index.js";
-import { type Query, segment } from "../../client.js";
+import type { Node, Task } from "../../../docker/index.js";
+import type { Query } from "../../client.js";
 import { type CommandContext, someArguments, verb } from "../../command.js";
 import { CliError, DaemonError, forEach, isNotFound } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
@@ -12,6 +12,7 @@ import { removePreview } from "../previews.js";
 import { autoFlag, unlessSkipped } from "../releases/auto.js";
 import { StackLock } from "../releases/lock.js";
 import { byName, listStackObjects, objectName } from "./members.js";
+import { pruneVolumes } from "./prune-volumes.js";
 
 /** The wait fails if no task stops for this long, plus the longest grace period. */
 const stopWaitMs = 2 * 60_000;
@@ -94,9 +95,13 @@ export async function removeStack(
   return services.size + others.size;
 }
 
-/** Returns the number of removed volumes. */
-export async function removeVolumes(stack: string, { client, io }: CommandContext): Promise<number> {
-  const request = client.post<NodeVolumesReport[]>(`/skep/v1/stacks/${segment(stack)}/volumes/prune`);
+/** Returns the number of removed volumes. `only`: the volumes that the Compose file declares as the stack's own. */
+export async function removeVolumes(
+  stack: string,
+  { client, io }: CommandContext,
+  only?: readonly string[],
+): Promise<number> {
+  const request = pruneVolumes(stack, only, client);
   const nodes = await withSlowNotice(`the nodes to remove the volumes of ${stack}`, request, io);
   nodes.sort((a, b) => compareNatural(a.Hostname, b.Hostname));
   const removed = nodes.flatMap(({ Hostname, VolumesDeleted }) =>
@@ -107,7 +112,8 @@ export async function removeVolumes(stack: string, { client, io }: CommandContex
   const errors = nodes.flatMap(({ Hostname, Errors }) =>
     Errors.map((text) => `Failed to remove volumes on ${Hostname}: ${text}\n`),
   );
-  if (errors.length > 0) throw new CliError(`${errors.join("")}Run 'skep stack rm --volumes ${stack}' again later.`);
+  const command = only ? "skep compose down --volumes" : `skep stack rm --volumes ${stack}`;
+  if (errors.length > 0) throw new CliError(`${errors.join("")}Run '${command}' again later.`);
   return removed.length;
 }
 
