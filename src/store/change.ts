@@ -29,6 +29,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   release: TableCode.RELEASE,
   stackLock: TableCode.STACK_LOCK,
   stack: TableCode.STACK,
+  project: TableCode.PROJECT,
   leftFolders: TableCode.LEFT_FOLDERS,
   mountedFolder: TableCode.MOUNTED_FOLDER,
   leftGuards: TableCode.LEFT_GUARDS,

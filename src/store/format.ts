@@ -10,7 +10,7 @@ import type { View } from "./view.js";
  * The highest level this version reads. A manager announces it; the swarm's level is the lowest that a manager
  * announced.
  */
-export const newestLevel = 7;
+export const newestLevel = 8;
 
 /**
  * The fields stored since a level above 1, by path: the table, then the fields. `enum TaskState.NAME` is a new value.
@@ -147,6 +147,14 @@ export const additions = {
   "service.scaledFrom": 7,
   "secret.rotatedBy": 7,
   "config.rotatedBy": 7,
+  project: 8,
+  "release.precedesRefusal": 8,
+  "release.files": 8,
+  "stackLock.isRun": 8,
+  "stackLock.declared": 8,
+  "service.isPlaceholder": 8,
+  "secret.isKeptForReleases": 8,
+  "config.isKeptForReleases": 8,
   outbox: 4,
   acmeAccount: 4,
   "acmeAccount.settings.eabSecret": 5,

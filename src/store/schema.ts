@@ -21,6 +21,7 @@ import type {
   Service,
   Task,
 } from "../gen/skep/v1/objects.js";
+import type { Project } from "../gen/skep/v1/projects.js";
 import type { Protection } from "../gen/skep/v1/protection.js";
 import type { LeftGuards, Release, StackLock, StackRecord } from "../gen/skep/v1/releases.js";
 
@@ -45,6 +46,7 @@ export interface Rows {
   release: Release;
   stackLock: StackLock;
   stack: StackRecord;
+  project: Project;
   leftFolders: LeftFolders;
   mountedFolder: MountedFolder;
   leftGuards: LeftGuards;
@@ -85,6 +87,7 @@ export interface Indexes {
   release: "stack";
   stackLock: never;
   stack: never;
+  project: never;
   leftFolders: never;
   mountedFolder: never;
   leftGuards: never;
@@ -158,6 +161,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   release: { stack: byField((release) => release.stack) },
   stackLock: {},
   stack: {},
+  project: {},
   leftFolders: {},
   mountedFolder: {},
   leftGuards: {},

@@ -82,6 +82,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
       .filter(({ nodeLocal }) => nodeLocal),
     restart: task.restart?.backoffMs ? task.restart : undefined,
     data: taskData(view, task, spec),
+    files: [],
     ...(roleOf(task) === "canary" && { isCanary: true }),
     ...(keepsUnnamed(spec) && mayWrite(view, "volume.keptAt") && { keepsUnnamed: true }),
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),

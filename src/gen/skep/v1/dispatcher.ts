@@ -23,6 +23,7 @@ import {
   TaskState,
   TaskStatus,
 } from "./objects.js";
+import { DeployedFiles } from "./projects.js";
 import { AccessLogAnswer, AccessLogRequest, SiteChange, SiteReport } from "./sites.js";
 import { EndpointSpec, GenericResource, LogDriver, PortProtocol, TaskSpec } from "./specs.js";
 import { TransferOrder, TransferReport } from "./transfer.js";
@@ -578,7 +579,11 @@ export interface TaskAssignment {
     | boolean
     | undefined;
   /** Absent: the task depends on no other task of its node. */
-  readonly ties?: TaskTies | undefined;
+  readonly ties?:
+    | TaskTies
+    | undefined;
+  /** The versions that the task claims for its synced directories. Empty: its own, in the order of the tasks' starts. */
+  readonly files: readonly DeployedFiles[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4451,6 +4456,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     keepsUnnamed: undefined,
     takesOver: undefined,
     ties: undefined,
+    files: [],
   };
 }
 
@@ -4527,6 +4533,9 @@ export const TaskAssignment = {
     }
     if (message.ties !== undefined) {
       TaskTies.encode(message.ties, writer.uint32(6562).fork()).ldelim();
+    }
+    for (const v of message.files) {
+      DeployedFiles.encode(v!, writer.uint32(7202).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4710,6 +4719,13 @@ export const TaskAssignment = {
 
           message.ties = TaskTies.decode(reader, reader.uint32());
           continue;
+        case 900:
+          if (tag !== 7202) {
+            break;
+          }
+
+          message.files.push(DeployedFiles.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4771,6 +4787,7 @@ export const TaskAssignment = {
     message.keepsUnnamed = object.keepsUnnamed ?? undefined;
     message.takesOver = object.takesOver ?? undefined;
     message.ties = (object.ties !== undefined && object.ties !== null) ? TaskTies.fromPartial(object.ties) : undefined;
+    message.files = object.files?.map((e) => DeployedFiles.fromPartial(e)) || [];
     return message;
   },
 };

@@ -478,7 +478,11 @@ export interface Service {
     | number
     | undefined;
   /** The replicas before a user scaled the service. Automatic deploys that still ask for this number keep the user's. */
-  readonly scaledFrom?: number | undefined;
+  readonly scaledFrom?:
+    | number
+    | undefined;
+  /** `compose run` created the service without replicas, to own its task. It belongs to no release. */
+  readonly isPlaceholder?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1003,7 +1007,11 @@ export interface Payload {
     | Timestamp
     | undefined;
   /** The user who made this version current outside a deploy. No automatic deploy replaces its content. */
-  readonly rotatedBy?: string | undefined;
+  readonly rotatedBy?:
+    | string
+    | undefined;
+  /** `compose down` removed it. It also stays while a release of its project names it. */
+  readonly isKeptForReleases?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3152,6 +3160,7 @@ function createBaseService(): Service {
     oneOffOwner: undefined,
     onlyReadVersion: undefined,
     scaledFrom: undefined,
+    isPlaceholder: undefined,
   };
 }
 
@@ -3231,6 +3240,9 @@ export const Service = {
     }
     if (message.scaledFrom !== undefined) {
       writer.uint32(6720).uint64(message.scaledFrom);
+    }
+    if (message.isPlaceholder !== undefined) {
+      writer.uint32(7200).bool(message.isPlaceholder);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3418,6 +3430,13 @@ export const Service = {
 
           message.scaledFrom = longToNumber(reader.uint64() as Long);
           continue;
+        case 900:
+          if (tag !== 7200) {
+            break;
+          }
+
+          message.isPlaceholder = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3480,6 +3499,7 @@ export const Service = {
     message.oneOffOwner = object.oneOffOwner ?? undefined;
     message.onlyReadVersion = object.onlyReadVersion ?? undefined;
     message.scaledFrom = object.scaledFrom ?? undefined;
+    message.isPlaceholder = object.isPlaceholder ?? undefined;
     return message;
   },
 };
@@ -6901,6 +6921,7 @@ function createBasePayload(): Payload {
     number: 0,
     removedAt: undefined,
     rotatedBy: undefined,
+    isKeptForReleases: undefined,
   };
 }
 
@@ -6923,6 +6944,9 @@ export const Payload = {
     }
     if (message.rotatedBy !== undefined) {
       writer.uint32(6722).string(message.rotatedBy);
+    }
+    if (message.isKeptForReleases !== undefined) {
+      writer.uint32(7200).bool(message.isKeptForReleases);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6977,6 +7001,13 @@ export const Payload = {
 
           message.rotatedBy = reader.string();
           continue;
+        case 900:
+          if (tag !== 7200) {
+            break;
+          }
+
+          message.isKeptForReleases = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -7002,6 +7033,7 @@ export const Payload = {
       ? Timestamp.fromPartial(object.removedAt)
       : undefined;
     message.rotatedBy = object.rotatedBy ?? undefined;
+    message.isKeptForReleases = object.isKeptForReleases ?? undefined;
     return message;
   },
 };

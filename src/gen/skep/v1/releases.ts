@@ -10,6 +10,7 @@ import _m0 from "protobufjs/minimal.js";
 import { Timestamp } from "../../google/protobuf/timestamp.js";
 import { Rights } from "./access.js";
 import { Meta } from "./objects.js";
+import { DeployedFiles, ProjectDeclaration } from "./projects.js";
 
 export const protobufPackage = "skep.v1";
 
@@ -40,7 +41,15 @@ export interface Release {
     | boolean
     | undefined;
   /** Set if the stack's last deploy failed. It counts only on the newest release. */
-  readonly unsent?: UnsentServices | undefined;
+  readonly unsent?:
+    | UnsentServices
+    | undefined;
+  /** A later deploy ended before its first change, and has no release. The next rollback stays at this release. */
+  readonly precedesRefusal?:
+    | boolean
+    | undefined;
+  /** The versions of the synced directories when the release converged. */
+  readonly files: readonly DeployedFiles[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -106,7 +115,15 @@ export interface StackLock {
     | boolean
     | undefined;
   /** The version of the store when the lock was taken. */
-  readonly since?: number | undefined;
+  readonly since?:
+    | number
+    | undefined;
+  /** The holder is `compose run`, which makes no release. */
+  readonly isRun?:
+    | boolean
+    | undefined;
+  /** The project's record gets it when the deploy is accepted. */
+  readonly declared?: ProjectDeclaration | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -253,6 +270,8 @@ function createBaseRelease(): Release {
     error: "",
     isRequested: undefined,
     unsent: undefined,
+    precedesRefusal: undefined,
+    files: [],
   };
 }
 
@@ -296,6 +315,12 @@ export const Release = {
     }
     if (message.unsent !== undefined) {
       UnsentServices.encode(message.unsent, writer.uint32(5930).fork()).ldelim();
+    }
+    if (message.precedesRefusal !== undefined) {
+      writer.uint32(7200).bool(message.precedesRefusal);
+    }
+    for (const v of message.files) {
+      DeployedFiles.encode(v!, writer.uint32(7210).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -399,6 +424,20 @@ export const Release = {
 
           message.unsent = UnsentServices.decode(reader, reader.uint32());
           continue;
+        case 900:
+          if (tag !== 7200) {
+            break;
+          }
+
+          message.precedesRefusal = reader.bool();
+          continue;
+        case 901:
+          if (tag !== 7210) {
+            break;
+          }
+
+          message.files.push(DeployedFiles.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -431,6 +470,8 @@ export const Release = {
     message.unsent = (object.unsent !== undefined && object.unsent !== null)
       ? UnsentServices.fromPartial(object.unsent)
       : undefined;
+    message.precedesRefusal = object.precedesRefusal ?? undefined;
+    message.files = object.files?.map((e) => DeployedFiles.fromPartial(e)) || [];
     return message;
   },
 };
@@ -732,6 +773,8 @@ function createBaseStackLock(): StackLock {
     rollback: undefined,
     isRemoval: undefined,
     since: undefined,
+    isRun: undefined,
+    declared: undefined,
   };
 }
 
@@ -763,6 +806,12 @@ export const StackLock = {
     }
     if (message.since !== undefined) {
       writer.uint32(5520).uint64(message.since);
+    }
+    if (message.isRun !== undefined) {
+      writer.uint32(7200).bool(message.isRun);
+    }
+    if (message.declared !== undefined) {
+      ProjectDeclaration.encode(message.declared, writer.uint32(7210).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -838,6 +887,20 @@ export const StackLock = {
 
           message.since = longToNumber(reader.uint64() as Long);
           continue;
+        case 900:
+          if (tag !== 7200) {
+            break;
+          }
+
+          message.isRun = reader.bool();
+          continue;
+        case 901:
+          if (tag !== 7210) {
+            break;
+          }
+
+          message.declared = ProjectDeclaration.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -868,6 +931,10 @@ export const StackLock = {
       : undefined;
     message.isRemoval = object.isRemoval ?? undefined;
     message.since = object.since ?? undefined;
+    message.isRun = object.isRun ?? undefined;
+    message.declared = (object.declared !== undefined && object.declared !== null)
+      ? ProjectDeclaration.fromPartial(object.declared)
+      : undefined;
     return message;
   },
 };

@@ -28,6 +28,7 @@ import {
   Task,
   TaskStatus,
 } from "./objects.js";
+import { Project } from "./projects.js";
 import { Protection } from "./protection.js";
 import { LeftGuards, Release, StackLock, StackRecord } from "./releases.js";
 import { LeftFolders, MountedFolder, Volume } from "./volume.js";
@@ -63,6 +64,7 @@ export const Table = {
   LEFT_GUARDS: 531,
   PROTECTION: 690,
   STACK: 720,
+  PROJECT: 900,
   BACKUP: 200,
 } as const;
 
@@ -97,6 +99,7 @@ export namespace Table {
   export type LEFT_GUARDS = typeof Table.LEFT_GUARDS;
   export type PROTECTION = typeof Table.PROTECTION;
   export type STACK = typeof Table.STACK;
+  export type PROJECT = typeof Table.PROJECT;
   export type BACKUP = typeof Table.BACKUP;
 }
 
@@ -152,6 +155,7 @@ export interface Row {
     | { readonly $case: "leftGuards"; readonly value: LeftGuards }
     | { readonly $case: "protection"; readonly value: Protection }
     | { readonly $case: "stack"; readonly value: StackRecord }
+    | { readonly $case: "project"; readonly value: Project }
     | { readonly $case: "backup"; readonly value: BackupRecord }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -470,6 +474,9 @@ export const Row = {
       case "stack":
         StackRecord.encode(message.row.value, writer.uint32(5762).fork()).ldelim();
         break;
+      case "project":
+        Project.encode(message.row.value, writer.uint32(7202).fork()).ldelim();
+        break;
       case "backup":
         BackupRecord.encode(message.row.value, writer.uint32(1602).fork()).ldelim();
         break;
@@ -674,6 +681,13 @@ export const Row = {
 
           message.row = { $case: "stack", value: StackRecord.decode(reader, reader.uint32()) };
           continue;
+        case 900:
+          if (tag !== 7202) {
+            break;
+          }
+
+          message.row = { $case: "project", value: Project.decode(reader, reader.uint32()) };
+          continue;
         case 200:
           if (tag !== 1602) {
             break;
@@ -776,6 +790,9 @@ export const Row = {
     }
     if (object.row?.$case === "stack" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "stack", value: StackRecord.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "project" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "project", value: Project.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "backup" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "backup", value: BackupRecord.fromPartial(object.row.value) };

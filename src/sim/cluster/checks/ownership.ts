@@ -74,6 +74,7 @@ const owners: Readonly<
       notes: ["cron", "rebalancer", "control", "orchestrator", "autoscaler", "traffic"],
       stoppedAt: ["control"],
       scaledFrom: ["control"],
+      isPlaceholder: ["control"],
       onlyReadVersion: ["control"],
       autoscaledReplicas: ["autoscaler", "control", "orchestrator"],
     },
@@ -111,7 +112,13 @@ const owners: Readonly<
   secret: {
     creates: ["control"],
     deletes: ["control", "versions"],
-    fields: { spec: ["control"], number: ["control"], removedAt: ["control"], rotatedBy: ["control"] },
+    fields: {
+      spec: ["control"],
+      number: ["control"],
+      removedAt: ["control"],
+      rotatedBy: ["control"],
+      isKeptForReleases: ["control"],
+    },
   },
   outbox: {
     creates: ["notifier"],
@@ -154,6 +161,9 @@ const owners: Readonly<
       services: ["control"],
       changed: ["control"],
       unsent: ["control"],
+      precedesRefusal: ["control"],
+      previous: ["control"],
+      files: ["control"],
     },
   },
   mountedFolder: {
@@ -179,6 +189,21 @@ const owners: Readonly<
     deletes: ["control"],
     fields: { auto: ["control"], preview: ["control"], previewNodes: ["control", "scheduler"], removedBy: ["control"] },
   },
+  project: {
+    creates: ["control"],
+    deletes: ["control"],
+    fields: {
+      builds: ["control"],
+      sent: ["control"],
+      accepted: ["control"],
+      hadDefaults: ["control"],
+      declared: ["control"],
+      externalVolumes: ["control"],
+      removedServices: ["control"],
+      removedNetworks: ["control"],
+      files: ["control"],
+    },
+  },
   // A failed deploy hands its lock over to a rollback.
   stackLock: {
     creates: ["control"],
@@ -190,6 +215,7 @@ const owners: Readonly<
       deploy: ["control"],
       rollback: ["control"],
       since: ["control"],
+      declared: ["control"],
     },
   },
   acmeAccount: {
@@ -210,7 +236,13 @@ const owners: Readonly<
   config: {
     creates: ["control"],
     deletes: ["control", "versions"],
-    fields: { spec: ["control"], number: ["control"], removedAt: ["control"], rotatedBy: ["control"] },
+    fields: {
+      spec: ["control"],
+      number: ["control"],
+      removedAt: ["control"],
+      rotatedBy: ["control"],
+      isKeptForReleases: ["control"],
+    },
   },
   volume: {
     creates: ["scheduler", "mover", "control", "dispatcher"],
