@@ -40,6 +40,9 @@ export interface LoadOptions {
   readonly overrides?: ReadonlyMap<string, Plain>;
 }
 
+/** The file of the values that `overrides` adds. */
+export const commandLine = "the command line";
+
 export interface ReloadOptions {
   readonly quirks: ReadonlySet<Quirk>;
   readonly shortensRanges: boolean;
@@ -137,7 +140,7 @@ function serviceIn(project: Tree, key: string): Tree {
 }
 
 function documentOf(overrides: ReadonlyMap<string, Plain>): Tree {
-  const tree = toTree({ file: "the command line", line: 0, key: "" }, { services: Object.fromEntries(overrides) });
+  const tree = toTree({ file: commandLine, line: 0, key: "" }, { services: Object.fromEntries(overrides) });
   return mapTexts(tree, (text) => text.split("$").join("$$"));
 }
 

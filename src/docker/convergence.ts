@@ -1,6 +1,7 @@
 // Decides whether a service has converged or is stalled, and why. The leader calls this for progress bars,
 // `stack deploy`, `explain`, the boards and the metrics. The CLI calls it only for Docker's own swarm. Pure.
 
+import { isJob as hasJobMode } from "./service-rules.js";
 import { sortableMs } from "../base/index.js";
 import { isUnhealthyError } from "../model/index.js";
 import type { UpdateStatus } from "./service.js";
@@ -176,7 +177,7 @@ export interface TaskFacts {
 export function evaluateConvergence(service: ServiceFacts, nowMs: number): Convergence {
   const { spec, update, changedAtMs } = service;
   const { Replicated, ReplicatedJob, Global, GlobalJob } = spec.Mode;
-  const isJob = Boolean(ReplicatedJob ?? GlobalJob);
+  const isJob = hasJobMode(spec);
   const isGlobal = Boolean(Global ?? GlobalJob);
   // A time in the future comes from a clock that jumped, and must not prolong a wait.
   const age = (atMs: number): number => Math.round(Math.abs(nowMs - atMs));
@@ -279,7 +280,7 @@ const isRunning = (task: TaskFacts): boolean => task.state === "running" && isWa
 const hasCompleted = ({ state }: TaskFacts): boolean => state === "complete";
 const hasFailed = ({ state }: TaskFacts): boolean => state === "failed" || state === "rejected";
 const repeats = ({ Mode, TaskTemplate }: ServiceSpec): boolean =>
-  !(Mode.ReplicatedJob ?? Mode.GlobalJob) && (TaskTemplate.RestartPolicy?.Condition ?? "any") === "any";
+  !hasJobMode({ Mode }) && (TaskTemplate.RestartPolicy?.Condition ?? "any") === "any";
 
 /** Whether a task counts. A deleted one does not, nor one that had not ended when its node went down. */
 function isCounted({ slot, state, desired, isNodeDown }: TaskFacts): boolean {

@@ -1,7 +1,7 @@
 // The changes that a board offers. Each change is planned first, and the planned request is sent after a confirmation.
 
 import { isDeepStrictEqual } from "node:util";
-import type { DrainPlan, Node, Plan, Service } from "../../docker/index.js";
+import { type DrainPlan, type Node, type Plan, type Service, isJob } from "../../docker/index.js";
 import { type Client, segment } from "../client.js";
 import { plain } from "../colour.js";
 import type { CommandContext } from "../command.js";
@@ -65,7 +65,7 @@ async function prepareRun({ id }: Change, modules: CommandContext): Promise<Prep
   const { client } = modules;
   const service = await client.get<Service>(`/services/${segment(id)}`);
   const { Name, Mode, Labels } = service.Spec;
-  if (!(Mode.ReplicatedJob ?? Mode.GlobalJob)) throw new CliError(`service ${Name} is not a job, so it has no runs`);
+  if (!isJob({ Mode })) throw new CliError(`service ${Name} is not a job, so it has no runs`);
   if (Labels?.["skep.cron"] === undefined) return prepareService({ kind: "restart", id }, modules);
   const { LastRun } = await readHistory(service.ID, client);
   if (LastRun !== undefined && LastRun.EndedAt === undefined)

@@ -1,7 +1,7 @@
 // Puts the leader's convergence status for a service of a stack into words.
 
 import { escapeControls } from "../../base/index.js";
-import type { Activity, Convergence } from "../../docker/index.js";
+import { type Activity, type Convergence, isJob } from "../../docker/index.js";
 import type { ServiceLine } from "./service-lines.js";
 
 /** A log follows a large service in this many steps. */
@@ -66,6 +66,6 @@ function fixedText({ State, Reason, Update, Error }: Convergence): string | unde
 }
 
 function countText({ State, Mode, Done, Total }: Convergence): string {
-  const counts = `${Done}/${Total} ${(Mode.ReplicatedJob ?? Mode.GlobalJob) ? "completed" : "running"}`;
+  const counts = `${Done}/${Total} ${isJob({ Mode }) ? "completed" : "running"}`;
   return State === "verifying" ? `${counts}, verifying` : counts;
 }

@@ -2,7 +2,7 @@
 // has converged or failed. After Ctrl-C the change continues by itself.
 
 import { escapeControls } from "../../base/index.js";
-import { type Convergence, stallLimitMs } from "../../docker/index.js";
+import { type Convergence, stallLimitMs, isJob } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
 import { failureText } from "../commands/service/explain-text.js";
 import { CliError, ConnectionError, DaemonError } from "../errors.js";
@@ -118,8 +118,7 @@ function report(view: ProgressView, name: string, now: Convergence, before: Conv
   }
   if (now.MonitorLeftMs === 0 || now.State === "converged") {
     const rollback = update === "rollback_completed" ? [`rollback: ${Message}`] : [];
-    const isJob = now.Mode.ReplicatedJob ?? now.Mode.GlobalJob;
-    show(...rollback, isJob ? "job complete" : `verify: Service ${name} ${now.Outcome ?? "converged"}`);
+    show(...rollback, isJob(now) ? "job complete" : `verify: Service ${name} ${now.Outcome ?? "converged"}`);
     return true;
   }
   show(...(wasVerifying ? ["verify: Detected task failure"] : []));

@@ -1,21 +1,10 @@
 // Where a file is silent, Docker Compose and Docker Swarm do different things. Each difference becomes an explicit
 // setting of the spec here, so managers and workers never need to know which command created a service.
-import type { Labels, ServiceSpec } from "../../docker/index.js";
-import {
-  anonymousLabel,
-  clientAddressLabel,
-  defaultsLabel,
-  dockerSocketPaths,
-  hostRoutesLabel,
-  placementGroup,
-  socketRole,
-  stoppedLabel,
-  unhealthyAction,
-} from "../../model/index.js";
+import { type Labels, type ServiceSpec, withContainer, withTemplate, isJob, modelOf } from "../../docker/index.js";
+import { anonymousLabel, clientAddressLabel, defaultsLabel, dockerSocketPaths, hostRoutesLabel, placementGroup, socketRole, stoppedLabel, unhealthyAction, hasOneSlot } from "../../model/index.js";
 import type { StackNetwork } from "./networks.js";
 import { isPublic } from "./ports.js";
 import type { StackService } from "./service.js";
-import { withContainer, withTemplate } from "./spec.js";
 
 export function withComposeDefaults(
   services: readonly StackService[],
@@ -94,17 +83,13 @@ function withLabels(spec: ServiceSpec, defaults: Labels): ServiceSpec {
   return { ...spec, Labels: { ...defaults, ...spec.Labels } };
 }
 
-function hasOwnPlacement({ Mode, Labels, TaskTemplate }: ServiceSpec): boolean {
+function hasOwnPlacement(spec: ServiceSpec): boolean {
+  const { Labels, TaskTemplate } = spec;
   const { Constraints, Preferences, MaxReplicas } = TaskTemplate.Placement ?? {};
-  const count = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions ?? 1;
   const hasRule = Object.keys(Labels ?? {}).some((name) =>
     /^skep\.((anti-)?affinity|placement|group|autoscale)\b/.test(name),
   );
   return Boolean(
-    count > 1 || Mode.Global || Mode.GlobalJob || Constraints?.length || Preferences?.length || MaxReplicas || hasRule,
+    !hasOneSlot(modelOf(spec)) || Constraints?.length || Preferences?.length || MaxReplicas || hasRule,
   );
-}
-
-function isJob({ Mode }: ServiceSpec): boolean {
-  return Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
 }

@@ -1,20 +1,7 @@
 // Finds the services that must run on one node because they share local data, and gives them a group.
 import { getOrInsert, groupBy } from "../../base/index.js";
-import { decodeService, type Mount, parseJson, Reader, type ServiceSpec, toJson } from "../../docker/index.js";
-import {
-  allowancesOf,
-  antiAffinity,
-  dataLabel,
-  type ExpectedMember,
-  expectedMembersLabel,
-  expectedMembersMax,
-  holdsData,
-  isLocalVolume,
-  noGroup,
-  placementGroup,
-  sidecarLabel,
-  volumesFrom,
-} from "../../model/index.js";
+import { type Mount, type ServiceSpec, isJob, modelOf } from "../../docker/index.js";
+import { allowancesOf, antiAffinity, dataLabel, type ExpectedMember, expectedMembersLabel, expectedMembersMax, holdsData, isLocalVolume, noGroup, placementGroup, sidecarLabel, volumesFrom, autoscalingOf, hasOneSlot } from "../../model/index.js";
 import type { StackService } from "./service.js";
 
 /** `projectFolders`: the sources of the bind mounts that belong to the project. */
@@ -43,8 +30,8 @@ export function withGroups(
   const members = groupBy(services, (service) => groupOf(service) ?? leaderOf(service));
   const needs = new Map<StackService, ExpectedMember | undefined>();
   return services.map((service) => {
-    if (ownerOf(service) !== undefined) return service;
     const name = groupOf(service);
+    if (ownerOf(service) !== undefined) return { ...service, group: name };
     const expected = (name === undefined && service.precedes ? [] : (members.get(name ?? service) ?? []))
       .flatMap((other) =>
         other === service || other.precedes ? [] : (getOrInsert(needs, other, () => needsOf(other)) ?? []),
@@ -55,18 +42,12 @@ export function withGroups(
       ...(name !== undefined && { [placementGroup.name]: name }),
       ...(expected.length > 0 && { [expectedMembersLabel]: JSON.stringify(expected) }),
     };
-    return { ...service, spec: { ...service.spec, Labels } };
+    return { ...service, group: name, spec: { ...service.spec, Labels } };
   });
 }
 
-export function hasOneTask({ Mode: { Replicated, ReplicatedJob }, Labels }: ServiceSpec): boolean {
-  if (!(Replicated ?? ReplicatedJob) || Object.keys(Labels ?? {}).some((name) => name.startsWith("skep.autoscale")))
-    return false;
-  return (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1) <= 1;
-}
-
-export function isJob({ Mode }: ServiceSpec): boolean {
-  return Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
+export function hasOneTask(spec: ServiceSpec): boolean {
+  return hasOneSlot(modelOf(spec)) && autoscalingOf(modelOf(spec)) === undefined;
 }
 
 /** Whether the file may ask for different nodes for these services. */
@@ -157,12 +138,11 @@ function groupNames(ties: readonly (readonly StackService[])[]): ReadonlyMap<Sta
 
 /** Undefined: any node suits the service. */
 function needsOf(service: StackService): ExpectedMember | undefined {
-  const { Placement, Resources, ContainerSpec } = service.spec.TaskTemplate;
+  const { Placement, Resources } = service.spec.TaskTemplate;
   const { NanoCPUs: cpus = 0, MemoryBytes: memory = 0 } =
     (isJob(service.spec) ? undefined : Resources?.Reservations) ?? {};
   const constraints = Placement?.Constraints ?? [];
-  const access = { TaskTemplate: { ContainerSpec: { HostAccess: ContainerSpec?.HostAccess } } };
-  const allowances = allowancesOf(decodeService(Reader.of(parseJson(toJson(access)), "Spec")));
+  const allowances = allowancesOf(modelOf(service.spec));
   const isSidecar = ownerOf(service) !== undefined || sourcesOf(service).length > 0;
   const hasNeeds = isSidecar || cpus + memory + constraints.length + allowances.length > 0;
   return hasNeeds ? { name: service.name, isSidecar, cpus, memory, constraints, allowances } : undefined;

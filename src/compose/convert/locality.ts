@@ -1,6 +1,6 @@
 // Warns where a file assumes one host. A service with constraints gets no warning, because its author chose its nodes.
-import type { Mount, ServiceSpec } from "../../docker/index.js";
-import { dataLabel, dataWriters, sidecarLabel } from "../../model/index.js";
+import { type Mount, type ServiceSpec, modelOf } from "../../docker/index.js";
+import { dataLabel, dataWriters, sidecarLabel, boundFolderOf, hasOneSlot, isLocalVolume } from "../../model/index.js";
 import { resolvePath } from "../paths.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
@@ -13,7 +13,7 @@ export function warnOfLocalData(services: ReadonlyMap<string, { readonly spec: S
     // A sidecar always runs on its owner's node.
     if (Placement?.Constraints?.length || ContainerSpec?.Labels?.[sidecarLabel.name]) continue;
     const mounts = ContainerSpec?.Mounts ?? [];
-    for (const { Source } of mounts.filter(isLocalVolume)) users.set(Source, (users.get(Source) ?? new Set()).add(key));
+    for (const { Source } of mounts.filter(isOwnLocalVolume)) users.set(Source, (users.get(Source) ?? new Set()).add(key));
   }
   for (const [, volume] of root.at("volumes").entries) {
     const keys = [...(users.get(textAt(volume.tree, "name")) ?? [])];
@@ -47,12 +47,14 @@ export function asksToStayTogether({ Labels }: Pick<ServiceSpec, "Labels">): boo
 
 function spreadsTasks(spec: ServiceSpec | undefined): boolean {
   if (spec?.Mode.Replicated && asksToStayTogether(spec)) return false;
-  const { Replicated, ReplicatedJob, Global, GlobalJob } = spec?.Mode ?? {};
-  return Boolean(Global ?? GlobalJob) || (Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? 1) > 1;
+  return spec !== undefined && !hasOneSlot(modelOf(spec));
 }
 
-/** Whether the volume is known to be local. An external volume has no labels, and its driver is unknown. */
-function isLocalVolume({ VolumeOptions }: Mount): boolean {
-  const { Name = "local", Options } = VolumeOptions?.DriverConfig ?? {};
-  return VolumeOptions?.Labels !== undefined && Name === "local" && Options === undefined;
+/** An external volume has no labels, and its driver is unknown. */
+const isOwnLocalVolume = (mount: Mount): boolean => mount.VolumeOptions?.Labels !== undefined && isNodeVolume(mount);
+
+/** Whether each node has its own data for this volume. A directory that a volume binds may be on a shared file system. */
+export function isNodeVolume({ Type, VolumeOptions }: Mount): boolean {
+  const { Name = "", Options } = VolumeOptions?.DriverConfig ?? {};
+  return Type === "volume" && isLocalVolume(Name, Options ?? {}) && boundFolderOf(Options ?? {}) === undefined;
 }

@@ -5,7 +5,7 @@ import { parseSubnet, subnetText } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import { auxiliaryAddresses, convertFixedAddress } from "./fixed-addresses.js";
-import { dnsLabel, networkNameOf } from "./names.js";
+import { dnsLabel, networkNameOf, serviceNameOf } from "./names.js";
 import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
 import { namesAnother } from "./sharing.js";
 import { definedFieldsIfAny, sortedBy, type Value } from "./value.js";
@@ -176,10 +176,23 @@ export function serviceNames({ root, name, defaults }: Scope): ReadonlyMap<strin
   for (const [key, service] of services) {
     const generated = defaults === "compose" ? `${name}-${key}-1` : key;
     names.get(key)?.add(service.at("container_name").text ?? generated);
-    for (const link of service.at("links").texts ?? []) {
-      const [target = "", alias] = link.split(/[:=]/);
-      names.get(target)?.add(alias || target);
-    }
+    for (const { target, alias } of linksOf(service)) names.get(target)?.add(alias);
   }
   return names;
+}
+
+/** `names`: those of the service itself. */
+export function aliasesOf(key: string, names: readonly string[], scope: Scope) {
+  const links = linksOf(scope.root.at("services").at(key));
+  return [...names.map((alias) => ({ target: key, alias })), ...links].map(({ target, alias }) => ({
+    service: serviceNameOf(target, scope),
+    alias,
+  }));
+}
+
+function linksOf(service: Value) {
+  return (service.at("links").texts ?? []).map((link) => {
+    const [target = "", alias] = link.split(/[:=]/);
+    return { target, alias: alias || target };
+  });
 }

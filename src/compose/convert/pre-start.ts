@@ -7,7 +7,7 @@ import { preStartOfLabel, sharingLabelsIn } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { scalarText } from "../tree.js";
 import type { Dependency } from "./dependencies.js";
-import { asksToStayTogether } from "./locality.js";
+import { asksToStayTogether, isNodeVolume } from "./locality.js";
 import { serviceNameOf } from "./names.js";
 import type { Scope } from "./scope.js";
 import type { StackService } from "./service.js";
@@ -35,7 +35,7 @@ export function withPreStart(key: string, owner: StackService, scope: Scope): re
     const sharesImage = spec.TaskTemplate.ContainerSpec?.Image === owner.spec.TaskTemplate.ContainerSpec?.Image;
     const precedes = { service: owner.name, sharesImage };
     const pullPolicy = sharesImage ? owner.pullPolicy : undefined;
-    return { name, origin: placeText(step.place), spec, dependencies, precedes, pullPolicy };
+    return { name, key, origin: placeText(step.place), spec, dependencies, precedes, pullPolicy };
   });
   return [...jobs, { ...owner, dependencies: [...owner.dependencies, ...earlier] }];
 }
@@ -49,10 +49,7 @@ function checkMounts(steps: Value, spec: ServiceSpec): void {
       `a pre_start step cannot mount ${template.Source}, because that name is a per-task template. Move the step into the entrypoint.`,
     );
   }
-  const written = mounts.find(({ Type, ReadOnly, VolumeOptions }) => {
-    const isShared = VolumeOptions?.DriverConfig?.Options ?? (VolumeOptions?.DriverConfig?.Name ?? "local") !== "local";
-    return Type === "volume" && !ReadOnly && !isShared;
-  });
+  const written = mounts.find((mount) => !mount.ReadOnly && isNodeVolume(mount));
   const spreads = (Mode.Replicated?.Replicas ?? 1) > 1 && !asksToStayTogether(spec);
   if (written?.Source && (Mode.Global || spreads))
     steps.warn(

@@ -1,13 +1,6 @@
 // The ServiceSpec of a service.
 import { definedFields } from "../../base/index.js";
-import {
-  type Placement,
-  type RestartPolicy,
-  type ServiceMode,
-  type ServiceSpec,
-  stackImageLabel,
-  type UpdateConfig,
-} from "../../docker/index.js";
+import { type Placement, type RestartPolicy, type ServiceMode, type ServiceSpec, stackImageLabel, type UpdateConfig, isJob } from "../../docker/index.js";
 import { restartConditions } from "../schema/deploy.js";
 import { convertContainer } from "./container.js";
 import type { Dependency } from "./dependencies.js";
@@ -23,11 +16,19 @@ import { definedFieldsIfAny, type Value } from "./value.js";
 
 export interface StackService {
   readonly name: string;
+  /** In the file. A `pre_start` step has the key of its service. */
+  readonly key: string;
   /** File, line and key, for messages. */
   readonly origin: string;
   /** It refers to networks, secrets and configs by name. */
   readonly spec: ServiceSpec;
   readonly dependencies: readonly Dependency[];
+  /** The network aliases that its keys ask for: its own, and those that `links` gives to other services. */
+  readonly aliases?: readonly { readonly service: string; readonly alias: string }[];
+  /** The targets of the mounts that the command line has added. */
+  readonly flagMounts?: readonly string[];
+  /** The group on whose node it runs. */
+  readonly group?: string | undefined;
   readonly pullPolicy?: PullPolicy | undefined;
   /** A spec with the build of its tag that the service gets, in place of the one that it runs. */
   readonly currentBuild?: ServiceSpec;
@@ -56,7 +57,6 @@ export async function convertService(key: string, role: Role, scope: Scope): Pro
   const logging = service.at("logging");
   const container = withComposeLabels(await convertContainer(key, service, scope), key, scope);
   const Mode = convertMode(service, role);
-  const isJob = Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
   const Networks = convertAttachments(service, role, scope);
   const portless =
     !namesAnother(service.at("network_mode")) && Networks.find(({ Target }) => Target === "host" || Target === "none");
@@ -81,7 +81,7 @@ export async function convertService(key: string, role: Role, scope: Scope): Pro
       }),
     },
     Mode,
-    ...(!isJob &&
+    ...(!isJob({ Mode }) &&
       definedFields({
         UpdateConfig: convertRollout(deploy.at("update_config")),
         RollbackConfig: convertRollout(deploy.at("rollback_config")),
@@ -98,13 +98,13 @@ export async function convertService(key: string, role: Role, scope: Scope): Pro
 function convertMode(service: Value, { mustComplete }: Role): ServiceMode {
   const mode = service.at("deploy").at("mode").text ?? "replicated";
   const replicas = service.at("deploy").at("replicas").or(service.at("scale"));
-  const isJob = mode.endsWith("-job") || mustComplete;
+  const completes = mode.endsWith("-job") || mustComplete;
   if (mode.startsWith("global")) {
     replicas.ignore("a global service has one task on each node");
-    return isJob ? { GlobalJob: {} } : { Global: {} };
+    return completes ? { GlobalJob: {} } : { Global: {} };
   }
   const count = replicas.number;
-  return isJob
+  return completes
     ? { ReplicatedJob: definedFields({ MaxConcurrent: count, TotalCompletions: count }) }
     : { Replicated: definedFields({ Replicas: count }) };
 }

@@ -1,12 +1,11 @@
 // Turns services that share another's namespaces or anonymous volumes into its sidecars and followers.
-import type { Labels, ServiceSpec } from "../../docker/index.js";
+import { type Labels, type ServiceSpec, withContainer, withTemplate, isJob } from "../../docker/index.js";
 import { clientAddressLabel, deepEqual, httpRoutes, sidecarLabel, volumesFrom } from "../../model/index.js";
-import { areKeptApart, hasOneTask, isJob } from "./groups.js";
+import { areKeptApart, hasOneTask } from "./groups.js";
 import { volumeSourceOf } from "./mounts.js";
 import type { Scope } from "./scope.js";
 import type { StackService } from "./service.js";
 import { type Sharing, sharingOf } from "./sharing.js";
-import { withContainer, withTemplate } from "./spec.js";
 import type { Value } from "./value.js";
 
 /** `services`: by their keys, in start order. `names`: what each one is called in its networks. */

@@ -1,7 +1,7 @@
 // Turns a merged Compose file into the objects of a swarm, in Docker's JSON.
 
+import { commandLine, type Project } from "../load.js";
 import { placementGroup, TemplateChecker } from "../../model/index.js";
-import type { Project } from "../load.js";
 import { mergedPlaceText, Warnings } from "../messages.js";
 import { normalize } from "../read/normalize.js";
 import { checkSources } from "../schema/project.js";
@@ -12,7 +12,7 @@ import { stackServicesMax, startOrder } from "./dependencies.js";
 import { withGroups } from "./groups.js";
 import { projectFoldersOf, warnOfLocalData } from "./locality.js";
 import { serviceNameOf } from "./names.js";
-import { convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames } from "./networks.js";
+import { convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames, aliasesOf } from "./networks.js";
 import { convertPayloads, type StackPayload } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
 import { withPreStart } from "./pre-start.js";
@@ -152,11 +152,16 @@ async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackS
     const role = { names: [...(names.get(key) ?? [])], mustComplete: jobs.has(name), takenPorts, leavesBridge };
     services.set(key, {
       name,
+      key,
       origin: mergedPlaceText(service.place),
       pullPolicy: convertPullPolicy(service),
       ...(service.at("deploy").at("labels").at(placementGroup.name).exists && { asksForGroup: true }),
       spec: await convertService(key, role, scope),
       dependencies,
+      aliases: aliasesOf(key, role.names, scope),
+      flagMounts: service
+        .at("volumes")
+        .items.flatMap((mount) => (mount.place.file === commandLine ? (mount.at("target").text ?? []) : [])),
     });
   }
   return withSidecars(services, names, scope);

@@ -1,10 +1,9 @@
 // Decides whether `{{` starts a swarm template or is plain text. An invalid template gets an error with its line.
 import { definedFields } from "../../base/index.js";
-import type { Labels, Mount, ServiceSpec } from "../../docker/index.js";
+import { type Labels, type Mount, type ServiceSpec, withContainer } from "../../docker/index.js";
 import { refuse } from "../messages.js";
 import { child, entriesOf, itemsOf, scalarText, type Tree, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
-import { withContainer } from "./spec.js";
 
 /** Also matches a misspelt `.task.slot`, which must not become plain text unnoticed. */
 const swarmField = /\.(service|node|task)\b/i;

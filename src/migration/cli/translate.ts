@@ -1,7 +1,6 @@
 // Puts Skep's ids into the specs of Docker's services. Nothing else changes, so that a later deploy replaces no task.
 
-import { withContainer, withTemplate } from "../../cli/commands/stack/specs.js";
-import type { NetworkAttachmentConfig, ServiceSpec } from "../../docker/index.js";
+import { type NetworkAttachmentConfig, type ServiceSpec, withContainer, withTemplate } from "../../docker/index.js";
 import type { SkepIds } from "./plan.js";
 
 const nodeIdConstraint = /^(\s*node\.id\s*[=!]=\s*)(\S+)(\s*)$/i;

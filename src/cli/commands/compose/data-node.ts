@@ -1,16 +1,7 @@
 // Starts a project on the node that already has its data, as after `down` or with an external volume. The managers learn
 // of a volume only with its service, so the services that start earlier would otherwise create theirs on another node.
 import type { Stack } from "../../../compose/index.js";
-import {
-  decodeService,
-  parseJson,
-  Reader,
-  type Service,
-  type ServiceSpec,
-  type SwarmVolume,
-  type SwarmVolumeList,
-  toJson,
-} from "../../../docker/index.js";
+import { type Service, type ServiceSpec, type SwarmVolume, type SwarmVolumeList, modelOf } from "../../../docker/index.js";
 import {
   type ExpectedMember,
   expectedMembersLabel,
@@ -71,8 +62,6 @@ function nodeOf({ Home, Copies }: SwarmVolume): string | undefined {
 const groupOf = ({ Labels }: ServiceSpec): string => Labels?.[placementGroup.name] ?? noGroup;
 const expectedOf = ({ Labels }: ServiceSpec) => parseExpectedMembers(Labels?.[expectedMembersLabel]);
 
-/** Decodes only the mounts, because the rest of the spec is not complete yet. */
-function writtenSourcesOf({ Name, Labels, Mode, TaskTemplate }: ServiceSpec): readonly string[] {
-  const spec = { Name, Labels, Mode, TaskTemplate: { ContainerSpec: { Mounts: TaskTemplate.ContainerSpec?.Mounts } } };
-  return writtenDataOf(decodeService(Reader.of(parseJson(toJson(spec)), "Spec"))).map(({ id }) => id);
+function writtenSourcesOf(spec: ServiceSpec): readonly string[] {
+  return writtenDataOf(modelOf(spec)).map(({ id }) => id);
 }

@@ -1,7 +1,7 @@
 // `skep compose pull` and `build` choose a new build of an image. `up` and `run` use the chosen build.
 import { isStoredImage, shortestImageName } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
-import { type Service, type ServiceSpec, type StoredImage, stackImageLabel } from "../../../docker/index.js";
+import { type Service, type ServiceSpec, type StoredImage, stackImageLabel, imageOf, withContainer, withTemplate } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";
 import { hasDigest } from "../images/names.js";
@@ -12,7 +12,6 @@ import { withBuiltImages } from "../stack/builds.js";
 import type { ReadStack } from "../stack/files.js";
 import { taggedImageOf } from "../stack/image-choice.js";
 import { ImageSources } from "../stack/image-sources.js";
-import { imageOf, withContainer, withTemplate } from "../stack/specs.js";
 import type { ComposeCall, imageBuildFlags, pullFlags } from "./flags.js";
 import { keyOf, listMembers, readProject, selectServices, withoutWarnings } from "./project.js";
 import { type ProjectRecord, readRecord, updateRecord } from "./record.js";

@@ -1,14 +1,6 @@
 // `skep compose ps` and `ls`
 import { groupBy, truncate } from "../../../base/index.js";
-import {
-  containerNameOf,
-  type Node,
-  type Service,
-  stackImageLabel,
-  stackLabel,
-  stateProgress,
-  type Task,
-} from "../../../docker/index.js";
+import { containerNameOf, type Node, type Service, stackImageLabel, stackLabel, stateProgress, type Task, isJob } from "../../../docker/index.js";
 import { healthPrefixes } from "../../../model/index.js";
 import { filtersParam } from "../../client.js";
 import { CliError } from "../../errors.js";
@@ -16,7 +8,6 @@ import { type Listing, renderListing } from "../../format.js";
 import { compareNatural, humanDuration } from "../../words.js";
 import { portRanges } from "../ports.js";
 import { listStackObjects } from "../stack/members.js";
-import { isJob } from "../stack/specs.js";
 import type { ComposeCall, lsFlags, psFlags } from "./flags.js";
 import { chooseMembers, findProject, keyOf, listMembers } from "./project.js";
 

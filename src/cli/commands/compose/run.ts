@@ -1,12 +1,12 @@
 // `skep compose run`
 import { splitCommand } from "../../../base/index.js";
-import type { ServiceSpec } from "../../../docker/index.js";
+import { type ServiceSpec, withContainer } from "../../../docker/index.js";
 import { sidecarLabel } from "../../../model/index.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { RunSession } from "../service/run-session.js";
 import { resourceChanges } from "../stack/resources.js";
 import type { ServiceChange } from "../stack/service-change.js";
-import { wholeSpecPrefix, withContainer, withPayloadIds } from "../stack/specs.js";
+import { wholeSpecPrefix, withPayloadIds } from "../stack/specs.js";
 import { deployProject } from "./deploy.js";
 import { bodyOf } from "./exec.js";
 import type { ComposeCall, runFlags } from "./flags.js";

@@ -1,8 +1,7 @@
 // When a service counts as started, and when as finished. Pure.
-import type { Convergence, Service } from "../../../docker/index.js";
+import { type Convergence, type Service, isJob } from "../../../docker/index.js";
 import { isExitError } from "../../../model/index.js";
 import { isDeployed } from "../../progress/status.js";
-import { isJob } from "../stack/specs.js";
 import { keyOf, ownerKeyOf } from "./project.js";
 
 /**

@@ -1,11 +1,11 @@
 // `skep compose stop`, `kill`, `start` and `restart`
-import type { Service } from "../../../docker/index.js";
+import { type Service, isJob } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { Deployment } from "../stack/deployment.js";
 import { objectName } from "../stack/members.js";
 import { updateService } from "../stack/send.js";
-import { isJob, withForceUpdate } from "../stack/specs.js";
+import { withForceUpdate } from "../stack/specs.js";
 import { membersOf, send, stopInOrder, untilServicesStop } from "../stack/state.js";
 import type { ComposeCall, restartFlags, startFlags, stopFlags } from "./flags.js";
 import {

@@ -1,16 +1,7 @@
 // Makes the same spec from the flags of create as docker's CLI does, with its fields in the same order.
 
 import { definedFields } from "../../../base/index.js";
-import type {
-  ConfigReference,
-  ContainerSpec,
-  HostAccess,
-  NetworkAttachmentConfig,
-  SecretReference,
-  ServiceMode,
-  ServiceSpec,
-  TaskSpec,
-} from "../../../docker/index.js";
+import { type ConfigReference, type ContainerSpec, type HostAccess, type NetworkAttachmentConfig, type SecretReference, type ServiceMode, type ServiceSpec, type TaskSpec, isJob } from "../../../docker/index.js";
 import { capabilitiesToCreate } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { list, oneOf, text, uint } from "../../flags/basic.js";
@@ -92,8 +83,7 @@ export function createSpec(
   const labels = withLabelFlags(keyValues(flags.label ?? []), flags);
   const updateConfig = updateConfigFromFlags("update", flags, labels);
   const rollbackConfig = updateConfigFromFlags("rollback", flags, labels);
-  const isJob = mode.ReplicatedJob !== undefined || mode.GlobalJob !== undefined;
-  if (isJob && (updateConfig ?? rollbackConfig) !== undefined) {
+  if (isJob({ Mode: mode }) && (updateConfig ?? rollbackConfig) !== undefined) {
     throw new CliError("update and rollback configuration is not supported for jobs");
   }
   return {

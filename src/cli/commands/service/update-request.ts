@@ -1,18 +1,11 @@
 // Makes the request of `service update` from its flags and the current service. `service plan` uses the same request.
 import { definedFields } from "../../../base/index.js";
-import type {
-  ConfigReference,
-  SecretReference,
-  Service,
-  ServiceSpec,
-  ServiceUpdateResponse,
-} from "../../../docker/index.js";
+import { type ConfigReference, type SecretReference, type Service, type ServiceSpec, type ServiceUpdateResponse, imageOf, isJob } from "../../../docker/index.js";
 import { deepEqual } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { hasDigest } from "../images/names.js";
-import { imageOf, isJob } from "../stack/specs.js";
 import { parseEnvironment } from "./env.js";
 import { changedHostAccess } from "./host-access.js";
 import { requireKnownLabels } from "./label-flags.js";

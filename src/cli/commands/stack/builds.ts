@@ -3,14 +3,13 @@
 import { isAbsolute } from "node:path";
 import { append, isStoredImage, shortestImageName, storedRepository } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
-import type { ServiceSpec, StoredImage } from "../../../docker/index.js";
+import { type ServiceSpec, type StoredImage, imageOf, withContainer, withTemplate } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
 import type { buildFlags } from "./deploy-flags.js";
 import type { ReadStack } from "./files.js";
 import { listStackObjects, objectName } from "./members.js";
-import { imageOf, withContainer, withTemplate } from "./specs.js";
 
 type BuildValues = FlagValues<typeof buildFlags> & { readonly quiet?: boolean | undefined };
 

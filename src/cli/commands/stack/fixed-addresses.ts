@@ -1,11 +1,10 @@
 // Versions before 0.7 ignored `ipv4_address`. Where it cannot be applied, such a file still deploys as it did then.
 import type { Stack, StackService } from "../../../compose/index.js";
-import type { Identity, Service, ServiceSpec } from "../../../docker/index.js";
+import { type Identity, type Service, type ServiceSpec, withTemplate } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { hasLevel7 } from "../service/label-flags.js";
 import { warn } from "../volumes/words.js";
-import { withTemplate } from "./specs.js";
 
 export async function withUsableAddresses<S extends Stack>(
   stack: S,

@@ -2,14 +2,13 @@
 
 import { listSome } from "../../../base/index.js";
 import type { Stack } from "../../../compose/index.js";
-import { type DataPlan, type Service, type ServiceSpec, toJson } from "../../../docker/index.js";
+import { type DataPlan, type Service, type ServiceSpec, toJson, withContainer } from "../../../docker/index.js";
 import { isWithin } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, DaemonError, needsNewerManagers } from "../../errors.js";
 import { stackPath } from "../releases/path.js";
 import { warn } from "../volumes/words.js";
-import { withContainer } from "./specs.js";
 
 type DataPlanFinding = DataPlan["Findings"][number];
 

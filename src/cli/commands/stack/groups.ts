@@ -1,10 +1,11 @@
 // Fits the groups of a Compose file to the swarm as it is.
 
+import { withContainer } from "../../../docker/index.js";
 import type { StackService } from "../../../compose/index.js";
 import { expectedMembersLabel, placementGroup, sidecarLabel, volumesFrom } from "../../../model/index.js";
 import { type CommandContext } from "../../command.js";
 import { knownLabels } from "../service/label-flags.js";
-import { withContainer, withoutLabels } from "./specs.js";
+import { withoutLabels } from "./specs.js";
 
 /** Until all managers know groups, a file deploys as it did before. @compat 0.6 */
 export async function withUsableGroups<T extends { readonly services: readonly StackService[] }>(

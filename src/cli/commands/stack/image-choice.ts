@@ -1,14 +1,13 @@
 // Decides which image each service of a stack gets: the digest that the registry has now, or the service's present image.
 import { isStoredImage, parseImage } from "../../../base/index.js";
 import type { PullPolicy, StackService } from "../../../compose/index.js";
-import type { ServiceSpec } from "../../../docker/index.js";
+import { type ServiceSpec, imageOf, isJob, withContainer, withTemplate } from "../../../docker/index.js";
 import { pullLabel, pullPolicyOf } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { hasDigest, taggedImage } from "../images/names.js";
 import { pinToDigest, unpinnedWarning } from "../service/registry.js";
 import { isLocalImage, lookupFix, reasonText, type UncheckedImage } from "../service/unchecked-image.js";
 import { type FailedLookUp, type ImageFlags, ImageSources, type LookUp } from "./image-sources.js";
-import { imageOf, isJob, withContainer, withTemplate } from "./specs.js";
 
 export interface ChosenImage {
   readonly spec: ServiceSpec;

@@ -1,11 +1,10 @@
 // What a deploy says about its images: those that no node can get, that have a new digest, or that it could not check.
-import { decodeService, parseJson, Reader, type ServiceSpec, stackImageLabel, toJson } from "../../../docker/index.js";
+import { type ServiceSpec, stackImageLabel, imageOf, isJob, modelOf } from "../../../docker/index.js";
 import { writtenDataOf } from "../../../model/index.js";
 import { hasDigest } from "../images/names.js";
 import { lookupFix, uncheckedText } from "../service/unchecked-image.js";
 import { namesImage } from "./image-choice.js";
 import type { ServiceChange } from "./service-change.js";
-import { imageOf, isJob } from "./specs.js";
 
 /** The refusal of a deploy that waits. Undefined: each image may reach a node. */
 export function missingImagesError(changes: readonly ServiceChange[], canDetach = true): string | undefined {
@@ -43,7 +42,7 @@ export function newDigestWarnings(changes: readonly ServiceChange[]): readonly s
 }
 
 function hasData(spec: ServiceSpec): boolean {
-  return writtenDataOf(decodeService(Reader.of(parseJson(toJson(spec)), "Spec"))).length > 0;
+  return writtenDataOf(modelOf(spec)).length > 0;
 }
 
 /** Names the services that may still run an old image after the deploy. Undefined: there are none. */

@@ -1,10 +1,9 @@
 // Keeps production from the names of a preview that Docker Engine resolves. Skep's name server hides all others.
 
 import type { Stack } from "../../../compose/index.js";
-import type { Network, ServiceSpec } from "../../../docker/index.js";
+import { type Network, type ServiceSpec, withContainer, withTemplate } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";
-import { withContainer, withTemplate } from "./specs.js";
 
 const hostnameLengthMax = 63;
 

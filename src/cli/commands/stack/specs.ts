@@ -1,13 +1,11 @@
 // Fits a spec from a Compose file to the swarm as it is. Pure.
 
-import type { ContainerSpec, Mount, PayloadKind, PortConfig, ServiceSpec } from "../../../docker/index.js";
+import { type Mount, type PayloadKind, type PortConfig, type ServiceSpec, withContainer, withTemplate } from "../../../docker/index.js";
 import { expectedMembersLabel, isPlatform } from "../../../model/index.js";
 
 /** A file describes the whole service. In an older version of the API, an update would keep the settings of swap. */
 export const wholeSpecPrefix = "/v1.52";
 
-export const isJob = ({ Mode }: ServiceSpec): boolean => Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
-export const imageOf = (spec: ServiceSpec): string => spec.TaskTemplate.ContainerSpec?.Image ?? "";
 export const portKey = ({ PublishedPort, Protocol }: PortConfig): string => `${PublishedPort}/${Protocol}`;
 
 /** `secret shop_password` */
@@ -18,14 +16,6 @@ export function payloadKeysOf({ TaskTemplate: { ContainerSpec } }: ServiceSpec):
     ...(ContainerSpec?.Secrets ?? []).map(({ SecretName }) => payloadKey("secret", SecretName)),
     ...(ContainerSpec?.Configs ?? []).map(({ ConfigName }) => payloadKey("config", ConfigName)),
   ];
-}
-
-export function withTemplate(spec: ServiceSpec, changes: Partial<ServiceSpec["TaskTemplate"]>): ServiceSpec {
-  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ...changes } };
-}
-
-export function withContainer(spec: ServiceSpec, changes: ContainerSpec): ServiceSpec {
-  return withTemplate(spec, { ContainerSpec: { ...spec.TaskTemplate.ContainerSpec, ...changes } });
 }
 
 export function withNetworkNames(spec: ServiceSpec, names: ReadonlyMap<string | undefined, string>): ServiceSpec {

@@ -1,11 +1,5 @@
 // `skep stack stop`, `start` and `restart`. They follow `depends_on` as the last release stored it, and need no file.
-import {
-  type Service,
-  type ServiceRelease,
-  type StackHistory,
-  stateProgress,
-  type Task,
-} from "../../../docker/index.js";
+import { type Service, type ServiceRelease, type StackHistory, stateProgress, type Task, isJob } from "../../../docker/index.js";
 import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
@@ -17,7 +11,6 @@ import { Deployment, StoppedMeanwhile } from "./deployment.js";
 import { listStackObjects } from "./members.js";
 import { untilStopped } from "./rm.js";
 import { type DeployedChange } from "./service-change.js";
-import { isJob } from "./specs.js";
 
 type Action = "stop" | "start" | "restart";
 type Member = ServiceRelease & { readonly service: Service };

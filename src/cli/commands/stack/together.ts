@@ -1,16 +1,6 @@
 // Has the leader plan all changes of a deploy together, so that each plan counts the room that the others take or free.
 
-import {
-  decodeService,
-  type Plan,
-  type PlanRequest,
-  parseJson,
-  Reader,
-  type Service,
-  type StackPlan,
-  type StackPlanRequest,
-  toJson,
-} from "../../../docker/index.js";
+import { type Plan, type PlanRequest, type Service, type StackPlan, type StackPlanRequest, toJson, modelOf } from "../../../docker/index.js";
 import { declaredRulesOf } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import { DaemonError, hasCode, ignoreCliError } from "../../errors.js";
@@ -78,8 +68,8 @@ function awaitedServices({ dependencies }: ServiceChange): readonly string[] {
 
 /** Whether the plan of the service alone lacks only what the deploy provides: a new service, or freed reservations. */
 function mayFitLater(change: ServiceChange, all: readonly ServiceChange[], pruned: readonly Service[]): boolean {
-  const { action, present, request, plan } = change;
-  const rules = declaredRulesOf(decodeService(Reader.of(parseJson(toJson(request.Spec)), "Spec")));
+  const { action, present, spec, plan } = change;
+  const rules = declaredRulesOf(modelOf(spec));
   const isNew = (name: string): boolean => all.some((other) => other.action === "create" && other.name === name);
   if (rules.some(({ kind, service }) => kind === "with" && isNew(service)) && lacksOnly("affinity", plan)) return true;
   const leaving = action === "replace" && present ? [present, ...pruned] : pruned;

@@ -1,7 +1,7 @@
 // Waits until tasks run on restored data, so that a script's next line finds its database.
 
 import { escapeControls } from "../../../base/index.js";
-import type { Convergence } from "../../../docker/index.js";
+import { type Convergence, isJob } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { untilInterrupted } from "../../interrupt.js";
@@ -49,6 +49,5 @@ async function waitForService(
 }
 
 function lacksTask({ Mode, State, Reason, Running, Total }: Convergence): boolean {
-  const isJob = Mode.ReplicatedJob ?? Mode.GlobalJob;
-  return !isJob && State !== "converged" && Reason !== "stopped" && Reason !== "held" && Running < Total;
+  return !isJob({ Mode }) && State !== "converged" && Reason !== "stopped" && Reason !== "held" && Running < Total;
 }

@@ -1,6 +1,6 @@
 // Plans one service: whether it may run in both swarms, where its slots are, and whether it has finished.
 import { groupBy } from "../../../base/index.js";
-import type { Mount, Service, ServiceSpec, Task, TaskState } from "../../../docker/index.js";
+import { type Mount, type Service, type ServiceSpec, type Task, type TaskState, isJob } from "../../../docker/index.js";
 import type { Home, PlannedService, SingleReason } from "../plan.js";
 import type { Choices } from "./choices.js";
 
@@ -90,7 +90,7 @@ function dataRank({ Status, NodeID }: Task): number {
 }
 
 function jobState({ Spec, JobStatus }: Service, tasks: readonly Task[]): PlannedService["job"] {
-  if (!Spec.Mode.ReplicatedJob && !Spec.Mode.GlobalJob) return hasCompleted(Spec, tasks) ? "finished" : undefined;
+  if (!isJob(Spec)) return hasCompleted(Spec, tasks) ? "finished" : undefined;
   const current = tasks.filter(
     ({ JobIteration }) => (JobIteration?.Index ?? 0) === (JobStatus?.JobIteration?.Index ?? 0),
   );

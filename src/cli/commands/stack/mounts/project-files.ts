@@ -3,7 +3,7 @@
 import { relative, resolve } from "node:path";
 import { append, escapeControls, listSome, mapAtMost, storedRepository } from "../../../../base/index.js";
 import type { Stack } from "../../../../compose/index.js";
-import type { Mount, Service } from "../../../../docker/index.js";
+import { type Mount, type Service, mountsOf } from "../../../../docker/index.js";
 import { isWithin } from "../../../../model/index.js";
 import type { CommandContext } from "../../../command.js";
 import { CliError } from "../../../errors.js";
@@ -12,7 +12,7 @@ import type { ContentsReader, PathContents } from "./contents.js";
 import { changesDelivery, mountLine, type PlannedMount, plannedMount } from "./describe.js";
 import { withEarlierSources } from "./earlier-sources.js";
 import { isNodeDirectory, localContentOf, locatePaths } from "./path-presence.js";
-import { mountsOf, presentImageOf, projectPaths, withBinds } from "./project-paths.js";
+import { presentImageOf, projectPaths, withBinds } from "./project-paths.js";
 import { type MountPlan, needsPresence, type PathState, resolveMount } from "./resolve.js";
 
 export interface FilesOptions extends Pick<PathState, "isAuto" | "isPreview"> {

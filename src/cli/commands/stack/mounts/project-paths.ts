@@ -3,9 +3,8 @@
 import { posix } from "node:path";
 import { storedRepository } from "../../../../base/index.js";
 import type { Stack, StackService } from "../../../../compose/index.js";
-import type { Mount, Service, ServiceSpec } from "../../../../docker/index.js";
+import { type Mount, type Service, type ServiceSpec, withContainer, mountsOf } from "../../../../docker/index.js";
 import { boundFolderOf, isFolderPath, isWithin } from "../../../../model/index.js";
-import { withContainer } from "../specs.js";
 
 /** A path of the project, with all its mounts. */
 export interface ProjectPath {
@@ -91,10 +90,6 @@ export function withBinds<S extends Stack>(stack: S, change: (mount: Mount) => r
       : { ...service, spec: withContainer(service.spec, { Mounts }) };
   });
   return { ...stack, services };
-}
-
-export function mountsOf({ TaskTemplate }: ServiceSpec): readonly Mount[] {
-  return TaskTemplate.ContainerSpec?.Mounts ?? [];
 }
 
 const binds = (path: string) => (mount: Mount) => mount.Type === "bind" && mount.Source === path;
