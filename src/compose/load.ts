@@ -1,6 +1,8 @@
 // From the command line to one merged Compose file: finds the files, the variables, the name and the profiles.
+
 import { Budget } from "./budget.js";
 import { ComposeError, quoted, refuse, suggestion, Warnings } from "./messages.js";
+import { outlineOf, type ServiceOutline } from "./outline.js";
 import { type Quirk, withoutIgnoredKeys } from "./quirks.js";
 import { mergeDocuments, parseFiles, type ReadContext, readDotenvFiles } from "./read/documents.js";
 import { Files, type ReadFile } from "./read/files.js";
@@ -38,6 +40,11 @@ export interface LoadOptions {
   readonly targets?: readonly string[];
   /** Keys from flags, by service. They are merged like a last file. */
   readonly overrides?: ReadonlyMap<string, Plain>;
+  /**
+   * Chooses the keys of the services whose inputs are read: their env files, label files, secrets and configs. The other
+   * services lack those parts, and must not be deployed. By default, all inputs are read.
+   */
+  readonly chooseInputs?: ((services: ReadonlyMap<string, ServiceOutline>) => readonly string[]) | undefined;
 }
 
 /** The file of the values that `overrides` adds. */
@@ -58,6 +65,8 @@ export interface Project {
   readonly inactive: readonly string[];
   /** Those of them that have `build`, which another build may use. */
   readonly inactiveBuilds: Tree | undefined;
+  /** The result of `chooseInputs`. */
+  readonly withInputs: ReadonlySet<string> | undefined;
   readonly reading: ReadContext;
   /** The override file, if it was read without being named. */
   readonly override: string | undefined;
@@ -65,10 +74,17 @@ export interface Project {
   readonly reload: (rereading: ReloadOptions) => Promise<Project>;
 }
 
+interface LoadModules {
+  readonly read: ReadFile;
+  readonly warnings: Warnings;
+  /** Gets the project's name as soon as it is known, which may be before an error. */
+  readonly onName?: ((name: string) => void) | undefined;
+}
+
 /** @throws ComposeError */
 export async function loadProject(
   options: LoadOptions,
-  { read, warnings }: { readonly read: ReadFile; readonly warnings: Warnings },
+  { read, warnings, onName }: LoadModules,
   again?: ReloadOptions & { readonly parsed: Includes["parsed"] },
 ): Promise<Project> {
   const { workingFolder, env } = options;
@@ -86,11 +102,15 @@ export async function loadProject(
     includers: [],
     includes: new Includes(again?.parsed),
     isActive: () => true,
+    needsInputs: () => true,
   };
   const { paths, override, sources, envFiles, folder, lookup } = await locateProject(options, start);
+  const given = options.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
+  if (given) onName?.(given);
   const documents = await parseFiles(sources, start);
-  const named = options.name ?? (lookup("COMPOSE_PROJECT_NAME") || projectNameIn(documents, { ...start, lookup }));
+  const named = given ?? projectNameIn(documents, { ...start, lookup });
   const name = named ?? (options.findsProject ? fittedName(folder.split("/").at(-1) ?? "") : undefined);
+  if (name) onName?.(name);
   const profiles = [...(options.profiles ?? lookup("COMPOSE_PROFILES")?.match(/[^\s,]+/g) ?? [])];
   const reading: ReadContext = {
     ...start,
@@ -98,6 +118,7 @@ export async function loadProject(
     chosenValues: await readDotenvFiles(envFiles, start),
     lookup: (variable) => (variable === "COMPOSE_PROJECT_NAME" ? name : lookup(variable)),
     isActive: (service) => isActive(activeProfiles(service), profiles),
+    needsInputs: () => options.chooseInputs === undefined,
   };
   let merged = await mergeDocuments(documents, reading);
   const { targets = [], overrides = new Map<string, Plain>() } = options;
@@ -105,7 +126,17 @@ export async function loadProject(
     .map((key) => serviceIn(merged, key))
     .filter((service) => !reading.isActive(service));
   profiles.push(...needed.flatMap(activeProfiles));
-  if (needed.length + overrides.size > 0) merged = await mergeDocuments([...documents, documentOf(overrides)], reading);
+  const chosen = options.chooseInputs?.(
+    outlineOf({ name, tree: normalize(merged, name), allServices: child(merged, "services") }).services,
+  );
+  const withInputs = chosen && new Set(chosen);
+  if (needed.length + overrides.size + (withInputs?.size ?? 0) > 0)
+    merged = await mergeDocuments(overrides.size > 0 ? [...documents, documentOf(overrides)] : documents, {
+      ...reading,
+      // The included files were merged without the inputs that are needed now.
+      includes: new Includes(start.includes.parsed),
+      needsInputs: (key) => withInputs?.has(key) ?? true,
+    });
   // `docker stack config` prints a file of version 3 without this check.
   if (child(merged, "version") === undefined) checkSources(merged);
   warnOfUnknown(profiles, merged, warnings);
@@ -127,6 +158,7 @@ export async function loadProject(
     allServices: all,
     inactive,
     inactiveBuilds,
+    withInputs,
     reading,
     override,
     reload,

@@ -22,7 +22,7 @@ export interface VolumeOutline {
   readonly isExternal: boolean;
 }
 
-export function outlineOf({ name, tree, allServices }: Project) {
+export function outlineOf({ name, tree, allServices }: Pick<Project, "name" | "tree" | "allServices">) {
   const active = child(tree, "services");
   const keysOf = (section: string) => entriesOf(child(tree, section)).map(([key]) => key);
   const all = entriesOf(allServices);

@@ -26,6 +26,8 @@ export interface Scalar extends Placed {
   readonly absolute?: string;
   /** For the source of a bind mount: the path before it was made absolute. */
   readonly typed?: string | undefined;
+  /** For the name of a variable: the variables of its file. */
+  readonly lookup?: (name: string) => string | undefined;
 }
 
 export interface List extends Placed {

@@ -1,10 +1,10 @@
 // Decides whether a service has converged or is stalled, and why. The leader calls this for progress bars,
 // `stack deploy`, `explain`, the boards and the metrics. The CLI calls it only for Docker's own swarm. Pure.
 
-import { isJob as hasJobMode } from "./service-rules.js";
 import { sortableMs } from "../base/index.js";
 import { isUnhealthyError } from "../model/index.js";
 import type { UpdateStatus } from "./service.js";
+import { isJob as hasJobMode } from "./service-rules.js";
 import type { ServiceSpec } from "./service-spec.js";
 import type { SiteRoute } from "./sites.js";
 import { stackLabel } from "./stack.js";

@@ -1,7 +1,7 @@
 // The changes that a board offers. Each change is planned first, and the planned request is sent after a confirmation.
 
 import { isDeepStrictEqual } from "node:util";
-import { type DrainPlan, type Node, type Plan, type Service, isJob } from "../../docker/index.js";
+import { type DrainPlan, isJob, type Node, type Plan, type Service } from "../../docker/index.js";
 import { type Client, segment } from "../client.js";
 import { plain } from "../colour.js";
 import type { CommandContext } from "../command.js";

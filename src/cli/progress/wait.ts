@@ -2,7 +2,7 @@
 // has converged or failed. After Ctrl-C the change continues by itself.
 
 import { escapeControls } from "../../base/index.js";
-import { type Convergence, stallLimitMs, isJob } from "../../docker/index.js";
+import { type Convergence, isJob, stallLimitMs } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
 import { failureText } from "../commands/service/explain-text.js";
 import { CliError, ConnectionError, DaemonError } from "../errors.js";

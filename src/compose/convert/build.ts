@@ -1,6 +1,8 @@
 // The builds of a stack. Their sections go to buildx as they are.
+
 import { shortestImageName } from "../../base/index.js";
 import { placeText, quoted, suggestion } from "../messages.js";
+import { payloadVariable } from "../read/environment.js";
 import { child, entriesOf, itemsOf, mapChildren, type Plain, scalarText, type Tree, textAt, toPlain } from "../tree.js";
 import type { Scope } from "./scope.js";
 import type { StackService } from "./service.js";
@@ -113,7 +115,7 @@ function secretOf(key: string, definition: Tree | undefined, { reading }: Scope)
   if (definition === undefined) return `undefined secret ${quoted(key)}. Add it to the top-level "secrets".`;
   const [file, variable, content] = ["file", "environment", "content"].map((each) => textAt(definition, each));
   if (file) return { file };
-  const value = variable ? reading.lookup(variable) : content;
+  const value = variable ? payloadVariable(definition, reading) : content;
   if (value !== undefined) return { value };
   return variable
     ? `the variable ${variable} of the secret ${quoted(key)} is not set`

@@ -125,6 +125,8 @@ function convertHealthcheck(check: Value): HealthConfig | undefined {
   const test = check.at("test");
   if (!["CMD", "CMD-SHELL", "NONE", undefined].includes(test.texts?.[0]))
     test.refuse('a list must start with "CMD", "CMD-SHELL" or "NONE"');
+  if (!check.at("start_period").exists)
+    check.at("start_interval").warn("it applies only during a start period. Set start_period too");
   return definedFieldsIfAny({
     Test: test.texts,
     Interval: check.at("interval").nanoseconds,

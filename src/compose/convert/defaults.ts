@@ -1,7 +1,18 @@
 // Where a file is silent, Docker Compose and Docker Swarm do different things. Each difference becomes an explicit
 // setting of the spec here, so managers and workers never need to know which command created a service.
-import { type Labels, type ServiceSpec, withContainer, withTemplate, isJob, modelOf } from "../../docker/index.js";
-import { anonymousLabel, clientAddressLabel, defaultsLabel, dockerSocketPaths, hostRoutesLabel, placementGroup, socketRole, stoppedLabel, unhealthyAction, hasOneSlot } from "../../model/index.js";
+import { isJob, type Labels, modelOf, type ServiceSpec, withContainer, withTemplate } from "../../docker/index.js";
+import {
+  anonymousLabel,
+  clientAddressLabel,
+  defaultsLabel,
+  dockerSocketPaths,
+  hasOneSlot,
+  hostRoutesLabel,
+  placementGroup,
+  socketRole,
+  stoppedLabel,
+  unhealthyAction,
+} from "../../model/index.js";
 import type { StackNetwork } from "./networks.js";
 import { isPublic } from "./ports.js";
 import type { StackService } from "./service.js";
@@ -89,7 +100,5 @@ function hasOwnPlacement(spec: ServiceSpec): boolean {
   const hasRule = Object.keys(Labels ?? {}).some((name) =>
     /^skep\.((anti-)?affinity|placement|group|autoscale)\b/.test(name),
   );
-  return Boolean(
-    !hasOneSlot(modelOf(spec)) || Constraints?.length || Preferences?.length || MaxReplicas || hasRule,
-  );
+  return Boolean(!hasOneSlot(modelOf(spec)) || Constraints?.length || Preferences?.length || MaxReplicas || hasRule);
 }

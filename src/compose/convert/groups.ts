@@ -1,7 +1,22 @@
 // Finds the services that must run on one node because they share local data, and gives them a group.
 import { getOrInsert, groupBy } from "../../base/index.js";
-import { type Mount, type ServiceSpec, isJob, modelOf } from "../../docker/index.js";
-import { allowancesOf, antiAffinity, dataLabel, type ExpectedMember, expectedMembersLabel, expectedMembersMax, holdsData, isLocalVolume, noGroup, placementGroup, sidecarLabel, volumesFrom, autoscalingOf, hasOneSlot } from "../../model/index.js";
+import { isJob, type Mount, modelOf, type ServiceSpec } from "../../docker/index.js";
+import {
+  allowancesOf,
+  antiAffinity,
+  autoscalingOf,
+  dataLabel,
+  type ExpectedMember,
+  expectedMembersLabel,
+  expectedMembersMax,
+  hasOneSlot,
+  holdsData,
+  isLocalVolume,
+  noGroup,
+  placementGroup,
+  sidecarLabel,
+  volumesFrom,
+} from "../../model/index.js";
 import type { StackService } from "./service.js";
 
 /** `projectFolders`: the sources of the bind mounts that belong to the project. */

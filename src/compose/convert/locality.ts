@@ -1,6 +1,6 @@
 // Warns where a file assumes one host. A service with constraints gets no warning, because its author chose its nodes.
-import { type Mount, type ServiceSpec, modelOf } from "../../docker/index.js";
-import { dataLabel, dataWriters, sidecarLabel, boundFolderOf, hasOneSlot, isLocalVolume } from "../../model/index.js";
+import { type Mount, modelOf, type ServiceSpec } from "../../docker/index.js";
+import { boundFolderOf, dataLabel, dataWriters, hasOneSlot, isLocalVolume, sidecarLabel } from "../../model/index.js";
 import { resolvePath } from "../paths.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
@@ -13,7 +13,8 @@ export function warnOfLocalData(services: ReadonlyMap<string, { readonly spec: S
     // A sidecar always runs on its owner's node.
     if (Placement?.Constraints?.length || ContainerSpec?.Labels?.[sidecarLabel.name]) continue;
     const mounts = ContainerSpec?.Mounts ?? [];
-    for (const { Source } of mounts.filter(isOwnLocalVolume)) users.set(Source, (users.get(Source) ?? new Set()).add(key));
+    for (const { Source } of mounts.filter(isOwnLocalVolume))
+      users.set(Source, (users.get(Source) ?? new Set()).add(key));
   }
   for (const [, volume] of root.at("volumes").entries) {
     const keys = [...(users.get(textAt(volume.tree, "name")) ?? [])];

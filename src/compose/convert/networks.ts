@@ -1,5 +1,5 @@
 // The networks of a stack, and the names of each service in them.
-import { definedFields } from "../../base/index.js";
+import { definedFields, getOrInsert } from "../../base/index.js";
 import type { NetworkAttachmentConfig, NetworkCreateRequest } from "../../docker/index.js";
 import { parseSubnet, subnetText } from "../../model/index.js";
 import { placeText } from "../messages.js";
@@ -173,9 +173,14 @@ function requestedAttachments(
 export function serviceNames({ root, name, defaults }: Scope): ReadonlyMap<string, ReadonlySet<string>> {
   const services = root.at("services").entries;
   const names = new Map(services.map(([key]) => [key, new Set([key])]));
+  const holders = new Map<string, string>();
   for (const [key, service] of services) {
+    const own = service.at("container_name");
+    const holder = own.text && getOrInsert(holders, own.text, () => key);
+    if (holder && holder !== key)
+      own.warn(`${holder} has the same container_name, so that name may reach either service`, "same container_name");
     const generated = defaults === "compose" ? `${name}-${key}-1` : key;
-    names.get(key)?.add(service.at("container_name").text ?? generated);
+    names.get(key)?.add(own.text ?? generated);
     for (const { target, alias } of linksOf(service)) names.get(target)?.add(alias);
   }
   return names;

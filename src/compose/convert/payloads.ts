@@ -2,8 +2,9 @@
 
 import { definedFields } from "../../base/index.js";
 import type { Driver, FileTarget, Labels, PayloadKind } from "../../docker/index.js";
-import { sitePayloads } from "../../model/index.js";
+import { httpCertificate, sitePayloads } from "../../model/index.js";
 import { placeText } from "../messages.js";
+import { payloadVariable } from "../read/environment.js";
 import { payloadNameOf } from "./names.js";
 import { isExternal, type Scope, stackLabels } from "./scope.js";
 import { sortedBy, type Value } from "./value.js";
@@ -34,7 +35,12 @@ export function convertFileReferences(
   service: Value,
   scope: Scope,
 ): readonly { name: string; File: FileTarget }[] {
-  const files = service.at(`${kind}s`).items.map((each) => ({
+  const mounted = service.at(`${kind}s`).items.filter((each) => {
+    const isOmitted = isEmptyVariable(scope.root.at(`${kind}s`).at(each.at("source").text ?? ""), scope);
+    if (isOmitted) each.accept();
+    return !isOmitted;
+  });
+  const files = mounted.map((each) => ({
     name: usePayload(kind, each.at("source"), scope),
     File: {
       Name: each.at("target").text ?? each.at("source").text ?? "",
@@ -46,13 +52,24 @@ export function convertFileReferences(
   return sortedBy(files, ({ name }) => name);
 }
 
-/** Includes secrets and configs that no service uses, as Docker does. Some programs find them by their labels. */
+/** Docker Compose starts the service without such a file, as for an optional password. A swarm has no empty secrets. */
+function isEmptyVariable(payload: Value, { defaults, reading }: Scope): boolean {
+  return defaults === "compose" && payloadVariable(payload.tree, reading) === "";
+}
+
+/** For a whole file, it includes those that no service uses, as Docker does. Some programs find them by their labels. */
 export async function convertPayloads(kind: PayloadKind, scope: Scope): Promise<readonly StackPayload[]> {
   const payloads = new Map<string, StackPayload>();
-  const ofSites = namedBySites(kind, scope);
+  const services = scope.root.at("services").entries;
+  const ofSites = services.flatMap(([, service]) => namedBySites(kind, service));
+  const needed = new Set(services.flatMap(([key, each]) => (scope.withInputs?.has(key) ? namedBy(kind, each) : [])));
   for (const [key, payload] of scope.root.at(`${kind}s`).entries) {
     if (ofSites.includes(key)) scope.used.add(payload);
-    if (scope.buildSecrets.has(payload) && !scope.used.has(payload)) {
+    const isUnneeded = scope.withInputs && !needed.has(key) && !needed.has(payloadNameOf(payload));
+    if (
+      isUnneeded ||
+      (!scope.used.has(payload) && (scope.buildSecrets.has(payload) || isEmptyVariable(payload, scope)))
+    ) {
       payload.accept();
       continue;
     }
@@ -70,11 +87,18 @@ export async function convertPayloads(kind: PayloadKind, scope: Scope): Promise<
 }
 
 /** Returns the names in the labels of sites. If an emptied file counted as unused, its old passwords would stay. */
-function namedBySites(kind: PayloadKind, { root }: Scope): readonly (string | undefined)[] {
-  const names = sitePayloads.flatMap((each) => (each.kind === kind ? each.label.name : []));
-  return root
-    .at("services")
-    .entries.flatMap(([, service]) => names.map((name) => service.at("deploy").at("labels").at(name).text));
+function namedBySites(kind: PayloadKind, service: Value): readonly (string | undefined)[] {
+  const labels = service.at("deploy").at("labels");
+  return sitePayloads.flatMap((each) => (each.kind === kind ? labels.at(each.label.name).text : []));
+}
+
+function namedBy(kind: PayloadKind, service: Value): readonly (string | undefined)[] {
+  const other =
+    kind === "config"
+      ? service.at("credential_spec").at("config")
+      : service.at("deploy").at("labels").at(httpCertificate.name);
+  const mounted = service.at(`${kind}s`).items.map((each) => each.at("source").text);
+  return [...mounted, ...namedBySites(kind, service), other.text];
 }
 
 async function payloadSpec(payload: Value, scope: Scope): Promise<StackPayload["spec"]> {
@@ -94,14 +118,14 @@ async function payloadContent(
   payload: Value,
   { reading }: Scope,
 ): Promise<{ source: Value; data: Uint8Array | string; lack: string }> {
-  const { files, lookup } = reading;
+  const { files } = reading;
   const file = payload.at("file");
   const variable = payload.at("environment");
   const content = payload.at("content");
   if (variable.text)
     return {
       source: variable,
-      data: lookup(variable.text) ?? "",
+      data: payloadVariable(payload.tree, reading) ?? "",
       lack: `the variable ${variable.text} is empty or not set`,
     };
   const empty = "is empty. A secret or config needs at least one byte";

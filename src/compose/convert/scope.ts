@@ -12,6 +12,8 @@ export interface Scope {
   readonly reading: ReadContext;
   /** The services that profiles switch off. */
   readonly inactive: readonly string[];
+  /** The keys of the services whose secrets and configs are read. Undefined: all are read, even if unused. */
+  readonly withInputs: ReadonlySet<string> | undefined;
   /** The top-level networks, secrets and configs that a service uses. */
   readonly used: Set<Value>;
   /** The top-level secrets that a build uses. They reach the swarm only if a service uses them too. */

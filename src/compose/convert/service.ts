@@ -1,6 +1,14 @@
 // The ServiceSpec of a service.
 import { definedFields } from "../../base/index.js";
-import { type Placement, type RestartPolicy, type ServiceMode, type ServiceSpec, stackImageLabel, type UpdateConfig, isJob } from "../../docker/index.js";
+import {
+  isJob,
+  type Placement,
+  type RestartPolicy,
+  type ServiceMode,
+  type ServiceSpec,
+  stackImageLabel,
+  type UpdateConfig,
+} from "../../docker/index.js";
 import { restartConditions } from "../schema/deploy.js";
 import { convertContainer } from "./container.js";
 import type { Dependency } from "./dependencies.js";

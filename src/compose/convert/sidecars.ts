@@ -1,5 +1,5 @@
 // Turns services that share another's namespaces or anonymous volumes into its sidecars and followers.
-import { type Labels, type ServiceSpec, withContainer, withTemplate, isJob } from "../../docker/index.js";
+import { isJob, type Labels, type ServiceSpec, withContainer, withTemplate } from "../../docker/index.js";
 import { clientAddressLabel, deepEqual, httpRoutes, sidecarLabel, volumesFrom } from "../../model/index.js";
 import { areKeptApart, hasOneTask } from "./groups.js";
 import { volumeSourceOf } from "./mounts.js";

@@ -1,7 +1,7 @@
 // Turns a merged Compose file into the objects of a swarm, in Docker's JSON.
 
-import { commandLine, type Project } from "../load.js";
 import { placementGroup, TemplateChecker } from "../../model/index.js";
+import { commandLine, type Project } from "../load.js";
 import { mergedPlaceText, Warnings } from "../messages.js";
 import { normalize } from "../read/normalize.js";
 import { checkSources } from "../schema/project.js";
@@ -12,7 +12,7 @@ import { stackServicesMax, startOrder } from "./dependencies.js";
 import { withGroups } from "./groups.js";
 import { projectFoldersOf, warnOfLocalData } from "./locality.js";
 import { serviceNameOf } from "./names.js";
-import { convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames, aliasesOf } from "./networks.js";
+import { aliasesOf, convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames } from "./networks.js";
 import { convertPayloads, type StackPayload } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
 import { withPreStart } from "./pre-start.js";
@@ -49,7 +49,7 @@ export interface Stack {
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
 export async function convertStack(
-  { tree, inactive, inactiveBuilds, reading }: Project,
+  { tree, inactive, inactiveBuilds, withInputs, reading }: Project,
   name: string,
   buildsAll = false,
   defaults: Defaults = "swarm",
@@ -64,6 +64,7 @@ export async function convertStack(
     root,
     reading,
     inactive,
+    withInputs,
     used: new Set(),
     buildSecrets: new Set(),
     templates: new TemplateChecker(),
@@ -144,6 +145,7 @@ async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackS
       service.ignore("provider services are not supported. Create the resource before you deploy the stack");
       continue;
     }
+    if (scope.withInputs?.has(key) === false) for (const each of ["env_file", "label_file"]) service.at(each).accept();
     const name = serviceNameOf(key, scope);
     // A swarm ignores the case of names.
     if (takenNames.has(name.toLowerCase()))

@@ -37,6 +37,8 @@ export interface ReadContext extends Context {
   readonly chosenValues?: ReadonlyMap<string, DotenvValue>;
   /** Whether the chosen profiles switch the service on. */
   readonly isActive: (service: Tree) => boolean;
+  /** Whether the command needs the env files and label files of the service with this key. */
+  readonly needsInputs: (key: string) => boolean;
 }
 
 export interface Source {

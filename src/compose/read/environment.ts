@@ -22,9 +22,13 @@ interface EnvironmentContext extends Variables {
 }
 
 export async function withEnvironment(
-  project: Tree,
-  parts: EnvironmentContext & { readonly isActive: (service: Tree) => boolean },
+  merged: Tree,
+  parts: EnvironmentContext & {
+    readonly isActive: (service: Tree) => boolean;
+    readonly needsInputs: (key: string) => boolean;
+  },
 ): Promise<Tree> {
+  const project = withPayloadVariables(merged, parts);
   const services = child(project, "services");
   if (services?.kind !== "mapping") return project;
   const entries = new Map(services.entries);
@@ -33,8 +37,8 @@ export async function withEnvironment(
     const args = inherited(child(given, "args"), parts);
     const build =
       given && withKeys(given, { args: args && mapChildren(args, (arg) => (isNull(arg) ? undefined : arg)) });
-    // The files of a service that is switched off need not exist. Another build may still use its build.
-    if (!parts.isActive(service)) {
+    // The files of a service that the command does not start need not exist. Its build may still be used.
+    if (!parts.isActive(service) || !parts.needsInputs(key)) {
       if (build) entries.set(key, withKeys(service, { build }));
       continue;
     }
@@ -55,6 +59,24 @@ export async function withEnvironment(
     entries.set(key, resolved);
   }
   return withKeys(project, { services: { ...services, entries } });
+}
+
+/** A secret or config takes its `environment` from the variables of the file that defines it, which may be included. */
+function withPayloadVariables(project: Tree, { lookup }: Variables): Tree {
+  const bind = (payload: Tree): Tree => {
+    const name = child(payload, "environment");
+    return name?.kind === "scalar" ? withKeys(payload, { environment: { lookup, ...name } }) : payload;
+  };
+  const [secrets, configs] = ["secrets", "configs"]
+    .map((key) => child(project, key))
+    .map((section) => section && mapChildren(section, bind));
+  return withKeys(project, { secrets, configs });
+}
+
+/** The value of the variable that a secret or config names. */
+export function payloadVariable(payload: Tree | undefined, { lookup }: Variables): string | undefined {
+  const name = child(payload, "environment");
+  return name?.kind === "scalar" && name.value ? (name.lookup ?? lookup)(String(name.value)) : undefined;
 }
 
 /**

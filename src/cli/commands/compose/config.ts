@@ -1,5 +1,12 @@
 // `skep compose config` and `version`, which need no daemon.
-import { checkStack, convertStack, outlineOf, printProject, withOnlyServices } from "../../../compose/index.js";
+import {
+  checkStack,
+  convertStack,
+  type LoadOptions,
+  outlineOf,
+  printProject,
+  withOnlyServices,
+} from "../../../compose/index.js";
 import { cliVersion } from "../../version.js";
 import type { ComposeCall, configFlags, versionFlags } from "./flags.js";
 import { closureOf, loadWith } from "./project.js";
@@ -9,10 +16,11 @@ const composeVersion = "2.40.0";
 
 export function config(call: ComposeCall<typeof configFlags>): Promise<void> {
   const { flags, args, io } = call;
-  return loadWith(call, { skipsInterpolation: flags["no-interpolate"], targets: args }, async (whole) => {
-    const keys = closureOf(args, (key) => outlineOf(whole).services.get(key)?.dependencies);
-    const project = args.length > 0 ? withOnlyServices(whole, keys) : whole;
-    const list = (["services", "volumes", "networks", "profiles", "images"] as const).find((name) => flags[name]);
+  const list = (["services", "volumes", "networks", "profiles", "images"] as const).find((name) => flags[name]);
+  const keysIn: LoadOptions["chooseInputs"] = (services) => closureOf(args, (key) => services.get(key)?.dependencies);
+  const chooseInputs = list ? () => [] : args.length > 0 ? keysIn : undefined;
+  return loadWith(call, { skipsInterpolation: flags["no-interpolate"], targets: args, chooseInputs }, async (whole) => {
+    const project = args.length > 0 ? withOnlyServices(whole, keysIn(outlineOf(whole).services)) : whole;
     if (list)
       return io.stdout.write(
         outlineOf(project)

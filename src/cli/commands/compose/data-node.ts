@@ -1,7 +1,13 @@
 // Starts a project on the node that already has its data, as after `down` or with an external volume. The managers learn
 // of a volume only with its service, so the services that start earlier would otherwise create theirs on another node.
 import type { Stack } from "../../../compose/index.js";
-import { type Service, type ServiceSpec, type SwarmVolume, type SwarmVolumeList, modelOf } from "../../../docker/index.js";
+import {
+  modelOf,
+  type Service,
+  type ServiceSpec,
+  type SwarmVolume,
+  type SwarmVolumeList,
+} from "../../../docker/index.js";
 import {
   type ExpectedMember,
   expectedMembersLabel,

@@ -1,7 +1,15 @@
 // `skep compose pull` and `build` choose a new build of an image. `up` and `run` use the chosen build.
 import { isStoredImage, shortestImageName } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
-import { type Service, type ServiceSpec, type StoredImage, stackImageLabel, imageOf, withContainer, withTemplate } from "../../../docker/index.js";
+import {
+  imageOf,
+  type Service,
+  type ServiceSpec,
+  type StoredImage,
+  stackImageLabel,
+  withContainer,
+  withTemplate,
+} from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { CliError } from "../../errors.js";
 import { hasDigest } from "../images/names.js";
@@ -17,7 +25,7 @@ import { keyOf, listMembers, readProject, selectServices, withoutWarnings } from
 import { type ProjectRecord, readRecord, updateRecord } from "./record.js";
 
 export async function pull({ flags, args, client, io }: ComposeCall<typeof pullFlags>): Promise<void> {
-  const project = await readProject({ flags, io: withoutWarnings(io) }, { targets: args });
+  const project = await readProject({ flags, io: withoutWarnings(io) }, { targets: args, chooseInputs: () => [] });
   const { name, services, builds } = selectServices(project, args, flags["include-deps"] === true);
   const sources = new ImageSources(name, flags, { client, io });
   const [members, known] = await Promise.all([listMembers(name, client), readRecord(name, client)]);
@@ -56,7 +64,7 @@ function keepsBuild(spec: ServiceSpec, policy: StackService["pullPolicy"], flag:
 }
 
 export async function build({ flags, args, client, io }: ComposeCall<typeof imageBuildFlags>): Promise<void> {
-  const project = await readProject({ flags, io: withoutWarnings(io) }, { targets: args });
+  const project = await readProject({ flags, io: withoutWarnings(io) }, { targets: args, chooseInputs: () => [] });
   const stack = selectServices(project, args, flags["with-dependencies"] === true);
   const variables = (await environment(flags["build-arg"] ?? [], [], io)).filter((pair) => pair.includes("="));
   const builds = stack.builds.map((each) => ({

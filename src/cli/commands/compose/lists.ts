@@ -1,6 +1,15 @@
 // `skep compose ps` and `ls`
 import { groupBy, truncate } from "../../../base/index.js";
-import { containerNameOf, type Node, type Service, stackImageLabel, stackLabel, stateProgress, type Task, isJob } from "../../../docker/index.js";
+import {
+  containerNameOf,
+  isJob,
+  type Node,
+  type Service,
+  stackImageLabel,
+  stackLabel,
+  stateProgress,
+  type Task,
+} from "../../../docker/index.js";
 import { healthPrefixes } from "../../../model/index.js";
 import { filtersParam } from "../../client.js";
 import { CliError } from "../../errors.js";

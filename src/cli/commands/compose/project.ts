@@ -45,7 +45,7 @@ export function loadWith<T>(
   return withProject({ loadProject, Warnings, ComposeError }, flags["project-name"] || undefined, files, io, use, all);
 }
 
-interface ReadOptions extends Pick<LoadOptions, "targets" | "overrides"> {
+interface ReadOptions extends Pick<LoadOptions, "targets" | "overrides" | "chooseInputs"> {
   readonly defaults?: (project: string) => Promise<Defaults>;
 }
 
@@ -72,9 +72,9 @@ export async function findProject({ flags, io }: Source): Promise<ProjectOutline
   };
   if (flags["project-name"] && !flags.file) return byNameAlone(flags["project-name"]);
   const fallback = flags.file ? undefined : io.env["COMPOSE_PROJECT_NAME"];
-  return loadWith({ flags, io: withoutWarnings(io) }, {}, async (project) => describe(project)).catch(
-    (error: unknown) => (fallback && error instanceof CliError ? byNameAlone(fallback) : Promise.reject(error)),
-  );
+  return loadWith({ flags, io: withoutWarnings(io) }, { chooseInputs: () => [] }, async (project) =>
+    describe(project),
+  ).catch((error: unknown) => (fallback && error instanceof CliError ? byNameAlone(fallback) : Promise.reject(error)));
 }
 
 export const withoutWarnings = (io: Io): Io => ({ ...io, stderr: { ...io.stderr, write: () => {} } });

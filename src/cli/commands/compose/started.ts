@@ -1,5 +1,5 @@
 // When a service counts as started, and when as finished. Pure.
-import { type Convergence, type Service, isJob } from "../../../docker/index.js";
+import { type Convergence, isJob, type Service } from "../../../docker/index.js";
 import { isExitError } from "../../../model/index.js";
 import { isDeployed } from "../../progress/status.js";
 import { keyOf, ownerKeyOf } from "./project.js";

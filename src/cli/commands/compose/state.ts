@@ -1,5 +1,5 @@
 // `skep compose stop`, `kill`, `start` and `restart`
-import { type Service, isJob } from "../../../docker/index.js";
+import { isJob, type Service } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { Deployment } from "../stack/deployment.js";

@@ -1,8 +1,18 @@
 // Makes the same spec from the flags of create as docker's CLI does, with its fields in the same order.
 
 import { definedFields } from "../../../base/index.js";
-import { type ConfigReference, type ContainerSpec, type HostAccess, type NetworkAttachmentConfig, type SecretReference, type ServiceMode, type ServiceSpec, type TaskSpec, isJob } from "../../../docker/index.js";
-import { capabilitiesToCreate } from "../../../docker/index.js";
+import {
+  type ConfigReference,
+  type ContainerSpec,
+  capabilitiesToCreate,
+  type HostAccess,
+  isJob,
+  type NetworkAttachmentConfig,
+  type SecretReference,
+  type ServiceMode,
+  type ServiceSpec,
+  type TaskSpec,
+} from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { list, oneOf, text, uint } from "../../flags/basic.js";
 import {

@@ -1,6 +1,14 @@
 // Makes the request of `service update` from its flags and the current service. `service plan` uses the same request.
 import { definedFields } from "../../../base/index.js";
-import { type ConfigReference, type SecretReference, type Service, type ServiceSpec, type ServiceUpdateResponse, imageOf, isJob } from "../../../docker/index.js";
+import {
+  type ConfigReference,
+  imageOf,
+  isJob,
+  type SecretReference,
+  type Service,
+  type ServiceSpec,
+  type ServiceUpdateResponse,
+} from "../../../docker/index.js";
 import { deepEqual } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";

@@ -3,7 +3,7 @@
 import { isAbsolute } from "node:path";
 import { append, isStoredImage, shortestImageName, storedRepository } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
-import { type ServiceSpec, type StoredImage, imageOf, withContainer, withTemplate } from "../../../docker/index.js";
+import { imageOf, type ServiceSpec, type StoredImage, withContainer, withTemplate } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";

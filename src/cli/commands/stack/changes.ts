@@ -3,7 +3,16 @@
 
 import { escapeControls } from "../../../base/index.js";
 import type { StackService, Takeover } from "../../../compose/index.js";
-import { type Convergence, type Plan, type PlanRequest, type Service, type ServiceSpec, imageOf, isJob, withTemplate } from "../../../docker/index.js";
+import {
+  type Convergence,
+  imageOf,
+  isJob,
+  type Plan,
+  type PlanRequest,
+  type Service,
+  type ServiceSpec,
+  withTemplate,
+} from "../../../docker/index.js";
 import { sidecarLabel } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
@@ -29,7 +38,19 @@ import { checkPreviewNetworks } from "./preview-names.js";
 import { type ResourceChanges, resourceChanges } from "./resources.js";
 import { type Candidate, type ServiceChange } from "./service-change.js";
 import { siteTrial, withoutTrialSites } from "./site-trial.js";
-import { hasClientLabel, keepEquivalentValues, payloadKey, payloadKeysOf, portKey, wholeSpecPrefix, withClearedAddresses, withClientLabel, withForceUpdate, withNetworkNames, withPayloadIds } from "./specs.js";
+import {
+  hasClientLabel,
+  keepEquivalentValues,
+  payloadKey,
+  payloadKeysOf,
+  portKey,
+  wholeSpecPrefix,
+  withClearedAddresses,
+  withClientLabel,
+  withForceUpdate,
+  withNetworkNames,
+  withPayloadIds,
+} from "./specs.js";
 import { type KnownPlans, planTogether, planUnchanged } from "./together.js";
 
 /** With its suffix, the name of a trial has the 63 characters that a name may have. */

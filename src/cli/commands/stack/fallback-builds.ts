@@ -3,7 +3,7 @@
 import { isAbsolute } from "node:path";
 import { isStoredImage, parseImage, shortestImageName } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
-import { type Service, imageOf } from "../../../docker/index.js";
+import { imageOf, type Service } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import type { ReadStack } from "./files.js";
 import { effectivePolicy, taggedImageOf } from "./image-choice.js";

@@ -1,7 +1,7 @@
 // Fits the groups of a Compose file to the swarm as it is.
 
-import { withContainer } from "../../../docker/index.js";
 import type { StackService } from "../../../compose/index.js";
+import { withContainer } from "../../../docker/index.js";
 import { expectedMembersLabel, placementGroup, sidecarLabel, volumesFrom } from "../../../model/index.js";
 import { type CommandContext } from "../../command.js";
 import { knownLabels } from "../service/label-flags.js";

@@ -1,7 +1,7 @@
 // Decides which image each service of a stack gets: the digest that the registry has now, or the service's present image.
 import { isStoredImage, parseImage } from "../../../base/index.js";
 import type { PullPolicy, StackService } from "../../../compose/index.js";
-import { type ServiceSpec, imageOf, isJob, withContainer, withTemplate } from "../../../docker/index.js";
+import { imageOf, isJob, type ServiceSpec, withContainer, withTemplate } from "../../../docker/index.js";
 import { pullLabel, pullPolicyOf } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { hasDigest, taggedImage } from "../images/names.js";

@@ -1,5 +1,5 @@
 // What a deploy says about its images: those that no node can get, that have a new digest, or that it could not check.
-import { type ServiceSpec, stackImageLabel, imageOf, isJob, modelOf } from "../../../docker/index.js";
+import { imageOf, isJob, modelOf, type ServiceSpec, stackImageLabel } from "../../../docker/index.js";
 import { writtenDataOf } from "../../../model/index.js";
 import { hasDigest } from "../images/names.js";
 import { lookupFix, uncheckedText } from "../service/unchecked-image.js";

@@ -1,6 +1,13 @@
 // Fits a spec from a Compose file to the swarm as it is. Pure.
 
-import { type Mount, type PayloadKind, type PortConfig, type ServiceSpec, withContainer, withTemplate } from "../../../docker/index.js";
+import {
+  type Mount,
+  type PayloadKind,
+  type PortConfig,
+  type ServiceSpec,
+  withContainer,
+  withTemplate,
+} from "../../../docker/index.js";
 import { expectedMembersLabel, isPlatform } from "../../../model/index.js";
 
 /** A file describes the whole service. In an older version of the API, an update would keep the settings of swap. */

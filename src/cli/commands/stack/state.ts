@@ -1,5 +1,12 @@
 // `skep stack stop`, `start` and `restart`. They follow `depends_on` as the last release stored it, and need no file.
-import { type Service, type ServiceRelease, type StackHistory, stateProgress, type Task, isJob } from "../../../docker/index.js";
+import {
+  isJob,
+  type Service,
+  type ServiceRelease,
+  type StackHistory,
+  stateProgress,
+  type Task,
+} from "../../../docker/index.js";
 import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";

@@ -1,6 +1,14 @@
 // Has the leader plan all changes of a deploy together, so that each plan counts the room that the others take or free.
 
-import { type Plan, type PlanRequest, type Service, type StackPlan, type StackPlanRequest, toJson, modelOf } from "../../../docker/index.js";
+import {
+  modelOf,
+  type Plan,
+  type PlanRequest,
+  type Service,
+  type StackPlan,
+  type StackPlanRequest,
+  toJson,
+} from "../../../docker/index.js";
 import { declaredRulesOf } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import { DaemonError, hasCode, ignoreCliError } from "../../errors.js";

@@ -1,6 +1,6 @@
 // Plans one service: whether it may run in both swarms, where its slots are, and whether it has finished.
 import { groupBy } from "../../../base/index.js";
-import { type Mount, type Service, type ServiceSpec, type Task, type TaskState, isJob } from "../../../docker/index.js";
+import { isJob, type Mount, type Service, type ServiceSpec, type Task, type TaskState } from "../../../docker/index.js";
 import type { Home, PlannedService, SingleReason } from "../plan.js";
 import type { Choices } from "./choices.js";
 

@@ -3,7 +3,7 @@
 import { relative, resolve } from "node:path";
 import { append, escapeControls, listSome, mapAtMost, storedRepository } from "../../../../base/index.js";
 import type { Stack } from "../../../../compose/index.js";
-import { type Mount, type Service, mountsOf } from "../../../../docker/index.js";
+import { type Mount, mountsOf, type Service } from "../../../../docker/index.js";
 import { isWithin } from "../../../../model/index.js";
 import type { CommandContext } from "../../../command.js";
 import { CliError } from "../../../errors.js";

@@ -3,7 +3,7 @@
 import { posix } from "node:path";
 import { storedRepository } from "../../../../base/index.js";
 import type { Stack, StackService } from "../../../../compose/index.js";
-import { type Mount, type Service, type ServiceSpec, withContainer, mountsOf } from "../../../../docker/index.js";
+import { type Mount, mountsOf, type Service, withContainer } from "../../../../docker/index.js";
 import { boundFolderOf, isFolderPath, isWithin } from "../../../../model/index.js";
 
 /** A path of the project, with all its mounts. */
