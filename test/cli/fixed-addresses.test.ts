@@ -14,12 +14,16 @@ type Addresses = Readonly<Record<string, number>>;
 async function deployed(first: Addresses) {
   const cluster = await SimCluster.start({ hosts: 2 });
   const skep = commandLineOf(cluster);
-  const deploy = (addresses: Addresses, stack = "shop") => {
+  const deploy = (
+    addresses: Addresses,
+    stack = "shop",
+    command = `stack deploy --prune --resolve-image=never ${stack}`,
+  ) => {
     const lines = Object.entries(addresses).map(
       ([key, last]) => `  ${key}: {image: a, networks: {default: {${last ? `ipv4_address: 172.30.1.${last}` : ""}}}}\n`,
     );
     const text = `services:\n${lines.join("")}networks: {default: ${stack === "shop" ? ownNetwork : sharedNetwork}}`;
-    return skep(`stack deploy --prune --resolve-image=never ${stack}`, { files: { "compose.yaml": text } });
+    return skep(command, { files: { "compose.yaml": text } });
   };
   /** The services that `a` reaches at these addresses. */
   const reached = async (...lasts: readonly number[]) => {
@@ -75,7 +79,7 @@ test("a running service keeps its task and its former address, and waits for an 
   expect(cluster.running("shop_a")[0]?.taskId).toBe(task?.taskId);
 });
 
-test("a new service with an impossible address is refused before any change", async () => {
+test("a new service of a Compose project with an impossible address is refused before any change", async () => {
   const { cluster, deploy } = await deployed({ a: 9 });
   for (const [last, reason] of [
     [9, "in use by the service shop_a"],
@@ -83,7 +87,10 @@ test("a new service with an impossible address is refused before any change", as
     [1, "gateway"],
     [255, "not a host address"],
   ] as const)
-    expect(await deploy({ a: 0, b: last }, "other")).toMatchObject({ exit: 1, err: expect.stringContaining(reason) });
+    expect(await deploy({ a: 0, b: last }, "other", "compose -p other up -d")).toMatchObject({
+      exit: 1,
+      err: expect.stringContaining(reason),
+    });
   expect(cluster.store.table("service").size).toBe(1);
 });
 

@@ -8,6 +8,7 @@ import {
   checkNetworkKinds,
   checkSparesNode,
   defaultSubnetSize,
+  defaultsLabel,
   fixedAddressOf,
   ipv4Config,
   isWanted,
@@ -17,6 +18,7 @@ import {
   requestedVxlanId,
   type Subnet,
   stackIn,
+  stackOf,
   stateOf,
   subnet6Of,
   subnets6Overlap,
@@ -244,10 +246,12 @@ export function checkNetworksExist(view: View, spec: ServiceSpec | undefined): v
 }
 
 /**
- * Refuses a fixed address that the service cannot get. A service that is in the network already only gets a warning,
- * unless it changes its fixed address: earlier versions ignored the address, and may have given it away.
+ * Refuses a fixed address that the service cannot get. Two kinds of service only get a warning. One belongs to a stack
+ * with Swarm's defaults, because `docker stack deploy` accepts any address. The other is in the network already and
+ * keeps its fixed address: earlier versions ignored the address, and may have given it away.
  */
 export function checkFixedAddresses(view: View, serviceId: string, spec: ServiceSpec, current?: ServiceSpec): void {
+  if (stackOf(spec) !== undefined && spec.annotations?.labels[defaultsLabel] === undefined) return;
   for (const { network, message, mayPass } of addressConflictsOf(view, serviceId, spec)) {
     const before = current?.task?.networks.find(({ target }) => target === network.id);
     const isKnown = before && [undefined, fixedAddressOf(spec, network.id)].includes(before.ipv4Address);
