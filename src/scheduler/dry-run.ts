@@ -10,6 +10,8 @@ import {
   groupNodeOf,
   isGrouped,
   networkIdsOf,
+  nodeIdsOfMembers,
+  requiredMembersOf,
   revisionId,
   specOf,
   taskSpecOf,
@@ -73,7 +75,8 @@ export function withGroup(
   const service = view.table("service").get(serviceId);
   const spec = service && specOf(view, service);
   if (spec === undefined || isGlobal(spec) || !isGrouped(view, spec)) return request;
-  const members = groupMembersOf(view, serviceId);
+  const all = groupMembersOf(view, serviceId);
+  const members = (nodeIdsOfMembers(view, all).length > 1 && requiredMembersOf(view, all, serviceId)) || all;
   const whole = groupNeedsOf(view, members, { serviceId, slot }, census);
   const node = groupNodeOf(view, members, slot);
   const nodeId = view.table("task").get(ownerTaskId ?? "")?.nodeId ?? (node?.data && node.nodeId);

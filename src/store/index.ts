@@ -53,6 +53,7 @@ export {
 } from "./format.js";
 export * from "./groups/members.js";
 export * from "./groups/node.js";
+export * from "./groups/required.js";
 export { findImage, imageIdOf, imageIdsOf, revisionsByImage, syncsOneFile } from "./images.js";
 export {
   autoscaledReplicasAfterRollback,

@@ -18,7 +18,16 @@ import {
   sidecarLabel,
 } from "../../model/index.js";
 import { groupNameOf, placementRequest, replacingOn, ruleName } from "../../scheduler/index.js";
-import { groupMembersOf, isGrouped, nameKey, nodeNameById, slotKeyOf, specOf, type View } from "../../store/index.js";
+import {
+  groupMembersOf,
+  isGrouped,
+  nameKey,
+  nodeNameById,
+  requiredMembersOf,
+  slotKeyOf,
+  specOf,
+  type View,
+} from "../../store/index.js";
 import { blockerOf, steadyMsOf } from "../rebalancer/index.js";
 import { slotName } from "./names.js";
 
@@ -66,7 +75,8 @@ const namedMax = 5;
 /** A member stays behind if its own data is elsewhere, or if the group's node refuses it. */
 export function splitGroupNote(view: View, service: Service): Note | undefined {
   if (groupKeyOf(specOf(view, service)) === "") return undefined;
-  const members = groupMembersOf(view, service.id);
+  const all = groupMembersOf(view, service.id);
+  const members = requiredMembersOf(view, all, service.id) ?? all;
   const tasks = members.flatMap((each) => [...view.table("task").by("service", each.service.id)].filter(isLive));
   const nodes = [...new Set(tasks.map(({ nodeId }) => nodeNameById(view, nodeId)))].sort();
   if (nodes.length < 2 || !tasks.every(isServing)) return undefined;

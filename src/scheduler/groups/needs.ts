@@ -31,6 +31,7 @@ export function groupNeedsOf(
   members: readonly GroupMember[],
   { serviceId, slot }: Subject,
   census: Census,
+  countsExpected = true,
 ): GroupNeeds {
   const self = members.find(({ service }) => service.id === serviceId);
   const ids = new Set(members.map(({ service }) => service.id));
@@ -59,7 +60,7 @@ export function groupNeedsOf(
   );
   return {
     name: groupNameOf(members),
-    others: [...others.map(requestOf), ...(self ? expected(view, self, members) : [])],
+    others: [...others.map(requestOf), ...(self && countsExpected ? expected(view, self, members) : [])],
   };
 }
 

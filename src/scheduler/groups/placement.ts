@@ -25,11 +25,14 @@ import {
   type GroupNode,
   groupMembersOf,
   groupNodeOf,
+  hasStartingSource,
   homedVolumesOf,
   isGrouped,
   memberTasksOf,
+  nodeIdsOfMembers,
   nodeNameById,
   ownersOf,
+  requiredMembersOf,
   servingTaskBeside,
   switchingVolumeOf,
   taskSpecOf,
@@ -70,18 +73,19 @@ class GroupDecision {
   readonly #node: GroupNode | undefined;
   readonly #watched = new Set([anyNode]);
 
-  constructor(user: DataUser, context: PlacementContext) {
+  /** `only`: the members that count, if not all do. */
+  constructor(user: DataUser, context: PlacementContext, only?: readonly GroupMember[]) {
     const { view, nodes } = context;
     this.#user = user;
     this.#context = context;
-    this.#members = groupMembersOf(view, user.serviceId);
-    this.#needs = groupNeedsOf(view, this.#members, user, nodes.census);
+    this.#members = only ?? groupMembersOf(view, user.serviceId);
+    this.#needs = groupNeedsOf(view, this.#members, user, nodes.census, only === undefined);
     this.#node = groupNodeOf(view, this.#members, user.slot);
   }
 
   choose(isSidecar: boolean): DataPlacement {
     const owner = isSidecar ? this.#ownerTask() : undefined;
-    const placement = this.#awaitMove() ?? (isSidecar ? this.#besideOwner(owner) : this.#withGroup());
+    const placement = this.#awaitMove() ?? (isSidecar ? this.#besideOwner(owner) : this.#withGroupOrApart());
     const followsTasks = this.#hasLabel || isJob(this.#user.spec);
     const members = this.#members.flatMap(({ service: { id } }) => (followsTasks ? [id, tasksKey(id)] : id));
     const group = { ownerTaskId: owner?.id, nodeId: this.#node?.nodeId };
@@ -131,6 +135,23 @@ class GroupDecision {
     const id = ownersOf(view, this.#user.spec)[0]?.id ?? "";
     const lacksSidecar = (info: NodeInfo) => info.isReady && info.countOf(id) > info.countOf(this.#user.serviceId);
     return [...(nodes.holders(id) ?? [])].find(lacksSidecar)?.id;
+  }
+
+  /** If no node can hold the whole group, a task goes without the members that it does not need. */
+  #withGroupOrApart(): DataPlacement {
+    const { view, task } = this.#context;
+    const together = this.#withGroup();
+    const isRefused = together.kind === "wait" && together.wait.cause === "group";
+    if (!isRefused && nodeIdsOfMembers(view, this.#members).length <= 1) return together;
+    const required = requiredMembersOf(view, this.#members, this.#user.serviceId);
+    const dataNode = this.#node?.data && { nodeId: this.#node.nodeId };
+    if (required === undefined || this.#search({ ...dataNode, ignoresOwn: true }).kind === "node") return together;
+    if (task && hasStartingSource(view, required)) return this.#wait("waiting for the services in its volumes_from");
+    if (!isRefused) return together;
+    const apart = new GroupDecision(this.#user, this.#context, required);
+    const placement = apart.#withGroup();
+    for (const id of apart.#watched) this.#watched.add(id);
+    return placement;
   }
 
   #withGroup(): DataPlacement {

@@ -7,6 +7,8 @@ import {
   expectedMembersLabel,
   groupKeyOf,
   isJob,
+  isLive,
+  isOnNode,
   isReady,
   isRunning,
   isWanted,
@@ -56,6 +58,12 @@ export function memberTasksOf(view: View, { service, spec, isInPod }: GroupMembe
   return [
     ...(hasSameSlots ? tasks.by("slot", slotKeyOf({ serviceId, slot, nodeId: "" })) : tasks.by("service", serviceId)),
   ];
+}
+
+/** The nodes on which the members have live tasks. */
+export function nodeIdsOfMembers(view: View, members: readonly GroupMember[]): readonly string[] {
+  const tasks = members.flatMap(({ service }) => [...view.table("task").by("service", service.id)]);
+  return [...new Set(tasks.filter((task) => isLive(task) && isOnNode(task)).map(({ nodeId }) => nodeId))];
 }
 
 /** The service with this name, if it is in the same stack as the spec. No label reaches into another stack. */

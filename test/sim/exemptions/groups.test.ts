@@ -35,6 +35,14 @@ async function placesApart(w: Fixture) {
   return splitPlacements(await w.task("web1", { nodeId: "n2", ...state("ASSIGNED") }), w.store);
 }
 
+async function placesUserApart(w: Fixture, group: string, own: { volume?: string } = {}) {
+  const inStack = { "skep.group": group, "com.docker.stack.namespace": "s" };
+  await w.service("db", { labels: inStack, volume: "data" });
+  await w.service("web", { labels: inStack, containerLabels: { "skep.volumes-from": "db" }, ...own });
+  await w.volume();
+  return placesApart(w);
+}
+
 edges("a short outage restarts nothing", {
   "a sidecar stops with its owner, but not with the owner of another slot": [
     /no replacement runs/,
@@ -109,6 +117,14 @@ edges("a group stays together", {
       await w.node(bug ? "n3" : "n1", down);
       return placesApart(w);
     },
+  ],
+  "a member that only has volumes_from may leave another's data, but not in a user's own group": [
+    apart,
+    (w, bug) => placesUserApart(w, bug ? "g" : "s_db"),
+  ],
+  "a member that only has volumes_from may leave another's data, but not data that it mounts": [
+    apart,
+    (w, bug) => placesUserApart(w, "s_db", bug ? { volume: "data" } : {}),
   ],
   "a run may be placed elsewhere, but not its service": [
     apart,

@@ -10,6 +10,7 @@ import {
   isLive,
   isOnNode,
   isResponsive,
+  isRunning,
   sidecarLabel,
   singleWriterDataOf,
   stateOf,
@@ -26,6 +27,7 @@ import {
   isSingleWriterSlot,
   memberTasksOf,
   ownersOf,
+  requiredMembersOf,
   sidecarTasksOf,
   slotKeyOf,
   specOf,
@@ -116,6 +118,7 @@ export class GroupFacts {
     if (node === undefined || node.id === task.nodeId || !isResponsive(node)) return false;
     // A task with data is where the rules for its data have put it.
     if (boundVolumesOf(view, task).length > 0 || heldFolderOf(view, task)) return false;
+    if (this.#mayTakeRoomOfOthers(task)) return false;
     const there = this.#tasksOn(node.id, task.slot);
     if (!target?.data && !there.some((each) => stateOf(each) >= TaskState.READY)) return false;
     if (there.some(({ serviceId }) => serviceId === task.serviceId)) return true;
@@ -125,6 +128,14 @@ export class GroupFacts {
     const request = placementRequest(view, task.serviceId, this.#spec, task.networkIds);
     const from = view.table("node").get(task.nodeId);
     return firstFilterFailure(replacingOn(request, from ? [from] : []), nodeInfoOf(view, node)) === undefined;
+  }
+
+  /** Whether a member that this service can do without is between two tasks. Its node only seems to have room then. */
+  #mayTakeRoomOfOthers({ slot }: Task): boolean {
+    const required = requiredMembersOf(this.#view, this.#members, this.#service.id) ?? this.#members;
+    return this.#members
+      .filter((member) => !required.includes(member))
+      .some((member) => memberTasksOf(this.#view, member, slot).some((each) => isLive(each) && !isRunning(each)));
   }
 
   #tasksOn(nodeId: string, slot: number): readonly Task[] {

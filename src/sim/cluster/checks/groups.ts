@@ -16,6 +16,7 @@ export function splitPlacements(changes: readonly RowChange[], view: View): read
       return isBesideOwner(row, view) ? [] : `sidecar ${row.id} was given a node without its owner`;
     if (view.table("service").get(row.serviceId)?.oneOffOf) return [];
     const homes = groupVolumes(row, view)
+      .filter((volume) => !mayLeave(row, volume, view))
       .map(({ home }) => view.table("node").get(home))
       .flatMap((node) => (node?.status?.state === NodeState.READY ? node.id : []));
     return homes.length === 0 || homes.includes(row.nodeId)
@@ -82,6 +83,17 @@ export function hasRefusedSidecar(task: Task, view: View): boolean {
     [...view.table("task").by("service", id)].some(
       (each) => each.ownerTaskId && each.slot === task.slot && each.status?.state === TaskState.PENDING,
     ),
+  );
+}
+
+/** In a group that a deploy has made for a `volumes_from`, a member needs only the volumes that it mounts. */
+function mayLeave(task: Task, { id }: Volume, view: View): boolean {
+  const { annotations, task: template } = taskSpecOf(view, task);
+  const { "skep.group": group, "com.docker.stack.namespace": stack } = annotations?.labels ?? {};
+  return (
+    group?.startsWith(`${stack}_`) === true &&
+    membersOf(task, view).some((member) => specOf(view, member).task?.container?.labels["skep.volumes-from"]) &&
+    !template?.container?.mounts.some(({ source }) => source === id)
   );
 }
 

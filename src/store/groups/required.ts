@@ -1,0 +1,75 @@
+// A deploy ties a service to the sources of its `volumes_from`, because it cannot know whether their images have a
+// VOLUME. The tasks of the sources show whether the tie is needed.
+
+import type { Service } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import {
+  dataUsesOf,
+  expectedMembersOf,
+  isLive,
+  isReady,
+  placementGroup,
+  sidecarLabel,
+  stackOf,
+  unnamedPathsOf,
+  volumesFrom,
+  writtenDataOf,
+} from "../../model/index.js";
+import { specOf } from "../joins.js";
+import type { View } from "../view.js";
+import { type GroupMember, stackServiceNamed } from "./members.js";
+
+/** Whether the service's containers have anonymous volumes, as far as its spec and its tasks show. */
+export function hasAnonymousVolumes(view: View, service: Service): boolean {
+  if (unnamedPathsOf(specOf(view, service).task?.container?.mounts ?? [], []).length > 0) return true;
+  return [...view.table("task").by("service", service.id)].some(({ status }) => status?.container?.anonymousVolumes);
+}
+
+/**
+ * The members without which this service cannot work, including itself. They share a namespace, anonymous volumes or
+ * written data with it, directly or through each other. Undefined: it needs the whole group.
+ */
+export function requiredMembersOf(
+  view: View,
+  members: readonly GroupMember[],
+  serviceId: string,
+): readonly GroupMember[] | undefined {
+  const self = members.find(({ service }) => service.id === serviceId);
+  if (self === undefined || !members.every(({ spec }) => hasImpliedGroup(spec))) return undefined;
+  const missing = expectedMembersOf(self.spec).filter(({ name }) => !members.some((m) => m.service.name === name));
+  if (!members.some(({ spec }) => volumesFrom.of(spec)) && !missing.some(({ isSidecar }) => isSidecar))
+    return undefined;
+  const needs = (a: GroupMember, b: GroupMember): boolean =>
+    sidecarLabel.of(a.spec)?.owner === b.service.name ||
+    (!!volumesFrom.of(a.spec)?.some(({ service }) => service === b.service.name) &&
+      hasAnonymousVolumes(view, b.service)) ||
+    writtenLocalDataOf(a.spec).some((id) => dataUsesOf(b.spec).some((use) => use.id === id));
+  const required = new Set([self]);
+  for (const each of required)
+    for (const other of members)
+      if (!required.has(other) && (needs(each, other) || needs(other, each))) required.add(other);
+  // The mounts of a member that the deploy has yet to create are not known.
+  const mayShare = (each: GroupMember): boolean =>
+    writtenLocalDataOf(each.spec).length > 0 || hasAnonymousVolumes(view, each.service);
+  const needsAll = missing.length > 0 ? [...required].some(mayShare) : required.size === members.length;
+  return needsAll ? undefined : members.filter((each) => required.has(each));
+}
+
+/** Whether a source of these members has a task that may yet turn out to have anonymous volumes. */
+export function hasStartingSource(view: View, members: readonly GroupMember[]): boolean {
+  return members
+    .flatMap(
+      ({ spec }) => volumesFrom.of(spec)?.flatMap(({ service }) => stackServiceNamed(view, spec, service) ?? []) ?? [],
+    )
+    .filter(({ id }) => !members.some(({ service }) => service.id === id))
+    .some(({ id }) => [...view.table("task").by("service", id)].some((task) => isLive(task) && !isReady(task)));
+}
+
+/** A deploy names the group that it makes after a service of the stack. A user's own group is never divided. */
+function hasImpliedGroup(spec: ServiceSpec): boolean {
+  return placementGroup.of(spec)?.startsWith(`${stackOf(spec)}_`) ?? true;
+}
+
+function writtenLocalDataOf(spec: ServiceSpec): readonly string[] {
+  return writtenDataOf(spec).flatMap(({ id, place }) => (place === "local" ? id : []));
+}
