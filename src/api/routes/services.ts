@@ -24,6 +24,7 @@ import {
   stayWarning,
   type UpdateOptions,
   unnamedLosses,
+  unpairedWarning,
   type View,
   withKeptVolumes,
 } from "../../manager/control/index.js";
@@ -202,6 +203,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     ...found,
     ...(updated ? unnamedLosses(control.view, stored, specOf(control.view, updated)).map(findingText) : []),
     ignored ?? scheduleNotice(updated),
+    updated && unpairedWarning(stored, specOf(control.view, updated)),
     staged,
     stays ? stayWarning(service) : undefined,
     lockedStackWarning(control.view, stackOf(stored), query.get("lock")),

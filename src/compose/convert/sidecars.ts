@@ -1,6 +1,13 @@
 // Turns services that share another's namespaces or anonymous volumes into its sidecars and followers.
 import { isJob, type Labels, type ServiceSpec, withContainer, withTemplate } from "../../docker/index.js";
-import { clientAddressLabel, deepEqual, httpRoutes, sidecarLabel, volumesFrom } from "../../model/index.js";
+import {
+  clientAddressLabel,
+  deepEqual,
+  httpRoutes,
+  isOwnerLabel,
+  sidecarLabel,
+  volumesFrom,
+} from "../../model/index.js";
 import { areKeptApart, hasOneTask } from "./groups.js";
 import { volumeSourceOf } from "./mounts.js";
 import type { Scope } from "./scope.js";
@@ -82,6 +89,7 @@ class Sidecars {
     if (areKeptApart([spec, source.spec])) return false;
     if (hasOneTask(spec) && hasOneTask(source.spec)) return true;
     if (owner !== undefined || isJob(spec) || !deepEqual(spec.Mode, source.spec.Mode)) return false;
+    if (Object.keys(spec.Labels ?? {}).some(isOwnerLabel)) return false;
     this.#follow(key, source.name, source.spec);
     return true;
   }

@@ -77,6 +77,7 @@ export { ProtectionFiller } from "./sites/protection-filler.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
 export { hasOlderManagers, requireStorableCluster, requireStorableSpec } from "./storable.js";
+export { unpairedWarning } from "./unpairing.js";
 export type { UpdateOptions } from "./update.js";
 export { planConversion } from "./volumes/conversion.js";
 export { NodeFacts } from "./volumes/facts.js";

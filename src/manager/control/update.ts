@@ -42,6 +42,7 @@ import { staysOnRollback } from "./releases/unsent.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { recordRoutes } from "./sites/protection.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
+import { withPairing } from "./unpairing.js";
 import { checkVersion } from "./version.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
 import { keepUnnamedVolumes } from "./volumes/unnamed.js";
@@ -83,13 +84,9 @@ export function updateService(
   checkImmutableFields(current, requested);
   checkVersion(service, version);
   if (options.rollback) return rollBack(tx, withOverlap(tx, service, options.data), wallTime(options.nowMs));
-  const { spec: asked, scaledFrom } = withManualScale(
-    tx,
-    service,
-    current,
-    requested,
-    options.hasFileReplicas === true,
-  );
+  const isDeploy = options.hasFileReplicas === true;
+  const { spec: scaled, scaledFrom } = withManualScale(tx, service, current, requested, isDeploy);
+  const asked = withPairing(tx, scaled, current, isDeploy);
   checkServiceLimits(asked, current);
   deployerOf(tx)?.requireAsked(asked, current);
   checkPreviewSpec(tx, asked);

@@ -31,7 +31,7 @@ export interface Sidecar {
 }
 
 /** These belong on the owner, which decides how many tasks run and has the addresses. */
-const ownerLabel = /^skep\.(autoscale|canary)(\.|$)/;
+export const isOwnerLabel = (name: string): boolean => /^skep\.(autoscale|canary)(\.|$)/.test(name);
 
 export const sidecarLabel = defineLabel<Sidecar>({
   name: "skep.sidecar",
@@ -53,7 +53,7 @@ export const sidecarLabel = defineLabel<Sidecar>({
   check({ owner, options }, { annotations, endpoint }) {
     const labels = Object.keys(annotations?.labels ?? {});
     const sharesNetwork = options.includes("network");
-    const misplaced = labels.find((name) => ownerLabel.test(name) || (sharesNetwork && name === "skep.http"));
+    const misplaced = labels.find((name) => isOwnerLabel(name) || (sharesNetwork && name === "skep.http"));
     if (misplaced) return `conflicts with the label ${misplaced}: set that label on ${owner}`;
     return sharesNetwork && endpoint?.ports.length
       ? `conflicts with published ports: publish them on ${owner}`
@@ -102,3 +102,6 @@ export function sharingLabelsIn(labels: Readonly<Record<string, string>> = {}): 
 
 /** A deploy creates services in their start order. This label lets the first one choose a node that suits the rest. */
 export const expectedMembersLabel = "skep.stack.members";
+
+/** Marks a service with `volumes_from` that a user has scaled apart from its source. */
+export const unpairedLabel = "skep.stack.unpaired";

@@ -64,5 +64,6 @@ export const internalLabels: readonly string[] = [
   "skep.stack.container-name",
   "skep.stack.record",
   "skep.stack.members",
+  "skep.stack.unpaired",
   "skep.sim",
 ];

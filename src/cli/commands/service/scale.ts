@@ -1,11 +1,12 @@
 // `skep service scale web=3 api=2`: changes all services first, then waits for one after the other.
+import { getOrInsert } from "../../../base/index.js";
 import type { Service, ServiceMode, ServiceUpdateResponse } from "../../../docker/index.js";
+import { sidecarLabel } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { parseUint } from "../../flags/basic.js";
 import { detach } from "../../flags/shared.js";
-import type { Io } from "../../io.js";
 import { waitOnService } from "../../progress/wait.js";
 
 interface Target {
@@ -25,9 +26,13 @@ export const scale = verb({
     const targets = args.map((arg) => parseTarget(arg, help.usage));
     const failures: string[] = [];
     const scaled: { id: string; name: string }[] = [];
+    const scaler = new Scaler(targets, client);
     for (const target of targets) {
       try {
-        scaled.push({ id: await scaleOne(target, client, io), name: target.name });
+        const { id, replicas, warnings, isApplied } = await scaler.scale(target);
+        for (const warning of warnings) io.stderr.write(`${warning}\n`);
+        if (isApplied) io.stdout.write(`${target.name} scaled to ${replicas}\n`);
+        scaled.push({ id, name: target.name });
       } catch (error) {
         if (!(error instanceof CliError)) throw error;
         failures.push(`${target.name}: ${error.message}`);
@@ -55,15 +60,61 @@ function parseTarget(arg: string, usage: string): Target {
   );
 }
 
-async function scaleOne({ name, count }: Target, client: Client, io: Io): Promise<string> {
-  const replicas = parseReplicas(count);
-  const service = await client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } });
-  const body = { ...service.Spec, Mode: scaledMode(service.Spec.Mode, replicas) };
-  const query = { version: service.Version.Index };
-  const answer = await client.post<ServiceUpdateResponse>(`/services/${service.ID}/update`, { query, body });
-  for (const warning of answer.Warnings ?? []) io.stderr.write(`${warning}\n`);
-  io.stdout.write(`${name} scaled to ${replicas}\n`);
-  return service.ID;
+interface Outcome {
+  readonly id: string;
+  readonly replicas: number;
+  readonly warnings: readonly string[];
+  /** False: the autoscaler or a sidecar's owner sets the number, and a warning says so. */
+  readonly isApplied: boolean;
+}
+
+/** Scales each target once, and an owner before its sidecar, so that the two stay paired. */
+class Scaler {
+  readonly #targets: readonly Target[];
+  readonly #client: Client;
+  readonly #outcomes = new Map<Target, Promise<Outcome>>();
+
+  constructor(targets: readonly Target[], client: Client) {
+    this.#targets = targets;
+    this.#client = client;
+  }
+
+  scale(target: Target): Promise<Outcome> {
+    return getOrInsert(this.#outcomes, target, () => this.#update(target));
+  }
+
+  async #update({ name, count }: Target): Promise<Outcome> {
+    const replicas = parseReplicas(count);
+    let service = await this.#read(name);
+    const owner = this.#targets.find((each) => each.name === ownerOf(service) && !this.#outcomes.has(each));
+    if (owner) {
+      // The owner's own turn reports its failure.
+      await Promise.allSettled([this.scale(owner)]);
+      service = await this.#read(name);
+    }
+    const body = { ...service.Spec, Mode: scaledMode(service.Spec.Mode, replicas) };
+    const query = { version: service.Version.Index };
+    const answer = await this.#client.post<ServiceUpdateResponse>(`/services/${service.ID}/update`, { query, body });
+    const warnings = answer.Warnings ?? [];
+    const isApplied = warnings.length === 0 || ((await this.#replicasOf(service.ID)) ?? replicas) === replicas;
+    return { id: service.ID, replicas, warnings, isApplied };
+  }
+
+  /** A sidecar takes over its owner's number only after a moment. */
+  async #replicasOf(id: string): Promise<number | null | undefined> {
+    const service = await this.#read(id);
+    const owner = service.Spec.Mode.Replicated && ownerOf(service);
+    const ownersCount = owner ? await this.#replicasOf(owner).catch(() => undefined) : undefined;
+    return ownersCount ?? service.Spec.Mode.Replicated?.Replicas;
+  }
+
+  #read(name: string): Promise<Service> {
+    return this.#client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } });
+  }
+}
+
+function ownerOf({ Spec }: Service): string | undefined {
+  return sidecarLabel.parse(Spec.TaskTemplate.ContainerSpec?.Labels?.[sidecarLabel.name] ?? "")?.owner;
 }
 
 export function parseReplicas(count: string): number {

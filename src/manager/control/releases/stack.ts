@@ -6,6 +6,7 @@ import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { isJob, isStopped, scheduleSettingsOf, stackOf } from "../../../model/index.js";
 import { releasesOf, revisionOf, type View } from "../../../store/index.js";
 import { specChanges } from "../spec-changes.js";
+import { isPaired, isUnpaired, unpaired } from "../unpairing.js";
 import { restoredSpec } from "./specs.js";
 
 export interface Difference {
@@ -63,7 +64,7 @@ export class Stack {
   /** Whether the services have the release's specs. Services that run once do not count, as no rollback changes them. */
   matches(release: Release): boolean {
     return [...this.services.values(), ...release.services].every(
-      (each) => this.runsOnce(each) || isMinor(this.changesSince(release, each.name)),
+      (each) => this.runsOnce(each) || isMinor(this.#manualChangesSince(release, each.name)),
     );
   }
 
@@ -73,6 +74,15 @@ export class Stack {
     const service = this.services.get(name);
     if (before && service) return this.changesBetween(before, this.specOf(service));
     return before ? ["removed"] : service ? ["added"] : [];
+  }
+
+  /** A scale that has parted a service from the source of its `volumes_from` has changed only the replicas. */
+  #manualChangesSince(release: Release | undefined, name: string): readonly string[] {
+    const before = this.specIn(release, name);
+    const service = this.services.get(name);
+    return before && service && isPaired(before) && isUnpaired(this.specOf(service))
+      ? this.changesBetween(unpaired(before), this.specOf(service))
+      : this.changesSince(release, name);
   }
 
   /** New content of an external secret or config is no difference, because no rollback undoes it. */
@@ -95,7 +105,7 @@ export class Stack {
     const names = new Set([...this.services.keys(), ...(this.releases[0]?.services.map(({ name }) => name) ?? [])]);
     return [...names].flatMap((name) => {
       const [changes = []] = this.recent
-        .map((each) => this.changesSince(each, name))
+        .map((each) => this.#manualChangesSince(each, name))
         .sort((a, b) => a.length - b.length);
       return changes.length > 0 ? { name, changes } : [];
     });
