@@ -3,7 +3,6 @@
 
 import { singleChunk } from "../base/index.js";
 import type { Client, Query } from "./client.js";
-import { DaemonError } from "./errors.js";
 import type { Io } from "./io.js";
 
 const pieceBytes = 1024 * 1024;
@@ -24,7 +23,6 @@ export class Uploader {
   readonly #client: Client;
   readonly #io: Pick<Io, "monotonic">;
   #travelling = 0;
-  #takesEarly = true;
 
   constructor(client: Client, io: Pick<Io, "monotonic">) {
     this.#client = client;
@@ -38,7 +36,7 @@ export class Uploader {
     let offset = 0;
     let isQuick = false;
     const mayOverlap = (): boolean =>
-      isQuick && this.#takesEarly && Math.max(this.#travelling, sending.length) < travellingMax;
+      isQuick && Math.max(this.#travelling, sending.length) < travellingMax;
     for await (const piece of toPieces(chunks)) {
       while (sending.length > 0 && !mayOverlap()) await sending.shift();
       const startMs = this.#io.monotonic();
@@ -67,16 +65,9 @@ export class Uploader {
       });
       return Offset >= offset + piece.length;
     };
-    if (previous && (await offer(true).catch((error: unknown) => this.#noteRefusal(error)))) return;
+    if (previous && (await offer(true))) return;
     await previous;
     while (!(await offer())) continue;
-  }
-
-  /** A leader of 0.5 refuses a piece that has overtaken another. @compat 0.5 */
-  #noteRefusal(error: unknown): false {
-    if (!(error instanceof DaemonError) || error.status !== 400) throw error;
-    this.#takesEarly = false;
-    return false;
   }
 }
 

@@ -13,7 +13,7 @@ import {
 import { type ProbeRequest } from "./probe/probe.js";
 
 /** Opens the stream of a command to the leader. The stream ends when `reports` throws. */
-export type AttachExec = (reports: AsyncIterable<ExecReport>, isFramed: boolean) => AsyncIterable<ExecOrder>;
+export type AttachExec = (reports: AsyncIterable<ExecReport>) => AsyncIterable<ExecOrder>;
 
 /** The containers of `service run` that wait for their clients, by id. The function starts the container. */
 export type AwaitingClient = Map<string, () => Promise<void>>;
@@ -42,9 +42,9 @@ export class ExecRun {
   /** The newest size that the engine does not have yet. */
   #size: TerminalSize | undefined;
 
-  constructor({ execId, windowBytes }: ExecOffer, modules: ExecModules) {
+  constructor({ execId, windowBytes = execWindowBytes }: ExecOffer, modules: ExecModules) {
     this.#id = execId;
-    this.#windows = execWindowsOf(windowBytes && Math.min(windowBytes, execWindowBytes));
+    this.#windows = execWindowsOf(Math.min(windowBytes, execWindowBytes));
     this.#modules = modules;
   }
 
@@ -55,10 +55,10 @@ export class ExecRun {
       this.#done.abort();
     };
     signal.addEventListener("abort", stop, { once: true, signal: this.#done.signal });
-    const { hasBytes } = this.#windows;
-    this.#reports.push({ report: { $case: "execId", value: this.#id }, hasWindow: hasBytes });
+    // @compat 0.7: without `hasWindow`, its leader expects a confirmation of each piece.
+    this.#reports.push({ report: { $case: "execId", value: this.#id }, hasWindow: true });
     try {
-      for await (const { order } of attach(hasBytes ? joinOutput(this.#reports) : this.#reports, hasBytes))
+      for await (const { order } of attach(joinOutput(this.#reports)))
         if (order) await this.#handleOrder(order);
     } catch (error) {
       this.#modules.log.info("exec interrupted", { exec: this.#id, reason: messageOf(error) });
@@ -78,9 +78,8 @@ export class ExecRun {
         return this.#process?.endInput();
       case "resize":
         return void this.#resize(order.value);
-      case "outputTaken":
       case "outputBytesTaken":
-        this.#windows.output.release(Number(order.value));
+        this.#windows.output.release(order.value);
         return this.#outputAcked.notify();
       default:
         return order satisfies never;
@@ -90,7 +89,7 @@ export class ExecRun {
   #confirm(input: Uint8Array): void {
     const value = this.#windows.input.read(input.length);
     if (value > 0)
-      this.#report(this.#windows.hasBytes ? { $case: "inputBytesTaken", value } : { $case: "inputTaken", value: true });
+      this.#report({ $case: "inputBytesTaken", value });
   }
 
   async #start(command: ExecCommand): Promise<void> {

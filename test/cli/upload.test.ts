@@ -15,12 +15,11 @@ const whole = (chunks: AsyncIterable<Uint8Array>) => readAll(chunks, 2 * content
 interface Link {
   /** The time that the request with this number takes. */
   readonly delayMs: (count: number) => number;
-  readonly knowsEarly?: boolean;
   readonly readerPauseMs?: number;
   readonly files?: number;
 }
 
-async function upload({ delayMs, knowsEarly = true, readerPauseMs = 0, files = 1 }: Link) {
+async function upload({ delayMs, readerPauseMs = 0, files = 1 }: Link) {
   const clock = new VirtualClock();
   const uploads = Array.from({ length: files }, () => new Upload(clock));
   const seen = { requests: 0, refusals: 0, open: 0, openMax: 0 };
@@ -29,7 +28,7 @@ async function upload({ delayMs, knowsEarly = true, readerPauseMs = 0, files = 1
     const bytes = await whole(body ?? singleChunk(Buffer.alloc(0)));
     try {
       await sleep(clock, delayMs(seen.requests++), never);
-      const piece = { offset: Number(query["offset"]), bytes, mayBeEarly: knowsEarly && query["early"] === true };
+      const piece = { offset: Number(query["offset"]), bytes, mayBeEarly: query["early"] === true };
       return { Offset: await uploads[Number(path)]?.write(piece, never) };
     } catch (error) {
       seen.refusals += 1;
@@ -68,7 +67,3 @@ test("a reader that pauses for longer than a request waits gets all bytes in ord
   expect((await upload({ delayMs: overtaking, readerPauseMs: 35_000 })).requests).toBeGreaterThan(13);
 });
 
-test("a leader of 0.5 gets the pieces in order after its first refusals", async () => {
-  const { refusals } = await upload({ delayMs: overtaking, knowsEarly: false });
-  expect([refusals > 0, refusals <= 3]).toEqual([true, true]);
-});

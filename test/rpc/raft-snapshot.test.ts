@@ -65,13 +65,10 @@ const turns = async (count: number): Promise<void> => {
   for (let turn = 0; turn < count; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 };
 
-describe.each([
-  ["a snapshot", false],
-  ["a snapshot for a member of 0.5", true],
-])("%s", (_title, isOld) => {
+describe("a snapshot", () => {
   /** A sender, a receiver that passes snapshots to `take`, and a proxy between them. */
   async function aPair(take: RaftCalls["receiveSnapshot"]): Promise<readonly [LinkEnd, LinkEnd, TcpProxy]> {
-    const to = await linkEnd({ raftId: 2, credentials: other, calls: { receiveSnapshot: take }, isOld });
+    const to = await linkEnd({ raftId: 2, credentials: other, calls: { receiveSnapshot: take } });
     const from = await linkEnd({ raftId: 1, credentials: swarm.manager });
     const proxy = await tcpProxy(to.server.port);
     from.addrs.set(2, proxy.addr);

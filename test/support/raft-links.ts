@@ -59,8 +59,7 @@ export async function linkEnd({ raftId, credentials, calls, peers, log, isOld }:
   };
   const modules = { clock: systemClock, log: { ...(log ?? silentLog), debug } };
   const binding = raftBinding(all, modules);
-  const framed = binding.framed.filter(({ protocol }) => !isOld || protocol !== snapshotProtocol);
-  const server = await testServer({ identity: sourceOf(credentials), bindings: [{ ...binding, framed }] });
+  const server = await testServer({ identity: sourceOf(credentials), bindings: [binding] });
   const end = { raftId, server, received, broken, unreachable, standing, removedBy, addrs, owners, credentials };
   const links = new RaftLinks(
     { raftId },

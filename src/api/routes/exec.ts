@@ -2,7 +2,7 @@
 // so every manager can forward them.
 
 import { frameOf, messageOf } from "../../base/index.js";
-import { findService, hasOlderManagers } from "../../manager/control/index.js";
+import { findService } from "../../manager/control/index.js";
 import { type ExecHandle, type ExecOutput, type ExecRequest, permissionDenied } from "../../model/index.js";
 import { ownExecOnly, runsCommand } from "../access/deployer-rules.js";
 import type { Call, LeaderCall } from "../call.js";
@@ -52,8 +52,8 @@ function create(call: LeaderCall): ApiResponse {
 export function createExec(call: LeaderCall, command: ExecRequest["command"], claimedName?: string): ApiResponse {
   const { request, logFields } = requestFor(call, command, claimedName);
   const { id, taskId } = leaderPart(call, "execs").create(request);
-  // Any manager may get the stream. The socket of a task passes on only whole requests. @compat 0.5
-  const CanStream = !hasOlderManagers(call.control.view, 6) && call.request.caller.kind !== "task";
+  // The socket of a task passes on only whole requests.
+  const CanStream = call.request.caller.kind !== "task";
   return { ...jsonText(JSON.stringify({ ID: id, TaskID: taskId, CanStream }), 201), logFields };
 }
 

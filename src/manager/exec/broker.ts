@@ -94,8 +94,8 @@ export class ExecBroker implements Execs {
   async *attach(nodeId: string, incoming: AsyncIterable<ExecReport>): AsyncGenerator<ExecOrder, void, void> {
     const reports = incoming[Symbol.asyncIterator]();
     const first = await reports.next();
-    const { report, hasWindow = false } = first.done ? {} : first.value;
-    yield* this.get(report?.$case === "execId" ? report.value : "").attach(nodeId, reports, hasWindow);
+    const report = first.done ? undefined : first.value.report;
+    yield* this.get(report?.$case === "execId" ? report.value : "").attach(nodeId, reports);
   }
 
   async run(signal: AbortSignal): Promise<void> {

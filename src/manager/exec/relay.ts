@@ -58,7 +58,7 @@ export class Relay implements ExecHandle {
   readonly #started = new Wake();
   /** Resolves when a waiting write should look again. */
   #inputMoved = deferred();
-  #windows = execWindowsOf(undefined);
+  readonly #windows: ReturnType<typeof execWindowsOf>;
   #phase: "created" | "offered" | "attached" | "running" | "over" = "created";
   #failure: SwarmError | undefined;
   #inputBytes = 0;
@@ -71,6 +71,7 @@ export class Relay implements ExecHandle {
     this.taskId = target.taskId;
     this.#options = options;
     this.#modules = modules;
+    this.#windows = execWindowsOf(options.windowBytes);
     this.#isInputOpen = request.command.hasInput;
     this.#order({ $case: "start", value: { ...request.command, containerId: target.containerId } });
     this.#startTimer = modules.clock.after(startTimeoutMs, () =>
@@ -137,16 +138,12 @@ export class Relay implements ExecHandle {
   }
 
   /** offered → attached (X3). */
-  attach(nodeId: string, reports: AsyncIterator<ExecReport>, hasWindow: boolean): AsyncIterable<ExecOrder> {
+  attach(nodeId: string, reports: AsyncIterator<ExecReport>): AsyncIterable<ExecOrder> {
     const { target } = this.#options;
     if (this.#phase !== "offered" || nodeId !== target.nodeId) {
       throw new SwarmError("PermissionDenied", "Permission denied: this exec is not waiting for this node");
     }
     this.#phase = "attached";
-    if (hasWindow) this.#windows = execWindowsOf(this.#options.windowBytes);
-    // One piece of input may be waiting already.
-    if (hasWindow && this.#inputBytes > 0) this.#windows.input.add(this.#inputBytes);
-    this.#wakeWrites();
     this.#readReports(reports).catch((error: unknown) =>
       this.fail(`the connection to node ${target.nodeName} was lost: ${messageOf(error)}`),
     );
@@ -183,9 +180,8 @@ export class Relay implements ExecHandle {
           throw new SwarmError("ResourceExhausted", "it exceeded the flow control window");
         this.#windows.output.add(report.value.length);
         return this.#output.push(report);
-      case "inputTaken":
       case "inputBytesTaken":
-        this.#windows.input.release(Number(report.value));
+        this.#windows.input.release(report.value);
         return this.#wakeWrites();
       case "exitCode":
         this.#output.push(report);
@@ -203,10 +199,7 @@ export class Relay implements ExecHandle {
       for await (const piece of this.#output) {
         yield piece;
         const value = piece.$case === "exitCode" ? 0 : this.#windows.output.read(piece.value.length);
-        if (value === 0) continue;
-        this.#order(
-          this.#windows.hasBytes ? { $case: "outputBytesTaken", value } : { $case: "outputTaken", value: true },
-        );
+        if (value > 0) this.#order({ $case: "outputBytesTaken", value });
       }
     } finally {
       this.fail("the client disconnected");

@@ -11,23 +11,20 @@ export const execPieceBytesMin = 1_024;
 /** More messages than can wait in one direction. */
 export const execMessagesMax = execWindowBytes / execPieceBytesMin + 100;
 
-/** Without `bytes`, the windows count pieces, and each piece is confirmed. @compat 0.5 */
-export function execWindowsOf(bytes: number | undefined) {
-  const windowOf = (pieces: number): ExecWindow =>
-    bytes ? new ExecWindow(bytes, (length) => Math.max(length, execPieceBytesMin)) : new ExecWindow(pieces, () => 1);
-  return { input: windowOf(1), output: windowOf(4), hasBytes: Boolean(bytes) };
+export function execWindowsOf(bytes: number) {
+  return { input: new ExecWindow(bytes), output: new ExecWindow(bytes) };
 }
+
+const costOf = (length: number): number => Math.max(length, execPieceBytesMin);
 
 /** The flow control of one direction. Sender and receiver each have one, of the same size. */
 class ExecWindow {
   readonly #size: number;
-  readonly #costOf: (length: number) => number;
   #open = 0;
   #read = 0;
 
-  constructor(size: number, costOf: (length: number) => number) {
+  constructor(size: number) {
     this.#size = size;
-    this.#costOf = costOf;
   }
 
   get hasRoom(): boolean {
@@ -36,7 +33,7 @@ class ExecWindow {
 
   /** Counts a piece that is on its way. */
   add(length: number): void {
-    this.#open += this.#costOf(length);
+    this.#open += costOf(length);
   }
 
   /** For the sender: the receiver has confirmed this much. */
@@ -46,7 +43,7 @@ class ExecWindow {
 
   /** For the receiver: notes a piece as read. Returns the amount to confirm, which is 0 until a quarter has gathered. */
   read(length: number): number {
-    this.#read += this.#costOf(length);
+    this.#read += costOf(length);
     const amount = this.#read >= this.#size / 4 ? this.#read : 0;
     this.#read -= amount;
     this.release(amount);

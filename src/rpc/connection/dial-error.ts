@@ -22,14 +22,8 @@ export function dialError(error: ServiceError, addr: string): SwarmError {
 export function connectionError(error: NodeJS.ErrnoException | undefined, addr: string): SwarmError {
   const detail = error === undefined ? "closed" : `${error.code ?? ""} ${error.message}`;
   const row = connectionFailures.find(([pattern]) => pattern.test(detail));
-  const Failure = row?.[0] === unknownProtocol ? ProtocolUnknown : SwarmError;
-  return new Failure("Unavailable", row ? row[1](addr) : `${addr}: ${detail.trim()}`, { cause: error });
+  return new SwarmError("Unavailable", row ? row[1](addr) : `${addr}: ${detail.trim()}`, { cause: error });
 }
-
-/** The other side does not know the protocol of a framed connection. OpenSSL says that only in its text. */
-export class ProtocolUnknown extends SwarmError {}
-
-const unknownProtocol = /no application protocol/i;
 
 type FailurePattern = readonly [RegExp, (addr: string) => string];
 
@@ -52,7 +46,7 @@ const connectionFailures: readonly FailurePattern[] = [
   ],
   [/altnames|ALTNAME/i, (addr) => `${addr} is not a manager of this swarm: it has no manager certificate`],
   [
-    unknownProtocol,
+    /no application protocol/i,
     (addr) =>
       `${addr} does not support the protocol of this Skep version: is it a manager's port, and what version runs there?`,
   ],

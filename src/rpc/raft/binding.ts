@@ -1,6 +1,5 @@
 // The receiving side of the consensus: framed connections for messages and for snapshots.
 
-import type { ServerDuplexStream } from "@grpc/grpc-js";
 import {
   type Clock,
   childController,
@@ -14,13 +13,12 @@ import {
 } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import { Batch, SnapshotAnswer, SnapshotPart } from "../../gen/skep/raft/v1/transport.js";
-import { TransportService } from "../../gen/skep/raft/v1/transport_service.js";
 import type { FramedConnection, FramedConnectionEvents } from "../connection/framed.js";
 import { messagesOn } from "../connection/framed-messages.js";
 import { toCallStatus } from "../connection/status.js";
-import { type StreamCall, serveStream } from "../connection/stream.js";
+import type { StreamCall } from "../connection/stream.js";
 import { managersOnly, type Peer } from "../server/access.js";
-import { type CallContext, contextOf } from "../server/authorization.js";
+import type { CallContext } from "../server/authorization.js";
 import { type Binding, defineBinding } from "../server/binding.js";
 import { raftProtocol } from "./dial.js";
 import { checkEndpoints, checkMessage, checkSnapshot, type MemberDirectory } from "./messages.js";
@@ -45,17 +43,9 @@ export function raftBinding(calls: RaftCalls, modules: { readonly clock: Clock; 
     receive: (message, chunks) => calls.receiveSnapshot(message, chunks),
   });
   return defineBinding(
-    TransportService,
-    { snapshot: managersOnly },
-    {
-      // For a leader that lacks the framed protocol. @compat 0.5
-      snapshot: (call: ServerDuplexStream<SnapshotPart, SnapshotAnswer>) => {
-        const { closing } = contextOf(call);
-        const take = (stream: StreamCall<SnapshotPart>): AsyncIterable<SnapshotAnswer> =>
-          takeSnapshot(stream, { closing, calls, receiver, warningLog });
-        void serveStream(call, take, log);
-      },
-    },
+    {},
+    {},
+    {},
     { protocol: raftProtocol, access: managersOnly, serve: (connection, context) => links.serve(connection, context) },
     {
       protocol: snapshotProtocol,

@@ -6,8 +6,7 @@ import { type Clock, type ErrorKind, onAbort, SwarmError, sleep, type Timer, Wak
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
 import type { SnapshotAnswer } from "../../gen/skep/raft/v1/transport.js";
 import type { Credentials } from "../connection/credentials.js";
-import { ProtocolUnknown } from "../connection/dial-error.js";
-import { framedChannel, grpcChannel, type SnapshotChannel } from "./snapshot-channel.js";
+import { framedChannel, type SnapshotChannel } from "./snapshot-channel.js";
 import { PieceSource } from "./snapshot-pieces.js";
 
 /** If the other side takes nothing for this long, the sender dials again, as after a break. */
@@ -36,13 +35,11 @@ export async function sendSnapshot(
 ): Promise<void> {
   const source = new PieceSource(chunks);
   const offer = { message, transfer: randomInt(1, 2 ** 48 - 1) };
-  let open = framedChannel;
   try {
     for (let retries = 0; ; retries += 1) {
       const before = source.confirmed;
-      const end = await new Connection(offer, source, modules).run(open, signal);
+      const end = await new Connection(offer, source, modules).run(signal);
       if (end === "taken") return;
-      if (end instanceof ProtocolUnknown) open = grpcChannel;
       if (source.confirmed > before) retries = 0;
       if (retries >= retriesMax) throw end;
       await sleep(modules.clock, retryMs, signal);
@@ -71,7 +68,7 @@ class Connection {
    * Returns "taken", or the error with which the connection broke. Throws errors that another connection would not
    * change.
    */
-  async run(open: typeof framedChannel, signal: AbortSignal): Promise<"taken" | SwarmError> {
+  async run(signal: AbortSignal): Promise<"taken" | SwarmError> {
     signal.throwIfAborted();
     const addr = this.#modules.addr();
     if (addr === undefined) return new SwarmError("Unavailable", "the member's address is not known");
@@ -81,7 +78,7 @@ class Connection {
     };
     const { clock } = this.#modules;
     const target = { addr, credentials: this.#modules.credentials() };
-    const channel = open(target, { clock, signal: this.#abortController.signal, broke: end });
+    const channel = framedChannel(target, { clock, signal: this.#abortController.signal, broke: end });
     const unlisten = onAbort(signal, end);
     this.#resetStallTimer();
     try {
@@ -98,7 +95,7 @@ class Connection {
   }
 
   async #transfer(channel: SnapshotChannel): Promise<void> {
-    await channel.write({ part: { $case: "offer", value: this.#offer } });
+    channel.write({ part: { $case: "offer", value: this.#offer } });
     const answers = channel.answers[Symbol.asyncIterator]();
     const first = await answers.next();
     if (first.done) throw this.#abortTransfer("the peer ended the transfer");
@@ -121,9 +118,9 @@ class Connection {
       signal.throwIfAborted();
       const piece = await this.#source.next();
       if (piece === undefined) break;
-      await channel.write({ part: { $case: "piece", value: piece } });
+      channel.write({ part: { $case: "piece", value: piece } });
     }
-    await channel.write({ part: { $case: "end", value: { pieces: this.#source.cut } } });
+    channel.write({ part: { $case: "end", value: { pieces: this.#source.cut } } });
   }
 
   async #readAnswers(answers: AsyncIterable<SnapshotAnswer>): Promise<void> {

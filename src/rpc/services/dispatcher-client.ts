@@ -11,7 +11,6 @@ import { clientTo } from "../connection/dial.js";
 import { dialError } from "../connection/dial-error.js";
 import { NodeRemoved } from "../connection/status.js";
 import { readAll, write } from "../connection/stream.js";
-import { attachExec } from "./exec-client.js";
 import { dialExec } from "./exec-framed.js";
 import { publishLogs } from "./logs-client.js";
 import { openPipe } from "./pipe.js";
@@ -32,7 +31,7 @@ export interface SessionStream {
   /** Sends log lines to the same manager, on their own stream (logs-client.ts). */
   publish(batches: AsyncIterable<LogBatch>, signal: AbortSignal): Promise<void>;
   /** Opens the stream of a command to the same manager (exec-client.ts). Absent for a removed node. */
-  readonly attach?: (reports: AsyncIterable<ExecReport>, isFramed: boolean) => AsyncIterable<ExecOrder>;
+  readonly attach?: (reports: AsyncIterable<ExecReport>) => AsyncIterable<ExecOrder>;
   /** Opens a pipe for the bytes of a volume to the same manager (pipe.ts). Absent for a removed node. */
   readonly pipe?: (
     jobId: string,
@@ -94,10 +93,7 @@ export async function openSession(
     send: (message) => write(stream, message, abortController.signal),
     messages: withRemoval(readAll<ManagerMessage>(stream, abortController.signal)),
     publish: (batches, until) => publishLogs({ addr, credentials: currentCredentials() }, batches, until),
-    attach: (reports, isFramed) => {
-      const target = { addr, credentials: currentCredentials() };
-      return isFramed ? dialExec(target, reports, clock) : attachExec(target, reports);
-    },
+    attach: (reports) => dialExec({ addr, credentials: currentCredentials() }, reports, clock),
     pipe: (jobId, outgoing, until) =>
       openPipe({ addr, credentials: currentCredentials() }, { jobId, outgoing }, { clock, signal: until }),
     close: async () => {

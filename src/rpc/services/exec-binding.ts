@@ -1,12 +1,9 @@
 // The Exec service: a node opens one stream for each command that the leader has offered.
 
-import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { invariant, type Log } from "../../base/index.js";
 import type { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.js";
-import { ExecService } from "../../gen/skep/v1/exec_service.js";
 import { NotTheLeader } from "../connection/status.js";
-import { type StreamCall, serveStream } from "../connection/stream.js";
-import { members, type Peer } from "../server/access.js";
+import type { Peer } from "../server/access.js";
 import { type Binding, defineBinding } from "../server/binding.js";
 import { framedExecBinding } from "./exec-framed.js";
 
@@ -22,7 +19,5 @@ export function execBinding(leading: () => ExecCalls | undefined, log: Log): Bin
     if (execs === undefined) throw new NotTheLeader("");
     return execs.attach(node.nodeId, reports);
   };
-  const answer = ({ peer, incoming }: StreamCall<ExecReport>) => ordersFor(peer, incoming);
-  const attach = (call: ServerDuplexStream<ExecReport, ExecOrder>): void => void serveStream(call, answer, log);
-  return defineBinding(ExecService, { attach: members }, { attach }, framedExecBinding(ordersFor, log));
+  return defineBinding({}, {}, {}, framedExecBinding(ordersFor, log));
 }

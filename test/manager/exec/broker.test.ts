@@ -63,17 +63,17 @@ const create = (slot = "") =>
     caller: {},
   });
 
-function attach(nodeId: string, execId: string, hasWindow = false) {
+function attach(nodeId: string, execId: string) {
   const reports = new Queue<ExecReport>("reports", 100);
-  reports.push({ report: { $case: "execId", value: execId }, hasWindow });
+  reports.push({ report: { $case: "execId", value: execId } });
   reports.push({ report: { $case: "started", value: true } });
   return { reports, orders: broker.attach(nodeId, reports) };
 }
 
-async function running(hasWindow = false) {
+async function running() {
   const exec = create();
   const started = exec.start(signal);
-  const node = attach("new", exec.id, hasWindow);
+  const node = attach("new", exec.id);
   await node.orders.next();
   return { exec, output: (await started)[Symbol.asyncIterator](), ...node };
 }
@@ -96,10 +96,9 @@ test.each([
 });
 
 test("repeated requests start nothing twice, and pass no byte twice (X1)", async () => {
-  const { exec, reports, orders } = await running();
+  const { exec, orders } = await running();
   await expect(exec.start(signal)).rejects.toThrow("already started");
   expect(await exec.write(0, Buffer.from("ab"), signal)).toBe(2);
-  reports.push({ report: { $case: "inputTaken", value: true } });
   await expect(exec.write(3, Buffer.from("d"), signal)).rejects.toThrow("resume at byte 2");
   expect(await exec.write(0, Buffer.from("abc"), signal)).toBe(3);
   for (const piece of ["ab", "c"])
@@ -122,20 +121,12 @@ test("a node without a session is unavailable", async () => {
   });
 });
 
-test("input is not taken while the command does not read (X4)", async () => {
-  const { exec } = await running();
-  await exec.write(0, Buffer.from("a"), signal);
-  const second = exec.write(1, Buffer.from("b"), signal);
-  await clock.advance(10_000);
-  expect(await second).toBe(1);
-});
-
-describe("a node with a window", () => {
+describe("a node", () => {
   const piece = Buffer.alloc(256 * 1024);
   const mib = 1024 * 1024;
 
   test("gets 4 MiB of input before it confirms any, and more afterwards (X4)", async () => {
-    const { exec, reports } = await running(true);
+    const { exec, reports } = await running();
     for (let offset = 0; offset < 4 * mib; ) offset = await exec.write(offset, piece, signal);
     const blocked = exec.write(4 * mib, piece, signal);
     await clock.advance(10_000);
@@ -145,21 +136,21 @@ describe("a node with a window", () => {
   });
 
   test("gets early pieces in their order, and each once (X1)", async () => {
-    const { exec, orders } = await running(true);
+    const { exec, orders } = await running();
     const offered = [2, 1, 2, 0].map((at) => exec.write(at, Buffer.from("abc".charAt(at)), signal, true));
     expect(await Promise.all(offered)).toEqual([3, 2, 3, 1]);
     for (const text of "abc") expect((await orders.next()).value?.order?.value).toEqual(Buffer.from(text));
   });
 
   test("hears of read output after each quarter of the window", async () => {
-    const { output, reports, orders } = await running(true);
+    const { output, reports, orders } = await running();
     for (let count = 0; count < 5; count++) reports.push({ report: { $case: "stdout", value: piece } });
     for (let count = 0; count < 5; count++) await output.next();
     expect((await orders.next()).value).toEqual({ order: { $case: "outputBytesTaken", value: mib } });
   });
 
   test("loses the exec if it sends more than the window (X4)", async () => {
-    const { exec, reports, orders } = await running(true);
+    const { exec, reports, orders } = await running();
     for (let count = 0; count < 17; count++) reports.push({ report: { $case: "stdout", value: piece } });
     expect((await orders.next()).done).toBe(true);
     expect(() => broker.get(exec.id)).toThrow("No such exec");

@@ -153,11 +153,9 @@ function unansweredError({ kind, message }: Unanswered, node: string): SwarmErro
 }
 
 function errorOf({ kind, message, code }: TransferFailure, node: string): SwarmError {
-  // Its nodes send no code, and their text no longer changes. @compat 0.5
-  const known = code ?? (message.includes("a pause of more than") ? "long-pause" : undefined);
   return new SwarmError(
     Object.hasOwn(httpStatusOf, kind) ? (kind as ErrorKind) : "Unknown",
     `node ${node}: ${message}`,
-    known === undefined ? {} : { code: known as ErrorCode },
+    code === undefined ? {} : { code: code as ErrorCode },
   );
 }

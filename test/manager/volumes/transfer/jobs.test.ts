@@ -161,7 +161,6 @@ test("an upload holds one piece, takes a repeated piece once, and refuses a gap"
 
 test.each([
   ["in other words", new SwarmError("DeadlineExceeded", "reworded", { code: "long-pause" }), "long-pause"],
-  ["from a node of 0.5", new SwarmError("DeadlineExceeded", "the copy needs a pause of more than 10 s"), "long-pause"],
   ["but not another timeout", new SwarmError("DeadlineExceeded", "the container is still starting"), undefined],
 ])("the leader knows a pause that is too long %s", async (_, failure, code) => {
   const { clock, state, jobs } = await rig();
