@@ -8,7 +8,7 @@ import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type S
 import { clusterLevel, isLeadershipLost, oldestRunningLevel, Store, type Writer } from "../store/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
-import type { Control, ManagerStatuses } from "./control/index.js";
+import { type Control, fillProtection, type ManagerStatuses } from "./control/index.js";
 import type { ManagerFiles, ManagerHost } from "./host-modules.js";
 import { ImageReplica } from "./images/index.js";
 import { exposeData, watchProblems } from "./insight/index.js";
@@ -356,6 +356,7 @@ export class Manager {
     if (clusterLevel(this.store.cluster) < oldestRunningLevel) {
       await writer.update((tx) => raiseLevel(tx, newId(this.#modules.random), oldestRunningLevel));
     }
+    await fillProtection(this.store, writer);
     if (!forceNewCluster || this.#hasRemovedOthers) return;
     await removeOtherMembers(this.#self, writer);
     this.#hasRemovedOthers = true;

@@ -84,8 +84,9 @@ export {
   type TableName,
   tableNames,
 } from "./schema.js";
+export { canRollBack, rollbackBlocker } from "./rollback.js";
 export * from "./sites/protection.js";
-export * from "./sites/protection-by-labels.js";
+export { claimFor, opening, rowsOfLabels } from "./sites/protection-by-labels.js";
 export { sitePayloadOf, siteRulesOf } from "./sites/rules.js";
 export { claimsOfRevision, type ServiceClaim, type Site, sitesOf } from "./sites/sites.js";
 export { Store, type Writer } from "./store.js";

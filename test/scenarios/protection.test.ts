@@ -14,11 +14,6 @@ test.each(seeds)("no visitor without the password reaches a protected address, s
   expect(tried).toBeGreaterThan(0);
 });
 
-test.each(seeds)("the same holds beside a manager of 0.5, and the upgrade changes no answer, seed %i", async (seed) => {
-  const { lines } = await tellStory({ seed, steps, upgradesAt: 15 });
-  expect(lines).toContain("upgrade");
-});
-
 /** Makes control do something else when it deletes or writes a service. */
 const planted =
   (bug: (tx: Transaction, name: string) => void, on: "put" | "delete") => (part: string, tx: Transaction) =>

@@ -34,7 +34,7 @@ export function withRollout(tx: Transaction, before: Service, after: Service): S
   }
   requireSameTraffic(tx, revisionOf(tx, before.id, stable).spec, specOf(tx, after));
   const kept = withStableRevision(tx, after, stable);
-  // A failed canary is always rolled back. @compat 0.5
+  // A failed canary is always rolled back.
   const blocker = rollbackBlocker(tx, kept);
   if (blocker)
     throw rpcError(

@@ -73,7 +73,7 @@ export { staysOnRollback, stayWarning } from "./releases/unsent.js";
 export { previousSpecOf } from "./revisions.js";
 export type { ServiceRequest, StackRequest } from "./services.js";
 export { openRouteWarnings, plannedRouteWarnings, routeWarnings } from "./sites/protection.js";
-export { ProtectionFiller } from "./sites/protection-filler.js";
+export { fillProtection } from "./sites/protection-filler.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
 export { hasOlderManagers, requireStorableCluster, requireStorableSpec } from "./storable.js";

@@ -1,9 +1,8 @@
 // Turns the maintenance page of a site on and off.
 
 import { SwarmError, truncate } from "../../base/index.js";
-import type { Service } from "../../gen/skep/v1/objects.js";
 import { siteName } from "../../model/index.js";
-import { isProtectedByLabels, type Site, sitesOf, type Transaction, type View } from "../../store/index.js";
+import { type Site, sitesOf, type View } from "../../store/index.js";
 import { deployerOf } from "./access/confinement/guard.js";
 import { putProtection } from "./sites/protection.js";
 import type { PartModules } from "./write.js";
@@ -29,21 +28,11 @@ export class Maintenance {
       const target = claims[0]?.redirectTo;
       if (isOn && target)
         throw new SwarmError("FailedPrecondition", `${name} is only a redirect: specify its target, ${target}`);
-      for (const { service } of [...claims, ...shadowed]) {
-        deployerOf(tx)?.requireService(service);
-        if (isProtectedByLabels(tx)) markService(tx, service, name, isOn);
-      }
-      if (!isProtectedByLabels(tx))
-        putProtection(tx, name, { stack: row?.stack ?? claims[0]?.stack ?? "", isInMaintenance: isOn });
+      for (const { service } of [...claims, ...shadowed]) deployerOf(tx)?.requireService(service);
+      putProtection(tx, name, { stack: row?.stack ?? claims[0]?.stack ?? "", isInMaintenance: isOn });
       return name;
     });
   }
-}
-
-/** Stores the switch where an older manager reads it. @compat 0.5 */
-function markService(tx: Transaction, service: Service, name: string, isOn: boolean): void {
-  const names = [...(service.maintenance?.names ?? []).filter((each) => each !== name), ...(isOn ? [name] : [])];
-  tx.put("service", { ...service, maintenance: names.length > 0 ? { names } : undefined });
 }
 
 export function findSite(view: View, input: string): Site {

@@ -5,7 +5,7 @@ import type { Transaction } from "../../store/index.js";
 /** Deletes the rows that were written longest ago, so that the table can take one more. */
 export function makeRoom(
   tx: Transaction,
-  table: "leftFolders" | "mountedFolder" | "leftGuards",
+  table: "leftFolders" | "mountedFolder",
   rowsMax: number,
 ): void {
   const newestFirst = [...tx.table(table).all()].sort((a, b) => (b.meta?.version ?? 0) - (a.meta?.version ?? 0));

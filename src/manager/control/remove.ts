@@ -4,13 +4,11 @@ import type { Service } from "../../gen/skep/v1/objects.js";
 import { stackOf } from "../../model/index.js";
 import { keptVolumesOf, specOf, type Transaction } from "../../store/index.js";
 import { noteRemoval } from "./releases/manual.js";
-import { recordRoutes } from "./sites/protection.js";
 import { recordFolders, recordLeftFolders } from "./volumes/mounted-folders.js";
 import { recordStackVolumes } from "./volumes/stack-volumes.js";
 
 export function removeService(tx: Transaction, service: Service): void {
   const spec = specOf(tx, service);
-  recordRoutes(tx, { serviceId: service.id, before: spec });
   recordFolders(tx, { before: spec }, 0);
   recordStackVolumes(tx, service, spec);
   tx.delete("service", service.id);

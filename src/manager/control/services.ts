@@ -235,7 +235,7 @@ export function createService(
     millis(now),
   );
   if (!isRollback) checkFixedAddresses(tx, id, spec);
-  recordRoutes(tx, { serviceId: id, after: spec, deploySince, isRollback: isRollback === true });
+  if (!isRollback) recordRoutes(tx, { serviceId: id, after: spec, deploySince });
   // Docker's tasks may have written at any time.
   recordFolders(tx, { after: spec, searched: data?.searched }, running ? 0 : millis(now));
   putRevision(tx, id, 1, spec);

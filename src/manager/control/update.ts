@@ -175,7 +175,6 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkNetworksExist(tx, spec);
   acceptFindings(validateMountedData(tx, spec, specOf(tx, service)));
   checkEndpoint(tx, service.id, spec);
-  recordRoutes(tx, { serviceId: service.id, before: specOf(tx, service), after: spec, isRollback: true });
   recordFolders(tx, { before: specOf(tx, service), after: spec }, millis(now));
   keepUnnamedVolumes(tx, service.id, spec);
   const returned = withLastGood(tx, service, {

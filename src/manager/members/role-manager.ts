@@ -11,7 +11,6 @@ import {
   clusterLevel,
   LeaderLoop,
   type LoopModules,
-  mayWrite,
   type RowChange,
   type Transaction,
 } from "../../store/index.js";
@@ -177,10 +176,10 @@ export function raiseLevel(
 ): void {
   if (tx.cluster === undefined || level <= tx.cluster.level) return;
   const hadOverlays = clusterLevel(tx.cluster) >= 2;
-  const hadProtection = mayWrite(tx, "protection");
+  const hadProtection = clusterLevel(tx.cluster) >= 6;
   const raised = { ...tx.cluster, level };
   tx.put("cluster", raised);
-  if (!hadProtection && mayWrite(tx, "protection")) tx.put("cluster", { ...raised, isFillingProtection: true });
+  if (!hadProtection && level >= 6) tx.put("cluster", { ...raised, isFillingProtection: true });
   // The swarm gets its ingress network only once, so a network that a user removed does not come back.
   if (!hadOverlays) tx.put("network", defaultIngress(ingressId));
 }

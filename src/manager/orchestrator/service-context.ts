@@ -83,7 +83,7 @@ export interface ServiceContext {
   canRun(revision: number, slot: number): boolean;
   /** Whether the task runs what the last good revision asks for. */
   isLastGood(task: Task): boolean;
-  /** Why the service must not roll back by itself. @compat 0.5 */
+  /** Why the service must not roll back by itself. */
   rollbackBlocker(): string | undefined;
   /** Whether no task of the service runs, also none that is stopping. */
   isDown(): boolean;

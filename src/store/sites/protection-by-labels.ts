@@ -11,20 +11,19 @@ import {
   routeOfKey,
   type SiteAddress,
   type SiteGuard,
-  sharesNetwork,
-  sidecarLabel,
   siteGuards,
   stackOf,
   wildcardOver,
 } from "../../model/index.js";
-import { mayWrite } from "../format.js";
+import { additions, clusterLevel } from "../format.js";
 import { revisionOf, specOf } from "../joins.js";
+import { previousSpecOf } from "../rollback.js";
 import type { View } from "../view.js";
 import { type ServiceClaim, type Site, sitesOf } from "./sites.js";
 
-/** Whether the table `protection` does not count yet, because an older manager may lead or the table is being filled. */
+/** Whether the table `protection` does not count yet, because no leader has filled it. */
 export function isProtectedByLabels(view: View): boolean {
-  return !mayWrite(view, "protection") || view.cluster?.isFillingProtection === true;
+  return clusterLevel(view.cluster) < additions.protection || view.cluster?.isFillingProtection === true;
 }
 
 /** Returns the rows that close exactly the requests that format 5 closes, by id. */
@@ -60,26 +59,8 @@ export const opening: RouteGuard = { isOpen: true, value: "", since: 0 };
 const unknown: RouteGuard = { isOpen: false, value: "", since: 0 };
 
 /** Returns the id of the row that remembers the spec's routes. The services outside a stack share one row. */
-export function leftGuardsId(spec: ServiceSpec | undefined): string {
+function leftGuardsId(spec: ServiceSpec | undefined): string {
   return stackOf(spec) || "/";
-}
-
-/**
- * Says why the service must not return to its previous spec, or to this one. The labels of a site are a reason
- * only in an older format. @compat 0.5
- */
-export function rollbackBlocker(view: View, service: Service, to = previousOf(view, service)): string | undefined {
-  const from = specOf(view, service);
-  if (to && sharesNetwork(from) && !sharesNetwork(to))
-    return `a rollback would take it out of the network of ${sidecarLabel.of(from)?.owner}`;
-  if (!isProtectedByLabels(view) || to?.sites === undefined || from.sites === undefined) return undefined;
-  const lost = siteGuards.find(({ valueIn }) => valueIn(from) && !valueIn(to));
-  return lost && `a rollback would open the site that ${lost.label.name} protects`;
-}
-
-/** Whether the service has a previous spec, and may return to it. */
-export function canRollBack(view: View, service: Service): boolean {
-  return service.previousRevision !== undefined && rollbackBlocker(view, service) === undefined;
 }
 
 /** A removed route stays closed while nothing serves it, or a wider route of its stack that lacks the label. */
@@ -98,10 +79,6 @@ export function claimFor(sites: ReadonlyMap<string, Site>, { name, path }: SiteA
 }
 
 function sinceOf(view: View, service: Service, { valueIn }: SiteGuard): number {
-  const previous = previousOf(view, service);
+  const previous = previousSpecOf(view, service);
   return previous && valueIn(previous) ? 0 : (revisionOf(view, service.id, service.revision).meta?.version ?? 0);
-}
-
-function previousOf(view: View, { id, previousRevision }: Service): ServiceSpec | undefined {
-  return previousRevision === undefined ? undefined : revisionOf(view, id, previousRevision).spec;
 }

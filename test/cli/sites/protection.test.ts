@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { Protection } from "../../../src/gen/skep/v1/protection.js";
 import { SimCluster, type SimClusterOptions } from "../../../src/sim/cluster/index.js";
-import { newestLevel, type Transaction } from "../../../src/store/index.js";
+import type { Transaction } from "../../../src/store/index.js";
 import { noSites } from "../../../src/worker/sites/proxy.js";
 import { clientsOf, noPassword, password, type StackFile, visit } from "./support.js";
 
@@ -307,43 +307,45 @@ test("a full table refuses a new route, and forgets none", async () => {
   expect([(await skep(line)).exit, cluster.store.table("protection").size]).toEqual([0, 10_000]);
 });
 
-describe("beside a manager of 0.5", () => {
-  const older = { level: 5 };
-  const upgrade = async ({ cluster, host }: Awaited<ReturnType<typeof start>>) => {
-    host.level = newestLevel;
-    host.killDaemon();
-    host.startDaemon();
-    await cluster.eventually("the rows are filled", () => cluster.store.cluster?.level === newestLevel);
-    await cluster.eventually("the rows are filled", () => !cluster.store.cluster?.isFillingProtection);
-  };
+describe("protection that format 5 stored", () => {
+  /** Replaces the rows with what `store` writes, and lets the manager start on that. */
+  async function startWithOldData() {
+    const { writes, plant } = writer();
+    const swarm = await start({ plant });
+    const { cluster, skep } = swarm;
+    const open = async (store: (tx: Transaction) => void) => {
+      writes.push((tx) => {
+        for (const { id } of [...tx.table("protection").all()]) tx.delete("protection", id);
+        store(tx);
+        if (tx.cluster) tx.put("cluster", { ...tx.cluster, isFillingProtection: true });
+      });
+      await skep("config create c -", { stdin: "a" });
+      cluster.manager.crash();
+      await cluster.do(cluster.manager.restart());
+      await cluster.eventually("the manager leads", () => cluster.leading !== undefined);
+      expect([cluster.store.cluster?.isFillingProtection, cluster.store.table("leftGuards").size]).toEqual([undefined, 0]);
+      await cluster.advance(10_000);
+    };
+    return { ...swarm, open };
+  }
 
-  test("each change that would open a route for that manager is refused, or pauses", async () => {
-    const { skep, deploy, statuses } = await start(older);
-    await deploy({ web });
-    const canary = { ...web, labels: { ...password, "skep.canary": "1" }, image: "b" };
-    expect((await deploy({ web: canary })).out).toContain("canaries cannot test this update");
-    expect((await deploy({ web: { ...locked, crashes: true } })).out).toContain("a rollback would open the site");
-    expect((await skep("service ps -f desired-state=running --format {{.Image}} shop_web")).out).toBe("a:latest\n");
-    for (const line of ["service rollback shop_web", "stack rollback --force --to 1 shop"])
-      expect((await skep(line)).err).toContain("a rollback would open the site");
-    await deploy({ web: locked });
-    expect((await deploy({ app: web }, "--prune")).out).toContain("skep.http.password is missing");
-    expect((await deploy({ web: locked, api })).out).toContain("a.test/api would not inherit the password of a.test");
-    expect(await statuses("a.test/")).toEqual([401]);
-  });
+  const leave = (tx: Transaction, id: string, routes: readonly string[]) =>
+    tx.put("leftGuards", {
+      id,
+      meta: undefined,
+      routes: routes.map((route) => ({ route, service: `${id}_left`, labels: ["skep.http.allow"] })),
+    });
 
-  test("the upgrade closes no path and opens none", async () => {
-    const swarm = await start(older);
-    const { skep, deploy, statuses } = swarm;
-    const other = { routes: ["b.test"] };
-    const left = { routes: ["b.test/old", "left.test"], labels: office };
-    const news = { routes: ["news.test"] };
-    expect(await deploy({ web: locked, xapi: api, other, left, news })).toMatchObject({ exit: 0 });
-    await skep("service rm shop_left");
-    await skep("site maintenance on news.test");
+  test("closes the same paths after the upgrade", async () => {
+    const { skep, deploy, statuses, open } = await startWithOldData();
+    const others = { other: { routes: ["b.test"] }, news: { routes: ["news.test"] } };
+    expect(await deploy({ web: locked, xapi: api, ...others })).toMatchObject({ exit: 0 });
+    await open((tx) => {
+      leave(tx, "shop", ["b.test/old", "left.test"]);
+      for (const news of tx.table("service").by("name", "shop_news"))
+        tx.put("service", { ...news, maintenance: { names: ["news.test"] } });
+    });
     const asked = ["a.test/", "a.test/api", "b.test/", "b.test/old", "news.test/"];
-    expect(await statuses(...asked)).toEqual([401, 200, 200, 404, 503]);
-    await upgrade(swarm);
     expect(await statuses(...asked)).toEqual([401, 200, 200, 404, 503]);
     expect((await skep(`${create} app --http http://left.test:80 a`)).err).toContain("skep.http.allow is missing");
     await skep("service rm shop_web");
@@ -351,23 +353,12 @@ describe("beside a manager of 0.5", () => {
     expect(await statuses("a.test/api", "left.test/", "x.test/")).toEqual([200, 404, 200]);
   });
 
-  test("the upgrade keeps more removed routes than one transaction can write", async () => {
-    const { writes, plant } = writer();
-    const swarm = await start({ ...older, plant });
-    writes.push((tx) => {
-      for (let stack = 0; stack < 15; stack++) {
-        const left = (n: number) => ({ route: `s${stack}.test/${n}`, service: "web", labels: ["skep.http.allow"] });
-        tx.put("leftGuards", {
-          id: `s${stack}`,
-          meta: undefined,
-          routes: Array.from({ length: 200 }, (_, n) => left(n)),
-        });
-      }
+  test("keeps more removed routes than one transaction can write", async () => {
+    const { cluster, open } = await startWithOldData();
+    await open((tx) => {
+      for (let stack = 0; stack < 15; stack++)
+        leave(tx, `s${stack}`, Array.from({ length: 200 }, (_, n) => `s${stack}.test/${n}`));
     });
-    await swarm.skep("config create c -", { stdin: "a" });
-    await upgrade(swarm);
-    expect([swarm.cluster.store.table("protection").size, swarm.cluster.store.table("leftGuards").size]).toEqual([
-      3_000, 0,
-    ]);
+    expect(cluster.store.table("protection").size).toBe(3_000);
   });
 });

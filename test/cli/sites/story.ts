@@ -6,7 +6,7 @@ import type { ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { pathCovers, routeKey, routeOfKey, routesOf, wildcardOver } from "../../../src/model/index.js";
 import { SimCluster, type SimClusterOptions } from "../../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
-import { heldSpecOf, newestLevel, specOf } from "../../../src/store/index.js";
+import { heldSpecOf, specOf } from "../../../src/store/index.js";
 import { noSites, type SiteSet } from "../../../src/worker/sites/proxy.js";
 import { clientsOf, noPassword, password, type StackFile, type StackService, visit } from "./support.js";
 
@@ -18,19 +18,15 @@ export const addresses = ["a.test", "x.b.test", "y.b.test"].flatMap((name) =>
 export interface StoryOptions extends Pick<SimClusterOptions, "plant"> {
   readonly seed: number;
   readonly steps: number;
-  /** A manager of the release before keeps the swarm at its format until this step. */
-  readonly upgradesAt?: number;
   /** Sees what a proxy serves after each step. */
   readonly look?: (set: SiteSet) => Promise<void>;
 }
 
 /** Returns the lines of the story, and how often a protected address was tried. @throws when one was open */
-export async function tellStory({ seed, steps, upgradesAt, look, ...options }: StoryOptions) {
-  const level = upgradesAt === undefined ? {} : { level: 5 };
-  const cluster = await SimCluster.start({ seed, managers: 3, hosts: 0, isSilent: true, ...level, ...options });
-  const story = new Story(cluster, new SeededRandom(seed), upgradesAt !== undefined);
+export async function tellStory({ seed, steps, look, ...options }: StoryOptions) {
+  const cluster = await SimCluster.start({ seed, managers: 3, hosts: 0, isSilent: true, ...options });
+  const story = new Story(cluster, new SeededRandom(seed));
   for (let step = 0; step < steps; step++) {
-    if (step === upgradesAt) await story.upgrade();
     await story.step().catch((error: unknown) => {
       throw new Error(`${messageOf(error)} after:\n${story.lines.join("\n")}`, { cause: error });
     });
@@ -51,10 +47,10 @@ class Story {
   /** The addresses that are protected before and after the present step. */
   #watched: readonly string[] = [];
   readonly #opened = new Set<string>();
-  #isMixed: boolean;
 
-  constructor(cluster: SimCluster, random: SeededRandom, isMixed: boolean) {
-    [this.#cluster, this.#random, this.#isMixed] = [cluster, random, isMixed];
+  constructor(cluster: SimCluster, random: SeededRandom) {
+    this.#cluster = cluster;
+    this.#random = random;
     this.#clients = clientsOf(cluster);
     for (const { proxy } of cluster.hosts) {
       const serve = proxy.serve.bind(proxy);
@@ -72,39 +68,17 @@ class Story {
   async step(): Promise<void> {
     this.#watched = addresses.filter((address) => this.#isProtected(address));
     this.#opened.clear();
-    const marks = new Map(this.#marks);
-    const openers = this.#labelled("none");
     await this.#act();
     await this.#cluster.advance(this.#pick([2_000, 2_000, 8_000]));
-    if (this.#isMixed) this.#followOlderManager(marks, openers);
     const open = addresses.filter((address) => this.#opened.has(address) || visit(this.served, address).status === 200);
     const wrong = open.filter((address) => this.#isProtected(address));
     if (wrong.length > 0) throw new Error(`${wrong.join(", ")} was open`);
     this.tried += addresses.filter((address) => visit(this.served, address).status === 401).length;
   }
 
-  /** The upgrade must close no address, and open none. */
-  async upgrade(): Promise<void> {
-    const answers = () => JSON.stringify(addresses.map((address) => [address, visit(this.served, address).status]));
-    await this.#cluster.advance(30_000);
-    const before = answers();
-    const host = this.#cluster.host("m1");
-    host.level = newestLevel;
-    host.killDaemon();
-    host.startDaemon();
-    const isDone = () =>
-      this.#cluster.store.cluster?.level === newestLevel && !this.#cluster.store.cluster.isFillingProtection;
-    await this.#cluster.eventually("the swarm has the new format", isDone, 120_000);
-    await this.#cluster.advance(3_000);
-    this.#isMixed = false;
-    this.lines.push("upgrade");
-    if (answers() !== before) throw new Error(`the upgrade made ${answers()} of ${before}:\n${this.lines.join("\n")}`);
-  }
-
   async #act(): Promise<void> {
     const cluster = this.#cluster;
-    // An older manager gives the removed path of one stack to the wider route of another stack.
-    const stack = this.#isMixed ? "shop" : this.#pick(["shop", "shop", "blog"]);
+    const stack = this.#pick(["shop", "shop", "blog"]);
     const services = [...cluster.store.table("service").all()];
     const service = services.length > 0 ? this.#pick(services) : undefined;
     const act = service ? this.#pick(acts) : "deploy";
@@ -165,25 +139,6 @@ class Story {
     const rank = ({ labels }: StackService) => ["none", "users", undefined].indexOf(labels?.["skep.http.password"]);
     for (const [name, each] of entries.sort(([, a], [, b]) => rank(a) - rank(b)))
       this.#follow(each, before.get(name) ?? [], claimed, fresh);
-  }
-
-  /**
-   * For an older manager, a `none` that has always been there opens the removed routes below it. A removed route does
-   * not protect the routes below it. And the password of a service holds only once that service gets the requests.
-   */
-  #followOlderManager(before: ReadonlyMap<string, string>, openers: readonly string[]): void {
-    this.#follow({ routes: [...openers, ...this.#labelled("none")], labels: noPassword }, [], [], new Set());
-    const claimed = this.#claimed();
-    const held = this.#labelled("users");
-    const removed = [...this.#marks].flatMap(([key, mark]) => (mark === "password" && !held.includes(key) ? key : []));
-    for (const wider of removed.map(routeOfKey))
-      for (const { name, path } of claimed.filter((route) => !held.includes(route)).map(routeOfKey)) {
-        const below = (name === wildcardOver(wider.name) && path.length > wider.path.length ? wider.name : name) + path;
-        if (below !== routeKey(wider) && overlaps(routeKey(wider), below)) this.#marks.set(below, "open");
-      }
-    for (const [route, mark] of this.#marks)
-      if (mark === "password" && before.get(route) !== mark && visit(this.served, route).status === 200)
-        this.#marks.set(route, "open");
   }
 
   /** Updates the model for a service that a user has sent. `fresh`: the routes that this deploy has protected. */

@@ -1,25 +1,21 @@
 // Fills the table `protection` from the labels of format 5, once the swarm has format 6. That may take several
-// transactions, so the labels decide until the last one.
+// transactions, so readers use the labels until the last one.
 
 import { deepEqual } from "../../../model/index.js";
-import { LeaderLoop, rowsOfLabels, type Transaction } from "../../../store/index.js";
+import { rowsOfLabels, type Transaction, type View, type Writer } from "../../../store/index.js";
 
 /** The last transaction also deletes up to 1,000 rows of `leftGuards`. */
 const writesMax = 500;
 /** An address list has up to 10 kB, and a transaction up to 1 MiB. */
 const bytesMax = 500_000;
 
-export class ProtectionFiller extends LeaderLoop {
-  readonly tables = ["cluster"] as const;
-
-  async work(signal: AbortSignal): Promise<void> {
-    const { store, writer } = this.modules;
-    while (store.cluster?.isFillingProtection && !signal.aborted) await writer.update(fillProtection);
-  }
+/** Runs before a leader takes requests, because control writes only rows. */
+export async function fillProtection(store: View, writer: Writer): Promise<void> {
+  while (store.cluster?.isFillingProtection) await writer.update(fillSome);
 }
 
-/** Makes the next step. It compares all rows again, because users may change services between two steps. */
-function fillProtection(tx: Transaction): void {
+/** It compares all rows again, because an earlier leader may have changed services between two steps. */
+function fillSome(tx: Transaction): void {
   const { cluster } = tx;
   if (!cluster?.isFillingProtection) return;
   const wanted = rowsOfLabels(tx);

@@ -1,7 +1,7 @@
 // Writes the rows of protected routes, and tells the user what changed. Only the labels in a user's create or update
 // write a row, so no rollback and no removal opens a route.
 
-import { rpcError } from "../../../base/index.js";
+import { rpcError, type SwarmError } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { Protection, type RouteGuard } from "../../../gen/skep/v1/protection.js";
 import { PortProtocol, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -25,7 +25,6 @@ import {
 import {
   claimFor,
   heldSpecOf,
-  isProtectedByLabels,
   opening,
   protectionsOf,
   sitesOf,
@@ -33,27 +32,25 @@ import {
   type Transaction,
   type View,
 } from "../../../store/index.js";
-import {
-  forgottenLabelError,
-  isOfDeploy,
-  keepLabelProtection,
-  type LabelChange,
-  protectByLabels,
-  type SpecChange,
-} from "./protection-by-labels.js";
 
 /** @limit Sites: routes with a password, an IP allowlist, an exemption from those, or maintenance mode */
 const rowsMax = 10_000;
 
+interface LabelChange {
+  readonly serviceId: string;
+  /** Absent: the service is new. */
+  readonly before?: ServiceSpec | undefined;
+  readonly after: ServiceSpec;
+  /** The version of the store at which the stack's deploy began. Absent: the change is not part of a deploy. */
+  readonly deploySince?: number | undefined;
+}
+
 /**
- * Records what a create, update, rollback or removal does to a service's routes. It refuses a user's spec that only leaves
- * a guard out, and gives its routes the guards that it names.
+ * Records what a user's create or update does to a service's routes. It refuses a spec that only leaves a guard out,
+ * and gives its routes the guards that it names.
  */
-export function recordRoutes(tx: Transaction, { isRollback, ...asked }: SpecChange & { isRollback?: boolean }): void {
-  const { before, after } = asked;
-  if (isRollback || after === undefined) return keepLabelProtection(tx, asked);
-  const change = { ...asked, after };
-  if (isProtectedByLabels(tx)) return protectByLabels(tx, change);
+export function recordRoutes(tx: Transaction, change: LabelChange): void {
+  const { before, after } = change;
   if (after.sites === undefined) return;
   for (const guard of siteGuards) {
     const value = guard.valueIn(after);
@@ -97,6 +94,19 @@ function inherit(tx: Transaction, change: LabelChange, guard: SiteGuard): void {
     if (isNew && wider.every((row) => isOfDeploy(row, guard, change))) setGuard(tx, route, after, guard, opening);
     else if (isNew || !publishes(before, route)) refuseOpenPort(after, route, guard, wider[0].id);
   }
+}
+
+function forgottenLabelError({ label, open: text }: SiteGuard, holder: string, isPresent: boolean): SwarmError {
+  const role = isPresent ? `protects ${holder} now` : `previously protected this site in ${holder}`;
+  return rpcError(
+    "FailedPrecondition",
+    `the label ${label.name} is missing, but ${role}: keep it, or set it to ${text} to make the site public`,
+  );
+}
+
+/** Whether the deploy that makes this change has also set the row's guard. */
+function isOfDeploy(row: Protection, { key }: SiteGuard, { after, deploySince }: LabelChange): boolean {
+  return deploySince !== undefined && (row[key]?.since ?? 0) > deploySince && row.stack === stackOf(after);
 }
 
 function protect(tx: Transaction, change: LabelChange, guard: SiteGuard, route: SiteClaim, value: string): void {

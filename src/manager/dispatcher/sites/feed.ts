@@ -138,7 +138,7 @@ export class SiteFeed implements ProxyFacts {
     if (this.#config === emptyConfig) return false;
     if (change.table === "cluster") {
       const { row, previous } = change;
-      return !deepEqual(row?.spec, previous?.spec) || row?.isFillingProtection !== previous?.isFillingProtection;
+      return !deepEqual(row?.spec, previous?.spec);
     }
     return siteTables.includes(change.table);
   }
@@ -150,12 +150,11 @@ export class SiteFeed implements ProxyFacts {
         undefined;
     if (!hasSites(row) && !hasSites(previous)) return row === undefined && this.#config !== emptyConfig;
     const parts = (service: Service | undefined) => {
-      const { revision, hidden, rolledBack, updateStatus, maintenance, stoppedAt, autoscaledReplicas } = service ?? {};
+      const { revision, hidden, rolledBack, updateStatus, stoppedAt, autoscaledReplicas } = service ?? {};
       return [
         revision,
         hidden,
         rolledBack,
-        maintenance,
         stoppedAt,
         autoscaledReplicas === 0,
         updateStatus?.canary && [updateStatus.canary, updateStatus.total],

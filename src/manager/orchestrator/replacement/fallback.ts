@@ -98,7 +98,7 @@ function givesUp(context: ServiceContext, slot: readonly Task[]): boolean {
   return !isPausedByUser;
 }
 
-/** Whether the update would have rolled back, but for a blocker. @compat 0.5 */
+/** Whether the update would have rolled back, but for a blocker. */
 function isRollbackWithheld(context: ServiceContext): boolean {
   const { service, spec } = context;
   if (service.updateStatus?.state !== UpdateState.PAUSED || !isPausedByFailure(service)) return false;
