@@ -1,10 +1,10 @@
 // The page of releases, from the table that tells the leader what an agent can do.
 
-import { type AgentFeature, firstLevels, newestLevel, oldestRunningLevel } from "../../src/store/index.js";
+import { type AgentFeature, firstLevels, oldestRunningLevel } from "../../src/store/index.js";
 import { page, table } from "./markdown.js";
 
 export function releasesPage(): string {
-  const levels = Array.from({ length: newestLevel - oldestRunningLevel + 1 }, (_, at) => oldestRunningLevel + at);
+  const levels = Array.from({ length: 3 }, (_, at) => oldestRunningLevel + at);
   const rows = (Object.keys(firstLevels) as AgentFeature[]).map((feature) => [
     feature.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`),
     ...levels.map((level) => (level >= firstLevels[feature] ? "yes" : "no")),

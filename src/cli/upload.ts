@@ -35,8 +35,7 @@ export class Uploader {
     // The first piece travels alone, because it opens the upload.
     let offset = 0;
     let isQuick = false;
-    const mayOverlap = (): boolean =>
-      isQuick && Math.max(this.#travelling, sending.length) < travellingMax;
+    const mayOverlap = (): boolean => isQuick && Math.max(this.#travelling, sending.length) < travellingMax;
     for await (const piece of toPieces(chunks)) {
       while (sending.length > 0 && !mayOverlap()) await sending.shift();
       const startMs = this.#io.monotonic();

@@ -14,16 +14,16 @@ const namesShownMax = 10;
 export function tooOldManagersIn(state: SessionState | undefined): string | undefined {
   if (state === undefined || (state.level ?? 0) >= oldestRunningLevel) return undefined;
   return (
-    "the swarm has managers of Skep 0.4 or older, which cannot run beside 0.7: " +
-    "upgrade all nodes to 0.5 or 0.6 first, and install that release on this node too"
+    "the swarm has managers of Skep 0.5 or older, which cannot run beside 0.8: " +
+    "upgrade all nodes to 0.6 or 0.7 first, and install that release on this node too"
   );
 }
 
 /** A warning about the nodes that the leader refuses for their release. */
 export function tooOldNodesIn(view: View): readonly string[] {
-  // @compat 0.6: below format 7, only the message is stored.
+  // @compat 0.6: below format 7, only the message is stored. It names the release of the leader that wrote it.
   const names = [...view.table("node").all()]
-    .filter(({ status }) => status?.isTooOld ?? status?.message === tooOldText)
+    .filter(({ status }) => status?.isTooOld ?? status?.message.startsWith("the node runs Skep "))
     .map(nodeName);
   return names.length === 0 ? [] : [`The leader refuses ${listSome(names.sort(), namesShownMax)}: ${tooOldText}.`];
 }

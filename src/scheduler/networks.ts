@@ -1,12 +1,9 @@
 // What tasks require of a node because of the networks they join.
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { encryptionBytes, isEncrypted } from "../model/index.js";
+import { isEncrypted } from "../model/index.js";
 import { addressCapacity, usesAtLeastAddresses, type View } from "../store/index.js";
 import { type Needs, needsOf } from "./decide/needs.js";
-
-/** For a network without a subnet yet: any node that takes part in overlay networks will do. */
-const anyMtu = 1;
 
 /**
  * The nodes that have an address in all those networks of the task that are full. Any other node would have to wait
@@ -26,10 +23,8 @@ export function nodesInFullNetworks(view: View, taskId: string): ReadonlySet<str
 
 export function needsWithNetworks(view: View, spec: ServiceSpec, networkIds: readonly string[]): Needs {
   const networks = networkIds.map((id) => view.table("network").get(id));
-  const overlay = networks.flatMap((network) =>
-    network?.spec ? [(network.allocation?.mtu || anyMtu) + encryptionBytes(network.spec)] : [],
-  );
+  const joinsOverlay = networks.some((network) => network?.spec);
   const drivers = networks.flatMap((network) => (network?.spec ? [] : [network?.driver ?? ""]));
   const encryption = networks.some((network) => isEncrypted(network?.spec));
-  return needsOf(spec, drivers, { overlayMtu: Math.max(0, ...overlay), encryption });
+  return needsOf(spec, drivers, { joinsOverlay, encryption });
 }

@@ -129,7 +129,7 @@ export class Round {
    */
   #placeReplacements(group: PendingGroup, nowMs: number): number {
     const { nodes } = this.#cluster;
-    const isCut = group.replaces !== undefined && group.needs.overlayMtu > 0 && !nodes.lostPaths.isEmpty;
+    const isCut = group.replaces !== undefined && group.needs.joinsOverlay && !nodes.lostPaths.isEmpty;
     if (group.needs.affinity === undefined && !isCut) return 0;
     let placed = 0;
     for (const [taskId, replacedId] of [...(group.replaces ?? [])]) {

@@ -73,6 +73,7 @@ export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } fro
 export { notePreviewNode, previewOf, previewsIn, withPreviews } from "./previews.js";
 export { readinessOf, startTimeoutMsOf } from "./readiness.js";
 export { existingStacks, isReleased, releaseId, releasesOf } from "./releases.js";
+export { canRollBack, rollbackBlocker } from "./rollback.js";
 export {
   type AnyRow,
   anyManager,
@@ -84,7 +85,6 @@ export {
   type TableName,
   tableNames,
 } from "./schema.js";
-export { canRollBack, rollbackBlocker } from "./rollback.js";
 export * from "./sites/protection.js";
 export { claimFor, opening, rowsOfLabels } from "./sites/protection-by-labels.js";
 export { sitePayloadOf, siteRulesOf } from "./sites/rules.js";

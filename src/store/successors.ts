@@ -2,18 +2,7 @@
 // candidate's image before the task stops. The dispatcher asks for the pull, and the orchestrator reads its result.
 
 import { type Task, TaskState, UpdateState, WaitStage } from "../gen/skep/v1/objects.js";
-import {
-  effectiveUpdateConfig,
-  isServing,
-  isUpdating,
-  mayNeedImage,
-  needsPrePull,
-  prePullKey,
-  roleOf,
-  stateOf,
-} from "../model/index.js";
-import { agentCan } from "./agent-features.js";
-import { mayWrite } from "./format.js";
+import { effectiveUpdateConfig, isServing, mayNeedImage, roleOf, stateOf } from "../model/index.js";
 import { servingTaskBeside, taskSpecOf } from "./joins.js";
 import { slotKeyOf } from "./schema.js";
 import type { View } from "./view.js";
@@ -30,15 +19,13 @@ export function lacksNode(task: Task): boolean {
 export function successorToPullFor(view: View, old: Task): Task | undefined {
   if (!isServing(old)) return undefined;
   for (const other of view.table("task").by("slot", slotKeyOf(old)))
-    if (lacksNode(other) && mayTakeRoom(view, other) && needsImage(view, old, other) && reportsPulls(view, old))
-      return other;
+    if (lacksNode(other) && mayTakeRoom(view, other) && needsImage(view, old, other)) return other;
   return undefined;
 }
 
 /** How far the node of the old task is with the image of a candidate that lacks a node. */
 export function pullStateOf(view: View, old: Task, candidate: Task): PullState {
   if (!isServing(old) || !needsImage(view, old, candidate)) return { kind: "done" };
-  if (!reportsPulls(view, old)) return { kind: pullsForSite(view, old, candidate) ? "pulling" : "done" };
   const pull = old.status?.container?.successorPull;
   if (pull?.successorId !== candidate.id || pull.progress !== undefined) return { kind: "pulling" };
   return pull.error === "" ? { kind: "done" } : { kind: "failed", error: pull.error };
@@ -60,22 +47,4 @@ function mayTakeRoom(view: View, candidate: Task): boolean {
 function needsImage(view: View, old: Task, candidate: Task): boolean {
   const node = view.table("node").get(old.nodeId);
   return node !== undefined && mayNeedImage(node, taskSpecOf(view, old), taskSpecOf(view, candidate));
-}
-
-function reportsPulls(view: View, { nodeId }: Task): boolean {
-  const node = view.table("node").get(nodeId);
-  return !!node && agentCan(node, "pullForSuccessors") && mayWrite(view, "task.status.container.successorPull");
-}
-
-/** An older agent tells only for the task of a site that its pull has ended, and not how. @compat 0.5 */
-function pullsForSite(view: View, old: Task, candidate: Task): boolean {
-  const node = view.table("node").get(old.nodeId);
-  const service = view.table("service").get(old.serviceId);
-  if (!node) return false;
-  const before = taskSpecOf(view, old);
-  const after = taskSpecOf(view, candidate);
-  if (!service || !isUpdating(service) || before.sites === undefined || !needsPrePull(node, before, after))
-    return false;
-  const key = prePullKey({ forceUpdate: after.task?.forceUpdate ?? 0, image: after.task?.container?.image ?? "" });
-  return old.status?.container?.prePulled !== key;
 }

@@ -58,8 +58,7 @@ export class ExecRun {
     // @compat 0.7: without `hasWindow`, its leader expects a confirmation of each piece.
     this.#reports.push({ report: { $case: "execId", value: this.#id }, hasWindow: true });
     try {
-      for await (const { order } of attach(joinOutput(this.#reports)))
-        if (order) await this.#handleOrder(order);
+      for await (const { order } of attach(joinOutput(this.#reports))) if (order) await this.#handleOrder(order);
     } catch (error) {
       this.#modules.log.info("exec interrupted", { exec: this.#id, reason: messageOf(error) });
     } finally {
@@ -88,8 +87,7 @@ export class ExecRun {
 
   #confirm(input: Uint8Array): void {
     const value = this.#windows.input.read(input.length);
-    if (value > 0)
-      this.#report({ $case: "inputBytesTaken", value });
+    if (value > 0) this.#report({ $case: "inputBytesTaken", value });
   }
 
   async #start(command: ExecCommand): Promise<void> {

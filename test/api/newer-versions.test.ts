@@ -72,7 +72,7 @@ test("a network counts its addresses from 1.52 on", async () => {
 describe("a follower whose leader may be older", () => {
   let forwarded: string[];
   beforeEach(async () => {
-    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 5 }));
+    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 6 }));
     forwarded = [];
     fixture.node.ownControl = undefined;
     fixture.node.localControl = () => fixture.control;
@@ -91,20 +91,16 @@ describe("a follower whose leader may be older", () => {
     expect(forwarded).toEqual([]);
   });
 
-  test.each([
-    ["/services/create", serviceBody("db", { Labels: { "skep.data.writers": "replicas" } })],
-    ["/swarm/update?version=1", { TrafficEncryption: "always" }],
-  ])("forwards %s with a field of level 6 at that level", async (path, body) => {
-    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 6 }));
-    await fixture.ask("POST", path, body);
+  const grouped = serviceBody("db", { Labels: { "skep.group": "a" } });
+
+  test("forwards a label of level 7 at that level", async () => {
+    await fixture.writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, level: 7 }));
+    await fixture.ask("POST", "/services/create", grouped);
     expect(forwarded).toHaveLength(1);
   });
 
-  test.each([
-    ["/services/create", serviceBody("db", { Labels: { "skep.data.writers": "replicas" } })],
-    ["/swarm/update?version=1", { TrafficEncryption: "always" }],
-  ])("refuses %s with a field that the leader would ignore", async (path, body) => {
-    expect((await fixture.ask("POST", path, body)).text).toContain("needs a newer Skep version on every manager");
+  test("refuses a label that the leader would ignore", async () => {
+    expect((await fixture.ask("POST", "/services/create", grouped)).text).toContain("needs a newer Skep version");
     expect(forwarded).toEqual([]);
   });
 });

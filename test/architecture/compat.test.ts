@@ -13,7 +13,11 @@ const tags = sources.flatMap((path) =>
   })),
 );
 
-const outdatedTags = (oldest: number) => tags.filter(({ level }) => !(level >= oldest && level <= newestLevel));
+const outdatedTags = (oldest: number) => tags.filter(({ level }) => !(level >= oldest && level <= oldest + 1));
+
+test("a new format ends the support of the oldest release", () => {
+  expect(oldestRunningLevel).toBeGreaterThanOrEqual(newestLevel - 2);
+});
 
 test("each @compat tag names a release that still runs beside this one; remove the branches of the others", () => {
   expect(outdatedTags(oldestRunningLevel)).toEqual([]);
@@ -32,10 +36,19 @@ function needlessChecks(oldest: number): readonly string[] {
     [...readFileSync(`src/${path}`, "utf8").matchAll(check)].map(([, name]) => name),
   );
   const fields = Object.entries(additions).filter(([name]) => checked.includes(name));
-  return [...fields, ...Object.entries(firstLevels)].filter(([, level]) => level <= oldest).map(([name]) => name);
+  const numbers = sources.flatMap((path) =>
+    [...readFileSync(`src/${path}`, "utf8").matchAll(/\b(?:requireLevel|hasOlderManagers)\([^,()]+,\s*(\d+)/g)].map(
+      ([, level]) => [`level ${level}`, Number(level)] as const,
+    ),
+  );
+  return [...fields, ...numbers, ...Object.entries(firstLevels)]
+    .filter(([, level]) => level <= oldest)
+    .map(([name]) => name);
 }
 
 test("no level check is left that can no longer fail", () => {
   expect(needlessChecks(oldestRunningLevel)).toEqual([]);
-  expect(needlessChecks(oldestRunningLevel + 1)).toEqual(expect.arrayContaining(["protection", "sentFiles"]));
+  expect(needlessChecks(oldestRunningLevel + 1)).toEqual(
+    expect.arrayContaining(["release.unsent", "sidecars", "level 7"]),
+  );
 });

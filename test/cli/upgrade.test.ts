@@ -10,7 +10,7 @@ const files = { [`r/${tarball}`]: "", "r/SHA256SUMS": `${createHash("sha256").di
 const build = (version: string) => JSON.stringify({ version, arch: "amd64", node: "v22", digest: version });
 
 function hostOf(name: string) {
-  const flaws = { isDown: false, isConnected: true, crashes: false, isStale: false, lag: 0, id: name, isTooOld: false };
+  const flaws = { isDown: false, isConnected: true, crashes: false, isStale: false, lag: 0, id: name };
   return { name, isManager: name.startsWith("m"), version: "1.0.0", pid: 7, ...flaws };
 }
 type Host = ReturnType<typeof hostOf>;
@@ -61,7 +61,6 @@ function swarmOf(names: string, after: (name: string) => void = () => {}) {
       stdin,
       transport: async (address, { path }) => {
         const host = swarm.host("target" in address ? address.target.host : "");
-        if (host.isTooOld && path.endsWith("/whoami")) return answer(404, { message: "page not found" });
         return answer(200, respond(host, path.replace(/^\/v[\d.]+|\?.*/g, "")));
       },
       runProgram: async (target, _, options) => ({
@@ -100,24 +99,26 @@ describe("swarm upgrade", () => {
   });
 
   it.each([
-    ["0.3", false, ""],
-    [
-      "0.2",
-      true,
-      "m2 runs Skep 0.2 or older, which cannot run beside 0.5.0. Upgrade all nodes to 0.3 first\nNothing was changed.\n",
-    ],
-  ])("tells whether %s, which calls itself 0.1.0, can be upgraded to 0.5", async (_, isTooOld, err) => {
-    const swarm = Object.assign(swarmOf("m1 m2 m3"), { release: "0.5.0" });
-    for (const name of ["m1", "m2", "m3"]) swarm.host(name).version = "0.1.0";
-    Object.assign(swarm.host("m2"), { isTooOld });
-    expect(await swarm.upgrade()).toMatchObject({ code: isTooOld ? 1 : 0, err });
+    ["0.1.0", "0.5.0", undefined],
+    ["0.1.0", "0.6.0", "0.4"],
+    ["0.4.0", "0.7.0", "0.5"],
+    ["0.5.9", "0.8.0", "0.6"],
+    ["0.6.0", "0.8.0", undefined],
+    ["0.7.0", "0.8.1-rc.1", undefined],
+    ["0.7.0", "0.10.0", "0.8"],
+  ])("from %s to %s needs a step to %s first", async (version, release, step) => {
+    const swarm = Object.assign(swarmOf("m1 m2 m3"), { release });
+    for (const name of ["m1", "m2", "m3"]) swarm.host(name).version = version;
+    const { code, err } = await swarm.upgrade();
+    expect([code, /Upgrade all nodes to (\S+)/.exec(err)?.[1]]).toEqual([step ? 1 : 0, step]);
+    expect(swarm.installed.includes("m3")).toBe(!step);
   });
 
   it.each([
     ["0.6.0", "always", "traffic-readable", true],
     ["0.6.0", "always", "disk-pressure", false],
     ["0.6.0", "auto", "traffic-readable", false],
-    ["0.5.0", "always", "traffic-readable", false],
+    ["0.7.0", "always", "traffic-readable", false],
   ])("from %s, with the encryption %s and the problem %s, is refused: %s", async (version, mode, Kind, isRefused) => {
     const swarm = swarmOf("m1 w1");
     swarm.host("w1").version = version;
@@ -186,8 +187,6 @@ describe("swarm upgrade", () => {
     [{ id: "other" }, "", "w1: ssh://w1 connects to a different node. Specify its SSH address with --ssh w1="],
     [{ pid: 0 }, "", "w1: systemd does not run its daemon"],
     [{ version: "10.0.0" }, "", "w1 runs 10.0.0, which is newer than 2.0.0"],
-    [{ version: "0.1.0" }, "", "w1 runs Skep 0.3 or older, which cannot run beside 2.0.0. Upgrade all nodes to 0.4"],
-    [{ version: "0.4.0" }, "", "w1 runs Skep 0.4.0, which cannot run beside 2.0.0. Upgrade all nodes to 0.5 or 0.6"],
     [{}, "--skip w9", "--skip: node w9 not found"],
     [{}, "--ssh w9=ssh://x", "--ssh: node w9 not found"],
     [{}, "--plan", ""],

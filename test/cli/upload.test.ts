@@ -66,4 +66,3 @@ test("a slow link gets one piece at a time", async () => {
 test("a reader that pauses for longer than a request waits gets all bytes in order", async () => {
   expect((await upload({ delayMs: overtaking, readerPauseMs: 35_000 })).requests).toBeGreaterThan(13);
 });
-

@@ -88,7 +88,7 @@ describe("R-501 the filters, with Docker's messages", () => {
     node?: NodeOptions;
     asks?: ServiceOptions;
     networks?: readonly string[];
-    mtu?: number;
+    joinsOverlay?: boolean;
     one: string | undefined;
     two?: string;
   }[] = [
@@ -190,25 +190,19 @@ describe("R-501 the filters, with Docker's messages", () => {
       one: undefined,
     },
     { title: "max replicas: room", asks: { maxReplicas: 1 }, one: undefined },
-    { title: "an overlay network, on a node that can", node: overlayOf(""), mtu: 1_450, one: undefined },
+    { title: "an overlay network, on a node that can", node: overlayOf(""), joinsOverlay: true, one: undefined },
     {
       title: "R-1109 an overlay network, on a node that cannot",
       node: overlayOf("nft is missing"),
-      mtu: 1_450,
+      joinsOverlay: true,
       one: "no overlay networks on 1 node",
       two: "no overlay networks on 2 nodes",
     },
-    { title: "an overlay network, on an older Skep", mtu: 1_450, one: "no overlay networks on 1 node" },
-    {
-      title: "an overlay network with larger packets than the node can carry",
-      node: overlayOf(""),
-      mtu: 8_950,
-      one: "no overlay networks on 1 node",
-    },
+    { title: "an overlay network, on an older Skep", joinsOverlay: true, one: "no overlay networks on 1 node" },
   ];
-  test.each(rows)("$title", ({ node = {}, asks = {}, networks = [], mtu = 0, one, two }) => {
+  test.each(rows)("$title", ({ node = {}, asks = {}, networks = [], joinsOverlay = false, one, two }) => {
     const why = (...ids: readonly string[]) => {
-      const needs = needsOf(aServiceSpec(asks), networks, { overlayMtu: mtu });
+      const needs = needsOf(aServiceSpec(asks), networks, { joinsOverlay });
       return explain(
         countRejections(nodeSet(...ids.map((id) => aNode({ id, ...node }))).all(), { serviceId: "s", needs }),
       );

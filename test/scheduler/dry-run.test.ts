@@ -104,8 +104,7 @@ describe("why a node refuses a task, with figures", () => {
     };
     expect(await why({ missing: "nft is not installed.", mtu: 1_500 })).toBe("nft is not installed");
     expect(await why(undefined)).toBe("its Skep version is too old for overlay networks");
-    expect(await why({ mtu: 1_400 })).toBe("its overlay MTU is 1350 bytes, but the network needs 1450");
-    expect(await why({ mtu: 1_500 })).toBeUndefined();
+    expect(await why({ mtu: 1_400 })).toBeUndefined();
   });
 
   test.each(rows)("$why", async ({ node = {}, runs = {}, asks, why }) => {

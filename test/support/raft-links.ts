@@ -5,7 +5,6 @@ import { systemClock } from "../../src/base/host/index.js";
 import { type Log, type LogFields, silentLog, silentMetrics } from "../../src/base/index.js";
 import type { Message } from "../../src/gen/skep/raft/v1/messages.js";
 import { type Credentials, type RaftCalls, RaftLinks, raftBinding } from "../../src/rpc/index.js";
-import { snapshotProtocol } from "../../src/rpc/raft/snapshot-channel.js";
 import { sourceOf } from "./pki.js";
 import { type TestServer, testServer } from "./rpc.js";
 
@@ -34,11 +33,9 @@ export interface LinkEndOptions {
   readonly calls?: Partial<RaftCalls>;
   readonly peers?: readonly number[];
   readonly log?: Log;
-  /** Takes snapshots only through gRPC, as 0.5 does. */
-  readonly isOld?: boolean;
 }
 
-export async function linkEnd({ raftId, credentials, calls, peers, log, isOld }: LinkEndOptions): Promise<LinkEnd> {
+export async function linkEnd({ raftId, credentials, calls, peers, log }: LinkEndOptions): Promise<LinkEnd> {
   const received: Message[] = [];
   const broken: number[] = [];
   const unreachable: number[] = [];

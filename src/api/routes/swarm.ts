@@ -16,7 +16,6 @@ import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import type { InitOptions, JoinOptions } from "../modules.js";
-import { refuseNewerSwarm } from "../older-leader.js";
 import { seesHost } from "../redact/sight.js";
 import { atLeader, here, type Route } from "../route.js";
 import {
@@ -39,7 +38,7 @@ export const swarmRoutes: readonly Route[] = [
     ...atLeader("GET", "/swarm", ["read", "swarm", "view"], inspect),
     forAdmins: { action: "reveal", object: "join tokens", permission: "admin" },
   },
-  { ...atLeader("POST", "/swarm/update", ["update", "swarm", "admin"], update), prepare: refuseNewerSwarm },
+  atLeader("POST", "/swarm/update", ["update", "swarm", "admin"], update),
   atLeader("GET", "/swarm/unlockkey", ["reveal", "unlock key", "admin"], unlockKey),
   here("POST", "/swarm/init", ["init", "swarm", "admin"], init),
   here("POST", "/swarm/join", ["join", "swarm", "admin"], join),

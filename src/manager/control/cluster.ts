@@ -5,7 +5,6 @@ import type { RootCa } from "../../gen/skep/v1/objects.js";
 import { CaConfig, type ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { deepEqual, validateCluster } from "../../model/index.js";
 import { checkAccountBinding, type Transaction, type View } from "../../store/index.js";
-import { requireStorableCluster } from "./storable.js";
 import { outOfSequence } from "./version.js";
 import { checkWebhookSecrets } from "./webhooks.js";
 import type { Writes } from "./write.js";
@@ -67,7 +66,6 @@ export class ClusterControl {
       const { cluster } = tx;
       if (cluster === undefined) throw rpcError("NotFound", "no cluster");
       if (settings === undefined || cluster.meta?.version !== version) throw outOfSequence();
-      requireStorableCluster(tx, spec);
       checkWebhookSecrets(tx, spec);
       checkAccountBinding(tx, spec);
       const { rootCa = cluster.rootCa, config } = settings;

@@ -76,7 +76,7 @@ export { openRouteWarnings, plannedRouteWarnings, routeWarnings } from "./sites/
 export { fillProtection } from "./sites/protection-filler.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
-export { hasOlderManagers, requireStorableCluster, requireStorableSpec } from "./storable.js";
+export { hasOlderManagers, requireStorableSpec } from "./storable.js";
 export { unpairedWarning } from "./unpairing.js";
 export type { UpdateOptions } from "./update.js";
 export { planConversion } from "./volumes/conversion.js";

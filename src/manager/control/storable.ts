@@ -1,7 +1,7 @@
 // Refuses specs that an older manager of the swarm could not keep.
 
-import type { ClusterSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { clientAddress, dataWriters, newerLabels, unhealthyAction, validateLabels } from "../../model/index.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { clientAddress, newerLabels, unhealthyAction, validateLabels } from "../../model/index.js";
 import {
   clusterLevel,
   heldSpecOf,
@@ -9,7 +9,6 @@ import {
   newestLevel,
   requireAllFieldsWritable,
   requireLevel,
-  requireWritable,
   type View,
 } from "../../store/index.js";
 
@@ -28,15 +27,10 @@ function requireValidLabels(view: View, asked: ServiceSpec): void {
   const [service] = view.table("service").by("name", nameKey(asked.annotations?.name ?? ""));
   const stored = service && heldSpecOf(view, service);
   validateLabels(asked, stored);
-  if (dataWriters.of(asked) === "replicas") requireLevel(view, 6, `the label ${dataWriters.name}=replicas`);
   if (clientAddress.of(asked) === "strict") requireLevel(view, 7, `the label ${clientAddress.name}=strict`);
   if (unhealthyAction.of(asked) === "serve") requireLevel(view, 7, `the label ${unhealthyAction.name}=serve`);
   for (const label of newerLabels(asked, clusterLevel(view.cluster))) {
     if (stored && label.textIn(stored) === label.textIn(asked)) continue;
     requireLevel(view, label.level, `the label ${label.name}`);
   }
-}
-
-export function requireStorableCluster(view: View, spec: ClusterSpec): void {
-  if (spec.trafficEncryption) requireWritable(view, "cluster.spec.trafficEncryption", "--traffic-encryption");
 }

@@ -22,7 +22,6 @@ import {
 import {
   borrowedMountsOf,
   confinementOf,
-  mayWrite,
   openPortsOf,
   serviceConfinement,
   taskSpecOf,
@@ -84,7 +83,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     data: taskData(view, task, spec),
     files: [],
     ...(roleOf(task) === "canary" && { isCanary: true }),
-    ...(keepsUnnamed(spec) && mayWrite(view, "volume.keptAt") && { keepsUnnamed: true }),
+    ...(keepsUnnamed(spec) && { keepsUnnamed: true }),
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),
     ...(confinement && { confinement }),
     ...taskTies(view, task, spec),

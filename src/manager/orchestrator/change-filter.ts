@@ -248,7 +248,7 @@ function hasPullEnded(row: Task, previous: Task): boolean {
   const now = row.status?.container;
   const before = previous.status?.container;
   const endedFor = (pull?: SuccessorPull) => (pull?.progress === undefined ? pull?.successorId : undefined);
-  return now?.prePulled !== before?.prePulled || endedFor(now?.successorPull) !== endedFor(before?.successorPull);
+  return endedFor(now?.successorPull) !== endedFor(before?.successorPull);
 }
 
 /** Whether a task has stopped, lost its node or got it back, while its slot has another wanted task. */

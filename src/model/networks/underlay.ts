@@ -52,14 +52,6 @@ export function vxlanBytes(dataPathAddr = ""): number {
   return dataPathAddr.includes(":") ? overheadIpv6 : overheadIpv4;
 }
 
-/**
- * Whether the node can take part in an overlay network with packets of this size. A node that lists its addresses
- * adapts the packets to its paths. @compat 0.5
- */
-export function supportsOverlayMtu(node: Node, mtu: number): boolean {
-  return node.description?.overlay?.own !== undefined || (overlayMtuOf(node) || mtu) >= mtu;
-}
-
 type WithOptions = Pick<NetworkSpec, "driverOptions">;
 
 /** As in Docker, the option counts with any value. */
@@ -78,11 +70,8 @@ export function encryptionMissing({ description }: Node): string {
 }
 
 /** Why the node cannot take part in this network, as a clause; empty: it can. */
-export function networkUnsupportedReason(node: Node, { spec, allocation }: Network): string {
-  const missing = overlayUnsupportedReason(node) || (isEncrypted(spec) ? encryptionMissing(node) : "");
-  const needed = (allocation?.mtu ?? 0) + encryptionBytes(spec);
-  if (missing !== "" || supportsOverlayMtu(node, needed)) return missing;
-  return `its overlay MTU is ${overlayMtuOf(node)} bytes, but the network needs ${needed}`;
+export function networkUnsupportedReason(node: Node, { spec }: Network): string {
+  return overlayUnsupportedReason(node) || (isEncrypted(spec) ? encryptionMissing(node) : "");
 }
 
 /** Marks the network that an engine made for a node-local network of the swarm. Its value is the swarm's id. */

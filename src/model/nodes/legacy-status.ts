@@ -1,5 +1,5 @@
-// Recovers the fields of format 7 from a node's status messages, which are all that 0.5 and 0.6 report and store.
-// The patterns are the frozen wording of those versions. @compat 0.6
+// Recovers the fields of format 7 from a node's status messages, which are all that 0.6 reports and stores.
+// The patterns are the frozen wording of that version. @compat 0.6
 
 import { type DiskFault, NodeState, type NodeStatus, type WarningCause } from "../../gen/skep/v1/objects.js";
 

@@ -13,9 +13,9 @@ type ToLeader = NonNullable<AgentMessage["message"]>;
  */
 export const nodeRequests = {
   countTraffic: { answer: "traffic" },
-  findImage: { answer: "imageFound", feature: "findImages" },
+  findImage: { answer: "imageFound" },
   listCopies: { answer: "copies" },
-  listPaths: { answer: "paths", feature: "listPaths" },
+  listPaths: { answer: "paths" },
   measureLatency: { answer: "latency", feature: "measureLatency" },
   pruneVolumes: { answer: "volumesPruned" },
   readAccessLog: { answer: "accessLog" },

@@ -17,7 +17,7 @@ export function mayNeedImage(node: Node, before: ServiceSpec, after: ServiceSpec
   return mayHaveNewImage(before, after) && satisfiesAll(node, placementConstraints(after));
 }
 
-/** Names a pull in a task's status. @compat 0.5 */
+/** Names a pull in a task's status. @compat 0.7 */
 export function prePullKey({ forceUpdate, image }: Pick<PrePull, "forceUpdate" | "image">): string {
   return `${forceUpdate} ${image}`;
 }

@@ -1,5 +1,5 @@
 // The `pull_policy` of a Compose file, as far as the nodes need it. `skep stack deploy` stores it in a label of the
-// service, so that a change of the policy replaces no task. An older agent ignores the label, and pulls.
+// service, so that a change of the policy replaces no task.
 
 import { isStoredImage } from "../../base/index.js";
 

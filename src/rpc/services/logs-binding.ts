@@ -12,7 +12,7 @@ import { type ManagerCalls, requireLeader } from "./manager-calls.js";
 
 /** The maximum number of batches that a node may send without an answer: one is read while the other is sent. */
 export const batchesInFlightMax = 2;
-/** A stream on a long link needs more. The leader allows them by answering in advance, which 0.5 understands too. */
+/** A stream on a long link needs more. The leader allows them by answering in advance. */
 export const wideBatchesMax = 32;
 /** @limit Logs and dashboards: log streams from nodes with a 1 MiB window; further streams get 64 KiB */
 export const wideStreamsMax = 32;

@@ -9,7 +9,6 @@ import {
   encryptionMissing,
   normalizeArchitecture,
   notAllowed,
-  overlayMtuOf,
   overlayUnsupportedReason,
   satisfies,
 } from "../../model/index.js";
@@ -86,11 +85,7 @@ const details: Readonly<Record<FilterName, (info: NodeInfo, request: PlacementRe
     return { detail: `${misfit.member.name} of the group ${name} does not fit: ${detail}` };
   },
   encryption: ({ node }) => ({ detail: encryptionMissing(node) }),
-  network: ({ node }, { needs }) => ({
-    detail:
-      overlayUnsupportedReason(node).replace(/\.$/, "") ||
-      `its overlay MTU is ${overlayMtuOf(node)} bytes, but the network needs ${needs.overlayMtu}`,
-  }),
+  network: ({ node }) => ({ detail: overlayUnsupportedReason(node).replace(/\.$/, "") }),
 };
 
 function notReadyReason({ status, spec }: Node): string {

@@ -12,7 +12,6 @@ import {
   notAllowed,
   overlayUnsupportedReason,
   supportsAnyPlatform,
-  supportsOverlayMtu,
 } from "../../model/index.js";
 import { agentCan } from "../../store/index.js";
 import { ruleName } from "../affinity/affinity.js";
@@ -115,8 +114,8 @@ export const filters: readonly Filter[] = [
   {
     // Docker's plugin filter looks for the overlay driver instead, which every engine has.
     name: "network",
-    isActive: (needs) => needs.overlayMtu > 0,
-    passes: ({ node }, { needs }) => overlayUnsupportedReason(node) === "" && !isMtuTooSmall(node, needs),
+    isActive: (needs) => needs.joinsOverlay,
+    passes: ({ node }) => overlayUnsupportedReason(node) === "",
     explain: (count) => `no overlay networks on ${plural(count, "node")}`,
   },
   {
@@ -226,11 +225,6 @@ export function explainRejections(refused: readonly RejectionCount[]): string {
   return refused
     .map(({ filter, count, cause }) => filters.find(({ name }) => name === filter)?.explain(count, cause))
     .join("; ");
-}
-
-/** Whether the node's MTU is too small for the largest packets of the task's networks: they would be lost. */
-function isMtuTooSmall(node: Node, { overlayMtu }: Needs): boolean {
-  return !supportsOverlayMtu(node, overlayMtu);
 }
 
 /**

@@ -41,8 +41,7 @@ export interface Needs {
   readonly agent: AgentRequirement | undefined;
   /** The kinds of host access that a node must allow. */
   readonly allowances: readonly Allowance[];
-  /** The largest packet of the overlay networks that the tasks join; 0: they join none. */
-  readonly overlayMtu: number;
+  readonly joinsOverlay: boolean;
   /** Whether the tasks join an encrypted network. */
   readonly encryption: boolean;
   /** Label descriptors to spread over, outermost first. */
@@ -82,11 +81,11 @@ export interface Plugin {
   readonly name: string;
 }
 
-/** `networkDrivers`: drivers of the node-local networks that the tasks join. `overlayMtu`: as in Needs. */
+/** `networkDrivers`: drivers of the node-local networks that the tasks join. */
 export function needsOf(
   spec: ServiceSpec,
   networkDrivers: readonly string[] = [],
-  { overlayMtu = 0, encryption = false } = {},
+  { joinsOverlay = false, encryption = false } = {},
 ): Needs {
   const reserved = spec.task?.resources?.reservations;
   const placement = spec.task?.placement;
@@ -104,7 +103,7 @@ export function needsOf(
     engine: engineRequirementOf(spec.task?.container),
     agent: agentRequirementOf(spec),
     allowances: allowancesOf(spec),
-    overlayMtu,
+    joinsOverlay,
     encryption,
     spread: spreadDescriptors(spec),
     affinity: undefined,
@@ -114,7 +113,7 @@ export function needsOf(
 }
 
 function classKeyOf(needs: Omit<Needs, "classKey">): string {
-  const { cpus, memory, generic, plugins, constraints, platforms, hostPorts, spread, engine, overlayMtu } = needs;
+  const { cpus, memory, generic, plugins, constraints, platforms, hostPorts, spread, engine, joinsOverlay } = needs;
   const lists = [
     generic,
     plugins,
@@ -125,7 +124,7 @@ function classKeyOf(needs: Omit<Needs, "classKey">): string {
     engine ? [engine.option] : [],
     needs.agent ? [needs.agent.part] : [],
     needs.allowances,
-    overlayMtu ? [overlayMtu, needs.encryption] : [],
+    joinsOverlay ? [needs.encryption] : [],
   ];
   const listed = lists.some((list) => list.length > 0) ? JSON.stringify(lists) : "";
   return `${cpus} ${memory} ${listed}`;

@@ -29,7 +29,7 @@ export interface ScoreContext extends PlacementRequest {
 export const scorers: readonly Scorer[] = [
   {
     name: "lost paths",
-    isActive: (needs) => needs.overlayMtu > 0,
+    isActive: (needs) => needs.joinsOverlay,
     prepare: ({ nodes: { lostPaths } }) => (lostPaths.isEmpty ? () => 0 : (info) => lostPaths.scoreOf(info)),
   },
   { name: "disk pressure", prepare: () => (info) => (info.node.status?.diskPressure ? 1 : 0) },
@@ -50,7 +50,7 @@ export const scorers: readonly Scorer[] = [
   },
   {
     name: "zone of the stack",
-    isActive: (needs) => needs.overlayMtu > 0,
+    isActive: (needs) => needs.joinsOverlay,
     prepare(context) {
       const zones = context.nodes.zones?.wantedFor(context);
       return zones?.size ? ({ node }) => Number(!zones.has(zoneOf(node))) : () => 0;

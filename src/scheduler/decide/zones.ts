@@ -64,7 +64,7 @@ export class StackZones {
 
   /** The other replicated services of the stack, if zones matter for this service. */
   #siblingsOf({ serviceId, needs }: PlacementRequest): readonly Service[] {
-    if (needs.overlayMtu === 0 || needs.isPacked) return [];
+    if (!needs.joinsOverlay || needs.isPacked) return [];
     this.#hasSeveralZones ??= new Set(Array.from(this.#nodes.all(), ({ node }) => zoneOf(node))).size > 1;
     const view = this.#view;
     const service = this.#hasSeveralZones ? view.table("service").get(serviceId) : undefined;

@@ -19,7 +19,6 @@ import {
   stateOf,
   unnamedPathsOf,
 } from "../../model/index.js";
-import { mayWrite } from "../format.js";
 import { specOf, taskSpecOf } from "../joins.js";
 import type { View } from "../view.js";
 import { unnamedVolumesOf } from "./keeping.js";
@@ -44,7 +43,7 @@ export function anonymousVolumesOf(
   const seen = imagePathsOf(view, service, spec, tasks);
   const kept = keptMountsOf(withKeptVolumes(view, spec));
   // Until a task has shown otherwise, Skep expects to keep a mount without a source.
-  const mayKeep = keepsUnnamed(spec) && mayWrite(view, "volume.keptAt");
+  const mayKeep = keepsUnnamed(spec);
   const isAnonymous = (path: string): boolean =>
     !mountAt(kept, path) && (!mayKeep || [...seen, ...tasks.flatMap(reportedPaths)].includes(path));
   for (const path of unnamedPathsOf(ownMounts(spec), seen).filter(isAnonymous)) {

@@ -24,7 +24,6 @@ import {
   stateOf,
 } from "../../model/index.js";
 import type { Transaction } from "../draft.js";
-import { mayWrite } from "../format.js";
 import { nodeNameById, specOf, taskSpecOf } from "../joins.js";
 import { nameKey } from "../schema.js";
 import type { View } from "../view.js";
@@ -42,7 +41,7 @@ export function startedTasksOf(view: View, serviceId: string): readonly Task[] {
 
 /** The rows to write when a service gets this spec, or when `task` reports. */
 function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): readonly Volume[] {
-  if (!mayWrite(view, "volume.keptAt") || !mayRetain(view, spec)) return [];
+  if (!mayRetain(view, spec)) return [];
   const service = ownerNameOf(spec);
   const mounts = spec.task?.container?.mounts ?? [];
   const rows = keptVolumesOf(view, spec);

@@ -40,9 +40,6 @@ const goodbyeTimeoutMs = 500;
 /** How often a duplicate tells the leader that it still exists. */
 const duplicateReportMs = 15_000;
 
-/** The level of the first release whose leader answers `askVisitors`. */
-const firstVisitorLevel = 6;
-
 export interface AgentModules extends Omit<Environment, "metrics"> {
   readonly reporter: Reporter;
   readonly contact?: LeaderContact;
@@ -98,7 +95,6 @@ export class Agent {
   /** Notified when the current session ends. */
   #sessionEnded = new Wake();
   #isAccepted = false;
-  #leaderLevel = firstVisitorLevel;
   /** Monotonic time at which the current or last session was accepted, if it was. */
   #acceptedAtMs: number | undefined;
   /** Whether something changed between opening the session and its acceptance. It is reported afterwards. */
@@ -183,13 +179,9 @@ export class Agent {
     return this.#isAccepted;
   }
 
-  /** False: the leader's release knows no such question. Without a session the question is dropped. */
-  askVisitors(question: VisitorQuestion): boolean {
-    if (!this.#isAccepted) return true;
-    // @compat 0.5
-    if (this.#leaderLevel < firstVisitorLevel) return false;
-    this.#session?.send({ $case: "askVisitors", value: question });
-    return true;
+  /** Without a session the question is dropped. */
+  askVisitors(question: VisitorQuestion): void {
+    if (this.#isAccepted) this.#session?.send({ $case: "askVisitors", value: question });
   }
 
   /** The plain containers in overlay networks changed. */
@@ -263,7 +255,6 @@ export class Agent {
       assigned,
       acknowledged: (number) => reporter.acknowledge(number),
       stateChanged: (state) => {
-        this.#leaderLevel = state.leaderLevel ?? 0;
         this.#retry.spreadMs = state.reconnectSpreadMs ?? 0;
         stateChanged(state);
       },

@@ -1,5 +1,5 @@
-// Tells the leader when the pull for the replacement of a site's task has ended. The leader waits for that
-// until the store can keep what successor-pull.ts reports. @compat 0.5
+// Tells the leader when the pull for the replacement of a site's task has ended. A leader of 0.6 or 0.7 waits for that
+// while its swarm still has format 5, which cannot keep what successor-pull.ts reports. @compat 0.7
 
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { prePullKey } from "../../model/index.js";

@@ -18,8 +18,7 @@ export interface VisitorsModules {
   readonly clock: Clock;
   readonly sendProbes: SendProbes;
   readonly networkOf: (id: string) => NetworkRows | undefined;
-  /** False: the leader cannot answer. */
-  readonly ask: (question: VisitorQuestion) => boolean;
+  readonly ask: (question: VisitorQuestion) => void;
 }
 
 export class Visitors {
@@ -41,7 +40,8 @@ export class Visitors {
   async lostBy(task: TaskAssignment, signal: AbortSignal): Promise<readonly string[] | undefined> {
     const isOwn = ({ networkId }: TaskAddress): boolean => task.addresses.some((own) => own.networkId === networkId);
     const balancers = (await this.#silentPeers(task)).filter(isOwn).slice(0, askedMax);
-    if (balancers.length === 0 || !this.#modules.ask({ taskId: task.id, balancers })) return [];
+    if (balancers.length === 0) return [];
+    this.#modules.ask({ taskId: task.id, balancers });
     const question: { readonly wake: Wake; names?: readonly string[] } = { wake: new Wake() };
     this.#questions.set(task.id, question);
     await question.wake

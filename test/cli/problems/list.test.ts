@@ -65,15 +65,9 @@ test("a task without a free address is a problem at once", async () => {
 });
 
 test.each([
-  [
-    "no network device has the data-path address 203.0.113.2",
-    "203.0.113.2",
-    0,
-    /behind NAT or has only IPv6, upgrade Skep/,
-  ],
-  ["2001:db8::2 is no IPv4 address", "2001:db8::2", 1500, /upgrade Skep on all nodes/],
+  ["no network device has the data-path address 203.0.113.2", "203.0.113.2", 0, /--advertise-addr NEW-ADDRESS/],
   ["no vxlan", "", 0, /'skep doctor' on h2/],
-])("a node of 0.5 that says '%s' gets a remedy that helps", async (missing, dataPathAddr, mtu, remedy) => {
+])("a node that says '%s' gets a remedy that helps", async (missing, dataPathAddr, mtu, remedy) => {
   const { change, list } = await healthySwarm();
   await change((scene) => describeWorker(scene, { overlay: { missing, dataPathAddr, mtu } }));
   expect(JSON.stringify((await list({ kind: "no-overlay" })).Problems)).toMatch(remedy);

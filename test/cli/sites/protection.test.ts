@@ -323,7 +323,10 @@ describe("protection that format 5 stored", () => {
       cluster.manager.crash();
       await cluster.do(cluster.manager.restart());
       await cluster.eventually("the manager leads", () => cluster.leading !== undefined);
-      expect([cluster.store.cluster?.isFillingProtection, cluster.store.table("leftGuards").size]).toEqual([undefined, 0]);
+      expect([cluster.store.cluster?.isFillingProtection, cluster.store.table("leftGuards").size]).toEqual([
+        undefined,
+        0,
+      ]);
       await cluster.advance(10_000);
     };
     return { ...swarm, open };
@@ -357,7 +360,11 @@ describe("protection that format 5 stored", () => {
     const { cluster, open } = await startWithOldData();
     await open((tx) => {
       for (let stack = 0; stack < 15; stack++)
-        leave(tx, `s${stack}`, Array.from({ length: 200 }, (_, n) => `s${stack}.test/${n}`));
+        leave(
+          tx,
+          `s${stack}`,
+          Array.from({ length: 200 }, (_, n) => `s${stack}.test/${n}`),
+        );
     });
     expect(cluster.store.table("protection").size).toBe(3_000);
   });

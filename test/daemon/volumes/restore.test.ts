@@ -16,7 +16,7 @@ async function rig() {
   const { a, jobs, copier, signal } = await transferRig();
   const { store, writer } = memoryStore();
   await writer.update((tx) => {
-    tx.put("cluster", { ...aCluster(), level: 5 });
+    tx.put("cluster", { ...aCluster(), level: 6 });
     tx.put("node", aNode({ id: "a" }));
   });
   const volume = a.add("data");

@@ -56,14 +56,14 @@ test("a stored wrong value cannot be changed to another wrong value", async () =
   await expect(update(labelled({ "skep.data": "hdd" }))).rejects.toThrow('must be follow, pin or prefer, not "hdd"');
 });
 
-test("a label that version 0.5 does not know names its level", () => {
-  expect(skepLabels.filter(({ level }) => level <= 5)).toHaveLength(53);
+test("a label that version 0.6 does not know names its level", () => {
+  expect(skepLabels.filter(({ level }) => level <= 6)).toHaveLength(53);
 });
 
 test("while an older manager remains, only the labels that it knows are accepted", async () => {
-  await setLevel(5);
-  await expect(create(labelled({ "skep.data.writers": "replicas" }))).rejects.toThrow(
-    "the label skep.data.writers=replicas needs a newer Skep version on every manager",
+  await setLevel(6);
+  await expect(create(labelled({ "skep.group": "a" }))).rejects.toThrow(
+    "the label skep.group needs a newer Skep version on every manager",
   );
   await create(labelled({}, { "skep.drain": "1s" }));
 });

@@ -231,7 +231,7 @@ test("a node-local network needs its driver, and stays while a service names it"
   const id = await create({ name: "lan", driver: "macvlan" });
   expect(needsWithNetworks(c.store, joins(id), [id])).toMatchObject({
     plugins: [{ type: "Network", name: "macvlan" }],
-    overlayMtu: 0,
+    joinsOverlay: false,
   });
   await c.control.services.create(c.request(), joins("lan"));
   await expect(remove("lan")).rejects.toThrow("in use by service api");

@@ -6,6 +6,7 @@ import { CliError } from "../../errors.js";
 import { onEachHost } from "../../machines/each-host.js";
 import type { HostPlan } from "../../machines/provision.js";
 import { readBuild } from "../../machines/send-package.js";
+import { isTooOldFor } from "../../machines/version-skew.js";
 
 /** Refuses a version that cannot run beside the manager's, and warns about any other difference. */
 export async function checkVersions(plans: readonly HostPlan[], { client, io }: CommandContext): Promise<void> {
@@ -19,18 +20,10 @@ export async function checkVersions(plans: readonly HostPlan[], { client, io }: 
     const text = escapeControls(
       `The package for ${hosts.join(", ")} is Skep ${version}, but the manager runs ${running}.`,
     );
-    if (areTooFarApart(version, running))
+    if (isTooOldFor(version, running) || isTooOldFor(running, version))
       throw new CliError(
         `${text} They cannot share a swarm. Specify a package of the manager's version with --release.`,
       );
     io.stderr.write(`WARNING: ${text} 'skep swarm upgrade' brings all nodes to one version.\n`);
   });
-}
-
-/** A release runs beside the two releases before it. 0.3 calls itself 0.1.0. */
-function areTooFarApart(a: string, b: string): boolean {
-  const partsOf = (version: string) => (version === "0.1.0" ? "0.3.0" : version).split(".");
-  const left = partsOf(a);
-  const right = partsOf(b);
-  return left[0] === right[0] && Math.abs(Number(left[1]) - Number(right[1])) > 2;
 }

@@ -11,7 +11,7 @@ export const protobufPackage = "skep.v1";
 
 export interface ExecOffer {
   readonly execId: string;
-  /** The node may answer on a framed connection, with this many unconfirmed bytes in each direction. */
+  /** The node answers on a framed connection, with this many unconfirmed bytes in each direction. */
   readonly windowBytes?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -66,7 +66,6 @@ export interface ExecOrder {
     | { readonly $case: "input"; readonly value: Buffer }
     | { readonly $case: "inputEnd"; readonly value: boolean }
     | { readonly $case: "resize"; readonly value: TerminalSize }
-    | { readonly $case: "outputTaken"; readonly value: boolean }
     | { readonly $case: "outputBytesTaken"; readonly value: number }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -79,7 +78,6 @@ export interface ExecReport {
     | { readonly $case: "started"; readonly value: boolean }
     | { readonly $case: "stdout"; readonly value: Buffer }
     | { readonly $case: "stderr"; readonly value: Buffer }
-    | { readonly $case: "inputTaken"; readonly value: boolean }
     | { readonly $case: "exitCode"; readonly value: number }
     | { readonly $case: "failure"; readonly value: string }
     | { readonly $case: "inputBytesTaken"; readonly value: number }
@@ -452,9 +450,6 @@ export const ExecOrder = {
       case "resize":
         TerminalSize.encode(message.order.value, writer.uint32(34).fork()).ldelim();
         break;
-      case "outputTaken":
-        writer.uint32(40).bool(message.order.value);
-        break;
       case "outputBytesTaken":
         writer.uint32(48).uint32(message.order.value);
         break;
@@ -498,13 +493,6 @@ export const ExecOrder = {
 
           message.order = { $case: "resize", value: TerminalSize.decode(reader, reader.uint32()) };
           continue;
-        case 5:
-          if (tag !== 40) {
-            break;
-          }
-
-          message.order = { $case: "outputTaken", value: reader.bool() };
-          continue;
         case 6:
           if (tag !== 48) {
             break;
@@ -539,9 +527,6 @@ export const ExecOrder = {
     if (object.order?.$case === "resize" && object.order?.value !== undefined && object.order?.value !== null) {
       message.order = { $case: "resize", value: TerminalSize.fromPartial(object.order.value) };
     }
-    if (object.order?.$case === "outputTaken" && object.order?.value !== undefined && object.order?.value !== null) {
-      message.order = { $case: "outputTaken", value: object.order.value };
-    }
     if (
       object.order?.$case === "outputBytesTaken" && object.order?.value !== undefined && object.order?.value !== null
     ) {
@@ -569,9 +554,6 @@ export const ExecReport = {
         break;
       case "stderr":
         writer.uint32(34).bytes(message.report.value);
-        break;
-      case "inputTaken":
-        writer.uint32(40).bool(message.report.value);
         break;
       case "exitCode":
         writer.uint32(48).int32(message.report.value);
@@ -624,13 +606,6 @@ export const ExecReport = {
           }
 
           message.report = { $case: "stderr", value: reader.bytes() as Buffer };
-          continue;
-        case 5:
-          if (tag !== 40) {
-            break;
-          }
-
-          message.report = { $case: "inputTaken", value: reader.bool() };
           continue;
         case 6:
           if (tag !== 48) {
@@ -686,9 +661,6 @@ export const ExecReport = {
     }
     if (object.report?.$case === "stderr" && object.report?.value !== undefined && object.report?.value !== null) {
       message.report = { $case: "stderr", value: object.report.value };
-    }
-    if (object.report?.$case === "inputTaken" && object.report?.value !== undefined && object.report?.value !== null) {
-      message.report = { $case: "inputTaken", value: object.report.value };
     }
     if (object.report?.$case === "exitCode" && object.report?.value !== undefined && object.report?.value !== null) {
       message.report = { $case: "exitCode", value: object.report.value };

@@ -7,11 +7,10 @@ import {
   type AccessPki,
   type CredentialRequest,
   changedRights,
-  isStackPattern,
   type RightsChange,
   validateCredential,
 } from "../../../model/index.js";
-import { nameKey, requireWritable, serviceConfinement, type Transaction, type View } from "../../../store/index.js";
+import { nameKey, serviceConfinement, type Transaction, type View } from "../../../store/index.js";
 import type { PartModules } from "../write.js";
 
 /** @limit Access: credentials of a swarm, including expired ones */
@@ -44,7 +43,6 @@ export class Credentials {
   async create(requestId: string, request: CredentialRequest): Promise<IssuedCredential> {
     const { store, writes, clock, accessPki } = this.#modules;
     validateCredential(request);
-    requireKnownRights(store, request.rights.stacks, request.rights.grants);
     if (accessPki === undefined) throw new SwarmError("Unimplemented", "this manager cannot sign credentials");
     const keyHash = accessPki.keyHash(request.publicKey);
     const fresh = store.table("credential").size === 0 ? await accessPki.createAuthority(clock.now()) : undefined;
@@ -67,7 +65,6 @@ export class Credentials {
     const { store, writes } = this.#modules;
     const id = await writes.once(requestId, (tx) => {
       const credential = findCredential(tx, nameOrId);
-      requireKnownRights(tx, change.addStacks, change.addGrants);
       tx.put("credential", { ...credential, rights: credential.rights && changedRights(credential.rights, change) });
       return credential.id;
     });
@@ -115,11 +112,6 @@ export class Credentials {
     tx.put("credential", { id, meta: undefined, name, rights, expiresAt, keyHash, serverNames: [...serverNames] });
     return id;
   }
-}
-
-function requireKnownRights(view: View, stacks: readonly string[], grants: readonly string[]): void {
-  if (stacks.some(isStackPattern) || grants.some((grant) => grant.startsWith("previews=")))
-    requireWritable(view, "stack", "a credential for previews");
 }
 
 /** Takes a new authority with the first credential. So revoking all credentials replaces a stolen authority. */

@@ -13,7 +13,7 @@ import {
   withPlainSlashes,
   writtenDataOf,
 } from "../../../model/index.js";
-import { mayWrite, specOf, type Transaction, type View, writtenBy } from "../../../store/index.js";
+import { specOf, type Transaction, type View, writtenBy } from "../../../store/index.js";
 import { makeRoom } from "../make-room.js";
 
 /** @limit Volumes: removed services whose directories Skep remembers */
@@ -57,7 +57,6 @@ export interface FolderChange {
 
 /** Call it before the service's row changes. `sinceMs`: the time for a folder that no service has had. */
 export function recordFolders(tx: Transaction, { before, after, searched }: FolderChange, sinceMs: number): void {
-  if (!mayWrite(tx, "mountedFolder")) return;
   const foldersOf = (spec: ServiceSpec | undefined) =>
     (spec ? writtenDataOf(spec) : []).map(({ id }) => id).filter(isFolderPath);
   const old = foldersOf(before);

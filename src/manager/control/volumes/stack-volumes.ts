@@ -4,10 +4,10 @@
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { dataUsesOf, stackIn, stackOf } from "../../../model/index.js";
-import { mayWrite, slotsWithData, type Transaction } from "../../../store/index.js";
+import { slotsWithData, type Transaction } from "../../../store/index.js";
 
 export function recordStackVolumes(tx: Transaction, service: Service, spec: ServiceSpec): void {
-  if (!mayWrite(tx, "volume.stack") || service.oneOffOf) return;
+  if (service.oneOffOf) return;
   for (const { id, mount } of slotsWithData(tx, service).flatMap((slot) => dataUsesOf(spec, service.id, slot))) {
     const row = tx.table("volume").get(id);
     // The mount of an external volume has no label.

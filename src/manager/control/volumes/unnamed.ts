@@ -20,11 +20,11 @@ import {
   retainsImageFiles,
 } from "../../../model/index.js";
 import {
-  agentCan,
   type KeptVolume,
   keptVolumesOf,
-  mayWrite,
   nameKey,
+  nodeLevel,
+  oldestRunningLevel,
   rowsForChange,
   startedTasksOf,
   type Transaction,
@@ -80,7 +80,8 @@ export function unnamedLosses(view: View, before: ServiceSpec, after?: ServiceSp
     const node = view.table("node").get(task.nodeId);
     for (const path of task.status?.container?.anonymousVolumes?.paths ?? []) {
       const volume = unnamedVolumesOf(task).find((each) => each.path === path);
-      const isOld = !mayWrite(view, "volume.keptAt") || !node || !agentCan(node, "takeOverVolumes");
+      // The status that an unsupported release has stored does not tell which volumes were written.
+      const isOld = !node || nodeLevel(node) < oldestRunningLevel;
       if (isDisposable(path) || !(volume ? volume.isWritten && !followed.has(volume.name) : isOld)) continue;
       const place = `They stay${node ? ` on ${nodeName(node)}` : ""} for ${anonymousKeptDays} days, as a set-aside copy in 'skep volume ls'`;
       const why = volume?.hasImageFiles ? ", because the image has its own files there" : "";

@@ -9,7 +9,7 @@ import {
   type NodeVolumes,
   writtenDataOf,
 } from "../../../model/index.js";
-import { LeaderLoop, type LoopModules, mayWrite, specOf, writeConflictsOf } from "../../../store/index.js";
+import { LeaderLoop, type LoopModules, specOf, writeConflictsOf } from "../../../store/index.js";
 import { NodeFacts } from "./facts.js";
 import { recordFolders, recordLastChange } from "./mounted-folders.js";
 
@@ -54,8 +54,7 @@ export class SharedFolderWatcher extends LeaderLoop<LoopModules & { readonly vol
         if (row && !isOnlyRead) this.#written.add(row);
       }
     };
-    if (watched.length > 0 && !this.#jobs.has("search") && mayWrite(store, "mountedFolder"))
-      this.#jobs.start("search", search);
+    if (watched.length > 0 && !this.#jobs.has("search")) this.#jobs.start("search", search);
     if (watched.length + rows.size > 0) return periodMs;
   }
 }

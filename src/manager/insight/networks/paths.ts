@@ -99,9 +99,6 @@ function readableFinding(node: Node, peers: readonly Node[], view: View): Proble
 /** Why the node can have no tunnel. */
 function blockerOf(node: Node): { readonly cause: string; readonly remedy: string } | undefined {
   const name = nodeName(node);
-  // @compat 0.5
-  if (!node.description?.overlay?.own)
-    return { cause: `${name} runs an older version of Skep`, remedy: `upgrade Skep on ${name}` };
   const missing = encryptionMissing(node);
   const install = `install wireguard-tools on ${name}, with wireguard-go if its kernel lacks WireGuard`;
   return missing

@@ -167,7 +167,7 @@ export const nodeKinds = {
       return {
         severity: "failure",
         message: `${nodeName(node)} cannot join overlay networks: ${missing}.`,
-        remedies: overlayRemedies(node, missing),
+        remedies: overlayRemedies(node),
         sinceMs: changedAtMs(node),
       };
     },
@@ -204,18 +204,13 @@ export const nodeKinds = {
   ...proxyKinds,
 } satisfies ProblemKinds<Node>;
 
-function overlayRemedies(node: Node, missing: string): ProblemReport["remedies"] {
+function overlayRemedies(node: Node): ProblemReport["remedies"] {
   const name = nodeName(node);
   const lost = lostAddressOf(node);
-  // @compat 0.5: it needs its IPv4 address on a device.
-  const upgrade = node.description?.overlay?.own
-    ? []
-    : [`if ${name} is behind NAT or has only IPv6, upgrade Skep on all nodes`];
   if (lost !== undefined) {
     const move = `if ${name} has a new address, start its daemon once with '--advertise-addr NEW-ADDRESS'`;
-    return [move, `give ${name} the address ${lost} again`, ...upgrade];
+    return [move, `give ${name} the address ${lost} again`];
   }
-  if (missing.endsWith("is no IPv4 address")) return ["upgrade Skep on all nodes"];
   return [`'skep doctor' on ${name} shows what to install or change; then restart its daemon`];
 }
 

@@ -13,7 +13,7 @@ export interface Peer {
   readonly host: string;
   /** Undefined: it cannot encrypt. */
   readonly key: string | undefined;
-  /** Undefined: it, or a manager, runs a release that tunnels only encrypted networks. @compat 0.5 */
+  /** Undefined: the stored row of its node is from a release that tunnels only encrypted networks. */
   readonly facts: PeerFacts | undefined;
   readonly isUp: boolean;
   readonly hasEncryptedNetwork: boolean;

@@ -2,7 +2,7 @@
 import { compareVersions } from "../../../../base/index.js";
 import type { Info, Node, SystemStatus } from "../../../../docker/index.js";
 import type { CommandContext } from "../../../command.js";
-import { CliError, hasCode } from "../../../errors.js";
+import { CliError } from "../../../errors.js";
 import { onEachHost } from "../../../machines/each-host.js";
 import { type Build, type Installation, isSameBuild, readInstallation } from "../../../machines/installation.js";
 import { type Machine, machineOf } from "../../../machines/machine.js";
@@ -11,6 +11,7 @@ import { givenUrl, machineOfNode, refuseUnknownNodes } from "../../../machines/n
 import type { Package } from "../../../machines/package.js";
 import { Releases } from "../../../machines/releases.js";
 import { readBuild } from "../../../machines/send-package.js";
+import { isTooOldFor, oldestBeside } from "../../../machines/version-skew.js";
 import type { UpgradeFlags } from "./flags.js";
 import { inUpgradeOrder } from "./order.js";
 
@@ -60,18 +61,10 @@ export async function surveyNodes(
       throw new CliError(
         `${name} runs ${version}, which is newer than ${build.version}. Add --allow-downgrade to downgrade`,
       );
-    // The releases before 0.4 all call themselves 0.1.0.
-    if (version === "0.1.0" && compareVersions(build.version, "0.6.0") >= 0)
+    if (isTooOldFor(version, build.version))
       throw new CliError(
-        `${name} runs Skep 0.3 or older, which cannot run beside ${build.version}. Upgrade all nodes to 0.4 first`,
-      );
-    if (compareVersions(version, "0.5.0") < 0 && compareVersions(build.version, "0.7.0") >= 0)
-      throw new CliError(
-        `${name} runs Skep ${version}, which cannot run beside ${build.version}. Upgrade all nodes to 0.5 or 0.6 first`,
-      );
-    if (compareVersions(build.version, "0.5.0") >= 0 && (await isBeforeThirdRelease(machine, version)))
-      throw new CliError(
-        `${name} runs Skep 0.2 or older, which cannot run beside ${build.version}. Upgrade all nodes to 0.3 first`,
+        `${name} runs Skep ${version}, which cannot run beside ${build.version}. ` +
+          `Upgrade all nodes to ${oldestBeside(build.version)} first, by at most two releases at a time`,
       );
     return { node, machine, installation, version, found, build };
   });
@@ -85,18 +78,6 @@ export async function surveyNodes(
 /** Whether the daemon runs the build. A release that is only installed does not count. */
 export function runsBuild({ release, runsRelease }: Installation, build: Build): boolean {
   return runsRelease && release !== undefined && isSameBuild(release.build, build);
-}
-
-/** Whether the host runs 0.1 or 0.2. They call themselves 0.1.0 as 0.3 does, but lack one of its routes. */
-async function isBeforeThirdRelease(machine: Machine, version: string): Promise<boolean> {
-  if (version !== "0.1.0") return false;
-  try {
-    await machine.skep().get("/skep/v1/access/whoami");
-    return false;
-  } catch (error) {
-    if (hasCode(error, "unknown-route")) return true;
-    throw error;
-  }
 }
 
 function withoutSkipped(nodes: readonly Node[], names: readonly string[]): readonly Node[] {
