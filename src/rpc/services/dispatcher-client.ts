@@ -30,7 +30,7 @@ export interface SessionStream {
   readonly messages: AsyncIterable<ManagerMessage>;
   /** Sends log lines to the same manager, on their own stream (logs-client.ts). */
   publish(batches: AsyncIterable<LogBatch>, signal: AbortSignal): Promise<void>;
-  /** Opens the stream of a command to the same manager (exec-client.ts). Absent for a removed node. */
+  /** Opens the stream of a command to the same manager (exec-framed.ts). Absent for a removed node. */
   readonly attach?: (reports: AsyncIterable<ExecReport>) => AsyncIterable<ExecOrder>;
   /** Opens a pipe for the bytes of a volume to the same manager (pipe.ts). Absent for a removed node. */
   readonly pipe?: (
