@@ -95,11 +95,15 @@ function dnsConflict(reach: Reach, spec: ServiceSpec, networkId: string, name: N
   if (conflict !== undefined) return `which belongs to the stack ${conflict}`;
   if (!isShared || isOwn) return undefined;
   if (patternText(name).includes(".")) return `which could shadow a domain in the shared network ${network.name}`;
-  if (isShortName) return undefined;
-  const [holder] = reach.usersOf(
-    (other) => !managesStack(reach.rights, stackOf(other)) && namesIn(other, networkId).includes(head),
-  );
+  // Many stacks have a `web`, but clients address a `container_name` as if it were unique.
+  const isTaken = (other: ServiceSpec): boolean =>
+    namesIn(other, networkId).includes(head) && (!isShortName || containerNameIn(other) === head);
+  const [holder] = reach.usersOf((other) => !managesStack(reach.rights, stackOf(other)) && isTaken(other));
   return holder && `which ${holder.annotations?.name} already uses in the shared network ${network.name}`;
+}
+
+function containerNameIn({ task }: ServiceSpec): string | undefined {
+  return task?.container?.labels["skep.stack.container-name"]?.toLowerCase();
 }
 
 function namesIn({ task }: ServiceSpec, networkId: string): readonly string[] {
