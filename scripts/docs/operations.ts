@@ -431,8 +431,20 @@ export interface Operations {
    * databases that have already written data.
    */
   "POST /stacks/{id}/rollback": { query: { lock?: string }; body: api.StackRollbackRequest; answer: api.StackRollback };
-  /** Removes the volumes of a stack on all nodes. */
+  /** Returns what a project remembers between commands. It is empty for a user who may not deploy the stack. */
+  "GET /stacks/{id}/record": {
+    query: {
+      /** The `DirectoryID` of the client's project directory, to find a project that was deployed from it under another name. */
+      directory?: string;
+    };
+    answer: api.StackRecord;
+  };
+  /** Adds builds and answers to a project's record, or prepares it for the removal of its services. */
+  "POST /stacks/{id}/record": { body: api.StackRecordRequest };
+  /** Removes the volumes of a stack on all nodes, except those that a deploy has declared external. */
   "POST /stacks/{id}/volumes/prune": { answer: api.NodeVolumesReport[] };
+  /** Does the same for only the listed volumes and the anonymous ones. */
+  "POST /stacks/{id}/volumes/remove": { body: api.StackVolumesRequest; answer: api.NodeVolumesReport[] };
   /** Clears a volume's home, and returns the volume's previous record. */
   "POST /volumes/{id}/forget": {
     query: DryRun & {

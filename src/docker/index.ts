@@ -55,6 +55,7 @@ export {
 } from "./payload.js";
 export type * from "./problems.js";
 export type * from "./project-files.js";
+export type * from "./projects.js";
 export type * from "./rebalance.js";
 export type { ConfigReference, FileTarget, SecretReference } from "./references.js";
 export * from "./releases.js";

@@ -3,6 +3,7 @@
 import type { Preview } from "../gen/skep/v1/releases.js";
 import type { ReleaseResult } from "../model/index.js";
 import { timeText } from "./json/write.js";
+import type { StackDeclaration } from "./projects.js";
 
 export interface StackHistory extends StackState {
   /** Newest first. */
@@ -110,6 +111,8 @@ export interface DeployEndRequest {
   readonly Result?: "converged" | "failed";
   /** The deploy ends with an error that says nothing about a release, such as a failed build. */
   readonly Aborted?: boolean;
+  /** By path: the `Files` of the services that the deploy has named and found up to date. Their directories get them. */
+  readonly KeptFiles?: Readonly<Record<string, string>>;
 }
 
 export interface StackRollbackRequest {
@@ -146,6 +149,10 @@ export interface StackRollback {
 export interface StackLockRequest extends ReleaseSource {
   /** The deploy covers only some services of its file, so it ends no hold. */
   readonly Partial?: boolean;
+  /** The holder is `compose run`. It makes no release, and a service that it creates without replicas is a placeholder. */
+  readonly Run?: boolean;
+  /** The project's record gets it when the deploy starts, or ends without a failure. */
+  readonly Declared?: StackDeclaration;
   /** The holder removes the stack. */
   readonly Removal?: boolean;
   /** The number of the CI's run. The highest number wins, and a held stack is refused. */

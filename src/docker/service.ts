@@ -105,6 +105,10 @@ export const service = table("swarm.Service", {
   ScaledFrom: computed("int", (row: ServiceRow) => row.scaledFrom),
   /** Only Skep has this field. In the job of a `service run`, it is the id of the service whose settings the job has. */
   OneOffOf: computed("string", (row: ServiceRow) => row.oneOffOf),
+  /** Only Skep has this field. It is true if `compose run` created the service without replicas, to own its task. */
+  Placeholder: computed("bool", (row: ServiceRow) => row.isPlaceholder),
+  /** Only Skep has this field. It is true if a deployer that is limited to some stacks has changed the service. */
+  Confined: computed("bool", (row: ServiceRow) => Boolean(row.confinement?.stacks.length) || undefined),
   /** Only with `?status=true` in a list. */
   ServiceStatus: unused<ServiceStatus>("*swarm.ServiceStatus", serviceStatus),
   JobStatus: computed("*swarm.JobStatus", (row: ServiceRow) => row.jobStatus && encode(jobStatus, row.jobStatus), {

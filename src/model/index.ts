@@ -96,6 +96,7 @@ export * from "./placement/resources.js";
 export { spreadDescriptors, spreadPath } from "./placement/spread.js";
 export * from "./previews.js";
 export * from "./project-files.js";
+export * from "./projects.js";
 export * from "./releases.js";
 export * from "./replacement.js";
 export * from "./services/activity.js";

@@ -17,6 +17,7 @@ export const firstLevels = {
   sidecars: 7,
   composeDefaults: 7,
   measureLatency: 7,
+  deployedFiles: 8,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

@@ -5,6 +5,7 @@ import type { Image } from "../gen/skep/v1/images.js";
 import type { Revision } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { holdsOneFile, sentFilesOf } from "../model/index.js";
+import { imagesOfProjects } from "./projects.js";
 import type { View } from "./view.js";
 
 /** By its digest, or else by its tag. */
@@ -35,6 +36,12 @@ export function revisionsByImage(view: View): ReadonlyMap<string, readonly Revis
   for (const revision of view.table("revision").all())
     for (const id of imageIdsOf(revision.spec)) append(users, id, revision);
   return users;
+}
+
+/** The stored images that the managers keep and back up. */
+export function neededImageIds(view: View): ReadonlySet<string> {
+  if (view.table("image").size === 0) return new Set();
+  return new Set([...revisionsByImage(view).keys(), ...imagesOfProjects(view, { withChosen: true })]);
 }
 
 /** Whether the spec syncs a single project file to this path. */

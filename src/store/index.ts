@@ -54,7 +54,7 @@ export {
 export * from "./groups/members.js";
 export * from "./groups/node.js";
 export * from "./groups/required.js";
-export { findImage, imageIdOf, imageIdsOf, revisionsByImage, syncsOneFile } from "./images.js";
+export { findImage, imageIdOf, imageIdsOf, neededImageIds, revisionsByImage, syncsOneFile } from "./images.js";
 export {
   autoscaledReplicasAfterRollback,
   networkLackingNodeAddress,
@@ -71,6 +71,17 @@ export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from 
 export { mappedView } from "./mapped-view.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } from "./mesh.js";
 export { notePreviewNode, previewOf, previewsIn, withPreviews } from "./previews.js";
+export {
+  chosenBuildOf,
+  claimedFilesOf,
+  imagesOfProjects,
+  isExternalVolume,
+  projectConfigOf,
+  projectLabelOf,
+  projectOf,
+  projectOfConfig,
+  syncedFilesOf,
+} from "./projects.js";
 export { readinessOf, startTimeoutMsOf } from "./readiness.js";
 export { existingStacks, isReleased, releaseId, releasesOf } from "./releases.js";
 export { canRollBack, rollbackBlocker } from "./rollback.js";

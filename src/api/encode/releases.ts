@@ -29,7 +29,7 @@ export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHis
     Releases: stack.releases.map((each) =>
       encodeRelease(showsErrors ? each : { ...each, error: "" }, each === current),
     ),
-    Services: [...stack.services.values()].map((service) => encodeService(stack, service)),
+    Services: [...stack.allServices.values()].map((service) => encodeService(stack, service)),
     Differences: stack.differences().map(({ name, changes }) => ({ Name: name, Changes: changes })),
     ...(target && { RollbackTo: target.number }),
     ...(lock && { LockedBy: holderText(lock) }),

@@ -27,6 +27,7 @@ import { overviewRoutes } from "./overview.js";
 import { payloadRoutes } from "./payloads.js";
 import { problemRoutes } from "./problems.js";
 import { projectFileRoutes } from "./project-files.js";
+import { projectRoutes } from "./projects.js";
 import { rebalanceRoutes } from "./rebalance.js";
 import { registryRoutes } from "./registries.js";
 import { releaseRoutes } from "./releases.js";
@@ -80,6 +81,7 @@ export const routes: readonly Route[] = [
   ...stackRoutes,
   ...stackStateRoutes,
   ...releaseRoutes,
+  ...projectRoutes,
   ...insightRoutes,
   ...overviewRoutes,
   ...problemRoutes,

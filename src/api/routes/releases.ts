@@ -16,6 +16,7 @@ import { isDeployer } from "../access/permits.js";
 import { userOf } from "../audit/record.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
+import { decodeDeclaration } from "../decode/projects.js";
 import {
   decodeDeployedServices,
   decodeName,
@@ -89,6 +90,8 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
     origin,
     isRemoval,
     isPartial: body.flag("Partial"),
+    isRun: body.flag("Run"),
+    declared: isRemoval ? undefined : decodeDeclaration(body.object("Declared")),
     preview: isRemoval ? undefined : await previewRequest(call, body),
   };
   const { token, skipped, held, needsRelease, manual } = await control.releases.lock(request.id, nameOf(call), asked);
@@ -140,7 +143,11 @@ async function start(call: LeaderCall): Promise<ApiResponse> {
 
 async function unlock(call: LeaderCall): Promise<ApiResponse> {
   const body = readBody(call.request, "DeployEndRequest");
-  const end = { result: decodeResult(body), isAborted: body.flag("Aborted") };
+  const end = {
+    result: decodeResult(body),
+    isAborted: body.flag("Aborted"),
+    files: new Map(Object.entries(body.textMap("KeptFiles"))),
+  };
   await call.control.releases.unlock(call.request.id, nameOf(call), tokenOf(call), end);
   return done();
 }

@@ -12,7 +12,7 @@ import { atLeader, type Route } from "../route.js";
 const stopsStack: DeployerRule = {
   check(deployer, call) {
     deployer.requireOwnStack(decodeName("stack", call.id));
-    for (const service of new Stack(deployer.view, call.id).services.values()) deployer.requireService(service);
+    for (const service of new Stack(deployer.view, call.id).allServices.values()) deployer.requireService(service);
   },
 };
 
@@ -21,7 +21,7 @@ const startsStack: DeployerRule = {
   specs(call) {
     const stack = new Stack(call.control.view, call.id);
     const names = new Set(namesIn(call));
-    const chosen = [...stack.services.values()].filter(({ name }) => names.size === 0 || names.has(name));
+    const chosen = [...stack.allServices.values()].filter(({ name }) => names.size === 0 || names.has(name));
     return { stored: chosen.map((service) => stack.specOf(service)) };
   },
 };

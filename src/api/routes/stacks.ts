@@ -6,21 +6,31 @@ import { specOf, validateDataRemoval, volumeUsers } from "../../manager/control/
 import { acceptFindings } from "../../model/index.js";
 import { prunesStackVolumes } from "../access/deployer-rules.js";
 import { type LeaderCall } from "../call.js";
+import { readBody } from "../decode/body.js";
+import { decodeVolumeNames } from "../decode/projects.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
 import { removeCopies, requireNodeVolumes, survey } from "../volumes/nodes.js";
 import { leftoversOf } from "../volumes/stack-leftovers.js";
+import { pruneStackVolumes, type Spares, sparedVolumes } from "../volumes/stack-prune.js";
 
 export const stackRoutes: readonly Route[] = [
   atLeader(
     "POST",
     "/skep/v1/stacks/{id}/volumes/prune",
     ["prune-volumes", "stack", "deploy", prunesStackVolumes],
-    pruneVolumes,
+    (call) => pruneVolumes(call, undefined),
+  ),
+  // It has a path of its own, because an older leader would ignore the body, and delete all volumes.
+  atLeader(
+    "POST",
+    "/skep/v1/stacks/{id}/volumes/remove",
+    ["prune-volumes", "stack", "deploy", prunesStackVolumes],
+    (call) => pruneVolumes(call, decodeVolumeNames(readBody(call.request, "StackVolumesRequest"))),
   ),
 ];
 
-async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
+async function pruneVolumes(call: LeaderCall, only: readonly string[] | undefined): Promise<ApiResponse> {
   const { id: stack, control } = call;
   const { view } = control;
   for (const service of view.table("service").all()) {
@@ -30,14 +40,17 @@ async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
       `cannot remove the volumes of stack ${stack}: remove its service ${service.name} first`,
     );
   }
-  await refuseVolumesInUse(call);
-  const pruned = await requireNodeVolumes(call).prune(stackLabel, stack);
+  const spares = sparedVolumes(view, stack, only);
+  await refuseVolumesInUse(call, spares);
+  const pruned = await pruneStackVolumes(requireNodeVolumes(call), stack, spares);
   await control.volumeRecords.dropCopies(
     pruned.flatMap(({ node, removed }) => removed.map((name) => ({ name, nodeId: node.id }))),
   );
   const removedNames = new Set(pruned.flatMap(({ removed }) => removed));
   const { Volumes } = await survey(call, { measure: false });
-  const rest = leftoversOf(view, stack, Volumes, removedNames);
+  const rest = leftoversOf(view, stack, Volumes, removedNames).filter(
+    ({ copy }) => !spares?.({ name: copy.Name, labels: copy.Labels }),
+  );
   const reports = await Promise.all(
     pruned.map(async ({ node, removed, errors }): Promise<NodeVolumesReport> => {
       const onNode = rest.filter(({ copy }) => copy.Node.ID === node.id);
@@ -59,13 +72,13 @@ async function pruneVolumes(call: LeaderCall): Promise<ApiResponse> {
 }
 
 /** Refuses to prune volumes that a service needs. */
-async function refuseVolumesInUse(call: LeaderCall): Promise<void> {
+async function refuseVolumesInUse(call: LeaderCall, spares: Spares | undefined): Promise<void> {
   // An engine protects only the volumes of containers, and a service that waits or is scaled to 0 has none.
   const { view } = call.control;
   const users = volumeUsers(view);
   const needed = [...view.table("volume").all()].filter(({ id, home, move }) => move || (home && users.has(id)));
   const query = { names: needed.map(({ id }) => id), nodeIds: [...new Set(needed.map(({ home }) => home))] };
   const copies = (await requireNodeVolumes(call).list(query)).flatMap(({ copies = [] }) => copies);
-  const own = copies.flatMap(({ name, labels }) => (labels[stackLabel] === call.id ? name : []));
+  const own = copies.flatMap((copy) => (copy.labels[stackLabel] === call.id && !spares?.(copy) ? copy.name : []));
   acceptFindings(validateDataRemoval(view, call.id, own));
 }

@@ -4,6 +4,7 @@ import { getOrInsert, invariant, type WallTime } from "../../base/index.js";
 import { Address, type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { ipv4Text, overlayUnsupportedReason, stateOf } from "../../model/index.js";
 import type { Transaction } from "../../store/index.js";
+import { formerAddresses } from "./former-addresses.js";
 import { resetToNew } from "./grant.js";
 import type { AddressPools } from "./pools.js";
 import { type Group, isUnplaced, PendingHolders } from "./unplaced.js";
@@ -37,6 +38,7 @@ export class Ipam {
   readonly #pools: AddressPools;
   readonly #now: WallTime;
   readonly #cursors = new Map<string, PoolCursor>();
+  #former: ReadonlySet<string> | undefined;
   #changes = 0;
 
   constructor(tx: Transaction, pools: AddressPools, now: WallTime) {
@@ -177,7 +179,12 @@ export class Ipam {
     const cursor = this.#cursorOf(network);
     const isFree = (address: number): boolean =>
       this.#tx.table("address").get(`${network.id}/${ipv4Text(address)}`) === undefined;
-    const address = cursor.free > 0 ? this.#pools.of(network).next(cursor.last, isFree) : undefined;
+    if (cursor.free <= 0) return undefined;
+    const former = (this.#former ??= formerAddresses(this.#tx));
+    const isUnclaimed = (address: number): boolean =>
+      isFree(address) && !former.has(`${network.id}/${ipv4Text(address)}`);
+    const pool = this.#pools.of(network);
+    const address = pool.next(cursor.last, isUnclaimed) ?? pool.next(cursor.last, isFree);
     if (address === undefined) return undefined;
     cursor.last = address;
     return ipv4Text(address);

@@ -6,6 +6,7 @@ import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { fixedAddressOf } from "../../model/index.js";
 import { addressConflictsOf, networkIdsOf, specOf, type View, virtualAddressesOf } from "../../store/index.js";
 import type { ReconcileContext } from "./context.js";
+import { formerAddressOf } from "./former-addresses.js";
 
 /** Returns the networks that the service waits for. */
 export function reconcileVirtualAddresses({ tx, ipam }: ReconcileContext, id: string): readonly string[] {
@@ -18,6 +19,9 @@ export function reconcileVirtualAddresses({ tx, ipam }: ReconcileContext, id: st
   for (const network of allocated) {
     const ip = fixedAddressOf(spec, network.id);
     if (ip && !blocked.includes(network.id)) ipam.allocateFixed(network, ip, owner);
+    const isNew = spec && ![...tx.table("address").by("owner", id)].some((row) => row.networkId === network.id);
+    const former = isNew && formerAddressOf(tx, spec, network.id);
+    if (former) ipam.allocateFixed(network, former, owner);
   }
   const kept = allocated.flatMap((network) => virtualAddressesOf(tx, id, network.id).slice(0, 2));
   const full = ipam.setNetworks(owner, allocated, "", kept);

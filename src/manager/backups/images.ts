@@ -4,7 +4,7 @@
 import { exponentialMs, groupBy, isKind, messageOf, SwarmError, sleep } from "../../base/index.js";
 import type { Image } from "../../gen/skep/v1/images.js";
 import type { BackupSnapshot } from "../../model/index.js";
-import { LeaderLoop, revisionsByImage, type View } from "../../store/index.js";
+import { LeaderLoop, neededImageIds, type View } from "../../store/index.js";
 import type { BackupModules } from "./modules.js";
 import { Target } from "./target.js";
 
@@ -106,7 +106,7 @@ async function restoreAll(
 }
 
 function namedImages(view: View): readonly Image[] {
-  return [...revisionsByImage(view).keys()].flatMap((id) => view.table("image").get(id) ?? []);
+  return [...neededImageIds(view)].flatMap((id) => view.table("image").get(id) ?? []);
 }
 
 function lostImages(view: View): readonly Image[] {

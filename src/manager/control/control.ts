@@ -21,6 +21,7 @@ import { Networks } from "./networks.js";
 import { Nodes } from "./nodes.js";
 import { Payloads } from "./payloads/payloads.js";
 import { Rotations } from "./payloads/rotations.js";
+import { Projects } from "./projects/projects.js";
 import { Rebalances } from "./rebalances.js";
 import { Releases } from "./releases/releases.js";
 import { Rollouts } from "./rollouts.js";
@@ -67,6 +68,7 @@ export class Control {
   readonly nodes: Nodes;
   readonly networks: Networks;
   readonly payloads: Payloads;
+  readonly projects: Projects;
   readonly rebalances: Rebalances;
   readonly releases: Releases;
   readonly stacks: Stacks;
@@ -99,6 +101,7 @@ export class Control {
     this.nodes = new Nodes(parts, managerStatuses);
     this.networks = new Networks(parts);
     this.payloads = new Payloads(parts);
+    this.projects = new Projects(parts);
     this.rebalances = new Rebalances(parts);
     this.releases = new Releases(parts);
     this.stacks = new Stacks(parts);

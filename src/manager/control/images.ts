@@ -14,7 +14,15 @@ import { Image } from "../../gen/skep/v1/images.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { isDesiredManager, type NewImage, nodeName } from "../../model/index.js";
-import { findImage, imageIdOf, revisionsByImage, type Transaction, type View } from "../../store/index.js";
+import {
+  findImage,
+  imageIdOf,
+  imagesOfProjects,
+  neededImageIds,
+  revisionsByImage,
+  type Transaction,
+  type View,
+} from "../../store/index.js";
 import { checkSentFiles } from "./project-files.js";
 import type { PartModules } from "./write.js";
 
@@ -41,7 +49,7 @@ export class Images {
     });
   }
 
-  /** Removes the images that match, unless a revision names them. Resolves with their ids. */
+  /** Removes the images that match, unless a revision or a project needs them. Resolves with their ids. */
   async prune(requestId: string, matches: (image: Image) => boolean): Promise<readonly string[]> {
     const removed: string[] = [];
     for (;;) {
@@ -54,7 +62,10 @@ export class Images {
 
 function pruneBatch(tx: Transaction, matches: (image: Image) => boolean): readonly string[] {
   const used = revisionsByImage(tx);
-  const unused = [...tx.table("image").all()].filter((image) => matches(image) && !used.has(image.id));
+  const recorded = imagesOfProjects(tx, { withChosen: false });
+  const unused = [...tx.table("image").all()].filter(
+    (image) => matches(image) && !used.has(image.id) && !recorded.has(image.id),
+  );
   const ids = unused.slice(0, prunedPerWrite).map(({ id }) => id);
   for (const id of ids) tx.delete("image", id);
   return ids;
@@ -121,7 +132,7 @@ function requirePullable({ id, isReady, holders }: Image): void {
 /** The refusal of a demotion. Present if the images of revisions would leave the swarm with this manager. */
 export function onlyHolderError(view: View, node: Node): SwarmError | undefined {
   const stays = (id: string): boolean => id !== node.id && isDesiredManager(view.table("node").get(id));
-  const lost = [...revisionsByImage(view).keys()].filter((id) => {
+  const lost = [...neededImageIds(view)].filter((id) => {
     const holders = view.table("image").get(id)?.holders ?? [];
     return holders.includes(node.id) && !holders.some(stays);
   });

@@ -18,12 +18,14 @@ export type { RowChange, Transaction, View } from "../../store/index.js";
 export {
   findImage,
   heldSpecOf,
+  isExternalVolume,
   mappedView,
   nameKey,
   nestedVolumes,
   networkLackingNodeAddress,
   predecessorOf,
   previewOf,
+  projectOf,
   revisionId,
   revisionsByImage,
   serviceConfinement,
@@ -59,6 +61,9 @@ export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
 export { PreviewLoop } from "./previews/loop.js";
 export { countPath, stacksMounting } from "./project-files.js";
+export { labelOf } from "./projects/label.js";
+export { formerProjectsOf, nextBuildsOf, type ProjectChange } from "./projects/projects.js";
+export { livingProjects } from "./projects/removed.js";
 export { realNetworkWarning, realNetworkWarnings } from "./real-networks.js";
 export { currentRelease, releasesRunBy } from "./releases/history.js";
 export { droppedHotfixes, shownHoldOf } from "./releases/hold.js";

@@ -69,7 +69,7 @@ export class Networks {
   }
 }
 
-function createNetwork(
+export function createNetwork(
   tx: Transaction,
   id: string,
   { name, driver, labels, spec, configFrom = "" }: NetworkRequest,

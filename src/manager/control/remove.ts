@@ -3,14 +3,17 @@
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { stackOf } from "../../model/index.js";
 import { keptVolumesOf, specOf, type Transaction } from "../../store/index.js";
+import { recordRemoval } from "./projects/services.js";
 import { noteRemoval } from "./releases/manual.js";
 import { recordFolders, recordLeftFolders } from "./volumes/mounted-folders.js";
 import { recordStackVolumes } from "./volumes/stack-volumes.js";
 
-export function removeService(tx: Transaction, service: Service): void {
+/** `isDown`: `compose down` or `compose rm` asks. */
+export function removeService(tx: Transaction, service: Service, isDown = false): void {
   const spec = specOf(tx, service);
   recordFolders(tx, { before: spec }, 0);
   recordStackVolumes(tx, service, spec);
+  recordRemoval(tx, service, isDown);
   tx.delete("service", service.id);
   if (!service.oneOffOf) noteRemoval(tx, stackOf(spec));
   // Outside a stack, the next service of this name has nothing to do with this service.

@@ -27,6 +27,7 @@ import { checkFixedAddresses, withNetworkIds } from "./networks.js";
 import { specOfRun } from "./one-offs.js";
 import { checkPayloadsExist } from "./payloads/users.js";
 import { checkPreviewSpec } from "./previews/rules.js";
+import { recordSpec } from "./projects/services.js";
 import { removeService } from "./remove.js";
 import { restartService } from "./restart.js";
 import { putRevision } from "./revisions.js";
@@ -170,7 +171,7 @@ export class Services {
     await this.#modules.writes.once(requestId, (tx) => {
       const service = findService(tx, input);
       const spec = specOf(tx, service);
-      removeService(tx, service);
+      removeService(tx, service, releasesVolumes);
       if (releasesVolumes) releaseUnnamedVolumes(tx, spec, this.#now());
       return "";
     });
@@ -243,6 +244,7 @@ export function createService(
   if (tx.table("leftFolders").get(name)) tx.delete("leftFolders", name);
   const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
   tx.put("service", withJobState(tx, Service.fromPartial(row), spec, millis(now)));
+  recordSpec(tx, { after: spec, isRollback }, millis(now));
   return id;
 }
 

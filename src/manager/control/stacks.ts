@@ -5,7 +5,7 @@ import type { Service } from "../../gen/skep/v1/objects.js";
 import { isJob, isStaged, isStopped, stagedText, withoutStop, withStop } from "../../model/index.js";
 import { type Transaction } from "../../store/index.js";
 import { requireUnlocked } from "./releases/lock.js";
-import { concludeRelease } from "./releases/record.js";
+import { concludeRelease, settleFiles } from "./releases/record.js";
 import { Stack } from "./releases/stack.js";
 import { restartService } from "./restart.js";
 import type { PartModules } from "./write.js";
@@ -27,11 +27,14 @@ export class Stacks {
 
   stop(requestId: string, selection: StackSelection): Promise<void> {
     return this.#change(requestId, selection, (tx, stack, services, nowMs) => {
-      const staged = [...stack.services.values()].find(isStaged);
+      const staged = [...stack.allServices.values()].find(isStaged);
       if (staged) throw new SwarmError("FailedPrecondition", `service ${staged.name} is ${stagedText}`);
       // A stopped service has converged, which says nothing about a release that is still on its way.
       const [newest] = stack.releases;
-      if (newest?.result === "deploying") concludeRelease(tx, newest, "interrupted", "the stack was stopped");
+      if (newest?.result === "deploying") {
+        concludeRelease(tx, newest, "interrupted", "the stack was stopped");
+        settleFiles(tx, stack);
+      }
       const ids = new Set(services.map(({ id }) => id));
       for (const { id, oneOffOf = "" } of [...tx.table("service").all()])
         if (ids.has(oneOffOf)) tx.delete("service", id);
@@ -62,12 +65,12 @@ export class Stacks {
   ): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
       const stack = new Stack(tx, name);
-      if (stack.services.size === 0) throw new SwarmError("NotFound", `nothing found in stack: ${name}`);
+      if (stack.allServices.size === 0) throw new SwarmError("NotFound", `nothing found in stack: ${name}`);
       if (tx.table("stackLock").get(name)?.token !== token) requireUnlocked(tx, name);
-      const unknown = services.find((each) => !stack.services.has(each));
+      const unknown = services.find((each) => !stack.allServices.has(each));
       if (unknown !== undefined) throw new SwarmError("NotFound", `Services: stack ${name} has no service ${unknown}`);
       const named = new Set(services);
-      const chosen = [...stack.services.values()].filter((each) => named.size === 0 || named.has(each.name));
+      const chosen = [...stack.allServices.values()].filter((each) => named.size === 0 || named.has(each.name));
       change(tx, stack, chosen, this.#modules.clock.now());
       return "";
     });

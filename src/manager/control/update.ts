@@ -37,6 +37,7 @@ import { checkFixedAddresses, checkNetworksExist, withNetworkIds } from "./netwo
 import { withStoredOrder } from "./payloads/order.js";
 import { checkPayloadsExist, checkRollbackPayloads } from "./payloads/users.js";
 import { checkPreviewSpec } from "./previews/rules.js";
+import { recordSpec } from "./projects/services.js";
 import { withManualScale } from "./releases/manual.js";
 import { staysOnRollback } from "./releases/unsent.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
@@ -108,7 +109,13 @@ export function updateService(
     current,
     options.nowMs,
   );
-  putSpec(tx, withJobState(tx, { ...started, scaledFrom }, spec, options.nowMs), current, spec);
+  putSpec(
+    tx,
+    withJobState(tx, { ...started, scaledFrom, isPlaceholder: undefined }, spec, options.nowMs),
+    current,
+    spec,
+  );
+  recordSpec(tx, { before: service.isPlaceholder ? undefined : current, after: spec }, options.nowMs);
 }
 
 /** Lets the update of this transaction start first, if the validator allows it. */
@@ -188,6 +195,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
     autoscaledReplicas: autoscaledReplicasAfterRollback(tx, service, spec),
   });
   tx.put("service", service.updateStatus?.canary ? withCanariesRolledBack(returned, millis(now)) : returned);
+  recordSpec(tx, { before: specOf(tx, service), after: spec, isRollback: true }, millis(now));
 }
 
 /** The status of a rollback that a user asked for. */

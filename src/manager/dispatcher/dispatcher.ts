@@ -11,7 +11,8 @@ import type {
 } from "../../gen/skep/v1/dispatcher.js";
 import type { ExecOffer } from "../../gen/skep/v1/exec.js";
 import { type Attachment, type Node, NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
-import { deepEqual, hasStaging, isServing, type SessionPeer } from "../../model/index.js";
+import type { Project } from "../../gen/skep/v1/projects.js";
+import { deepEqual, hasStaging, isServing, type SessionPeer, stackOf } from "../../model/index.js";
 import {
   type LoopModules,
   lacksNode,
@@ -19,6 +20,7 @@ import {
   type RowChange,
   runControlLoop,
   slotKeyOf,
+  specOf,
   type TableName,
 } from "../../store/index.js";
 import { graceMinMs } from "./grace.js";
@@ -35,7 +37,7 @@ import { heartbeatPeriodMs, reconnectSpreadMs, SessionStates } from "./session-s
 import { Sessions } from "./sessions.js";
 import { SiteFeed, siteTables } from "./sites/feed.js";
 import { StatusReports } from "./status-reports.js";
-import { assignmentVersion, isAssigned } from "./task-assignment.js";
+import { isAssigned } from "./task-assignment.js";
 import { VolumeRequests } from "./volumes.js";
 
 /** The longest wait between two liveness checks, and so the precision with which a process stall is noticed. */
@@ -152,6 +154,7 @@ export class Dispatcher {
         "address",
         "attachment",
         "volume",
+        "project",
         ...siteTables,
       ] satisfies TableName[],
       wakeup: this.#wakeup,
@@ -204,6 +207,7 @@ export class Dispatcher {
       else if (change.table === "attachment") this.#noteAttachment(change.row, change.previous);
       else if (change.table === "service") this.#noteService(change.id, change.row, change.previous);
       else if (change.table === "node") this.#noteNode(change.id, change.row, change.previous);
+      else if (change.table === "project") this.#noteProject(change.id, change.row, change.previous);
       else if (change.table === "volume")
         for (const row of [change.row, change.previous]) this.#sessions.of(row?.home ?? "")?.touchState();
       else if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#noteLevel();
@@ -254,6 +258,16 @@ export class Dispatcher {
     if (revisionToPull(row) === revisionToPull(previous)) return;
     for (const { nodeId } of this.#modules.store.table("task").by("service", id))
       this.#sessions.of(nodeId)?.touchPrePulls();
+  }
+
+  /** The tasks that share a synced directory follow its deploys, even if their own service is unchanged. */
+  #noteProject(name: string, row: Project | undefined, previous: Project | undefined): void {
+    if (deepEqual(row?.files ?? [], previous?.files ?? [])) return;
+    const { store } = this.#modules;
+    for (const service of store.table("service").all()) {
+      if (stackOf(specOf(store, service)) !== name) continue;
+      for (const { id, nodeId } of store.table("task").by("service", service.id)) this.#sessions.of(nodeId)?.touch(id);
+    }
   }
 
   #noteAttachment(row: Attachment | undefined, previous: Attachment | undefined): void {
@@ -384,7 +398,5 @@ function concernsSessionState(change: RowChange): boolean {
 
 function differsForAgent(task: Task | undefined, previous: Task | undefined, nodeId: string): boolean {
   if (!task || !previous) return true;
-  return (
-    isAssigned(task, nodeId) !== isAssigned(previous, nodeId) || assignmentVersion(task) !== assignmentVersion(previous)
-  );
+  return isAssigned(task, nodeId) !== isAssigned(previous, nodeId) || task.desiredState !== previous.desiredState;
 }

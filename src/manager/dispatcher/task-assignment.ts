@@ -2,6 +2,7 @@
 
 import type { TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { DeployedFiles } from "../../gen/skep/v1/projects.js";
 import type { ServiceSpec, TaskSpec } from "../../gen/skep/v1/specs.js";
 import {
   allMountsOf,
@@ -20,7 +21,9 @@ import {
   withTaggedImage,
 } from "../../model/index.js";
 import {
+  agentCan,
   borrowedMountsOf,
+  claimedFilesOf,
   confinementOf,
   openPortsOf,
   serviceConfinement,
@@ -38,12 +41,23 @@ export function isAssigned(task: Task, nodeId: string): boolean {
   return task.nodeId === nodeId && stateOf(task) >= TaskState.ASSIGNED;
 }
 
+/** Above every desired state. */
+const desiredStatesMax = 1_024;
+
 /**
  * The version of a task's assignment. Task id and version identify the content. Once a task is assigned, its spec,
- * slot, networks and generic resources never change. Only the desired state still moves, and only forward.
+ * slot, networks and generic resources never change. Only the desired state still moves, and only forward, and a later
+ * deploy may send other files to its synced directories.
  */
-export function assignmentVersion(task: Task): number {
-  return task.desiredState;
+export function assignmentVersion(view: View, task: Task): number {
+  const order = filesOf(view, task).reduce((most, each) => Math.max(most, each.order), 0);
+  return task.desiredState + desiredStatesMax * order;
+}
+
+function filesOf(view: View, task: Task): readonly DeployedFiles[] {
+  const node = view.table("node").get(task.nodeId);
+  const isTold = isWanted(task) && node !== undefined && agentCan(node, "deployedFiles");
+  return isTold ? claimedFilesOf(view, taskSpecOf(view, task)) : [];
 }
 
 /**
@@ -60,7 +74,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
   const confinement = isOfDeployer ? confinementOf(view, task.serviceId, spec) : undefined;
   return {
     id: task.id,
-    version: assignmentVersion(task),
+    version: assignmentVersion(view, task),
     serviceId: task.serviceId,
     serviceName: spec.annotations?.name ?? "",
     serviceLabels: spec.annotations?.labels ?? {},
@@ -81,7 +95,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
       .filter(({ nodeLocal }) => nodeLocal),
     restart: task.restart?.backoffMs ? task.restart : undefined,
     data: taskData(view, task, spec),
-    files: [],
+    files: filesOf(view, task),
     ...(roleOf(task) === "canary" && { isCanary: true }),
     ...(keepsUnnamed(spec) && { keepsUnnamed: true }),
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),

@@ -124,7 +124,7 @@ export class TaskSet {
     if (task === undefined || !isAssigned(task, this.#nodeId)) {
       return knownVersion === undefined ? { kind: "same" } : { kind: "remove" };
     }
-    if (knownVersion === assignmentVersion(task)) return { kind: "same" };
+    if (knownVersion === assignmentVersion(view, task)) return { kind: "same" };
     if (knownVersion !== undefined && this.#isStopDelayed(task)) return { kind: "same" };
     if (knownVersion === undefined && isWanted(task) && !this.#isReady(task)) return { kind: "keep" };
     return { kind: "update", assignment: taskAssignment(view, task) };

@@ -8,7 +8,7 @@ import {
   satisfiesAll,
   sentFilesOf,
 } from "../../model/index.js";
-import { imageIdsOf, revisionId, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { claimedFilesOf, imageIdsOf, revisionId, specOf, taskSpecOf, type View } from "../../store/index.js";
 
 /** The images of its tasks, of their services' updates, and of the tasks that follow a volume to it. */
 export function mayReadImage(view: View, nodeId: string, imageId: string): boolean {
@@ -22,7 +22,12 @@ export function mayReadImage(view: View, nodeId: string, imageId: string): boole
         runs(serviceId, revision) || runs(serviceId, view.table("service").get(serviceId)?.revision),
     ),
   );
-  return hasTask || mayLoadDumpWith(view, nodeId, imageId) || syncsOtherVersion(view, nodeId, imageId);
+  return (
+    hasTask ||
+    claimsFiles(view, nodeId, imageId) ||
+    mayLoadDumpWith(view, nodeId, imageId) ||
+    syncsOtherVersion(view, nodeId, imageId)
+  );
 }
 
 /** For sent files: the other images of the same project path. */
@@ -30,6 +35,13 @@ export function otherVersionsOf(view: View, imageId: string): string[] {
   const versions = [...view.table("image").by("repository", imageId.split("@", 1)[0] ?? "")].filter(holdsSentFiles);
   if (!versions.some(({ id }) => id === imageId)) return [];
   return versions.flatMap(({ id, isReady, holders }) => (id !== imageId && isReady && holders.length > 0 ? id : []));
+}
+
+/** The last deploy may have sent newer files to a task's directory through another service. */
+function claimsFiles(view: View, nodeId: string, imageId: string): boolean {
+  return [...view.table("task").by("node", nodeId)].some((task) =>
+    claimedFilesOf(view, taskSpecOf(view, task)).some(({ version }) => version === imageId),
+  );
 }
 
 /** A node compares a restored directory with every version that its backup may hold. */

@@ -3,7 +3,7 @@
 import { messageOf, readAll, SwarmError, within } from "../../base/index.js";
 import { type Image, ImageHoldings } from "../../gen/skep/v1/images.js";
 import { deepEqual } from "../../model/index.js";
-import { LeaderLoop, type LoopModules, revisionsByImage, type View } from "../../store/index.js";
+import { LeaderLoop, type LoopModules, neededImageIds, type View } from "../../store/index.js";
 import type { AskManager, ManagerAddress } from "./blobs.js";
 import type { ImageReplica } from "./replica.js";
 import { type Managers, withHoldings, withUse } from "./rows.js";
@@ -91,9 +91,9 @@ export class ImageKeeper extends LeaderLoop<KeeperModules> {
   async #reap(): Promise<void> {
     const { store, clock } = this.modules;
     this.#reapedAtMs = clock.monotonic();
-    const usersIn = new WeakMap<View, ReturnType<typeof revisionsByImage>>();
+    const usersIn = new WeakMap<View, ReturnType<typeof neededImageIds>>();
     const change = (image: Image, view: View): Image | undefined => {
-      if (!usersIn.has(view)) usersIn.set(view, revisionsByImage(view));
+      if (!usersIn.has(view)) usersIn.set(view, neededImageIds(view));
       return withUse(image, usersIn.get(view)?.has(image.id) === true, clock.now());
     };
     const ids = [...store.table("image").all()].flatMap((image) => (change(image, store) === image ? [] : image.id));

@@ -3,7 +3,7 @@
 import { millis, wallTime } from "../../base/index.js";
 import type { Image, ImageHoldings } from "../../gen/skep/v1/images.js";
 
-/** @limit Images: retention of an image that no revision references */
+/** @limit Images: retention of an image that no revision and no project's record references */
 const unusedMs = 24 * 3_600_000;
 
 export interface Managers {

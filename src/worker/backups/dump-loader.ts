@@ -53,7 +53,7 @@ export class DumpLoader {
     const name = `${task.serviceName}.load.${task.id}`;
     const payloads = this.#modules.payloads.of(task);
     payloads?.take(new Map(PayloadDelivery.decode(command.payloads).payloads.map((each) => [each.id, each])));
-    const releaseFiles = this.#modules.projectFiles?.lease(task);
+    const releaseFiles = this.#modules.projectFiles?.lease({ assignment: task });
     const files = releaseFiles && this.#modules.projectFiles;
     this.#loading.add(name);
     try {

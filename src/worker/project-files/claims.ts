@@ -1,13 +1,19 @@
-// The desired state of synced directories. Each live task claims its paths for its own version of the project, and the
-// task that started last wins. When a task of a failed deploy ends, the previous version is therefore desired again.
+// The desired state of synced directories. Each live task claims its paths for a version of the project, and the version
+// of the latest deploy or rollback wins. Only the tasks of a failed deploy claim its version, so when they end, the
+// previous version is desired again.
 
 import { isWithin } from "../../model/index.js";
 
-export interface Claim {
-  /** Higher for a task that first started later. */
+export interface ClaimedVersion {
+  /** The ID of the image with the files. */
+  readonly version: string;
+  /** Higher for a later deploy. */
   readonly order: number;
-  /** The ID of the image with the files, by path. */
-  readonly versions: ReadonlyMap<string, string>;
+}
+
+export interface Claim {
+  /** By path. A later deploy may change them. */
+  versions(): ReadonlyMap<string, ClaimedVersion>;
   /** Syncs the task's paths again. Never rejects. */
   refresh(): Promise<void>;
 }
@@ -16,9 +22,10 @@ export class Claims {
   readonly #claims = new Set<Claim>();
   readonly #syncs = new Set<{ readonly path: string; readonly done: Promise<unknown> }>();
 
-  /** The order of a task that starts now, even if the clock has gone back. */
+  /** For paths whose deploys the leader does not know: the order of a task that starts now, even if the clock has gone back. */
   nextOrder(nowMs: number): number {
-    return Math.max(nowMs, ...[...this.#claims].map(({ order }) => order + 1));
+    const claimed = [...this.#claims].flatMap((claim) => [...claim.versions().values()]);
+    return claimed.reduce((most, { order }) => Math.max(most, order + 1), nowMs);
   }
 
   add(claim: Claim): void {
@@ -28,13 +35,13 @@ export class Claims {
   /** Resolves when the remaining tasks have tried to sync the paths. */
   async withdraw(claim: Claim): Promise<void> {
     this.#claims.delete(claim);
-    const winners = new Set([...claim.versions.keys()].flatMap((path) => this.#on(path).slice(0, 1)));
+    const winners = new Set([...claim.versions().keys()].flatMap((path) => this.#on(path).slice(0, 1)));
     await Promise.all([...winners].map((winner) => winner.refresh()));
   }
 
   /** The versions that live tasks have at this path, starting with the desired one. */
   versionsAt(path: string): readonly string[] {
-    return [...new Set(this.#on(path).flatMap(({ versions }) => versions.get(path) ?? []))];
+    return [...new Set(this.#on(path).flatMap((claim) => claim.versions().get(path)?.version ?? []))];
   }
 
   /** Runs `work` after all earlier work on this path, its parents and its children. */
@@ -46,6 +53,7 @@ export class Claims {
   }
 
   #on(path: string): readonly Claim[] {
-    return [...this.#claims].filter(({ versions }) => versions.has(path)).sort((a, b) => b.order - a.order);
+    const orderOf = (claim: Claim): number => claim.versions().get(path)?.order ?? 0;
+    return [...this.#claims].filter((claim) => claim.versions().has(path)).sort((a, b) => orderOf(b) - orderOf(a));
   }
 }

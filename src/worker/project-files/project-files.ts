@@ -7,7 +7,7 @@ import { TaskState } from "../../gen/skep/v1/objects.js";
 import type { Mount } from "../../gen/skep/v1/specs.js";
 import { isDataMount, mountsSentFiles, sentFilesOf } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
-import { Claims } from "./claims.js";
+import { type ClaimedVersion, Claims } from "./claims.js";
 import { isSameOwner, type Owner, roleOf, type User } from "./ownership.js";
 import type { SentCopies, SyncedDirectories, SyncRequest } from "./storage.js";
 
@@ -32,16 +32,16 @@ export interface TaskSync extends Pick<SyncRequest, "onlyIf"> {
 export class ProjectFiles {
   readonly claims = new Claims();
   readonly #modules: FilesModules;
-  readonly #leases = new Set<readonly string[]>();
+  readonly #leases = new Set<() => readonly string[]>();
 
   constructor(modules: FilesModules) {
     this.#modules = modules;
   }
 
   /** Keeps the task's copies on the node until the result is called. Undefined: it has no project files. */
-  lease(task: TaskAssignment): (() => Promise<void>) | undefined {
-    const ids = imageIdsOf(task);
-    return ids.length === 0 ? undefined : this.#lease(ids);
+  lease(task: { readonly assignment: TaskAssignment }): (() => Promise<void>) | undefined {
+    if (imageIdsOf(task.assignment).length === 0) return undefined;
+    return this.#lease(() => [...imageIdsOf(task.assignment), ...task.assignment.files.map(({ version }) => version)]);
   }
 
   /** The user that the task runs as. The engine must have its image. */
@@ -78,8 +78,8 @@ export class ProjectFiles {
   /** Brings the task's synced directories to their desired version, and resolves with the conflicts. */
   async sync(request: TaskSync): Promise<readonly string[]> {
     // An outer directory comes first, while it is still empty.
-    const paths = [...syncedVersionsOf(request.task)].sort(([a], [b]) => a.length - b.length);
-    const conflicts = await mapAtMost(paths, mountsAtOnce, ([path, version]) =>
+    const paths = [...claimedVersionsOf(request.task, 0)].sort(([a], [b]) => a.length - b.length);
+    const conflicts = await mapAtMost(paths, mountsAtOnce, ([path, { version }]) =>
       this.claims.exclusively(path, () => this.#syncPath(path, version, request)),
     );
     return [...new Set(conflicts.flat())];
@@ -102,7 +102,7 @@ export class ProjectFiles {
         yield await copies.provide(id, undefined, signal);
       }
     }
-    const release = this.#lease(ids);
+    const release = this.#lease(() => ids);
     try {
       const source = await copies.provide(desired, undefined, signal);
       const user = this.#userAt(path, task, owner);
@@ -128,14 +128,14 @@ export class ProjectFiles {
     return this.#modules.node().remappedRoot ?? { uid: 0, gid: 0 };
   }
 
-  #lease(ids: readonly string[]): () => Promise<void> {
+  #lease(ids: () => readonly string[]): () => Promise<void> {
     const { copies, log } = this.#modules;
-    const leased = () => [...this.#leases].flat();
+    const leased = () => [...this.#leases].flatMap((each) => each());
     this.#leases.add(ids);
     return async () => {
       this.#leases.delete(ids);
       const remaining = new Set(leased());
-      if (ids.every((id) => remaining.has(id))) return;
+      if (ids().every((id) => remaining.has(id))) return;
       await copies
         .keepOnly(leased)
         // @log The files stay in the data directory until the next task with project files is removed.
@@ -144,9 +144,11 @@ export class ProjectFiles {
   }
 }
 
-/** The ID of the image with the files, by the path of each synced directory. */
-export function syncedVersionsOf(task: TaskAssignment): ReadonlyMap<string, string> {
-  return new Map(mountsOf(task).flatMap(({ source, files }) => (files ? [[source, files]] : [])));
+/** By the path of each synced directory. Where the leader names no version, the task claims its own with this order. */
+export function claimedVersionsOf(task: TaskAssignment, order: number): ReadonlyMap<string, ClaimedVersion> {
+  const claimOf = (path: string, version: string) =>
+    task.files.find((each) => each.path === path) ?? { version, order };
+  return new Map(mountsOf(task).flatMap(({ source, files }) => (files ? [[source, claimOf(source, files)]] : [])));
 }
 
 const mountsOf = ({ spec }: TaskAssignment): readonly Mount[] => spec?.container?.mounts ?? [];

@@ -3,9 +3,10 @@
 import { backoffMs, isKind, messageOf, millis, settledWithin, sleep, truncate } from "../../base/index.js";
 import type { CreateContainer } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
+import type { DeployedFiles } from "../../gen/skep/v1/projects.js";
 import { deepEqual, isTerminal, sentFilesOf } from "../../model/index.js";
 import type { Claim } from "../project-files/claims.js";
-import { type ProjectFiles, syncedVersionsOf, type TaskSync } from "../project-files/project-files.js";
+import { claimedVersionsOf, type ProjectFiles, type TaskSync } from "../project-files/project-files.js";
 import type { LocalTask } from "../tasks/local-task.js";
 import type { TaskModules } from "../tasks/modules.js";
 import { isRunning } from "../tasks/step.js";
@@ -17,7 +18,7 @@ const backoff = { firstMs: 1_000, maxMs: 30_000 };
 const restoreWaitMs = 10_000;
 
 export const fetchedFilesStep: MakeTaskStep = (task, { projectFiles }) => {
-  const release = projectFiles?.lease(task.assignment);
+  const release = projectFiles?.lease(task);
   if (!projectFiles || !release) return undefined;
   return { prepare: async (config) => projectFiles.mountedIn(config, await requestOf(task, projectFiles)), release };
 };
@@ -33,6 +34,8 @@ class SyncedFiles implements TaskStep {
   readonly #files: ProjectFiles;
   readonly #modules: TaskModules;
   #claim: Claim | undefined;
+  /** The versions from the leader that the claim has. */
+  #claimed: readonly DeployedFiles[] = [];
   /** Whether an earlier daemon started the task, and this daemon has not checked its files yet. */
   #isUnchecked: boolean;
   #isWithdrawing = false;
@@ -69,7 +72,11 @@ class SyncedFiles implements TaskStep {
     if (!this.#isLive) void this.#withdraw();
     else if (this.#isUnchecked && isConfirmed && isRunning(container.observed)) {
       this.#isUnchecked = false;
+      this.#claimed = this.#task.assignment.files;
       void this.#addClaim().refresh();
+    } else if (this.#claim && this.#claimed !== this.#task.assignment.files) {
+      this.#claimed = this.#task.assignment.files;
+      if (!this.#isUnchecked) void this.#claim.refresh();
     }
   }
 
@@ -91,8 +98,12 @@ class SyncedFiles implements TaskStep {
     // A `service run` gets the files of the tasks that run beside it.
     const order = assignment.spec?.isOneOff ? 0 : (known ?? claims.nextOrder(this.#modules.clock.now()));
     if (order !== memo.filesOrder) this.#task.note({ filesOrder: order });
+    this.#claimed = assignment.files;
     // Only a start fills an empty path, because only a start has checked that no data is lost.
-    this.#claim = { order, versions: syncedVersionsOf(assignment), refresh: () => this.#syncOrRetry("filled") };
+    this.#claim = {
+      versions: () => claimedVersionsOf({ ...assignment, files: this.#claimed }, order),
+      refresh: () => this.#syncOrRetry("filled"),
+    };
     claims.add(this.#claim);
     return this.#claim;
   }
@@ -110,7 +121,7 @@ class SyncedFiles implements TaskStep {
   async #sync(onlyIf?: TaskSync["onlyIf"]): Promise<void> {
     const task = this.#task;
     await this.#files.repairCopies(task.assignment, task.waits);
-    const hasSynced = syncedVersionsOf(task.assignment).size > 0;
+    const hasSynced = claimedVersionsOf(task.assignment, 0).size > 0;
     const conflicts = hasSynced ? await this.#files.sync({ ...(await requestOf(task, this.#files)), onlyIf }) : [];
     const paths = conflicts.slice(0, conflictsShownMax).map((path) => truncate(path, 256));
     const keptFiles = conflicts.length === 0 ? undefined : { paths, count: conflicts.length };

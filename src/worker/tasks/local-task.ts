@@ -147,10 +147,12 @@ export class LocalTask {
     return this.#callAbort.signal;
   }
 
-  /** Takes a newer version of the assignment. Only the desired state can differ, and only forward. */
+  /** Takes a newer version of the assignment. Only the files and the desired state can differ, and that only forward. */
   update(assignment: TaskAssignment): void {
-    if (assignment.desiredState <= this.#assignment.desiredState) return;
-    this.#assignment = assignment;
+    const { version, files, desiredState } = assignment;
+    const isOrder = desiredState > this.#assignment.desiredState;
+    if (!isOrder && (desiredState < this.#assignment.desiredState || version === this.#assignment.version)) return;
+    this.#assignment = isOrder ? assignment : { ...this.#assignment, version, files };
     if (assignment.desiredState >= TaskState.SHUTDOWN) this.#abortWaits();
     this.wake.notify();
   }

@@ -271,6 +271,17 @@ edges("addresses rest", {
       return check.committed(await w.address(3, "node", bug ? "n2" : "n1"), w.store, at(1));
     },
   ],
+  "a new service may take the address of a removed one with its name, but not with another name": [
+    reused,
+    async (w, bug) => {
+      const check = new NetworkCheck();
+      await w.service("old", {}, { name: "web" });
+      check.committed(await w.remove("service", "old"), w.store, at(0));
+      check.committed(await w.address(3, "service", "old", ended), w.store, at(0));
+      await w.service("new", {}, { name: bug ? "db" : "web" });
+      return check.committed(await w.address(3, "service", "new"), w.store, at(1));
+    },
+  ],
   "a fast clock shortens the rest, but only by what it has gained": [
     reused,
     async (w, bug) => {

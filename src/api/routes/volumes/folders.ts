@@ -50,7 +50,7 @@ const mayMountAll: DeployerRule = {
 const plansData: DeployerRule = {
   check(deployer, call) {
     deployer.requireOwnStack(call.id);
-    const { services } = new Stack(deployer.view, call.id);
+    const { allServices: services } = new Stack(deployer.view, call.id);
     for (const spec of specsIn(call)) {
       const name = spec.annotations?.name ?? "";
       const present = services.get(name);
@@ -83,7 +83,7 @@ async function planData(call: LeaderCall): Promise<ApiResponse> {
   const after = specsIn(call);
   const body = readBody(call.request, "DataPlanRequest");
   const stack = new Stack(view, call.id);
-  const before = [...stack.services.values()].map((service) => specOf(view, service));
+  const before = [...stack.allServices.values()].map((service) => specOf(view, service));
   const orphans = before.filter((spec) => !after.some((each) => each.annotations?.name === spec.annotations?.name));
   const ends = new Map(Object.entries(body.textMap("Folders")));
   const change = { cause: "deploy", before, after, staying: body.flag("Prune") ? [] : orphans, ends } as const;

@@ -9,7 +9,15 @@ import {
   type VolumeRemoval,
   withNestedProblems,
 } from "../../../docker/index.js";
-import { Deployer, findNode, nestedVolumes, requireForgettable, volumeUsers } from "../../../manager/control/index.js";
+import {
+  Deployer,
+  findNode,
+  isExternalVolume,
+  livingProjects,
+  nestedVolumes,
+  requireForgettable,
+  volumeUsers,
+} from "../../../manager/control/index.js";
 import { stackIn } from "../../../model/index.js";
 import { changesVolume, filteredByHandler } from "../../access/deployer-rules.js";
 import { isDeployer, permits } from "../../access/permits.js";
@@ -89,7 +97,11 @@ async function prune(call: LeaderCall): Promise<ApiResponse> {
   const matching = new Set(keep(Volumes.filter(permits(call, requireOwnCopies))).flatMap(({ Copies }) => Copies));
   const isWanted = (copy: SwarmVolumeCopy): boolean =>
     matching.has(copy) && (!body.has("Copies") || confirmed.has(`${copy.Node.ID} ${copy.Name}`));
-  const evaluated = Volumes.filter(({ Copies }) => Copies.some(isWanted)).map((volume) => copiesToPrune(volume, all));
+  // A project that is down still needs its external volumes.
+  const projects = all ? livingProjects(control.view) : [];
+  const evaluated = Volumes.filter(({ Copies }) => Copies.some(isWanted)).map((volume) =>
+    copiesToPrune(volume, all && !projects.some((each) => isExternalVolume(each, volume.Name))),
+  );
   const copies = evaluated.flatMap(({ copies }) => copies).filter(isWanted);
   const report = isDryRun ? { Removed: copies, Errors: [] } : await removeCopies(call, copies);
   return removal({ ...report, Warnings: [...Warnings, ...evaluated.flatMap(({ kept }) => kept)] }, isDryRun);

@@ -15,6 +15,8 @@ import { type Transaction } from "../../../store/index.js";
 import { deployerOf } from "../access/confinement/guard.js";
 import { certificateUsers } from "../certificates/users.js";
 import { checkPreviewObject } from "../previews/rules.js";
+import { keptTwinOf, staysForReleases } from "../projects/payloads.js";
+import { recordConfig } from "../projects/record.js";
 import { sitePayloadUsers } from "../sites/sites.js";
 import { outOfSequence } from "../version.js";
 import type { PartModules } from "../write.js";
@@ -38,14 +40,7 @@ export class Payloads {
   async create(requestId: string, kind: PayloadKind, spec: PayloadSpec): Promise<string> {
     validatePayload(kind, spec);
     const row = { id: newId(this.#modules.random), meta: undefined, spec, number: 1 };
-    const name = payloadName(row);
-    return this.#modules.writes.once(requestId, (tx) => {
-      deployerOf(tx)?.requirePayloadLabel(kind, row, undefined);
-      checkPreviewObject(tx, kind, name, stackOf(spec));
-      if (versionsOf(tx, kind, name).length > 0) throw rpcError("AlreadyExists", `${kind} ${name} already exists`);
-      putVersion(tx, kind, row);
-      return row.id;
-    });
+    return this.#modules.writes.once(requestId, (tx) => createPayload(tx, kind, row));
   }
 
   /** Changes the labels. The request may repeat the data, as `docker stack deploy` does. */
@@ -65,7 +60,9 @@ export class Payloads {
       }
       if (version !== row.meta?.version) throw outOfSequence();
       checkPreviewObject(tx, kind, payloadName(row), stackOf(asked));
-      tx.put(kind, { ...row, spec: PayloadSpec.fromPartial({ ...row.spec, annotations: asked.annotations }) });
+      const updated = { ...row, spec: PayloadSpec.fromPartial({ ...row.spec, annotations: asked.annotations }) };
+      tx.put(kind, updated);
+      if (kind === "config") recordConfig(tx, row, updated);
       return "";
     });
   }
@@ -93,7 +90,9 @@ export class Payloads {
         const services = `service${users.length > 1 ? "s" : ""}: ${users.join(", ")}`;
         throw rpcError("InvalidArgument", `${kind} '${payloadName(row)}' is in use by the following ${services}`);
       }
-      return [...new Set(removed.flatMap((each) => removeVersion(tx, kind, { ...each, removedAt })))].join(" ");
+      const keeping = new Set(removed.flatMap((each) => removeVersion(tx, kind, { ...each, removedAt })));
+      if (kind === "config" && removed === versions) recordConfig(tx, row, undefined);
+      return [...keeping].join(" ");
     });
     return keepers === "" ? [] : keepers.split(" ");
   }
@@ -110,10 +109,23 @@ export class Payloads {
   }
 }
 
+/** Returns the id. */
+export function createPayload(tx: Transaction, kind: PayloadKind, asked: Payload): string {
+  const name = payloadName(asked);
+  deployerOf(tx)?.requirePayloadLabel(kind, asked, undefined);
+  checkPreviewObject(tx, kind, name, stackOf(asked.spec));
+  if (versionsOf(tx, kind, name).length > 0) throw rpcError("AlreadyExists", `${kind} ${name} already exists`);
+  const row = { ...asked, id: keptTwinOf(tx, kind, asked)?.id ?? asked.id };
+  putVersion(tx, kind, row);
+  if (kind === "config") recordConfig(tx, undefined, row);
+  return row.id;
+}
+
 /** Deletes the row, or stores it as removed. Returns the services that keep it. */
 function removeVersion(tx: Transaction, kind: PayloadKind, removed: Payload): readonly string[] {
   const keepers = servicesKeeping(tx, kind, removed);
-  if (keepers.length > 0) tx.put(kind, removed);
+  if (staysForReleases(tx, kind, removed)) tx.put(kind, { ...removed, isKeptForReleases: true });
+  else if (keepers.length > 0) tx.put(kind, removed);
   else tx.delete(kind, removed.id);
   return keepers;
 }

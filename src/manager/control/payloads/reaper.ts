@@ -1,8 +1,10 @@
 // Deletes old and removed versions of secrets and configs that nothing uses. The previous version stays for a rollback.
 
+import { getOrInsert } from "../../../base/index.js";
 import type { Payload } from "../../../gen/skep/v1/objects.js";
-import { type PayloadKind, payloadKinds, payloadName } from "../../../model/index.js";
+import { type PayloadKind, payloadKinds, payloadName, stackOf } from "../../../model/index.js";
 import { LeaderLoop, type RowChange, type View } from "../../../store/index.js";
+import { releasedPayloadIds } from "../projects/payloads.js";
 import { servicesKeeping, unusedAmong } from "./users.js";
 import { versionsOf } from "./versions.js";
 
@@ -47,16 +49,23 @@ export class VersionReaper extends LeaderLoop {
         for (const { id } of this.#unused(tx, kind).slice(0, deletedMax)) tx.delete(kind, id);
       });
     }
-    for (const id of this.#removed[kind]) if (!store.table(kind).get(id)) this.#removed[kind].delete(id);
+    for (const id of this.#removed[kind]) if (!store.table(kind).get(id)?.removedAt) this.#removed[kind].delete(id);
     const names = this.#names[kind];
     for (const name of names) if (versionsOf(store, kind, name).length <= versionsKept) names.delete(name);
   }
 
   #unused(view: View, kind: PayloadKind): readonly Payload[] {
     const old = [...this.#names[kind]].flatMap((name) => versionsOf(view, kind, name).slice(versionsKept));
-    const removed = [...this.#removed[kind]].flatMap((id) => view.table(kind).get(id) ?? []);
+    const removed = [...this.#removed[kind]]
+      .flatMap((id) => view.table(kind).get(id) ?? [])
+      .filter(({ removedAt }) => removedAt);
+    const released = new Map<string, ReadonlySet<string>>();
+    const isReleased = ({ id, spec, isKeptForReleases }: Payload): boolean => {
+      const stack = stackOf(spec) ?? "";
+      return !!isKeptForReleases && getOrInsert(released, stack, () => releasedPayloadIds(view, kind, stack)).has(id);
+    };
     return [
-      ...removed.filter((row) => servicesKeeping(view, kind, row).length === 0),
+      ...removed.filter((row) => !isReleased(row) && servicesKeeping(view, kind, row).length === 0),
       ...unusedAmong(view, kind, old, { keepsRollback: true }),
     ];
   }

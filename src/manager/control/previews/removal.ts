@@ -157,6 +157,7 @@ export class PreviewRemoval {
     const named = revisionsByImage(tx);
     for (const image of [...tx.table("image").all()])
       if (image.stack === stack && !named.has(image.id)) tx.delete("image", image.id);
+    if (tx.table("project").get(stack)) tx.delete("project", stack);
     forgetProtection(tx, stack);
     freePreviewName(tx, row);
   }

@@ -13,7 +13,7 @@ import {
   stackIn,
   stackLabel,
 } from "../../../model/index.js";
-import type { View } from "../../../store/index.js";
+import { isExternalVolume, projectOf, type View } from "../../../store/index.js";
 import { volumeUsers } from "../volumes/users.js";
 
 /** `staying`: the node has nothing of the preview any more, and these other volumes. */
@@ -55,6 +55,7 @@ export async function clearNode(
 /** A restored volume has no label, so its row tells. */
 function isOfStack(view: View, copy: VolumeCopy, stack: string): boolean {
   if (isAnonymousCopy(copy.name, copy.labels)) return copy.labels[anonymousCopyLabels.stack] === stack;
+  if (isExternalVolume(projectOf(view, stack), volumeOf(copy))) return false;
   const owner = stackIn(copy.labels) ?? view.table("volume").get(volumeOf(copy))?.stack;
   return owner === stack && copy.name.startsWith(`${stack}_`);
 }

@@ -1,6 +1,7 @@
 // Decides who gets the lock of a stack: no older run, no automatic run of a held stack, and one holder at a time.
 
 import { SwarmError } from "../../../base/index.js";
+import type { ProjectDeclaration } from "../../../gen/skep/v1/projects.js";
 import { type ReleaseOrigin, StackLock } from "../../../gen/skep/v1/releases.js";
 import { previewOf, type Transaction, type View } from "../../../store/index.js";
 import { deployerOf } from "../access/confinement/guard.js";
@@ -17,6 +18,8 @@ export interface LockRequest {
   readonly origin: ReleaseOrigin;
   readonly isRemoval: boolean;
   readonly isPartial?: boolean;
+  readonly isRun?: boolean;
+  readonly declared?: ProjectDeclaration | undefined;
   readonly preview?: PreviewRequest | undefined;
 }
 
@@ -58,7 +61,9 @@ export function takeLock(
       token,
       origin: { ...origin, isDirty },
       since: tx.version,
+      declared: request.declared,
       ...(isRemoval && { isRemoval }),
+      ...(request.isRun && { isRun: true }),
     }),
   );
   // A deploy that changes no service makes no other write.

@@ -1,12 +1,11 @@
 // Does what must not depend on a CLI: carries out rollbacks, frees the locks of silent deploys, finds the results of
-// releases that nobody waits for, and deletes the releases of removed stacks.
+// releases that nobody waits for, and forgets removed stacks.
 
 import { type Counter, getOrInsert, invariant, type Random, SwarmError, truncate } from "../../../base/index.js";
 import type { Release, RollbackStep, StackLock } from "../../../gen/skep/v1/releases.js";
 import { lockLeaseMs } from "../../../model/index.js";
 import {
   ChangeTooLarge,
-  existingStacks,
   LeaderLoop,
   type LoopModules,
   NotLeader,
@@ -14,12 +13,12 @@ import {
   releasesOf,
   type Transaction,
   UnknownOutcome,
-  type View,
 } from "../../../store/index.js";
 import { guardedFor } from "../access/confinement/guard.js";
 import { dropUnusedPreview } from "../previews/open.js";
+import { forgetRemovedStacks } from "../projects/removed.js";
 import { conclusionOf, nextOfRollback, type ServiceEvaluator } from "./progress.js";
-import { concludeRelease, endLock, recordWrite } from "./record.js";
+import { abortLock, concludeRelease, endLock, recordWrite } from "./record.js";
 import { Stack } from "./stack.js";
 import { applyStep, refusalText } from "./steps.js";
 
@@ -38,7 +37,7 @@ interface ReleaseLoopModules extends LoopModules {
 }
 
 export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
-  readonly tables = ["stackLock", "release", "service", "network"] as const;
+  readonly tables = ["stackLock", "release", "service", "network", "config"] as const;
   /** The stacks that have a lock, or whose newest release has no result yet. */
   readonly #open = new Set<string>();
   /** When this leader first saw each version of a lock. So a new leader grants the whole lease again. */
@@ -63,12 +62,14 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
   }
 
   override onChanges(changes: readonly RowChange[]): void {
+    const { store } = this.modules;
     for (const change of changes) {
       if (change.table === "release") this.#logResult(change.row, change.previous);
       else if (change.table === "network" || change.row === undefined) this.#mayHaveRemovedStacks = true;
       if (change.table === "stackLock") this.#open.add(change.id);
     }
-    if (this.#mayHaveRemovedStacks && this.modules.store.table("release").size > 0) this.wakeup.notify();
+    if (this.#mayHaveRemovedStacks && store.table("release").size + store.table("project").size > 0)
+      this.wakeup.notify();
     else if (this.#open.size > 0) this.wakeWithin(checkEveryMs);
   }
 
@@ -92,8 +93,8 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
   async #forgetRemovedStacks(): Promise<void> {
     const { store, writer } = this.modules;
     this.#mayHaveRemovedStacks = false;
-    if (releasesOfRemovedStacks(store).length === 0) return;
-    await writer.update((tx) => releasesOfRemovedStacks(tx).forEach(({ id }) => tx.delete("release", id)));
+    while (forgetRemovedStacks(store).length > 0)
+      await writer.update((tx) => forgetRemovedStacks(tx).forEach((write) => write(tx)));
   }
 
   #unchangedMs(lock: StackLock): number {
@@ -108,7 +109,7 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
     log.warn("a silent deploy loses the lock of its stack", { stack: lock.id });
     await writer.update((tx) => {
       if (tx.table("stackLock").get(lock.id) !== lock) return;
-      endLock(tx, lock);
+      abortLock(tx, lock);
       dropUnusedPreview(tx, lock.id, clock.now());
     });
   }
@@ -188,10 +189,4 @@ const isSameStep = (a: RollbackStep, b: RollbackStep): boolean => a.action === b
 function isRefusal(error: unknown): error is SwarmError {
   if (error instanceof NotLeader || error instanceof UnknownOutcome) return false;
   return error instanceof ChangeTooLarge || (error instanceof SwarmError && error.kind !== "ResourceExhausted");
-}
-
-function releasesOfRemovedStacks(view: View): readonly Release[] {
-  if (view.table("release").size === 0) return [];
-  const stacks = existingStacks(view);
-  return [...view.table("release").all()].filter(({ stack }) => !stacks.has(stack));
 }

@@ -1,10 +1,13 @@
 // Writes the rows of releases: opens one with a deploy's first change, follows its services, and stores its result.
 
 import { type Service, TaskState } from "../../../gen/skep/v1/objects.js";
+import type { DeployedFiles } from "../../../gen/skep/v1/projects.js";
 import { Release, type ReleasedService, type StackLock } from "../../../gen/skep/v1/releases.js";
 import { RestartCondition } from "../../../gen/skep/v1/specs.js";
-import { effectiveRestartPolicy, isTerminal, type ReleaseResult, stateOf } from "../../../model/index.js";
-import { releaseId, releasesOf, type Transaction } from "../../../store/index.js";
+import { effectiveRestartPolicy, isTerminal, type ReleaseResult, replicasOf, stateOf } from "../../../model/index.js";
+import { mayWrite, projectOf, releaseId, releasesOf, type Transaction } from "../../../store/index.js";
+import { withSettledFiles } from "../projects/files.js";
+import { updateProject } from "../projects/record.js";
 import { isMinor, memberOf, releaseChanges, Stack } from "./stack.js";
 
 /** @limit Stacks: releases in `stack history`, besides the last two that converged */
@@ -13,18 +16,30 @@ const releasesKept = 10;
 /** Runs one write of the lock's holder, and adds the services that it changes to the holder's release. */
 export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T): T {
   const before = new Stack(tx, lock.id);
+  const down = new Set(lock.deploy?.services.flatMap(({ name }) => (before.isDown(name) ? name : [])));
+  const wasTarget = lock.isRun && before.rollbackTarget === before.releases[0];
   const result = write();
+  if (lock.isRun) markPlaceholders(tx, before);
   const after = new Stack(tx, lock.id);
   const names = new Set([...before.services.keys(), ...after.services.keys()]);
   const written = [...names].filter((name) => before.services.get(name) !== after.services.get(name));
   if (written.length === 0) return result;
+  const returned = lock.rollback ? [] : written.filter((name) => down.has(name) && isAsReleased(after, name, lock));
   const changed = written.filter((name) => {
     const old = before.services.get(name);
     const now = after.services.get(name);
+    if (returned.includes(name)) return false;
     return lock.rollback || !old || !now || releaseChanges(before.specOf(old), after.specOf(now)).length > 0;
   });
-  const release = before.release(lock.release) ?? (changed.length > 0 ? openRelease(tx, before, lock) : undefined);
-  if (release && changed.length > 0) tx.put("release", withChanges(release, changed, after, lock));
+  const opens = changed.length > 0 && !lock.isRun;
+  const release = before.release(lock.release) ?? (opens ? openRelease(tx, before, lock) : undefined);
+  // What a run starts, or `up` brings back, joins the newest release, so that the next rollback keeps its target.
+  const joined = lock.isRun && !wasTarget ? [...returned, ...changed] : returned;
+  const [newest] = before.releases;
+  if (release && changed.length + returned.length > 0)
+    tx.put("release", withChanges(withMembers(release, returned, after, lock), changed, after, lock));
+  else if (newest && joined.length > 0)
+    tx.put("release", withCompleted(withMembers(newest, joined, after, lock), newest));
   const isSent = (name: string): boolean => written.includes(name) && after.services.has(name);
   const deploy = lock.deploy && {
     ...lock.deploy,
@@ -34,13 +49,30 @@ export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T)
   return result;
 }
 
+/** A run needs a service to own its task, and creates it without replicas. */
+function markPlaceholders(tx: Transaction, before: Stack): void {
+  const after = new Stack(tx, before.name);
+  for (const [name, service] of after.services)
+    if (!before.services.has(name) && replicasOf(after.specOf(service)) === 0)
+      tx.put("service", { ...service, isPlaceholder: true });
+}
+
+/** Whether a service that was down has the spec again with which it last worked. */
+function isAsReleased(stack: Stack, name: string, lock: StackLock): boolean {
+  const earlier = stack.releases.filter(({ number }) => number !== lock.release);
+  const last = earlier.find((each) => memberOf(each, name));
+  return (
+    earlier[0]?.result === "converged" && last?.result === "converged" && stack.changesSince(last, name).length === 0
+  );
+}
+
 /** Stores the holder's release with the services as they are. A state that no release has gets its own release first. */
 export function openRelease(tx: Transaction, stack: Stack, lock: StackLock, target?: Release): Release {
   const [newest] = stack.releases;
   if (newest?.result === "deploying") tx.put("release", { ...newest, result: "superseded" });
   const present = [...stack.services.values()];
   const wasConverged = lock.deploy?.wasConverged === true;
-  if (newest ? stack.hasDrifted && wasConverged : present.length > 0) {
+  if (present.length > 0 && (newest === undefined || (stack.hasDrifted && wasConverged))) {
     addRelease(tx, stack.name, {
       result: wasConverged ? "converged" : "failed",
       services: present.map((each) => ({ ...memberFor(each, lock), hasCompleted: hasCompleted(stack, each) })),
@@ -66,9 +98,17 @@ export function concludeRelease(tx: Transaction, release: Release, result: Relea
     const ranOnce = release.rollbackTo > 0 && memberOf(stack.release(release.rollbackTo), member.name)?.hasCompleted;
     return { ...member, hasCompleted: ranOnce || (service !== undefined && hasCompleted(stack, service)) };
   });
-  tx.put("release", { ...release, services, error, result: isBack ? "rolled back" : result });
+  const files = result === "converged" ? settleFiles(tx, stack) : [];
+  tx.put("release", { ...release, services, files, error, result: isBack ? "rolled back" : result });
   const undone = result === "converged" && release.rollbackTo ? stack.release(release.number - 1) : undefined;
   if (undone?.result === "failed") tx.put("release", { ...undone, result: "rolled back" });
+}
+
+/** Makes the files that the services have now the files of all their tasks, and returns them. */
+export function settleFiles(tx: Transaction, stack: Stack): readonly DeployedFiles[] {
+  const specs = [...stack.services.values()].map((each) => stack.specOf(each));
+  updateProject(tx, stack.name, (project) => withSettledFiles(project, specs));
+  return projectOf(tx, stack.name).files;
 }
 
 /**
@@ -76,6 +116,7 @@ export function concludeRelease(tx: Transaction, release: Release, result: Relea
  */
 export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult, error = ""): void {
   tx.delete("stackLock", lock.id);
+  if (lock.isRun) return;
   const release = tx.table("release").get(releaseId(lock.id, lock.release));
   const isPartial = lock.deploy?.services.some(({ isPending }) => isPending);
   const stack = new Stack(tx, lock.id);
@@ -83,7 +124,7 @@ export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult
   const other = result === "converged" && release?.changed.find((name) => !isMinor(stack.changesSince(release, name)));
   if (release && other) return concludeRelease(tx, release, "superseded", `${other} was changed in the meantime`);
   if (release && (result || isPartial)) return concludeRelease(tx, release, result ?? "interrupted", error);
-  if (result === "failed" && !lock.deploy && !lock.rollback) return recordRefusal(tx, stack, lock);
+  if (result === "failed" && !lock.rollback) return recordRefusal(tx, stack, lock);
   if (result !== "converged") return;
   // A deploy without a change has seen the last release work after all, for example after a timeout.
   const [newest] = stack.releases;
@@ -93,9 +134,22 @@ export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult
 
 /** Stores a deploy that failed before its first change. Otherwise the next rollback would undo the good release. */
 function recordRefusal(tx: Transaction, { name, releases: [newest] }: Stack, { origin }: StackLock): void {
-  if (newest?.result !== "converged") return;
+  if (newest?.result !== "converged") return markRefusal(tx, name, true);
   addRelease(tx, name, { origin, result: "failed", services: newest.services });
   for (const { id } of surplus(releasesOf(tx, name))) tx.delete("release", id);
+}
+
+/** Notes whether the last deploy ended without a change and without a release, so that a rollback has nothing to undo. */
+export function markRefusal(tx: Transaction, stack: string, isRefused: boolean): void {
+  const [newest] = releasesOf(tx, stack);
+  if (newest && mayWrite(tx, "release.precedesRefusal") && (newest.precedesRefusal ?? false) !== isRefused)
+    tx.put("release", { ...newest, precedesRefusal: isRefused || undefined });
+}
+
+/** Frees the stack of a deploy that did not reach its end. */
+export function abortLock(tx: Transaction, lock: StackLock, result?: ReleaseResult, error = ""): void {
+  endLock(tx, lock, result, error);
+  if (lock.release === 0 && !lock.isRemoval && !lock.isRun) markRefusal(tx, lock.id, true);
 }
 
 function addRelease(tx: Transaction, stack: string, fields: Partial<Release> & { result: ReleaseResult }): Release {
@@ -116,9 +170,18 @@ function surplus(newestFirst: readonly Release[]): readonly Release[] {
 }
 
 function withChanges(release: Release, names: readonly string[], stack: Stack, lock: StackLock): Release {
+  return { ...withMembers(release, names, stack, lock), changed: [...new Set([...release.changed, ...names])].sort() };
+}
+
+function withMembers(release: Release, names: readonly string[], stack: Stack, lock: StackLock): Release {
   const written = names.flatMap((name) => stack.services.get(name) ?? []).map((each) => memberFor(each, lock));
-  const services = [...release.services.filter(({ name }) => !names.includes(name)), ...written];
-  return { ...release, services, changed: [...new Set([...release.changed, ...names])].sort() };
+  return { ...release, services: [...release.services.filter(({ name }) => !names.includes(name)), ...written] };
+}
+
+/** A release that has its result is not evaluated again, so its members keep what was found then. */
+function withCompleted(release: Release, concluded: Release): Release {
+  const hadCompleted = (name: string): boolean => memberOf(concluded, name)?.hasCompleted ?? false;
+  return { ...release, services: release.services.map((each) => ({ ...each, hasCompleted: hadCompleted(each.name) })) };
 }
 
 function memberFor({ name, id, revision }: Service, { deploy }: StackLock): ReleasedService {

@@ -9,15 +9,18 @@ import {
   type StartedDeploy,
 } from "../../../gen/skep/v1/releases.js";
 import { acceptFindings, lockLeaseMs, releasedServicesMax, withAllowed } from "../../../model/index.js";
-import type { Transaction, View } from "../../../store/index.js";
+import { syncedFilesOf, type Transaction, type View } from "../../../store/index.js";
 import { dropUnusedPreview, endPreview, extendPreview } from "../previews/open.js";
+import { withCurrentFiles } from "../projects/files.js";
+import { updateProject } from "../projects/record.js";
+import { withDeclaration } from "../projects/volumes.js";
 import type { NodeFacts } from "../volumes/facts.js";
 import type { PartModules } from "../write.js";
 import { heldText, needsRelease, otherManualCommit } from "./hold.js";
 import { type Denial, heldError, holderText, type LockRequest, requireUnlocked, takeLock } from "./lock.js";
 import { setRemovedBy } from "./manual.js";
 import { planRollback, type RollbackOptions, type RollbackPlan } from "./plan.js";
-import { endLock, openRelease, recordWrite } from "./record.js";
+import { abortLock, endLock, markRefusal, openRelease, recordWrite, settleFiles } from "./record.js";
 import { Stack } from "./stack.js";
 import { trySteps } from "./steps.js";
 import { forgetUnsent, recordUnsent } from "./unsent.js";
@@ -34,6 +37,8 @@ interface RollbackRequest extends RollbackOptions {
 interface DeployEnd {
   readonly result: "converged" | "failed" | undefined;
   readonly isAborted: boolean;
+  /** The versions of the synced directories of the services that the deploy has left unchanged, by path. */
+  readonly files?: ReadonlyMap<string, string>;
 }
 
 interface LockResult {
@@ -61,7 +66,10 @@ export class Releases {
     const token = newId(random);
     const answer = await writes.once(requestId, (tx) => {
       const denial = takeLock(tx, name, request, token, clock.now());
-      if (denial && "held" in denial && !isRemoval) recordUnsent(tx, name, { ...origin, release: 0 }, clock.now());
+      if (denial && "held" in denial && !isRemoval) {
+        recordUnsent(tx, name, { ...origin, release: 0 }, clock.now());
+        markRefusal(tx, name, true);
+      }
       // A leader of any release can repeat the bare token.
       return denial ? JSON.stringify(denial) : token;
     });
@@ -69,7 +77,7 @@ export class Releases {
     if (isRemoval) return { token: answer };
     const stack = new Stack(store, name);
     const manual = origin.auto === undefined ? undefined : otherManualCommit(stack, origin);
-    return { token: answer, needsRelease: needsRelease(stack, origin), manual };
+    return { token: answer, needsRelease: !request.isRun && needsRelease(stack, origin), manual };
   }
 
   renew(stack: string, token: string): Promise<void> {
@@ -87,20 +95,28 @@ export class Releases {
       const held = heldText(stack, origin, this.#modules.clock.now());
       if (held) throw heldError(held);
       setRemovedBy(tx, name, undefined);
-      const release = lock.release || (needsRelease(stack, origin) ? openRelease(tx, stack, lock).number : 0);
-      tx.put("stackLock", { ...lock, release });
+      updateProject(tx, name, (project) => withDeclaration(project, lock.declared));
+      const opens = !lock.isRun && needsRelease(stack, origin);
+      const release = lock.release || (opens ? openRelease(tx, stack, lock).number : 0);
+      // Each write of the deploy stores the lock again.
+      tx.put("stackLock", { ...lock, release, declared: undefined });
       return "";
     });
   }
 
-  async unlock(requestId: string, stack: string, token: string, { result, isAborted }: DeployEnd): Promise<void> {
+  async unlock(
+    requestId: string,
+    stack: string,
+    token: string,
+    { result, isAborted, files }: DeployEnd,
+  ): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
       const lock = heldLock(tx, stack, token);
-      endLock(tx, lock, result);
+      (isAborted ? abortLock : endLock)(tx, lock, result);
       const deploy = { author: lock.origin?.author ?? "", release: lock.release };
       const hasFailed = isAborted || result === "failed";
-      if (hasFailed) recordUnsent(tx, stack, deploy, this.#modules.clock.now());
-      else forgetUnsent(tx, stack);
+      if (!hasFailed) recordSuccess(tx, lock, files, this.#modules.clock.now());
+      else if (!lock.isRun) recordUnsent(tx, stack, deploy, this.#modules.clock.now());
       extendPreview(tx, stack, this.#modules.clock.now());
       if (hasFailed) dropUnusedPreview(tx, stack, this.#modules.clock.now());
       return "";
@@ -121,7 +137,7 @@ export class Releases {
     return this.#modules.writes.once(requestId, (tx) => {
       const lock = tx.table("stackLock").get(stack);
       if (!lock) throw new SwarmError("FailedPrecondition", `stack ${stack} has no deploy or rollback in progress`);
-      endLock(tx, lock, "interrupted", `cancelled by ${tx.author ?? "a user"}`);
+      abortLock(tx, lock, "interrupted", `cancelled by ${tx.author ?? "a user"}`);
       dropUnusedPreview(tx, stack, this.#modules.clock.now());
       return holderText(lock);
     });
@@ -148,6 +164,7 @@ export class Releases {
       const stack = new Stack(tx, name);
       if (revisionsOf(stack) !== revisionsOf(planned) || !stack.release(target.number))
         throw new SwarmError("AlreadyExists", `stack ${name} was modified concurrently`, { code: "stack-locked" });
+      if (!token) markRefusal(tx, name, false);
       if (steps.length === 0) return "0";
       const services = target.services
         .filter((each) => !each.isOrphan && !stack.runsOnce(each))
@@ -169,6 +186,21 @@ export class Releases {
     });
     return { ...plan, release: Number(number) };
   }
+}
+
+function recordSuccess(tx: Transaction, lock: StackLock, files: DeployEnd["files"], nowMs: number): void {
+  const { id: name, declared, isRun, isRemoval } = lock;
+  if (!isRun) forgetUnsent(tx, name);
+  if (isRemoval) return;
+  if (!isRun) markRefusal(tx, name, false);
+  if (declared) updateProject(tx, name, (project) => withDeclaration(project, declared));
+  const stack = new Stack(tx, name);
+  // No release will converge for these files.
+  if (lock.release === 0 && lock.deploy && stack.releases[0]?.result !== "deploying") settleFiles(tx, stack);
+  // Another service may have received other files for the same directory since.
+  const mounted = [...stack.services.values()].flatMap((each) => [...syncedFilesOf(stack.specOf(each))]);
+  const kept = new Map(mounted.filter(([path, version]) => files?.get(path) === version));
+  if (kept.size > 0) updateProject(tx, name, (project) => withCurrentFiles(project, kept, nowMs));
 }
 
 /** Runs a write that carries a deploy's token. It is refused once the deploy has lost its lock. */

@@ -5,6 +5,7 @@ import type { Release, ReleasedService } from "../../../gen/skep/v1/releases.js"
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { isJob, isStopped, scheduleSettingsOf, stackOf } from "../../../model/index.js";
 import { releasesOf, revisionOf, type View } from "../../../store/index.js";
+import { withCurrentNetworks } from "../projects/networks.js";
 import { specChanges } from "../spec-changes.js";
 import { isPaired, isUnpaired, unpaired } from "../unpairing.js";
 import { restoredSpec } from "./specs.js";
@@ -20,6 +21,8 @@ export class Stack {
   readonly name: string;
   /** By name, and in that order. */
   readonly services: ReadonlyMap<string, Service>;
+  /** The same with the placeholders of `compose run`, which belong to no release. */
+  readonly allServices: ReadonlyMap<string, Service>;
   /** Newest first. */
   readonly releases: readonly Release[];
   /** The newest release that converged. */
@@ -31,7 +34,8 @@ export class Stack {
     const own = [...view.table("service").all()].filter(
       (service) => !service.oneOffOf && stackOf(this.specOf(service)) === name,
     );
-    this.services = new Map(own.sort((a, b) => (a.name < b.name ? -1 : 1)).map((service) => [service.name, service]));
+    this.allServices = new Map(own.sort((a, b) => (a.name < b.name ? -1 : 1)).map((each) => [each.name, each]));
+    this.services = new Map([...this.allServices].filter(([, { isPlaceholder }]) => !isPlaceholder));
     this.releases = releasesOf(view, name);
     this.lastGood = this.releases.find(({ result }) => result === "converged");
   }
@@ -46,7 +50,15 @@ export class Stack {
 
   /** The stored spec, without the autoscaler's count. */
   specOf(of: Service | ReleasedService): ServiceSpec {
-    return revisionOf(this.view, "serviceId" in of ? of.serviceId : of.id, of.revision).spec;
+    if (!("serviceId" in of)) return revisionOf(this.view, of.id, of.revision).spec;
+    return withCurrentNetworks(this.view, revisionOf(this.view, of.serviceId, of.revision).spec);
+  }
+
+  /** Whether the service is absent only because `compose down` or `compose rm` has removed it. */
+  isDown(name: string): boolean {
+    if (this.allServices.has(name)) return !this.services.has(name);
+    const removed = this.view.table("project").get(this.name)?.removedServices ?? [];
+    return removed.some((each) => each.name === name && each.isDown);
   }
 
   specIn(release: Release | undefined, name: string): ServiceSpec | undefined {
@@ -111,15 +123,16 @@ export class Stack {
     });
   }
 
-  /** Whether users have done more than restart and scale since the last release. */
+  /** Whether users have done more than restart, scale and take down since the last release. */
   get hasDrifted(): boolean {
-    return this.differences().some(({ changes }) => !isMinor(changes));
+    return this.differences().some(({ name, changes }) => !isMinor(changes) && !this.isDown(name));
   }
 
   /** The last good release if anything came after it, and otherwise the good release before it. */
   get rollbackTarget(): Release | undefined {
     const [newest] = this.releases;
     if (newest?.rollbackTo && newest.result === "deploying") return this.release(newest.rollbackTo);
+    if (newest?.precedesRefusal && (newest.result === "converged" || newest.result === "deploying")) return newest;
     return newest && newest === this.lastGood && this.matches(newest) ? this.release(newest.previous) : this.lastGood;
   }
 }

@@ -7,9 +7,10 @@ import { PayloadSpec, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { deepEqual, isJob, isStopped, type PayloadKind, withStop } from "../../../model/index.js";
 import { nameKey, type Transaction } from "../../../store/index.js";
 import { checkTaskCapacity } from "../capacity.js";
-import { checkNetworksExist } from "../networks.js";
+import { checkNetworksExist, createNetwork } from "../networks.js";
 import { outdatedServices, updateServices } from "../payloads/move.js";
 import { versionsOf } from "../payloads/versions.js";
+import { removedNetworksOf, withCurrentNetworks } from "../projects/networks.js";
 import { removeService } from "../remove.js";
 import { putRevision } from "../revisions.js";
 import { createService } from "../services.js";
@@ -63,8 +64,14 @@ export function applyStep(tx: Transaction, stackName: string, step: RollbackStep
   if (step.kind === "secret" || step.kind === "config") return restorePayload(tx, stack, step.kind, step);
   const service = stack.services.get(step.name);
   if (step.action === "remove") return service?.id === step.id ? removeService(tx, service) : undefined;
-  const released = tx.table("revision").get(step.id)?.spec;
-  if (!released || (step.action === "update" && !service)) throw new SwarmError("NotFound", "it was removed");
+  const stored = tx.table("revision").get(step.id)?.spec;
+  if (!stored || (step.action === "update" && !service)) throw new SwarmError("NotFound", "it was removed");
+  // `compose down` has removed the stack's networks, and `up` has created only those that the newer file has.
+  for (const { spec, ...network } of removedNetworksOf(tx, withCurrentNetworks(tx, stored)))
+    if (spec) createNetwork(tx, newId(modules.random), { ...network, spec });
+  const released = withCurrentNetworks(tx, stored);
+  const placeholder = service ? undefined : stack.allServices.get(step.name);
+  if (placeholder) removeService(tx, placeholder);
   const spec = restoredSpec(tx, released, service && stack.specOf(service), step.keepsReplicas);
   const nowMs = modules.clock.now();
   checkNetworksExist(tx, spec);
@@ -94,12 +101,13 @@ function returnToSpec(tx: Transaction, stack: Stack, service: Service, spec: Ser
 
 /** Services of other stacks follow at once, as they did in the deploy. */
 function restorePayload(tx: Transaction, stack: Stack, kind: PayloadKind, { id, name }: RollbackStep): void {
-  const versions = versionsOf(tx, kind, name);
-  const current = versions[0];
-  const version = versions.find((each) => each.id === id);
-  if (!current || !version) throw new SwarmError("NotFound", "a user has removed the version that this release used");
-  const spec = PayloadSpec.fromPartial({ ...version.spec, annotations: current.spec?.annotations });
-  tx.put(kind, { ...version, spec, number: current.number + 1 });
+  const [current] = versionsOf(tx, kind, name);
+  const version = tx.table(kind).get(id);
+  if (!version || (version.removedAt && !version.isKeptForReleases))
+    throw new SwarmError("NotFound", "a user has removed the version that this release used");
+  const spec = PayloadSpec.fromPartial({ ...version.spec, annotations: (current ?? version).spec?.annotations });
+  const number = (current ?? version).number + 1;
+  tx.put(kind, { ...version, spec, number, removedAt: undefined, isKeptForReleases: undefined });
   const rollout = { kind, name, except: new Set(stack.services.keys()) };
   while (outdatedServices(tx, rollout).length > 0) updateServices(tx, rollout);
 }

@@ -48,7 +48,7 @@ export class Reaper extends LeaderLoop {
   override onChanges(changes: readonly RowChange[]): void {
     for (const change of changes) {
       if (change.table === "service") this.#services.add(change.id);
-      if (change.table === "release" && change.row === undefined)
+      if (change.table === "release" && change.row?.services !== change.previous?.services)
         for (const { serviceId } of change.previous?.services ?? []) this.#services.add(serviceId);
       if (change.table !== "task") continue;
       if (change.row === undefined) this.#services.add(change.previous?.serviceId ?? "");

@@ -36,6 +36,8 @@ export class NetworkCheck {
   /** The nodes that ever had an address in a network, by its VXLAN id. */
   readonly #nodes = new Map<number, Set<string>>();
   readonly #ended = new Map<string, ReleasedAddress>();
+  /** The names of the removed services, by their ids. */
+  readonly #removed = new Map<string, string>();
   readonly #lastChangeCounts = new WeakMap<object, number>();
 
   committed(changes: readonly RowChange[], view: View, instant: Instant): readonly string[] {
@@ -43,6 +45,8 @@ export class NetworkCheck {
     // No node knows the address of a task that was never placed, so it needs no rest.
     const unplaced = new Set(changes.filter(isNewAgain).map(({ id }) => id));
     for (const change of changes) {
+      if (change.table === "service" && change.previous && !change.row)
+        this.#removed.set(change.id, change.previous.name);
       if (change.table !== "address") continue;
       const { previous } = change;
       const ownerId = previous?.owner?.value ?? "";
@@ -59,6 +63,9 @@ export class NetworkCheck {
       this.#ended.delete(id);
       if (!ended || ended.ownerId === owner?.value) continue;
       if (previous?.owner?.$case === "serviceId" && isRequested(change.row, view)) continue;
+      // Clients that still use the address of a removed service mean the service that takes over its name.
+      const name = view.table("service").get(owner?.value ?? "")?.name;
+      if (name !== undefined && this.#removed.get(ended.ownerId) === name) continue;
       // The leader measures with its own clock, which may run fast.
       const tookMs = instant.nowMs - ended.at.nowMs + (instant.gainedMs - ended.at.gainedMs);
       if (tookMs < quarantineMs) wrong.push(`address ${id} is given again after ${Math.round(tookMs)} ms`);

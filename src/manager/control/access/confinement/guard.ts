@@ -34,6 +34,7 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
   },
   release: (deployer, before, after) => deployer.requireStack("the release", (before ?? after)?.stack),
   stackLock: (deployer, before, after) => deployer.requireStack("the lock", (before ?? after)?.id),
+  project: (deployer, before, after) => deployer.requireStack("the record", (before ?? after)?.id),
   // A write also deletes the rows of stacks that have long been removed.
   stack: (deployer, _, after) => after && checkStackRecord(deployer, after),
   certificate(_, before, after) {

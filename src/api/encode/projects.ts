@@ -1,0 +1,45 @@
+// The JSON of a project's record.
+
+import type { StackDeclaration, StackRecord } from "../../docker/index.js";
+import type { ImageBuild, Project, ProjectDeclaration } from "../../gen/skep/v1/projects.js";
+import { labelOf } from "../../manager/control/index.js";
+
+/** `builds`: by the service's name. */
+export function encodeProject(project: Project, builds: ReadonlyMap<string, ImageBuild>): StackRecord {
+  const { sent, accepted, hadDefaults, declared, externalVolumes } = project;
+  return {
+    Builds: [...builds].map(([Service, { tag, image, platforms }]) => ({
+      Service,
+      Tag: tag,
+      Image: image,
+      Platforms: platforms.map(({ architecture, os }) => ({ Architecture: architecture, OS: os })),
+    })),
+    Images: labelOf(project).images.map(({ tag, image, platforms, replaces }) => ({
+      Tag: tag,
+      Image: image,
+      Platforms: platforms,
+      Replaces: replaces,
+    })),
+    Sent: sent,
+    Accepted: accepted,
+    HadDefaults: hadDefaults,
+    ...(declared && { Declared: encodeDeclaration(declared) }),
+    ExternalVolumes: externalVolumes,
+  };
+}
+
+function encodeDeclaration({ services, volumes, source }: ProjectDeclaration): StackDeclaration {
+  return {
+    Services: services.map(({ name, key, dependsOn, awaits, restartsWith }) => ({
+      Name: name,
+      Key: key,
+      DependsOn: dependsOn,
+      Awaits: awaits,
+      RestartsWith: restartsWith,
+    })),
+    Volumes: volumes.map(({ name, isExternal }) => ({ Name: name, External: isExternal })),
+    ...(source && {
+      Source: { Directory: source.directory, DirectoryID: source.directoryId, RepositoryIDs: source.repositoryIds },
+    }),
+  };
+}

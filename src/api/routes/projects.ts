@@ -1,0 +1,36 @@
+// /skep/v1/stacks/{id}/record: what a project remembers between commands. Docker has no such calls.
+
+import { type StackRecord, toJson } from "../../docker/index.js";
+import { Project } from "../../gen/skep/v1/projects.js";
+import { formerProjectsOf, nextBuildsOf, projectOf } from "../../manager/control/index.js";
+import { managesStack } from "../../model/index.js";
+import type { DeployerRule } from "../access/deployer-rules.js";
+import type { LeaderCall } from "../call.js";
+import { readBody } from "../decode/body.js";
+import { decodeProjectChange } from "../decode/projects.js";
+import { decodeName } from "../decode/releases.js";
+import { encodeProject } from "../encode/projects.js";
+import { type ApiResponse, done, jsonText } from "../http.js";
+import { atLeader, type Route } from "../route.js";
+
+const ownStack: DeployerRule = { check: (deployer, { id }) => deployer.requireOwnStack(decodeName("stack", id)) };
+
+export const projectRoutes: readonly Route[] = [
+  atLeader("GET", "/skep/v1/stacks/{id}/record", ["read", "stack", "view"], read),
+  atLeader("POST", "/skep/v1/stacks/{id}/record", ["update", "stack", "deploy", ownStack], change),
+];
+
+/** The record names paths on the machines of the stack's deployers, so other users get an empty one. */
+function read({ control: { view }, id, query, rights }: LeaderCall): ApiResponse {
+  if (!managesStack(rights, id)) return jsonText(toJson(encodeProject(Project.fromPartial({}), new Map())));
+  const former = formerProjectsOf(view, id, query.get("directory")).find((each) => managesStack(rights, each.id));
+  const FormerProject = former && { Name: former.id, Directory: former.declared?.source?.directory ?? "" };
+  const record = encodeProject(projectOf(view, id), nextBuildsOf(view, id));
+  return jsonText(toJson({ ...record, ...(FormerProject && { FormerProject }) } satisfies StackRecord));
+}
+
+async function change({ control, request, id }: LeaderCall): Promise<ApiResponse> {
+  const asked = decodeProjectChange(readBody(request, "StackRecordRequest"));
+  await control.projects.change(request.id, decodeName("stack", id), asked);
+  return done();
+}

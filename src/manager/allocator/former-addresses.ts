@@ -1,0 +1,23 @@
+// The virtual IPs of removed services. Clients such as nginx resolve a name only once, so a service that returns after
+// `compose down` gets its address again, and others get that address only when the network has no other.
+
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { stackOf } from "../../model/index.js";
+import type { View } from "../../store/index.js";
+
+/** The ids of their address rows. */
+export function formerAddresses(view: View): ReadonlySet<string> {
+  const removed = [...view.table("project").all()].flatMap(({ removedServices }) => removedServices);
+  return new Set(removed.flatMap(({ addresses }) => addresses));
+}
+
+/** The address that the last service of this name and stack had in the network, unless it is in use. */
+export function formerAddressOf(view: View, spec: ServiceSpec, networkId: string): string | undefined {
+  const { removedServices = [] } = view.table("project").get(stackOf(spec) ?? "") ?? {};
+  const { addresses = [] } = removedServices.find(({ name }) => name === spec.annotations?.name) ?? {};
+  const id = addresses.find((each) => each.startsWith(`${networkId}/`));
+  const { owner, endedAt } = view.table("address").get(id ?? "") ?? {};
+  const isFree =
+    owner === undefined || (owner.$case === "serviceId" && (endedAt || !view.table("service").get(owner.value)));
+  return isFree ? id?.slice(networkId.length + 1) : undefined;
+}

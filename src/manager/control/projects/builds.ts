@@ -1,0 +1,98 @@
+// Decides which build of its tag each service gets at the next `up`. Docker Compose relies on the engine's image tags for
+// this, but a swarm has no shared tags. Pure.
+
+import { isStoredImage, shortestImageName } from "../../../base/index.js";
+import type { ChosenBuild, ImageBuild, Project } from "../../../gen/skep/v1/projects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { projectEntriesMax } from "../../../model/index.js";
+
+/** By the service's name. */
+export type Builds = ReadonlyMap<string, ImageBuild>;
+
+export interface ForgottenBuilds {
+  /** Undefined: those of all services. */
+  readonly services: readonly string[] | undefined;
+  /** Only the builds that the managers store. */
+  readonly isLocal: boolean;
+}
+
+export function buildOf({ annotations, task }: ServiceSpec): ImageBuild {
+  return {
+    tag: shortestImageName(annotations?.labels["com.docker.stack.image"] ?? ""),
+    image: task?.container?.image ?? "",
+    platforms: task?.placement?.platforms ?? [],
+  };
+}
+
+/** Whether the build names one image for good. */
+export const isPinned = ({ tag, image }: ImageBuild): boolean => tag !== "" && image.includes("@");
+
+/** What the services run, and what the removed services ran last. */
+export function lastBuildsOf({ removedServices }: Project, running: Builds): Builds {
+  const removed = removedServices.flatMap(({ name, build }) => (build ? [[name, build] as const] : []));
+  return new Map([...removed, ...running]);
+}
+
+/** The chosen build of the service's tag, unless the service got its own build later. */
+export function nextBuildOf({ builds }: Project, name: string, last: ImageBuild): ImageBuild {
+  const chosen = builds.find(({ build }) => build?.tag === last.tag);
+  const isDue = chosen?.replaces.includes(last.image) && !chosen.declinedBy.includes(name);
+  return (isDue && chosen?.build) || last;
+}
+
+/** Makes these builds replace whatever the services with their tags have now. */
+export function withChosen(project: Project, builds: readonly ImageBuild[], running: Builds): Project {
+  const last = [...lastBuildsOf(project, running).values()];
+  const replacedBy = ({ tag }: ImageBuild) => [
+    ...new Set(last.flatMap((each) => (each.tag === tag ? each.image : []))),
+  ];
+  return withChoices(
+    project,
+    builds.filter(isPinned).map((build) => ({ build, replaces: replacedBy(build), declinedBy: [] })),
+  );
+}
+
+export function withChoices(project: Project, choices: readonly ChosenBuild[]): Project {
+  const byTag = new Map(choices.map((each) => [each.build?.tag, each]));
+  const others = project.builds.filter(({ build }) => !byTag.has(build?.tag));
+  return { ...project, builds: [...others, ...byTag.values()].slice(-projectEntriesMax) };
+}
+
+/** Remembers the running build of each tag, for a service that gets this tag later. A newer chosen build stays. */
+export function withRunning(project: Project, running: Builds): Project {
+  const upgraded = new Set(
+    [...running].flatMap(([name, last]) => (nextBuildOf(project, name, last) === last ? [] : last.tag)),
+  );
+  const current = [...running.values()].filter((build) => isPinned(build) && !upgraded.has(build.tag));
+  return withChoices(
+    project,
+    current.map((build) => ({ build, replaces: [], declinedBy: [] })),
+  );
+}
+
+/** A user has given the service this build, so an earlier `pull` or `build` must not replace it. */
+export function withDeclined(project: Project, name: string, { tag, image }: ImageBuild): Project {
+  const builds = project.builds.map((each) =>
+    each.build?.tag === tag && each.build.image !== image && each.replaces.includes(image)
+      ? { ...each, declinedBy: [...new Set([...each.declinedBy, name])].slice(-projectEntriesMax) }
+      : each,
+  );
+  return { ...project, builds };
+}
+
+/** For `down --rmi`. A service that still runs gets an entry without a build, which its removal keeps. */
+export function withoutBuilds(project: Project, { services, isLocal }: ForgottenBuilds, running: Builds): Project {
+  const isOfKind = (build: ImageBuild | undefined): boolean => !isLocal || isStoredImage(build?.image ?? "");
+  const named = [...lastBuildsOf(project, running)].filter(([name]) => services?.includes(name) ?? true);
+  const names = named.flatMap(([name, build]) => (isOfKind(build) ? name : []));
+  const isForgotten = ({ build }: ChosenBuild): boolean =>
+    isOfKind(build) && (!services || named.some(([, { tag }]) => tag === build?.tag));
+  const removed = new Map(project.removedServices.map((each) => [each.name, each]));
+  for (const name of names)
+    removed.set(name, { name, addresses: removed.get(name)?.addresses ?? [], isDown: true, build: undefined });
+  return {
+    ...project,
+    builds: project.builds.filter((each) => !isForgotten(each)),
+    removedServices: [...removed.values()],
+  };
+}

@@ -1,0 +1,62 @@
+// Tracks which version of each synced directory the last good deploy or rollback has sent. The nodes keep that version,
+// whichever of the directory's tasks start and stop. Pure.
+
+import { groupBy } from "../../../base/index.js";
+import type { DeployedFiles, Project } from "../../../gen/skep/v1/projects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { preStartOfLabel } from "../../../model/index.js";
+import { syncedFilesOf } from "../../../store/index.js";
+
+/** The tasks of a still older failed deploy get the last good version. */
+const pendingPerPathMax = 4;
+/** @limit Stacks: versions of synced directories that a project's record holds */
+const filesMax = 2_000;
+
+/** The new tasks claim these versions, but the old tasks do not until the release has converged. */
+export function withSentFiles(project: Project, sent: ReadonlyMap<string, string>, nowMs: number): Project {
+  const order = nextOrder(project, nowMs);
+  const byPath = groupBy(project.files, ({ path }) => path);
+  for (const [path, version] of sent) {
+    const known = byPath.get(path) ?? [];
+    if (known.at(-1)?.version === version) continue;
+    const pending = known.filter((each) => each.isPending && each.version !== version).slice(1 - pendingPerPathMax);
+    byPath.set(path, [
+      ...known.filter((each) => !each.isPending),
+      ...pending,
+      { path, version, order, isPending: true },
+    ]);
+  }
+  return { ...project, files: [...byPath.values()].flat().slice(-filesMax) };
+}
+
+/** All tasks get these versions now. A path without a version has no deployed files any more. */
+export function withCurrentFiles(
+  project: Project,
+  current: ReadonlyMap<string, string | undefined>,
+  nowMs: number,
+): Project {
+  const order = nextOrder(project, nowMs);
+  const newest = new Map(project.files.map((each) => [each.path, each]));
+  const changed = new Map(
+    [...current].filter(([path, version]) => newest.get(path)?.isPending || newest.get(path)?.version !== version),
+  );
+  const added = [...changed].flatMap(([path, version]) => (version ? { path, version, order, isPending: false } : []));
+  return { ...project, files: [...project.files.filter(({ path }) => !changed.has(path)), ...added].slice(-filesMax) };
+}
+
+/** pending → current, once the stack works with these specs. A `pre_start` step has its files only while it runs. */
+export function withSettledFiles(project: Project, specs: readonly ServiceSpec[]): Project {
+  const mounted = specs
+    .filter(({ annotations }) => annotations?.labels[preStartOfLabel] === undefined)
+    .flatMap((spec) => [...syncedFilesOf(spec)]);
+  const versionsAt = groupBy(mounted, ([path]) => path);
+  const isLive = ({ path, version, isPending }: DeployedFiles): boolean =>
+    versionsAt.get(path)?.some(([, each]) => !isPending || each === version) ?? false;
+  const newest = new Map(project.files.filter(isLive).map((each) => [each.path, { ...each, isPending: false }]));
+  return { ...project, files: [...newest.values()] };
+}
+
+/** Higher than every earlier order, even if the clock has gone back. */
+function nextOrder({ files }: Project, nowMs: number): number {
+  return files.reduce((most, { order }) => Math.max(most, order + 1), Math.floor(nowMs));
+}

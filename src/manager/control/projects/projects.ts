@@ -1,0 +1,105 @@
+// The requests about the record of a project: what only the client knows.
+
+import { newId } from "../../../base/index.js";
+import { type ImageBuild, type Project } from "../../../gen/skep/v1/projects.js";
+import { PayloadSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  defaultsLabel,
+  formatProjectLabel,
+  isWithin,
+  projectConfigData,
+  projectConfigName,
+  projectEntriesMax,
+  projectLabel,
+  stackLabel,
+  validatePayload,
+} from "../../../model/index.js";
+import { projectConfigOf, projectOf, type Transaction, type View } from "../../../store/index.js";
+import { createPayload } from "../payloads/payloads.js";
+import { Stack } from "../releases/stack.js";
+import type { PartModules } from "../write.js";
+import {
+  type Builds,
+  buildOf,
+  type ForgottenBuilds,
+  isPinned,
+  lastBuildsOf,
+  nextBuildOf,
+  withChosen,
+  withoutBuilds,
+  withRunning,
+} from "./builds.js";
+import { labelOf } from "./label.js";
+import { updateProject } from "./record.js";
+
+export interface ProjectChange {
+  readonly chosen: readonly ImageBuild[];
+  readonly sent: readonly string[];
+  readonly accepted: readonly string[];
+  /** The services are about to be removed, and the project is to be remembered. */
+  readonly keeps: boolean;
+  readonly forgotten: ForgottenBuilds | undefined;
+}
+
+export class Projects {
+  readonly #modules: PartModules;
+
+  constructor(modules: PartModules) {
+    this.#modules = modules;
+  }
+
+  async change(requestId: string, name: string, change: ProjectChange): Promise<void> {
+    const configId = newId(this.#modules.random);
+    await this.#modules.writes.once(requestId, (tx) => {
+      const stack = new Stack(tx, name);
+      const { chosen, sent, accepted, keeps, forgotten } = change;
+      if (chosen.length + sent.length + accepted.length > 0 || (keeps && stack.allServices.size > 0))
+        requireConfig(tx, name, configId);
+      const running = runningBuildsOf(stack);
+      const hasDefaults = [...stack.allServices.values()].some(
+        (each) => stack.specOf(each).annotations?.labels[defaultsLabel] === "compose",
+      );
+      updateProject(tx, name, (stored) => {
+        const built = withChosen(keeps ? withRunning(stored, running) : stored, chosen, running);
+        return {
+          ...(forgotten ? withoutBuilds(built, forgotten, running) : built),
+          sent: [...new Set([...stored.sent, ...sent])].slice(-projectEntriesMax),
+          accepted: [...new Set([...stored.accepted, ...accepted])].slice(-projectEntriesMax),
+          hadDefaults: keeps && stack.allServices.size > 0 ? hasDefaults : stored.hadDefaults,
+        };
+      });
+      return "";
+    });
+  }
+}
+
+/** The build that the next `up` gives each service that runs or was removed. */
+export function nextBuildsOf(view: View, name: string): Builds {
+  const project = projectOf(view, name);
+  const last = lastBuildsOf(project, runningBuildsOf(new Stack(view, name)));
+  const next = [...last].map(([service, build]) => [service, nextBuildOf(project, service, build)] as const);
+  return new Map(next.filter(([, build]) => isPinned(build)));
+}
+
+/** The other projects that were deployed from this directory, and have data under the path that it had then. */
+export function formerProjectsOf(view: View, name: string, directoryId: string): readonly Project[] {
+  const hasData = (directory: string): boolean =>
+    [...view.table("volume").all()].some(({ id, home }) => home !== "" && isWithin(id, directory));
+  return [...view.table("project").all()].filter(({ id, declared }) => {
+    const source = declared?.source;
+    return id !== name && directoryId !== "" && source?.directoryId === directoryId && hasData(source.directory);
+  });
+}
+
+function runningBuildsOf(stack: Stack): Builds {
+  return new Map([...stack.allServices].map(([name, service]) => [name, buildOf(stack.specOf(service))]));
+}
+
+function requireConfig(tx: Transaction, project: string, id: string): void {
+  if (projectConfigOf(tx, project)) return;
+  const name = projectConfigName(project);
+  const labels = { [stackLabel]: project, [projectLabel]: formatProjectLabel(labelOf(projectOf(tx, project))) };
+  const spec = PayloadSpec.fromPartial({ annotations: { name, labels }, data: Buffer.from(projectConfigData) });
+  validatePayload("config", spec);
+  createPayload(tx, "config", { id, meta: undefined, spec, number: 1 });
+}

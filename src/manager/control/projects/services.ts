@@ -1,0 +1,125 @@
+// Keeps the record of a project true, whichever client changes its services. Control calls it with each new spec.
+
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { Project, RemovedNetwork } from "../../../gen/skep/v1/projects.js";
+import { NetworkSpec, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { projectEntriesMax, releasedServicesMax, stackIn, stackOf } from "../../../model/index.js";
+import {
+  mayWrite,
+  projectConfigOf,
+  releaseId,
+  releasesOf,
+  revisionOf,
+  specOf,
+  syncedFilesOf,
+  type Transaction,
+  type View,
+  virtualAddressesOf,
+} from "../../../store/index.js";
+import { buildOf, isPinned, withDeclined } from "./builds.js";
+import { withCurrentFiles, withSentFiles } from "./files.js";
+import { updateProject } from "./record.js";
+import { mountedVolumesOf, withVolumes } from "./volumes.js";
+
+interface SpecChange {
+  /** Absent: the service is new, or was only a placeholder. */
+  readonly before?: ServiceSpec | undefined;
+  readonly after: ServiceSpec;
+  readonly isRollback?: boolean | undefined;
+}
+
+export function recordSpec(tx: Transaction, change: SpecChange, nowMs: number): void {
+  const { before, after } = change;
+  const stack = stackOf(after);
+  if (!stack || after.task?.isOneOff || !mayWrite(tx, "project")) return;
+  const name = after.annotations?.name ?? "";
+  const { lock, rollback, target } = operationOn(tx, stack);
+  const isRollback = change.isRollback || rollback !== undefined;
+  updateProject(tx, stack, (stored) => {
+    // The allocator has yet to give the new service its old addresses.
+    const removedServices = stored.removedServices.flatMap((each) =>
+      each.name !== name
+        ? each
+        : before || each.addresses.length === 0
+          ? []
+          : { ...each, build: undefined, isDown: false },
+    );
+    let project: Project = { ...stored, removedServices };
+    // After the rollback of a failed deploy, the next `up` tries the chosen build again.
+    const isByUser = rollback === undefined || rollback.isRequested;
+    if (isByUser && before?.task?.container?.image !== after.task?.container?.image)
+      project = withDeclined(project, name, buildOf(after));
+    const own = mountedVolumesOf(after, "own").filter((each) => !mountedVolumesOf(before, "own").includes(each));
+    const external = mountedVolumesOf(after, "external");
+    project = withVolumes(project, isRollback ? [] : own, lock?.deploy ? external : notOwned(tx, after, external));
+    const old = syncedFilesOf(before);
+    const sent = [...syncedFilesOf(after)].filter(([path, version]) => old.get(path) !== version);
+    return isRollback
+      ? withCurrentFiles(project, new Map(sent.map(([path, version]) => [path, target.get(path) ?? version])), nowMs)
+      : withSentFiles(project, new Map(sent), nowMs);
+  });
+}
+
+/** `isDown`: `compose down` or `compose rm` removes the service. */
+export function recordRemoval(tx: Transaction, service: Service, isDown: boolean): void {
+  const spec = specOf(tx, service);
+  const stack = stackOf(spec);
+  if (!stack || service.oneOffOf || !mayWrite(tx, "project")) return;
+  const { name, id } = service;
+  const { rollback, target } = operationOn(tx, stack);
+  const addresses = (spec.task?.networks ?? []).flatMap(({ target: networkId }) =>
+    virtualAddressesOf(tx, id, networkId).slice(0, 1),
+  );
+  updateProject(tx, stack, (stored) => {
+    const isForgotten = stored.removedServices.some((each) => each.name === name && each.isDown);
+    const build = isForgotten || !isPinned(buildOf(spec)) ? undefined : buildOf(spec);
+    const removed = { name, build, addresses: addresses.map((each) => each.id), isDown };
+    const project = {
+      ...withVolumes(stored, [], stored.declared ? [] : notOwned(tx, spec, mountedVolumesOf(spec, "external"))),
+      removedServices: [...stored.removedServices.filter((each) => each.name !== name), removed].slice(
+        -releasedServicesMax,
+      ),
+      removedNetworks: projectConfigOf(tx, stack) ? releasedNetworks(tx, stored) : stored.removedNetworks,
+    };
+    if (rollback === undefined) return project;
+    const restored = [...syncedFilesOf(spec).keys()].map((path) => [path, target.get(path)] as const);
+    return withCurrentFiles(project, new Map(restored), 0);
+  });
+}
+
+/** The stack's lock and, during a rollback, its release and the versions of the files that it returns to. */
+function operationOn(view: View, stack: string) {
+  const lock = view.table("stackLock").get(stack);
+  const rollback = lock?.rollback && view.table("release").get(releaseId(stack, lock.release));
+  const files = rollback && view.table("release").get(releaseId(stack, rollback.rollbackTo))?.files;
+  const stored = (files ?? []).filter(({ version }) => view.table("image").get(version));
+  return { lock, rollback, target: new Map(stored.map(({ path, version }) => [path, version])) };
+}
+
+/** `service update --mount-add` gives no label, even to a volume that another service mounts as the stack's own. */
+function notOwned(view: View, spec: ServiceSpec, volumes: readonly string[]): readonly string[] {
+  if (volumes.length === 0) return volumes;
+  const others = [...view.table("service").all()]
+    .filter(({ name }) => name !== spec.annotations?.name)
+    .map((each) => specOf(view, each))
+    .filter((each) => stackOf(each) === stackOf(spec));
+  const own = new Set([spec, ...others].flatMap((each) => mountedVolumesOf(each, "own")));
+  return volumes.filter((name) => !own.has(name));
+}
+
+/** The networks of the stack's releases. Specs name them by id, and `up` creates them with new ids. */
+function releasedNetworks(view: View, { id: stack, removedNetworks }: Project): readonly RemovedNetwork[] {
+  const specs = releasesOf(view, stack)
+    .flatMap(({ services }) => services)
+    .map(({ serviceId, revision }) => revisionOf(view, serviceId, revision).spec);
+  const ids = new Set(specs.flatMap(({ task }) => task?.networks.map(({ target }) => target) ?? []));
+  const networks = [...ids].sort().flatMap((id) => {
+    const row = view.table("network").get(id);
+    if (row === undefined) return removedNetworks.filter((each) => each.id === id);
+    const { name, driver, labels, nodeLocal, spec = nodeLocal?.spec ?? NetworkSpec.fromPartial({}) } = row;
+    const isOwn = stackIn(labels) === stack;
+    const settings = isOwn ? { labels, spec } : { labels: {}, spec: undefined };
+    return row.predefined ? [] : { id, name, driver, configFrom: nodeLocal?.configFrom ?? "", ...settings };
+  });
+  return networks.slice(0, projectEntriesMax);
+}

@@ -1,0 +1,61 @@
+// The record of a project, and the config that stands for it. Removing that config makes the managers forget the
+// project. Its label holds the part of the record that 0.7 stored there.
+
+import { isRecord, tryParseJson } from "../base/index.js";
+
+export const projectLabel = "skep.stack.record";
+export const projectConfigData = "Managed by skep compose\n";
+export const projectConfigName = (project: string): string => `${project}_skep-compose`;
+
+/** @limit Stacks: images, and answers of each kind, that a Compose project remembers; the oldest is dropped first */
+export const projectEntriesMax = 200;
+/** @limit Stacks: named volumes that a project's record holds */
+export const projectVolumesMax = 2_000;
+
+export interface ProjectLabel {
+  readonly images: readonly LabelledImage[];
+  readonly sent: readonly string[];
+  readonly accepted: readonly string[];
+  readonly hadDefaults?: boolean;
+}
+
+export interface LabelledImage {
+  /** The image as the Compose file names it. */
+  readonly tag: string;
+  readonly image: string;
+  readonly platforms: readonly { readonly Architecture?: string; readonly OS?: string }[];
+  /** What the services ran at the time. A service with any other build got it later, and keeps it. */
+  readonly replaces: readonly string[];
+}
+
+/** Any deployer can write the label, so whatever has the wrong type is left out. */
+export function parseProjectLabel(text = ""): ProjectLabel {
+  const json = tryParseJson(text);
+  const { images, sent, accepted, hadDefaults } = isRecord(json) ? json : ({} as Readonly<Record<string, unknown>>);
+  return {
+    images: listOf(images)
+      .filter(isRecord)
+      .map((each) => ({
+        tag: textOf(each["tag"]),
+        image: textOf(each["image"]),
+        platforms: listOf(each["platforms"])
+          .filter(isRecord)
+          .map((platform) => ({ Architecture: textOf(platform["Architecture"]), OS: textOf(platform["OS"]) })),
+        replaces: listOf(each["replaces"]).map(textOf),
+      }))
+      .filter(({ image }) => image !== ""),
+    sent: listOf(sent).map(textOf).filter(Boolean),
+    accepted: listOf(accepted).map(textOf).filter(Boolean),
+    ...(hadDefaults === true && { hadDefaults }),
+  };
+}
+
+export function formatProjectLabel({ images, sent, accepted, hadDefaults }: ProjectLabel): string {
+  return JSON.stringify({ images, sent, accepted, ...(hadDefaults && { hadDefaults }) }, (_, value: unknown) =>
+    Array.isArray(value) ? value.slice(-projectEntriesMax) : value,
+  );
+}
+
+const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value.slice(-projectEntriesMax) : []);
+// Half of a surrogate pair would not survive the log, so the managers' rows would differ.
+const textOf = (value: unknown): string => (typeof value === "string" ? value.replace(/\p{Cs}/gu, "\ufffd") : "");

@@ -1,0 +1,97 @@
+// Finds the record of a project, and what it keeps: releases, stored images, virtual IPs and project files.
+
+import { storedImageId } from "../base/index.js";
+import type { Payload } from "../gen/skep/v1/objects.js";
+import { type ChosenBuild, type DeployedFiles, Project } from "../gen/skep/v1/projects.js";
+import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import {
+  type LabelledImage,
+  namesVolume,
+  parseProjectLabel,
+  payloadName,
+  projectConfigName,
+  projectLabel,
+  stackOf,
+} from "../model/index.js";
+import { nameKey } from "./schema.js";
+import type { View } from "./view.js";
+
+/** A project of 0.7 has only its config, and gets a row with its next change. */
+export function projectOf(view: View, name: string): Project {
+  const row = view.table("project").get(name);
+  if (row) return row;
+  const { images, ...answers } = parseProjectLabel(projectLabelOf(projectConfigOf(view, name)));
+  return Project.fromPartial({ ...answers, id: name, builds: images.map(chosenBuildOf) });
+}
+
+/** The config that stands for the record. While it exists, the project outlives its services. */
+export function projectConfigOf(view: View, name: string): Payload | undefined {
+  return [...view.table("config").by("name", nameKey(projectConfigName(name)))]
+    .sort((a, b) => b.number - a.number)
+    .find((row) => projectOfConfig(row) === name);
+}
+
+/** The name of the project for which the config stands. */
+export function projectOfConfig(row: Payload): string | undefined {
+  const stack = stackOf(row.spec);
+  const hasName = stack !== undefined && payloadName(row) === projectConfigName(stack);
+  return hasName && !row.removedAt && projectLabelOf(row) !== undefined ? stack : undefined;
+}
+
+export function projectLabelOf(config: Payload | undefined): string | undefined {
+  return config?.spec?.annotations?.labels[projectLabel];
+}
+
+export function chosenBuildOf({ tag, image, platforms, replaces }: LabelledImage): ChosenBuild {
+  const stored = platforms.map(({ Architecture = "", OS = "" }) => ({ architecture: Architecture, os: OS }));
+  return { build: { tag, image, platforms: stored }, replaces, declinedBy: [] };
+}
+
+export function isExternalVolume({ externalVolumes }: Project, name: string): boolean {
+  return externalVolumes.some((source) => namesVolume(source, name));
+}
+
+/**
+ * The ids of the stored images that the next `up` of some project needs. `withChosen`: also the newest build of each
+ * repository that `build` has chosen, which no service may have run yet.
+ */
+export function imagesOfProjects(view: View, { withChosen }: { readonly withChosen: boolean }): ReadonlySet<string> {
+  const names = new Set([
+    ...[...view.table("project").all()].map(({ id }) => id),
+    ...[...view.table("config").all()].flatMap((row) => projectOfConfig(row) ?? []),
+  ]);
+  const ids = [...names].flatMap((name) => {
+    const { builds, removedServices, files } = projectOf(view, name);
+    const chosen = new Map(builds.flatMap(storedIdOf).map((id) => [id.split("@", 1)[0], id]));
+    return [
+      ...(withChosen ? chosen.values() : []),
+      ...removedServices.flatMap(storedIdOf),
+      ...files.flatMap(({ version, isPending }) => (isPending ? [] : version)),
+    ];
+  });
+  return new Set(ids);
+}
+
+function storedIdOf({ build }: Pick<ChosenBuild, "build">): readonly string[] {
+  const id = storedImageId(build?.image ?? "");
+  return id === undefined ? [] : [id];
+}
+
+/** The id of the image with the files, by the path of each synced directory. */
+export function syncedFilesOf(spec: ServiceSpec | undefined): ReadonlyMap<string, string> {
+  return new Map(spec?.task?.container?.mounts.flatMap(({ source, files }) => (files ? [[source, files]] : [])));
+}
+
+/**
+ * The versions that a task with this spec claims: its own while their deploy is in progress or has failed, and otherwise
+ * those of the last good deploy or rollback. A path that no deploy of format 8 has sent is left out.
+ */
+export function claimedFilesOf(view: View, spec: ServiceSpec): readonly DeployedFiles[] {
+  const deployed = view.table("project").get(stackOf(spec) ?? "")?.files ?? [];
+  if (deployed.length === 0 || spec.task?.isOneOff) return [];
+  return [...syncedFilesOf(spec)].flatMap(([path, version]) => {
+    const known = deployed.filter((each) => each.path === path);
+    const older = { path, version, order: 1, isPending: false };
+    return known.length === 0 ? [] : (known.findLast((each) => !each.isPending || each.version === version) ?? older);
+  });
+}
