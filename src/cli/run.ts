@@ -103,6 +103,8 @@ async function runNoun(noun: Noun, argv: readonly string[], globals: Globals, io
     const docker = dockerCommand(`${noun.name} ${first}`, resolveHost(globals, io));
     throw unknownCommand([...path, first], path, [didYouMean(nearest(first, commandNames(noun.verbs))), docker]);
   }
+  // A command may lack a flag that its noun accepts in front of it.
+  for (const flag of Object.keys(values)) if (!(flag in found.flags)) refuseUnsupported(`${found.name} --${flag}`);
   return runVerb(found, [...path, found.name], rest, globals, io, {
     values,
     onUnknown: (flag) => refuseUnsupported(`${found.name} ${flag}`),

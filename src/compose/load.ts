@@ -4,7 +4,7 @@ import { Budget } from "./budget.js";
 import { ComposeError, quoted, refuse, suggestion, Warnings } from "./messages.js";
 import { outlineOf, type ServiceOutline } from "./outline.js";
 import { type Quirk, withoutIgnoredKeys } from "./quirks.js";
-import { mergeDocuments, parseFiles, type ReadContext, readDotenvFiles } from "./read/documents.js";
+import { mergeDocuments, parseFiles, type ReadContext, readDotenvFiles, type Source } from "./read/documents.js";
 import { Files, type ReadFile } from "./read/files.js";
 import { Includes } from "./read/includes.js";
 import { interpolate } from "./read/interpolate.js";
@@ -104,12 +104,17 @@ export async function loadProject(
     isActive: () => true,
     needsInputs: () => true,
   };
+  if (options.name) onName?.(options.name);
   const { paths, override, sources, envFiles, folder, lookup } = await locateProject(options, start);
   const given = options.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
-  if (given) onName?.(given);
+  const fallback = options.findsProject ? fittedName(folder.split("/").at(-1) ?? "") : undefined;
+  if (onName) {
+    const likely = given ?? (await nameLineIn(sources, start.files)) ?? fallback;
+    if (likely) onName(likely);
+  }
   const documents = await parseFiles(sources, start);
   const named = given ?? projectNameIn(documents, { ...start, lookup });
-  const name = named ?? (options.findsProject ? fittedName(folder.split("/").at(-1) ?? "") : undefined);
+  const name = named ?? fallback;
   if (name) onName?.(name);
   const profiles = [...(options.profiles ?? lookup("COMPOSE_PROFILES")?.match(/[^\s,]+/g) ?? [])];
   const reading: ReadContext = {
@@ -174,6 +179,15 @@ function serviceIn(project: Tree, key: string): Tree {
 function documentOf(overrides: ReadonlyMap<string, Plain>): Tree {
   const tree = toTree({ file: commandLine, line: 0, key: "" }, { services: Object.fromEntries(overrides) });
   return mapTexts(tree, (text) => text.split("$").join("$$"));
+}
+
+/** Finds the key `name` without parsing, because a file with a syntax error belongs to a project too. */
+async function nameLineIn(sources: readonly Source[], files: Files): Promise<string | undefined> {
+  for (const { path } of sources.toReversed()) {
+    const line = /^name:[ \t]*["']?([^\s"']*)/m.exec(new TextDecoder().decode(await files.peek(path)));
+    if (line) return line[1];
+  }
+  return undefined;
 }
 
 function projectNameIn(documents: readonly Tree[], reading: ReadContext): string | undefined {

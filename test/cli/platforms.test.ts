@@ -1,6 +1,6 @@
 // BuildKit adds attestations to an image, and the registry lists them as the platform `unknown/unknown`.
 import { expect, test } from "vitest";
-import { keepEquivalentValues } from "../../src/cli/commands/stack/specs.js";
+import { keepEquivalentValues } from "../../src/cli/deploy/decide/specs.js";
 import { runCli } from "../../src/cli/index.js";
 import type { ServiceSpec } from "../../src/docker/index.js";
 import { answer, daemon, fakeIo } from "./support/io.js";

@@ -33,8 +33,8 @@ async function deployed(line: string, count: number) {
 test.each([
   ["stack deploy", 2, 8],
   ["stack deploy", 30, 8],
-  ["compose up -d", 2, 7],
-  ["compose up -d", 30, 7],
+  ["compose up -d", 2, 6],
+  ["compose up -d", 30, 6],
 ])("an unchanged `%s` of %i services takes %i round trips, and `stack ps` takes 4", async (line, count, expected) => {
   const { roundTripsOf } = await deployed(line, count);
   expect([await roundTripsOf(line), await roundTripsOf("stack ps shop")]).toEqual([expected, 4]);

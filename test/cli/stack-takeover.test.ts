@@ -169,7 +169,7 @@ test("existing networks with other options share one warning", async () => {
   await stack("deploy -d", file("", ""));
   expect((await stack("plan", file("internal: true", "attachable: true, labels: [x=y]"))).err).toBe(
     "WARNING: compose.yaml:3: networks.a: the network shop_a already exists, so the changed options (internal) are ignored. " +
-      "Rename it to create a new network. The same applies to: shop_b (attachable, labels)\n",
+      "To apply them, run 'skep stack rm shop' and deploy again, or rename the network. The same applies to: shop_b (attachable, labels)\n",
   );
 });
 

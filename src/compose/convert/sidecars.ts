@@ -1,7 +1,7 @@
 // Turns services that share another's namespaces or anonymous volumes into its sidecars and followers.
 import { isJob, type Labels, type ServiceSpec, withContainer, withTemplate } from "../../docker/index.js";
 import {
-  clientAddressLabel,
+  belongsToNetworkOwner,
   deepEqual,
   httpRoutes,
   isOwnerLabel,
@@ -111,7 +111,7 @@ class Sidecars {
       service.at(name).ignore(`the network settings of ${provider} apply`);
     const { Labels, EndpointSpec } = this.#spec(key);
     const labels = Object.entries(Labels ?? {});
-    const moved = labels.filter(([name]) => name.startsWith(httpRoutes.name) || name === clientAddressLabel);
+    const moved = labels.filter(([name]) => belongsToNetworkOwner(name));
     if (Labels?.[httpRoutes.name] && this.#spec(provider).Labels?.[httpRoutes.name])
       service
         .at("deploy")

@@ -38,8 +38,6 @@ export interface Stack {
   readonly payloads: readonly StackPayload[];
   /** A service comes after its dependencies. */
   readonly services: readonly StackService[];
-  /** The other services of the file, if a command deploys only some. */
-  readonly omitted?: readonly StackService[];
   readonly builds: readonly StackBuild[];
   /** `/home/alice/shop/data` → `/data`, for each bind mount that another checkout would give another path. */
   readonly folders: ReadonlyMap<string, string>;

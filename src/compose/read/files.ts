@@ -33,6 +33,12 @@ export class Files {
     return this.#cache.get(path) !== undefined;
   }
 
+  /** Undefined: no such file. It spends nothing of the budget. */
+  async peek(path: string): Promise<Uint8Array | undefined> {
+    await this.exists(path);
+    return this.#cache.get(path);
+  }
+
   /** For a second reading. Standard input gives its bytes only once. */
   async again(path: string): Promise<Uint8Array | undefined> {
     return this.#cache.has(path) ? this.#cache.get(path) : this.#read(path);

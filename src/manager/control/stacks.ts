@@ -8,6 +8,7 @@ import { requireUnlocked } from "./releases/lock.js";
 import { concludeRelease, settleFiles } from "./releases/record.js";
 import { Stack } from "./releases/stack.js";
 import { restartService } from "./restart.js";
+import { requireNoSuccessor } from "./volumes/second-writers.js";
 import type { PartModules } from "./write.js";
 
 export interface StackSelection {
@@ -45,8 +46,10 @@ export class Stacks {
 
   start(requestId: string, selection: StackSelection): Promise<void> {
     return this.#change(requestId, selection, (tx, stack, services, nowMs) => {
-      for (const service of services.filter(isStopped))
+      for (const service of services.filter(isStopped)) {
+        requireNoSuccessor(stack, service);
         tx.put("service", { ...withoutStop(service, stack.specOf(service), nowMs), specVersion: tx.version + 1 });
+      }
     });
   }
 

@@ -4,6 +4,8 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { stackOf } from "../access/confinement/stacks.js";
 import { autoscalingOf } from "../labels/autoscale.js";
 import { expectedMembersLabel, noGroup, placementGroup, sidecarLabel } from "../labels/groups.js";
+import { httpRoutes } from "../labels/sites.js";
+import { clientAddressLabel } from "../networks/client-address.js";
 import { hasOneSlot } from "../volumes/uses.js";
 
 /** Identifies the service's group in the swarm. Empty: it has none, spreads its tasks, or follows its owner instead. */
@@ -50,4 +52,9 @@ function isExpectedMember(value: Partial<Record<keyof ExpectedMember, unknown>> 
     [cpus, memory].every((amount) => typeof amount === "number" && amount >= 0) &&
     [constraints, allowances].every((list) => Array.isArray(list) && list.every((each) => typeof each === "string"))
   );
+}
+
+/** Whether a sidecar's label moves to the owner of its network, which has the addresses. */
+export function belongsToNetworkOwner(label: string): boolean {
+  return label.startsWith(httpRoutes.name) || label === clientAddressLabel;
 }

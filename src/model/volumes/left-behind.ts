@@ -20,6 +20,14 @@ export interface DataChange {
   readonly staying: readonly ServiceSpec[];
   /** The release to which a rollback returns. */
   readonly release?: number;
+  /** In a deploy: the services that stay although the file no longer has them. A CLI of 0.7 does not tell. */
+  readonly orphans?: {
+    readonly names: readonly string[];
+    /** The flag that would remove them. */
+    readonly pruneFlag: string;
+    /** The service of `after` that only gets a one-off task. */
+    readonly oneOff: string;
+  };
   /** In a deploy: each path that depends on the checkout, with the end that it has in every checkout. */
   readonly ends?: ReadonlyMap<string, string>;
 }

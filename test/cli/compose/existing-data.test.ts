@@ -73,11 +73,25 @@ test("a deployer is refused a missing external volume too", async () => {
   expect((await deployer("compose up -d", { files })).err).toContain('"rows" not found');
 });
 
-test("an external volume is not refused while a node that may have it is off", async () => {
-  const { cluster, skep } = await start();
+test.each(["create", "up -d"])(
+  "%s refuses an external volume while a node that may have it is off",
+  async (command) => {
+    const { cluster, skep, services } = await start();
+    cluster.host("w2").engine.namedVolumes.add("rows", 0, {});
+    cluster.host("w2").powerOff();
+    expect(await skep(`compose ${command}`, { files })).toMatchObject({
+      exit: 1,
+      err: expect.stringMatching(/"rows" not found.*volumes on w2.*Nothing was changed/s),
+    });
+    expect(services()).toEqual([]);
+  },
+);
+
+test.each(["create", "up --wait,down"])("up is refused if the volume's node goes down after %s", async (commands) => {
+  const { cluster, skep, hosts } = await start();
+  cluster.host("w2").engine.namedVolumes.add("rows", 0, {});
+  for (const command of commands.split(",")) expect((await skep(`compose ${command}`, { files })).exit).toBe(0);
   cluster.host("w2").powerOff();
-  expect(await skep("compose create", { files })).toMatchObject({
-    exit: 0,
-    err: expect.stringMatching(/volumes on w2.*"rows" not found on the other nodes/s),
-  });
+  expect(await skep("compose up -d", { files })).toMatchObject({ exit: 1, err: expect.stringMatching(/"rows".*w2/s) });
+  expect(hosts()).toEqual([undefined, undefined]);
 });

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { type Collect, silentMetrics } from "../../../src/base/index.js";
 import { entrances } from "../../../src/cli/commands/ports.js";
-import { routeSuccessors } from "../../../src/cli/commands/stack/moved-routes.js";
+import { routeSuccessors } from "../../../src/cli/deploy/apply/moved-routes.js";
 import type { Plan, ServiceSpec, SiteRoute } from "../../../src/docker/index.js";
 import { offerSiteMetrics } from "../../../src/manager/sites/index.js";
 import type { ProxyFacts } from "../../../src/model/index.js";

@@ -289,11 +289,12 @@ describe("findings", () => {
     expect(err).toContain("shop_db no longer mounts the volume shop_data");
   });
 
-  test("a new name without --prune warns of two writers", async () => {
+  test("a new name without --prune is refused as a second writer", async () => {
     const { deploy, run, taskWrites } = await startServer();
     await deploy("/1", [service("db", "a", "data:/d")]);
     await taskWrites("shop_db", "/d");
-    const { err } = await run("deploy", "/1", [service("postgres", "a", "data:/d")]);
+    const { exit, err } = await run("deploy", "/1", [service("postgres", "a", "data:/d")]);
+    expect({ exit, err }).toEqual({ exit: 1, err: expect.stringContaining("remove shop_db with --prune") });
     expect(err).toContain(
       "shop_db is no longer in the Compose file, but keeps writing to the volume shop_data alongside shop_postgres",
     );

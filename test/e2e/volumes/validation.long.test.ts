@@ -168,15 +168,15 @@ onRealHosts(
     });
 
     // https://github.com/baserow/baserow/issues/1618
-    test("a new service beside the old service on one volume is named before it starts", async () => {
+    test("a new service beside the old service on one volume is refused", async () => {
       await (await checkout("row", [service("old", "data:/data")])).run(
         `${deploy} row; skep service exec row_old touch /data/row`,
       );
-      const text = await (await checkout("row", [service("new", "data:/data")])).run(
+      const text = await (await checkout("row", [service("new", "data:/data")])).refusal(
         `${deploy.replace(" --prune", "")} row`,
       );
       expect(text).toMatch(
-        /row_old is no longer in the Compose file, but keeps writing to the volume row_data.*Creating service/s,
+        /row_old is no longer in the Compose file, but keeps writing to the volume row_data.*--prune/s,
       );
     });
 

@@ -84,9 +84,13 @@ async function planData(call: LeaderCall): Promise<ApiResponse> {
   const body = readBody(call.request, "DataPlanRequest");
   const stack = new Stack(view, call.id);
   const before = [...stack.allServices.values()].map((service) => specOf(view, service));
-  const orphans = before.filter((spec) => !after.some((each) => each.annotations?.name === spec.annotations?.name));
+  const others = before.filter((spec) => !after.some((each) => each.annotations?.name === spec.annotations?.name));
   const ends = new Map(Object.entries(body.textMap("Folders")));
-  const change = { cause: "deploy", before, after, staying: body.flag("Prune") ? [] : orphans, ends } as const;
+  const pruneFlag = body.text("PruneFlag") === "--remove-orphans" ? "--remove-orphans" : "--prune";
+  const named = body.has("PruneFlag") && {
+    orphans: { names: body.texts("Orphans"), pruneFlag, oneOff: body.text("OneOff") },
+  };
+  const change = { cause: "deploy", before, after, staying: body.flag("Prune") ? [] : others, ends, ...named } as const;
   const findings = await withNodeFacts(call, (facts) => validateDataChange(view, change, facts));
   const answer: DataPlan = { Findings: findings.map(encodeFinding) };
   return jsonText(JSON.stringify(answer));

@@ -1,4 +1,5 @@
 // `skep compose config` and `version`, which need no daemon.
+
 import {
   checkStack,
   convertStack,
@@ -7,9 +8,10 @@ import {
   printProject,
   withOnlyServices,
 } from "../../../compose/index.js";
+import { closureOf } from "../../deploy/decide/keys.js";
 import { cliVersion } from "../../version.js";
 import type { ComposeCall, configFlags, versionFlags } from "./flags.js";
-import { closureOf, loadWith } from "./project.js";
+import { loadWith } from "./project.js";
 
 /** Install scripts compare this with the oldest Docker Compose that they support. */
 const composeVersion = "2.40.0";

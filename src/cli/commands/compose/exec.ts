@@ -1,10 +1,13 @@
 // `skep compose exec`
+
 import type { Service } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
+import { keyOf } from "../../deploy/decide/keys.js";
+import { listMembers } from "../../deploy/read/members.js";
 import { CliError, isNotFound } from "../../errors.js";
 import { commandBody, execIn } from "../service/exec.js";
 import type { ComposeCall, execFlags } from "./flags.js";
-import { findProject, keyOf, listMembers } from "./project.js";
+import { findProject } from "./project.js";
 
 export async function exec(call: ComposeCall<typeof execFlags>): Promise<number> {
   const [key = "", ...words] = call.args;

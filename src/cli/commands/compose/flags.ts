@@ -1,5 +1,6 @@
 // The flags of `skep compose`. Where Docker Compose has a flag, it has the same name here.
 import type { Invocation } from "../../command.js";
+import { fileFlags } from "../../deploy/read/files.js";
 import { int, list, oneOf, text, toggle, uint } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
 import { type FlagTable, flag } from "../../flags/flag.js";
@@ -7,15 +8,17 @@ import { listFormat } from "../../flags/shared.js";
 import { commandFlags } from "../service/exec.js";
 import { logFlags } from "../service/logs.js";
 import { buildFlags, changeFlags, expiresFlag, releaseFlags } from "../stack/deploy-flags.js";
-import { fileFlags } from "../stack/files.js";
 
 export type ComposeCall<F extends FlagTable = Record<never, never>> = Invocation<F & typeof projectFlags>;
 
 const noEffect = "Accepted for compatibility; has no effect";
 
+const dryRun = toggle("Show what up, create, run, rm or down would do, without doing it");
+
 export const projectFlags = {
   ansi: text(noEffect),
-  compatibility: toggle(noEffect),
+  compatibility: toggle("Ignored with a warning: container names always use hyphens"),
+  "dry-run": dryRun,
   "env-file": fileFlags["env-file"],
   file: list('Path to a Compose file, or "-" to read from stdin', { short: "f", offers: "files" }),
   "no-ansi": toggle(noEffect),
@@ -45,6 +48,7 @@ const waitFlags = {
 
 export const deployFlags = {
   ...buildFlags,
+  "dry-run": dryRun,
   build: toggle("Build images, even if they have been built before"),
   "ignore-unsupported": toggle("Create services even if Skep cannot apply some of their keys"),
   "no-deps": toggle("Do not start dependencies"),
@@ -94,6 +98,7 @@ export const runFlags = {
 };
 
 export const downFlags = {
+  "dry-run": dryRun,
   auto: releaseFlags.auto,
   "remove-orphans": removeOrphans,
   rmi: choice(["all", "local"], "Make the next 'up' pull or build the images again; local means built images"),
@@ -104,6 +109,7 @@ export const downFlags = {
 };
 
 export const rmFlags = {
+  "dry-run": dryRun,
   force: toggle("Do not ask for confirmation", { short: "f" }),
   stop: toggle("Also stop and remove running services", { short: "s" }),
   volumes: toggle("Ignored with a warning: delete anonymous volumes with 'skep volume rm'", { short: "v" }),

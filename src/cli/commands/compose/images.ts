@@ -1,32 +1,27 @@
 // `skep compose pull` and `build` choose a new build of an image. `up` and `run` use the chosen build.
-import { isStoredImage, shortestImageName } from "../../../base/index.js";
-import type { StackBuild, StackService } from "../../../compose/index.js";
-import {
-  imageOf,
-  type Service,
-  type ServiceSpec,
-  type StoredImage,
-  stackImageLabel,
-  withContainer,
-  withTemplate,
-} from "../../../docker/index.js";
-import type { Client } from "../../client.js";
+
+import { isStoredImage } from "../../../base/index.js";
+import type { StackService } from "../../../compose/index.js";
+import { type ServiceSpec } from "../../../docker/index.js";
+import { keyOf } from "../../deploy/decide/keys.js";
+import { selectedKeys } from "../../deploy/decide/select.js";
+import { planBuilds, withBuiltImages } from "../../deploy/prepare/builds.js";
+import { tagOf } from "../../deploy/prepare/current-builds.js";
+import { taggedImageOf } from "../../deploy/prepare/image-choice.js";
+import { ImageSources } from "../../deploy/prepare/image-sources.js";
+import type { ReadStack } from "../../deploy/read/files.js";
+import { listMembers } from "../../deploy/read/members.js";
 import { CliError } from "../../errors.js";
-import { hasDigest } from "../images/names.js";
 import { environment } from "../service/env.js";
 import { pinToDigest } from "../service/registry.js";
 import { lookupFix, reasonText } from "../service/unchecked-image.js";
-import { withBuiltImages } from "../stack/builds.js";
-import type { ReadStack } from "../stack/files.js";
-import { taggedImageOf } from "../stack/image-choice.js";
-import { ImageSources } from "../stack/image-sources.js";
 import type { ComposeCall, imageBuildFlags, pullFlags } from "./flags.js";
-import { keyOf, listMembers, readProject, selectServices, withoutWarnings } from "./project.js";
-import { type ProjectRecord, readRecord, updateRecord } from "./record.js";
+import { readProject, withoutWarnings } from "./project.js";
+import { changeRecord, currentBuildOf, readRecord } from "./record.js";
 
-export async function pull({ flags, args, client, io }: ComposeCall<typeof pullFlags>): Promise<void> {
-  const project = await readProject({ flags, io: withoutWarnings(io) }, { targets: args, chooseInputs: () => [] });
-  const { name, services, builds } = selectServices(project, args, flags["include-deps"] === true);
+export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
+  const { flags, client, io } = call;
+  const { name, services, builds } = await readSelected(call, flags["include-deps"]);
   const sources = new ImageSources(name, flags, { client, io });
   const [members, known] = await Promise.all([listMembers(name, client), readRecord(name, client)]);
   const failures: string[] = [];
@@ -53,7 +48,7 @@ export async function pull({ flags, args, client, io }: ComposeCall<typeof pullF
     return [];
   };
   const pulled = await Promise.all(services.map(pullOne));
-  await updateRecord(name, (record) => withImages(record, pulled.flat(), members), client);
+  await changeRecord(name, { chosen: pulled.flat() }, members, client);
   if (failures.length > 0) throw new CliError([...new Set(failures)].join("\n"), flags["ignore-pull-failures"] ? 0 : 1);
 }
 
@@ -63,9 +58,9 @@ function keepsBuild(spec: ServiceSpec, policy: StackService["pullPolicy"], flag:
   return isMissing && /:(?!latest$)[^/]+$/.test(tagOf(spec));
 }
 
-export async function build({ flags, args, client, io }: ComposeCall<typeof imageBuildFlags>): Promise<void> {
-  const project = await readProject({ flags, io: withoutWarnings(io) }, { targets: args, chooseInputs: () => [] });
-  const stack = selectServices(project, args, flags["with-dependencies"] === true);
+export async function build(call: ComposeCall<typeof imageBuildFlags>): Promise<void> {
+  const { flags, client, io } = call;
+  const stack = await readSelected(call, flags["with-dependencies"]);
   const variables = (await environment(flags["build-arg"] ?? [], [], io)).filter((pair) => pair.includes("="));
   const builds = stack.builds.map((each) => ({
     ...each,
@@ -80,92 +75,17 @@ export async function build({ flags, args, client, io }: ComposeCall<typeof imag
       ...(flags.pull && { pull: true }),
     },
   }));
-  const { services } = await withBuiltImages({ ...stack, builds }, { ...flags, build: true }, { client, io });
-  const built = services.flatMap(({ isPinned, spec }) => (isPinned ? spec : []));
-  const members = await listMembers(stack.name, client);
-  await updateRecord(stack.name, (record) => withImages(record, built, members), client);
+  const wanted = { ...stack, builds };
+  const planned = await planBuilds(wanted, { build: true }, call);
+  const { services } = planned.length > 0 ? await withBuiltImages(wanted, planned, flags, call) : wanted;
+  const chosen = services.flatMap(({ isPinned, spec }) => (isPinned ? spec : []));
+  await changeRecord(stack.name, { chosen }, await listMembers(stack.name, client), client);
 }
 
-/** Records the images of these specs as the current builds of their tags. */
-export function withImages(
-  record: ProjectRecord,
-  specs: readonly ServiceSpec[],
-  members: readonly Service[],
-): ProjectRecord {
-  const byTag = new Map(specs.filter((spec) => hasDigest(imageOf(spec))).map((spec) => [tagOf(spec), spec]));
-  const added = [...byTag].map(([tag, spec]) => ({
-    tag,
-    image: imageOf(spec),
-    platforms: spec.TaskTemplate.Placement?.Platforms,
-    replaces: members.flatMap(({ Spec }) => (tagOf(Spec) === tag ? imageOf(Spec) : [])),
-  }));
-  return { ...record, images: [...record.images.filter(({ tag }) => !byTag.has(tag)), ...added] };
+/** Reads no env file or secret, because no service is started. */
+async function readSelected(call: ComposeCall, withDependencies: boolean | undefined): Promise<ReadStack> {
+  const { flags, args: targets, io } = call;
+  const { stack } = await readProject({ flags, io: withoutWarnings(io) }, { targets, chooseInputs: () => [] });
+  const keys = selectedKeys({ targets, flags: { "no-deps": !withDependencies } }, stack.outline.services);
+  return { ...stack, services: stack.services.filter(({ key }) => keys?.includes(key) ?? true) };
 }
-
-/** Returns a spec with the project's current build of this spec's tag. Undefined: the project has none. */
-export function currentBuildOf(
-  spec: ServiceSpec,
-  members: readonly Service[],
-  { images }: ProjectRecord,
-): ServiceSpec | undefined {
-  const users = members.map(({ Spec }) => Spec).filter((each) => tagOf(each) === tagOf(spec));
-  const running = users.find(({ Name }) => Name === spec.Name) ?? users[0];
-  const recorded = images.find(({ tag }) => tag === tagOf(spec));
-  if (!recorded || (running && !recorded.replaces.includes(imageOf(running)))) return running;
-  return withTemplate(withContainer(spec, { Image: recorded.image }), {
-    Placement: { Platforms: recorded.platforms ?? [] },
-  });
-}
-
-interface KnownImages {
-  readonly members: readonly Service[];
-  readonly record: ProjectRecord;
-  readonly mustRebuild: (build: StackBuild) => boolean;
-}
-
-/** Gives each service the current build of its tag, and leaves only the builds that are still needed. */
-export async function withCurrentBuilds(stack: ReadStack, known: KnownImages, client: Client): Promise<ReadStack> {
-  const { members, record, mustRebuild } = known;
-  // `image prune` deletes a build that no service uses.
-  const exists = async (name: string): Promise<boolean> =>
-    members.some(({ Spec }) => imageOf(Spec) === name) ||
-    (await client.get<StoredImage[]>("/skep/v1/images", { query: { name } })).length > 0;
-  const choose = async (service: StackService): Promise<StackService> => {
-    const { spec } = service;
-    const current = currentBuildOf(spec, members, record);
-    const build = stack.builds.find(({ images }) => images.includes(tagOf(spec)));
-    if (current === undefined || (build && mustRebuild(build))) return service;
-    if (!isStoredImage(imageOf(current))) return { ...service, currentBuild: current };
-    if (!build || !(await exists(imageOf(current)))) return service;
-    const Placement = { Platforms: current.TaskTemplate.Placement?.Platforms ?? [], ...spec.TaskTemplate.Placement };
-    return {
-      ...service,
-      isPinned: true,
-      spec: withTemplate(withContainer(spec, { Image: imageOf(current) }), { Placement }),
-    };
-  };
-  const services = await Promise.all(stack.services.map(choose));
-  const builds = stack.builds.map((each) =>
-    services.some(({ spec, isPinned }) => !isPinned && each.images.includes(tagOf(spec)))
-      ? { ...each, isWanted: each.isWanted || mustRebuild(each) }
-      : { ...each, isWanted: false, service: "" },
-  );
-  return { ...stack, services, builds };
-}
-
-/**
- * Applies `--pull`, once the services have their current builds. `pull` only records a digest, so a node may download
- * that build even with `--pull never`.
- */
-export function withPullFlag(stack: ReadStack, flag: string | undefined): ReadStack {
-  if (flag !== "never" && flag !== "missing" && flag !== "if_not_present") return stack;
-  const services = stack.services.map((service): StackService => {
-    const { isPinned, currentBuild, pullPolicy } = service;
-    const isChosen = isPinned || (currentBuild && hasDigest(imageOf(currentBuild)));
-    const isForbidden = flag === "never" && (pullPolicy?.kind === "never" || !isChosen);
-    return { ...service, pullPolicy: { kind: isForbidden ? "never" : "missing" } };
-  });
-  return { ...stack, services };
-}
-
-const tagOf = ({ Labels }: ServiceSpec): string => shortestImageName(Labels?.[stackImageLabel] ?? "");

@@ -172,7 +172,7 @@ const alternatives = [
   [["commit", "export"], "Use the docker CLI on the container's node"],
   [["push", "publish", "build --push"], "The swarm stores what it builds. For a registry, use 'docker compose'"],
   [["watch", "up --watch", "up -w"], "Run 'skep compose up -d --build' after each change"],
-  [["--dry-run", ...verbs.map(({ name }) => `${name} --dry-run`)], "Use 'skep stack plan PROJECT'"],
+  [verbs.map(({ name }) => `${name} --dry-run`), "Only up, create, run, rm and down have a dry run"],
   [
     ["wait", "up --abort-on-container-exit", "up --abort-on-container-failure", "up --exit-code-from"],
     "Use 'skep compose run SERVICE', which exits with the service's status",

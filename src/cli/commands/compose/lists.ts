@@ -1,4 +1,5 @@
 // `skep compose ps` and `ls`
+
 import { groupBy, truncate } from "../../../base/index.js";
 import {
   containerNameOf,
@@ -12,13 +13,14 @@ import {
 } from "../../../docker/index.js";
 import { healthPrefixes } from "../../../model/index.js";
 import { filtersParam } from "../../client.js";
+import { chooseMembers, keyOf } from "../../deploy/decide/keys.js";
+import { listMembers, listStackObjects } from "../../deploy/read/members.js";
 import { CliError } from "../../errors.js";
 import { type Listing, renderListing } from "../../format.js";
 import { compareNatural, humanDuration } from "../../words.js";
 import { portRanges } from "../ports.js";
-import { listStackObjects } from "../stack/members.js";
 import type { ComposeCall, lsFlags, psFlags } from "./flags.js";
-import { chooseMembers, findProject, keyOf, listMembers } from "./project.js";
+import { findProject } from "./project.js";
 
 export async function ps(call: ComposeCall<typeof psFlags>): Promise<void> {
   const { flags, args, client, io } = call;

@@ -1,12 +1,15 @@
 // `skep compose logs`, and the output of an attached `up`.
+
 import { containerNameLabel, type Service } from "../../../docker/index.js";
+import { chooseMembers, keyOf } from "../../deploy/decide/keys.js";
+import { hasFinished } from "../../deploy/decide/started.js";
+import { listMembers } from "../../deploy/read/members.js";
 import { untilInterrupted } from "../../interrupt.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { retryDuringOutage } from "../../progress/wait.js";
 import { printLogs } from "../stack/logs.js";
 import type { ComposeCall, logsFlags } from "./flags.js";
-import { chooseMembers, findProject, keyOf, listMembers, type ProjectOutline } from "./project.js";
-import { hasFinished } from "./started.js";
+import { findProject, type ProjectOutline } from "./project.js";
 
 type LogsCall = ComposeCall<typeof logsFlags>;
 

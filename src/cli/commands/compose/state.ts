@@ -1,23 +1,18 @@
 // `skep compose stop`, `kill`, `start` and `restart`
+
 import { isJob, type Service } from "../../../docker/index.js";
+import { Deployment } from "../../deploy/apply/deployment.js";
+import { untilServicesStop } from "../../deploy/apply/removal.js";
+import { updateService } from "../../deploy/apply/send.js";
+import { chooseMembers, closureOf, keyOf } from "../../deploy/decide/keys.js";
+import { withForceUpdate } from "../../deploy/decide/specs.js";
+import { hasFinished, hasStarted, isRepeatable } from "../../deploy/decide/started.js";
+import { listMembers, objectName } from "../../deploy/read/members.js";
 import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
-import { Deployment } from "../stack/deployment.js";
-import { objectName } from "../stack/members.js";
-import { updateService } from "../stack/send.js";
-import { withForceUpdate } from "../stack/specs.js";
-import { membersOf, send, stopInOrder, untilServicesStop } from "../stack/state.js";
+import { membersOf, send, stopInOrder } from "../stack/state.js";
 import type { ComposeCall, restartFlags, startFlags, stopFlags } from "./flags.js";
-import {
-  chooseMembers,
-  closureOf,
-  findProject,
-  keyOf,
-  listMembers,
-  type ProjectOutline,
-  warnOfTimeout,
-} from "./project.js";
-import { hasFinished, hasStarted, isRepeatable } from "./started.js";
+import { findProject, type ProjectOutline, warnOfTimeout } from "./project.js";
 
 export async function stop(call: ComposeCall<typeof stopFlags>): Promise<void> {
   warnOfTimeout(call.flags.timeout, call.io);

@@ -1,8 +1,8 @@
 // `skep stack cancel`: frees a stack from a deploy or rollback that others do not want to wait for.
 
 import { oneArgument, verb } from "../../command.js";
+import { checkStackName } from "../../deploy/read/files.js";
 import { needsNewerManagers } from "../../errors.js";
-import { checkStackName } from "../stack/files.js";
 import { stackPath } from "./path.js";
 
 export const cancel = verb({

@@ -3,12 +3,12 @@
 import { escapeControls } from "../../../base/index.js";
 import type { StackHistory, StackRelease } from "../../../docker/index.js";
 import { oneArgument, verb } from "../../command.js";
+import { checkStackName } from "../../deploy/read/files.js";
 import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
 import { ellipsis, humanDuration, parseTimeMs } from "../../words.js";
-import { checkStackName } from "../stack/files.js";
 import { readStackHistory } from "./path.js";
 import { changedText, commitText, historyNotes, messageText, stateText } from "./words.js";
 

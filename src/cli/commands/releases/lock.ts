@@ -6,12 +6,11 @@ import type {
   StackLockRequest,
   StackLockResponse,
 } from "../../../docker/index.js";
-import { lockLeaseMs, releasedServicesMax } from "../../../model/index.js";
+import { lockLeaseMs } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, hasCode, ignoreCliError } from "../../errors.js";
 import type { Io } from "../../io.js";
-import type { StackChanges } from "../stack/changes.js";
 import { Skipped } from "./auto.js";
 import { stackPath } from "./path.js";
 import { daemonPrefix, whenUnlocked } from "./when-unlocked.js";
@@ -63,24 +62,8 @@ export class StackLock {
     return this.#lost.signal;
   }
 
-  /** Tells the leader what the deploy will send. So the leader can evaluate the release without this process. */
-  async announce({ services, orphans, unselected = [] }: StackChanges, prunes: boolean): Promise<void> {
-    const isUnchanged = services.every(({ action }) => action === "keep") && !(prunes && orphans.length > 0);
-    if (isUnchanged && !this.answer.NeedsRelease) return;
-    if (services.length + unselected.length + orphans.length > releasedServicesMax)
-      return this.#io.stderr.write(
-        "WARNING: " +
-          `no release is recorded in the history, because the stack has more than ${releasedServicesMax} services\n`,
-      );
-    const body: DeployStartRequest = {
-      Services: [...services, ...unselected.map((each) => ({ ...each, action: "keep" }))].map(
-        ({ name, action, dependencies }) => ({
-          Name: name,
-          After: dependencies.flatMap(({ service, isRequired }) => (isRequired ? service : [])),
-          Pending: action !== "keep",
-        }),
-      ),
-    };
+  /** From now on, the holder's writes make a release. */
+  async announce(body: DeployStartRequest): Promise<void> {
     await this.client
       .post(stackPath(this.#stack, "deploy"), { body })
       .catch((error: unknown) => Promise.reject(plainIfHeld(error)));

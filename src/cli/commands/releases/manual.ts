@@ -2,10 +2,10 @@
 
 import { escapeControls, plural } from "../../../base/index.js";
 import type { StackLockResponse } from "../../../docker/index.js";
+import { type Candidate } from "../../deploy/decide/draft.js";
+import { type PayloadChange } from "../../deploy/decide/operations.js";
 import { CliError } from "../../errors.js";
 import type { Io } from "../../io.js";
-import type { PayloadChange } from "../stack/resources.js";
-import type { Candidate } from "../stack/service-change.js";
 import { containsCommit } from "./source.js";
 
 /** Fails unless the checkout contains the commit that a user has deployed, such as a hotfix that was never pushed. */
@@ -49,7 +49,9 @@ export function manualScaleOf({ name, spec, present }: Candidate, isAuto: boolea
   if (present?.ScaledFrom === undefined || replicas === undefined) return undefined;
   if (replicas === wanted) return { isKept: false };
   const isKept = isAuto && wanted === present.ScaledFrom;
-  const result = isKept ? `keeps that number, although the Compose file has ${wanted}` : `scales it to ${wanted}`;
+  const changed =
+    wanted === undefined ? "keeps that number, because the Compose file sets none" : `scales it to ${wanted}`;
+  const result = isKept ? `keeps that number, although the Compose file has ${wanted}` : changed;
   return { isKept, warning: `${name} was scaled manually to ${plural(replicas, "replica")}. This deploy ${result}.` };
 }
 

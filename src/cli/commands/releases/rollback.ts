@@ -2,12 +2,12 @@
 
 import type { StackRollback, StackRollbackRequest } from "../../../docker/index.js";
 import { oneArgument, verb } from "../../command.js";
+import { checkStackName } from "../../deploy/read/files.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle, uint } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
 import { words } from "../../flags/words.js";
-import { checkStackName } from "../stack/files.js";
 import { followRollback, printRollback } from "./follow.js";
 import { stackPath } from "./path.js";
 import { messageFlag } from "./source.js";

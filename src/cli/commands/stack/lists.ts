@@ -4,6 +4,7 @@ import { groupBy } from "../../../base/index.js";
 import { type NamedStackState, type Service, stackLabel } from "../../../docker/index.js";
 import { filtersParam } from "../../client.js";
 import { noArguments, oneArgument, verb } from "../../command.js";
+import { byName, listStackObjects } from "../../deploy/read/members.js";
 import { CliError, isNotFound } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
@@ -14,7 +15,6 @@ import { stateText } from "../releases/words.js";
 import { serviceListing } from "../service/ls.js";
 import { withNodes } from "../service/ps.js";
 import { printTasks, taskFlags } from "../tasks.js";
-import { byName, listStackObjects } from "./members.js";
 
 export const ls = verb({
   name: "ls",

@@ -4,6 +4,7 @@ import { type Clock, MergedStream } from "../../../base/index.js";
 import type { Service } from "../../../docker/index.js";
 import type { CallOptions, Client } from "../../client.js";
 import { type CommandContext, someArguments, verb } from "../../command.js";
+import { listStackObjects, objectName } from "../../deploy/read/members.js";
 import { CliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { untilInterrupted } from "../../interrupt.js";
@@ -11,7 +12,6 @@ import type { Io } from "../../io.js";
 import { type LogFrame, logFrames } from "../service/log-frames.js";
 import { type LineOptions, LogLines } from "../service/log-lines.js";
 import { isSearch, lineOptions, logFlags, logQuery, openLogs, warnOfPatterns } from "../service/logs.js";
-import { listStackObjects, objectName } from "./members.js";
 
 interface Line {
   readonly stream: LogFrame["stream"];

@@ -1,23 +1,18 @@
 // `skep stack stop`, `start` and `restart`. They follow `depends_on` as the last release stored it, and need no file.
-import {
-  isJob,
-  type Service,
-  type ServiceRelease,
-  type StackHistory,
-  stateProgress,
-  type Task,
-} from "../../../docker/index.js";
+
+import { isJob, type Service, type ServiceRelease, type StackHistory, type Task } from "../../../docker/index.js";
 import { type CommandContext, oneArgument, verb } from "../../command.js";
+import { Deployment, StoppedMeanwhile } from "../../deploy/apply/deployment.js";
+import { mayRun, untilStopped } from "../../deploy/apply/removal.js";
+import { type DeployedChange } from "../../deploy/decide/operations.js";
+import { startWaves, stopWaves } from "../../deploy/decide/waves.js";
+import { listStackObjects } from "../../deploy/read/members.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { stackPath } from "../releases/path.js";
 import { whenUnlocked } from "../releases/when-unlocked.js";
-import { Deployment, StoppedMeanwhile } from "./deployment.js";
-import { listStackObjects } from "./members.js";
-import { untilStopped } from "./rm.js";
-import { type DeployedChange } from "./service-change.js";
 
 type Action = "stop" | "start" | "restart";
 type Member = ServiceRelease & { readonly service: Service };
@@ -80,19 +75,10 @@ export async function stopInOrder(stack: string, context: CommandContext, only?:
   }
 }
 
-export function untilServicesStop(stack: string, ids: readonly string[], context: CommandContext): Promise<void> {
-  const stopped = untilStopped(stack, context, (task) => mayRun(task) && ids.includes(task.ServiceID ?? ""));
-  return withSlowNotice(`the tasks of ${stack} to stop`, stopped, context.io);
-}
-
-export function stopWaves(members: readonly Member[]): readonly (readonly Member[])[] {
-  return inWaves(members, (member, other) => dependsOn(other, member));
-}
-
 /** Starts or restarts wave after wave, and waits as a deploy does. Only a restart ends at a service that fails. */
 async function bringUp(action: "start" | "restart", stack: string, isQuiet: boolean, context: CommandContext) {
   const isRestart = action === "restart";
-  const waves = inWaves(await membersOf(action, stack, context), dependsOn)
+  const waves = startWaves(await membersOf(action, stack, context))
     .map((wave) => wave.filter(({ RunsOnce, service }) => !isRestart || !(RunsOnce || isJob(service.Spec))))
     .filter((wave) => wave.length > 0);
   const changes = waves.flatMap((wave, at) => {
@@ -126,19 +112,4 @@ export async function membersOf(action: Action, stack: string, { client }: Comma
     const service = services.get(each.ID);
     return service ? { ...each, service } : [];
   });
-}
-
-function dependsOn({ After = [] }: Member, other: Member): boolean {
-  return After.includes(other.Name);
-}
-
-/** Sorts the members into groups, each of which waits only for earlier groups. A cycle forms the last group. */
-function inWaves(members: readonly Member[], waitsFor: typeof dependsOn): readonly (readonly Member[])[] {
-  const free = members.filter((member) => !members.some((other) => waitsFor(member, other)));
-  const rest = members.filter((member) => !free.includes(member));
-  return free.length === 0 || rest.length === 0 ? [members] : [free, ...inWaves(rest, waitsFor)];
-}
-
-function mayRun({ Status: { State } }: Task): boolean {
-  return stateProgress(State) >= stateProgress("assigned") && stateProgress(State) <= 1;
 }

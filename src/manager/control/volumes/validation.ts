@@ -13,7 +13,6 @@ import {
   dataUsesOf,
   deepEqual,
   isBindFolder,
-  isJob,
   localDataOf,
   type OneOffCommand,
   replacesAllTasks,
@@ -36,6 +35,7 @@ import type { NodeFacts } from "./facts.js";
 import { hiddenFiles, takeoverConflicts } from "./hidden-files.js";
 import { leftFoldersOf, mountedSinceMs } from "./mounted-folders.js";
 import { composeLinesFor } from "./mounts.js";
+import { secondWriters } from "./second-writers.js";
 import { unnamedLosses } from "./unnamed.js";
 import { volumeUsers } from "./users.js";
 
@@ -70,7 +70,7 @@ export function validateDataChange(view: View, change: DataChange, facts: NodeFa
       ),
     ),
     ...after.flatMap((spec) => takeoverConflicts(view, spec, facts)),
-    ...secondWriters(change, added, facts),
+    ...secondWriters(view, change, facts),
     ...(cause === "rollback" || cause === "return" ? olderImages(kept, facts) : []),
     ...(cause === "deploy" ? newFolders(view, change, facts) : []),
   ];
@@ -208,19 +208,6 @@ function unnamedLeft(view: View, { cause, before, after, staying }: DataChange):
     const next = [...after, ...staying].find((each) => nameOf(each) === nameOf(spec));
     return next === undefined || cause === "rollback" || cause === "return" ? unnamedLosses(view, spec, next) : [];
   });
-}
-
-/** A service with a new name gets the data of a service that stays, at the same path. */
-function secondWriters({ before, staying }: DataChange, added: readonly ServiceSpec[], facts: NodeFacts) {
-  return staying
-    .filter((spec) => before.includes(spec) && !isJob(spec))
-    .flatMap((orphan) =>
-      added.flatMap((spec) => {
-        const data = isJob(spec) ? undefined : sharedSingleWriterData(orphan, spec, facts);
-        const text = `${nameOf(orphan)} is no longer in the Compose file, but keeps writing to the ${dataName(data ?? "")} alongside ${nameOf(spec)}, which can corrupt a database. Use --prune to remove it`;
-        return data === undefined ? [] : { service: nameOf(spec), text };
-      }),
-    );
 }
 
 /** A rollback gives the written data to an earlier program. */

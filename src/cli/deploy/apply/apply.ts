@@ -1,0 +1,77 @@
+// The executor: applies the operations of a plan, and decides nothing.
+import { groupBy } from "../../../base/index.js";
+import type { CommandContext } from "../../command.js";
+import { changeRecord } from "../../commands/compose/record.js";
+import { withSlowNotice } from "../../slow-notice.js";
+import { operationsOf, type ProjectPlan, type ServiceOperation, serviceOperations } from "../decide/operations.js";
+import { withPayloadIds } from "../decide/specs.js";
+import { hasStarted } from "../decide/started.js";
+import type { DeployRequest } from "../request.js";
+import { Deployment } from "./deployment.js";
+import { removeAll, removeStack, removeVolumes, untilServicesStop, untilStopped } from "./removal.js";
+import { provideResources } from "./resources.js";
+import { sendService } from "./send.js";
+
+export interface Applied {
+  /** Whether the command saw all of its services converge. */
+  readonly hasConverged: boolean;
+  /** The IDs of the secrets and configs, by `payloadKey`. */
+  readonly payloadIds: ReadonlyMap<string, string>;
+}
+
+/** `waiting`: absent for a removal, which starts nothing. `lost` aborts when the command no longer has the lock. */
+export async function applyPlan(
+  plan: ProjectPlan,
+  context: CommandContext,
+  waiting?: Pick<DeployRequest, "until" | "timeoutMs" | "isQuiet">,
+  lost?: AbortSignal,
+): Promise<Applied> {
+  const { name: stack } = plan;
+  for (const { change, members } of operationsOf(plan, "record"))
+    await changeRecord(stack, change, members, context.client);
+  const payloadIds = await provideResources(plan, context);
+  await removeServices(plan, context);
+  const objects = operationsOf(plan, "remove object");
+  const [volumes] = operationsOf(plan, "delete volumes");
+  if (objects.length > 0 || volumes) await removeStack(stack, objects, false, context);
+  if (volumes) await removeVolumes(stack, context, volumes.only);
+  if (waiting === undefined) return { hasConverged: false, payloadIds };
+  const deployment = new Deployment(
+    {
+      verb: "deploy",
+      stack,
+      changes: serviceOperations(plan).map((each) => ({ ...each, spec: withPayloadIds(each.spec, payloadIds) })),
+      send: (operation: ServiceOperation) => sendService(operation, context, plan.warnings),
+      detaches: waiting.until === "submitted",
+      suffices: waiting.until === "started" ? hasStarted : undefined,
+      timeoutMs: waiting.timeoutMs,
+      isQuiet: waiting.isQuiet,
+    },
+    context,
+  );
+  return { hasConverged: await deployment.run(lost), payloadIds };
+}
+
+async function removeServices(plan: ProjectPlan, context: CommandContext): Promise<void> {
+  for (const [wave, services] of groupBy(operationsOf(plan, "remove service"), ({ wave }) => wave)) {
+    const objects = services.map(({ name, id }) => ({ kind: "service", name, id }));
+    await removeAll(objects, context, wave === undefined ? {} : { releaseVolumes: true });
+    if (wave === undefined) continue;
+    const stopped = untilStopped(plan.name, context, ({ ServiceID }) => services.some(({ id }) => id === ServiceID));
+    await withSlowNotice(`the tasks of ${plan.name} to stop`, stopped, context.io);
+  }
+}
+
+/** As in Compose, the containers of orphans, surplus replicas and stopped services are gone when the command returns. */
+export async function untilSurplusStops(plan: ProjectPlan, context: CommandContext): Promise<void> {
+  const pruned = operationsOf(plan, "remove service").map(({ id }) => id);
+  const sent = serviceOperations(plan).filter(({ action }) => action !== "keep");
+  if (pruned.length > 0 || sent.some(({ plan }) => plan.Tasks.Removed > 0))
+    await untilStopped(
+      plan.name,
+      context,
+      ({ ServiceID = "", DesiredState }) => DesiredState === "remove" || pruned.includes(ServiceID),
+    );
+  const stopped = sent.flatMap(({ goal, present }) => (goal === "stopped" && present ? present.ID : []));
+  if (stopped.length > 0) await untilServicesStop(plan.name, stopped, context);
+}

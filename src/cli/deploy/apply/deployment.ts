@@ -1,0 +1,345 @@
+// Sends the services of a stack as their dependencies allow, and waits until all of them run.
+
+import type { Dependency } from "../../../compose/index.js";
+import { type Convergence, stableMs, stallLimitMs } from "../../../docker/index.js";
+import { httpRoutes } from "../../../model/index.js";
+import type { CommandContext } from "../../command.js";
+import { CliError } from "../../errors.js";
+import { ConvergencePoller } from "../../progress/convergence.js";
+import { DeployFailure, describeUnfinished, readExplanation } from "../../progress/failure.js";
+import { briefHints } from "../../progress/hint-styles.js";
+import { HintWatcher } from "../../progress/hints.js";
+import type { ProgressView } from "../../progress/render.js";
+import { type ServiceLine, ServiceLines } from "../../progress/service-lines.js";
+import { printEarlyUrls, waitForSites } from "../../progress/sites.js";
+import { isDeployed, progressLine, statusText } from "../../progress/status.js";
+import { pollMs, retryDuringOutage } from "../../progress/wait.js";
+import { printHints, warningPrinter } from "../../progress/warnings.js";
+import { humanDuration } from "../../words.js";
+import { type DeployedChange } from "../decide/operations.js";
+import { routeSuccessors } from "./moved-routes.js";
+
+export interface DeploymentOptions<Change> {
+  readonly verb: "deploy" | "start" | "restart";
+  /** Makes one change, and returns the id of its service. */
+  readonly send: (change: Change, context: CommandContext) => Promise<string>;
+  readonly stack: string;
+  readonly changes: readonly Change[];
+  readonly detaches: boolean;
+  readonly isQuiet: boolean;
+  readonly timeoutMs: number | undefined;
+  /** Ends the wait before convergence, once it holds for every service. The leader then evaluates the release. */
+  readonly suffices?: ((convergence: Convergence) => boolean) | undefined;
+}
+
+interface Member<Change = DeployedChange> {
+  readonly change: Change;
+  /** Absent: the service is not sent yet. */
+  sent?: { readonly id: string };
+  convergence?: Convergence;
+  /** Whether a line has shown the service short of its goal. */
+  wasOpen?: boolean;
+}
+
+/** `service_started` holds a service back at most this long after the last progress of its dependency. */
+const startWaitMaxMs = 10_000;
+const interruptedCode = 130;
+
+const isAwaited = ({ goal = "running" }: DeployedChange): boolean => goal === "running";
+
+/** Another user has stopped the stack. */
+export class StoppedMeanwhile extends CliError {}
+
+export class Deployment<Change extends DeployedChange> {
+  readonly #options: DeploymentOptions<Change>;
+  readonly #context: CommandContext;
+  readonly #members: ReadonlyMap<string, Member<Change>>;
+  readonly #successors: ReadonlyMap<string, readonly string[]>;
+  readonly #lines: ServiceLines;
+  readonly #view: ProgressView;
+  readonly #hints: HintWatcher;
+  readonly #printedUrls = new Set<string>();
+  readonly #stop = new AbortController();
+
+  constructor(options: DeploymentOptions<Change>, parts: CommandContext) {
+    this.#options = options;
+    this.#context = parts;
+    this.#members = new Map(options.changes.map((change) => [change.name, { change }]));
+    this.#successors = routeSuccessors(options.detaches ? [] : options.changes);
+    this.#lines = new ServiceLines(parts.io, options.isQuiet);
+    this.#view = this.#lines.view;
+    this.#hints = new HintWatcher(briefHints, this.#view, parts);
+  }
+
+  /**
+   * Resolves with whether all services have converged. `cancelled` ends the deploy with its reason.
+   * @throws CliError that names each service that does not run
+   */
+  async run(cancelled?: AbortSignal): Promise<boolean> {
+    cancelled?.addEventListener("abort", () => this.#stop.abort(), { once: true });
+    const forget = this.#context.io.onInterrupt(() => this.#stop.abort());
+    try {
+      await this.#converge();
+      return this.#allMembers.every(
+        ({ change, convergence }) => convergence?.State === "converged" && isAwaited(change),
+      );
+    } catch (error) {
+      cancelled?.throwIfAborted();
+      throw this.#stop.signal.aborted ? await this.#failure("was interrupted", interruptedCode) : error;
+    } finally {
+      forget();
+    }
+  }
+
+  async #converge(): Promise<void> {
+    const { io } = this.#context;
+    const { signal } = this.#stop;
+    const startMs = io.monotonic();
+    const poller = new ConvergencePoller({ stack: this.#options.stack }, this.#context);
+    const warn = warningPrinter(this.#view, io);
+    await this.#sendReady();
+    while (!(this.#options.detaches && this.#allMembers.every(({ sent }) => sent))) {
+      this.#record(await retryDuringOutage(() => poller.poll(signal), io, signal));
+      for (const { convergence } of this.#allMembers) if (convergence) warn(convergence);
+      await this.#sendReady();
+      const { suffices = isDeployed } = this.#options;
+      if (this.#allMembers.every(({ convergence }) => convergence && suffices(convergence))) {
+        this.#show(true);
+        this.#printHints();
+        await this.#awaitSites(poller, startMs);
+        // Nothing is known about a service that was not awaited.
+        return this.#allMembers.some(({ change }) => !isAwaited(change))
+          ? undefined
+          : this.#view.note(this.#successText());
+      }
+      const reason = this.#abortReason(startMs, io.monotonic());
+      if (reason !== undefined) {
+        this.#view.erase();
+        this.#printHints();
+        throw await this.#failure(reason);
+      }
+      this.#show();
+      for (const { change, convergence } of this.#allMembers)
+        if (convergence) await this.#hints.observe(change.name, convergence, signal);
+      // A service that is not awaited lacks only its first poll.
+      if (!this.#allMembers.some(({ change, sent, convergence }) => !isAwaited(change) && sent && !convergence))
+        await io.sleep(pollMs, signal);
+    }
+  }
+
+  async #awaitSites(poller: ConvergencePoller, startMs: number): Promise<void> {
+    const { io } = this.#context;
+    const { signal } = this.#stop;
+    const { timeoutMs } = this.#options;
+    const poll = async (): Promise<readonly Convergence[]> => {
+      const convergences = await retryDuringOutage(() => poller.poll(signal), io, signal);
+      return this.#allMembers.flatMap(({ sent }) => convergences.get(sent?.id ?? "") ?? []);
+    };
+    const convergences = this.#allMembers.flatMap(({ convergence }) => convergence ?? []);
+    const withinMs = timeoutMs && startMs + timeoutMs - io.monotonic();
+    await waitForSites({ convergences, poll, withinMs, printed: this.#printedUrls, view: this.#view, io, signal });
+  }
+
+  #printHints(): void {
+    for (const { convergence } of this.#allMembers)
+      if (convergence) printHints(convergence, this.#view, this.#context.io);
+  }
+
+  #successText(): string {
+    const { stack } = this.#options;
+    const open = this.#allMembers.filter(({ convergence }) => !isDeployed(convergence));
+    const failing = open.flatMap(({ change, convergence }) =>
+      convergence?.Error ? `${change.name}: ${statusText(convergence)}` : [],
+    );
+    if (open.length > 0)
+      return [`Stack ${stack} started${failing.length > 0 ? ", but has failing services:" : ""}`, ...failing].join(
+        "\n  ",
+      );
+    const names = this.#allMembers.flatMap(({ change, convergence }) =>
+      convergence?.State === "waiting" ? change.name : [],
+    );
+    if (names.length === 0) return `Stack ${stack} converged`;
+    return `Stack ${stack} waits for 'skep service promote': ${names.join(", ")}`;
+  }
+
+  get #allMembers(): readonly Member<Change>[] {
+    return [...this.#members.values()];
+  }
+
+  async #sendReady(): Promise<void> {
+    const { io } = this.#context;
+    const isReady = ({ sent, change }: Member): boolean => !sent && this.#awaitedBy(change).length === 0;
+    for (let member = this.#allMembers.find(isReady); member !== undefined; member = this.#allMembers.find(isReady)) {
+      this.#stop.signal.throwIfAborted();
+      this.#view.erase();
+      const late = this.#dependenciesAt(member.change, "waived");
+      const subject = `${late.join(", ")} ${late.length === 1 ? "is" : "are"}`;
+      if (late.length > 0) io.stderr.write(`WARNING: ${member.change.name} starts although ${subject} not ready\n`);
+      const id = await this.#options.send(member.change, this.#context);
+      member.sent = { id };
+    }
+  }
+
+  #awaitedBy(change: DeployedChange): readonly string[] {
+    // Sites need their ports for good, and the update that frees them may still roll back.
+    const hasSites = change.spec.Labels?.[httpRoutes.name] !== undefined;
+    const hasFreed = ({ sent, convergence }: Member): boolean =>
+      hasSites ? isDeployed(convergence) : sent !== undefined;
+    const blockers = change.after.filter((name) => {
+      const other = this.#members.get(name);
+      return other !== undefined && other.change !== change && !hasFreed(other);
+    });
+    const takers = this.#successors
+      .get(change.name)
+      ?.filter((name) => !isDeployed(this.#members.get(name)?.convergence));
+    return [
+      ...this.#dependenciesAt(change, "closed"),
+      ...(takers ?? []),
+      ...blockers.map((name) => `a port of ${name}`),
+    ];
+  }
+
+  /** The dependencies whose gate has this state. */
+  #dependenciesAt(
+    { action, dependencies, present, goal = "running" }: DeployedChange,
+    gate: "closed" | "waived",
+  ): readonly string[] {
+    if (action === "keep" && !present?.Stopped && goal === "running") return [];
+    return dependencies.flatMap((dependency) => {
+      const other = this.#members.get(dependency.service);
+      if (dependency.isOwner) return other && !other.sent && gate === "closed" ? [dependency.service] : [];
+      return other && dependencyGate(dependency, other.convergence) === gate ? [dependency.service] : [];
+    });
+  }
+
+  /** A rollback that this deploy caused is a failure of the deploy, although the service converges. */
+  #record(convergences: ReadonlyMap<string, Convergence>): void {
+    for (const member of this.#allMembers) {
+      const { sent, change } = member;
+      if (sent === undefined) continue;
+      const convergence = convergences.get(sent.id);
+      if (convergence === undefined) throw new CliError(`service ${change.name} was removed during the deploy`);
+      if (!isAwaited(change)) {
+        member.convergence = { ...convergence, State: "converged", Sites: [] };
+        continue;
+      }
+      if (convergence.Reason === "stopped")
+        throw new StoppedMeanwhile(`service ${change.name} was stopped by another command`);
+      const update = convergence.Update?.State;
+      if (update === "rollback_completed" && change.action !== "keep")
+        member.convergence = { ...convergence, State: "failed" };
+      else if (update === "rollback_started" && convergence.State === "verifying")
+        member.convergence = { ...convergence, State: "progressing" };
+      else if (update === "paused" && convergence.Update?.Canary && !convergence.Update.PausedByUser)
+        member.convergence = { ...convergence, State: "waiting", Reason: "canaries" };
+      else member.convergence = convergence;
+    }
+  }
+
+  #show(isLast = false): void {
+    for (const { convergence } of this.#allMembers)
+      if (convergence) printEarlyUrls(convergence, this.#view, this.#printedUrls);
+    this.#lines.show(
+      this.#allMembers.filter(({ change }) => isAwaited(change)).map((member) => this.#lineOf(member)),
+      isLast,
+    );
+  }
+
+  #lineOf(member: Member): ServiceLine {
+    const { change, sent, convergence } = member;
+    if (convergence === undefined) {
+      const text = this.#statusText(member);
+      return { name: change.name, live: text, logged: text, states: sent ? [] : ["unsent"], isDone: false };
+    }
+    const line = progressLine(change.name, convergence);
+    // A log has just said that the service is up to date.
+    const isKnown = change.action === "keep" && !change.present?.Stopped && line.isDone && !member.wasOpen;
+    member.wasOpen ||= !line.isDone;
+    return isKnown ? { ...line, states: [] } : line;
+  }
+
+  #statusText({ change, sent, convergence }: Member): string {
+    if (sent) return convergence ? statusText(convergence) : "starting";
+    const { verb } = this.#options;
+    const done = verb !== "deploy" ? `${verb}ed` : change.present ? "updated" : "created";
+    return `not ${done} yet, waiting for ${this.#awaitedBy(change).join(", ")}`;
+  }
+
+  #abortReason(startMs: number, nowMs: number): string | undefined {
+    const { timeoutMs } = this.#options;
+    const convergences = this.#allMembers
+      .filter(({ sent, change }) => sent && !this.#hasFailingOwner(change))
+      .map(({ convergence }) => convergence);
+    const open = convergences.filter(
+      (convergence) => !["converged", "failed", "waiting"].includes(convergence?.State ?? ""),
+    );
+    if (open.length === 0) return "failed";
+    if (timeoutMs !== undefined)
+      return nowMs - startMs < timeoutMs ? undefined : `timed out after ${humanDuration(timeoutMs).toLowerCase()}`;
+    if (onlyCrashLoopsRemain(convergences, open)) return "failed, because tasks keep failing";
+    // The progress of any service may still help the stalled ones.
+    const idleMs = Math.min(...convergences.map((convergence) => convergence?.IdleMs ?? 0));
+    const isStalled = idleMs >= stallLimitMs && open.every((convergence) => convergence?.State === "stalled");
+    return isStalled ? `made no progress for ${humanDuration(idleMs)}` : undefined;
+  }
+
+  /** Each retry of such an owner starts a new sidecar task, which does not count as progress. */
+  #hasFailingOwner({ dependencies }: DeployedChange): boolean {
+    return dependencies.some(({ service, isOwner }) => {
+      const owner = isOwner ? this.#members.get(service) : undefined;
+      if (owner === undefined) return false;
+      return (
+        owner.convergence?.State === "failed" || !!owner.convergence?.CrashLoop || this.#hasFailingOwner(owner.change)
+      );
+    });
+  }
+
+  async #failure(reason: string, exitCode = 1): Promise<CliError> {
+    const { stack, verb } = this.#options;
+    this.#view.erase();
+    const unfinished = this.#allMembers
+      .filter(({ convergence }) => !isDeployed(convergence))
+      .map((member) => ({
+        name: member.change.name,
+        status: this.#statusText(member),
+        convergence: member.convergence,
+      }));
+    // A user who has pressed Ctrl-C wants the prompt back, and a node may be slow to send its log.
+    const explain = async (id: string) =>
+      exitCode === 1 ? readExplanation(id, true, this.#context, this.#stop.signal) : undefined;
+    const { lines, fix, first = "SERVICE" } = await describeUnfinished(unfinished, explain);
+    const otherwise = `See 'skep service explain ${first}', then ${verb} again.`;
+    const steps = { fix: this.#hints.hasTold(fix) ? undefined : fix, otherwise };
+    return new DeployFailure([`the ${verb} of ${stack} ${reason}:`, ...lines], steps, exitCode);
+  }
+}
+
+/**
+ * Whether only crash loops keep the deploy waiting. A program may crash until its database is ready. So its last try
+ * must have failed a while after the last progress of all other services.
+ */
+function onlyCrashLoopsRemain(all: readonly (Convergence | undefined)[], open: typeof all): boolean {
+  const idleMs = Math.min(
+    ...all.filter((convergence) => !convergence?.CrashLoop).map((convergence) => convergence?.IdleMs ?? 0),
+  );
+  const loops = open.flatMap((convergence) => convergence?.CrashLoop ?? []);
+  // Nobody but a user ends the wait of a task that fits no node.
+  const isStuck = (convergence: Convergence | undefined): boolean =>
+    convergence?.CrashLoop !== undefined || convergence?.Reason === "unschedulable";
+  return loops.length > 0 && open.every(isStuck) && loops.every(({ FailedAgoMs }) => FailedAgoMs + stableMs <= idleMs);
+}
+
+/** `waived`: the condition does not hold, but the dependent service starts. A task runs only once it is healthy. */
+function dependencyGate(
+  { condition, isRequired }: Dependency,
+  convergence: Convergence | undefined,
+): "open" | "waived" | "closed" {
+  if (convergence === undefined) return "closed";
+  const { State, Started, IdleMs, Activity } = convergence;
+  const isOrderOnly = condition === "service_started";
+  if (State === "converged" || State === "verifying" || (isOrderOnly && Started)) return "open";
+  if (isDeployed(convergence)) return "open";
+  // The old task's grace period bounds the wait for its end.
+  const isStuck = IdleMs >= startWaitMaxMs && Activity?.Step !== "stopping";
+  return (State === "failed" || State === "waiting" || isStuck) && (isOrderOnly || !isRequired) ? "waived" : "closed";
+}

@@ -1,0 +1,42 @@
+// Creates the networks, secrets and configs of a plan, and rotates those with new content.
+import type { StackNetwork, StackPayload } from "../../../compose/index.js";
+import type { CommandContext } from "../../command.js";
+import { operationsOf, type ProjectPlan } from "../decide/operations.js";
+import { payloadKey } from "../decide/specs.js";
+import { withErrorOrigin } from "../origin.js";
+import { rotate } from "../prepare/payloads.js";
+
+/** Returns the IDs of all secrets and configs. If the daemon refuses a new object, the earlier objects are removed. */
+export async function provideResources(
+  plan: ProjectPlan,
+  { client, io }: CommandContext,
+): Promise<ReadonlyMap<string, string>> {
+  const ids = new Map(plan.payloadIds);
+  const payloads = operationsOf(plan, "payload");
+  const created: { readonly title: string; readonly path: string }[] = [];
+  const create = async (kind: string, object: StackNetwork | StackPayload, body: unknown): Promise<string> => {
+    io.stdout.write(`Creating ${kind} ${object.name}\n`);
+    const { Id = "", ID = Id } = await withErrorOrigin(
+      object,
+      client.post<{ Id?: string; ID?: string }>(`/${kind}s/create`, { body }),
+    );
+    created.push({ title: `${kind} ${object.name}`, path: `/${kind}s/${ID}` });
+    return ID;
+  };
+  try {
+    for (const network of operationsOf(plan, "create network")) await create("network", network, network.request);
+    for (const each of payloads.filter(({ action }) => action === "create"))
+      ids.set(payloadKey(each.kind, each.name), await create(each.kind, each, { Name: each.name, ...each.spec }));
+  } catch (error) {
+    for (const { title, path } of created) {
+      io.stdout.write(`Removing ${title}\n`);
+      await client.delete(path).catch(({ message }: Error) => io.stderr.write(`${message}\n`));
+    }
+    throw error;
+  }
+  for (const each of payloads.filter(({ action }) => action !== "create")) {
+    io.stdout.write(`${each.action === "rotate" ? "Rotating" : "Updating"} ${each.kind} ${each.name}\n`);
+    ids.set(payloadKey(each.kind, each.name), (await rotate(each, client)).ID);
+  }
+  return ids;
+}

@@ -1,0 +1,96 @@
+// Sends one service of a stack to the daemon.
+
+import {
+  type Service,
+  type ServiceCreateResponse,
+  type ServiceUpdateResponse,
+  stackLabel,
+} from "../../../docker/index.js";
+import type { Client, Query } from "../../client.js";
+import type { CommandContext } from "../../command.js";
+import { stackPath } from "../../commands/releases/path.js";
+import { hasCode } from "../../errors.js";
+import { type ServiceOperation } from "../decide/operations.js";
+import { wholeSpecPrefix, withClientLabel } from "../decide/specs.js";
+import { withErrorOrigin } from "../origin.js";
+
+/** Returns the id of the service. `said`: the warnings that the deploy has printed. */
+export async function sendService(
+  change: ServiceOperation,
+  { client, io }: CommandContext,
+  said: readonly string[],
+): Promise<string> {
+  const { action, name, present, spec, auth } = change;
+  const headers = auth === undefined ? {} : { "X-Registry-Auth": auth };
+  const request = {
+    body: withClientLabel(spec),
+    headers,
+    ...(change.goal === "stopped" && { query: { stopped: true } }),
+  };
+  const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
+    Warnings?.filter((text) => !said.includes(text)).forEach((text) => io.stderr.write(`${text}\n`));
+  if (present && change.goal !== "running" && action === "keep") return present.ID;
+  if (present?.Stopped && action === "keep") {
+    // An update would run a completed job again.
+    io.stdout.write(`Starting service ${name}\n`);
+    await client.post(stackPath(present.Spec.Labels?.[stackLabel] ?? "", "start"), { body: { Services: [name] } });
+    return present.ID;
+  }
+  if (present && action === "keep") {
+    const state = change.unchecked ? "is unchanged, and its image was not checked" : "is up to date";
+    io.stdout.write(`Service ${name} ${state}\n`);
+    await acceptRollback(present, client);
+    return present.ID;
+  }
+  if (present && action === "update") {
+    io.stdout.write(`Updating service ${name} (id: ${present.ID})\n`);
+    warn(await withErrorOrigin(change, updateService(present.ID, request, client, change.isScaledManually)));
+    return present.ID;
+  }
+  if (present) {
+    io.stdout.write(`Removing service ${name}\n`);
+    await client.delete(`/services/${present.ID}`);
+  }
+  io.stdout.write(`Creating service ${name}\n`);
+  const answer = await withErrorOrigin(
+    change,
+    client.post<ServiceCreateResponse>(`${wholeSpecPrefix}/services/create`, request),
+  );
+  warn(answer);
+  return answer.ID;
+}
+
+/**
+ * Ends the problem of a rolled back update, because the file now asks for the spec that runs. An update to the same spec
+ * does that, and replaces no task.
+ */
+async function acceptRollback({ ID, Spec, Version, UpdateStatus }: Service, client: Client): Promise<void> {
+  if (UpdateStatus?.State !== "rollback_completed") return;
+  const request = { body: Spec, query: { version: Version.Index, manualScale: true } };
+  await client.post(`${wholeSpecPrefix}/services/${ID}/update`, request).catch((error: unknown) => {
+    // Somebody has changed the service meanwhile.
+    if (!hasCode(error, "stale-version")) throw error;
+  });
+}
+
+/** A running update changes the version of its service. */
+const updateTries = 5;
+
+export async function updateService(
+  id: string,
+  request: { readonly body: object; readonly query?: Query },
+  client: Client,
+  manualScale = false,
+): Promise<ServiceUpdateResponse> {
+  for (let attempt = 1; ; attempt++) {
+    const { Version } = await client.get<Service>(`/services/${id}`);
+    try {
+      return await client.post(`${wholeSpecPrefix}/services/${id}/update`, {
+        ...request,
+        query: { ...request.query, version: Version.Index, ...(manualScale && { manualScale }) },
+      });
+    } catch (error) {
+      if (!hasCode(error, "stale-version") || attempt === updateTries) throw error;
+    }
+  }
+}

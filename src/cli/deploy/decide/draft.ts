@@ -1,0 +1,231 @@
+// Drafts the change of one service, with the dry run that the leader must try for it. Only the leader can tell whether
+// two specs differ, and what a change would do. Pure.
+
+import type { StackNetwork, StackService } from "../../../compose/index.js";
+import {
+  type Convergence,
+  isJob,
+  type Plan,
+  type PlanRequest,
+  type Service,
+  type ServiceSpec,
+  withTemplate,
+} from "../../../docker/index.js";
+import { sidecarLabel } from "../../../model/index.js";
+import { manualScaleOf } from "../../commands/releases/manual.js";
+import type { ChosenImage } from "../prepare/image-choice.js";
+import { objectName } from "../read/members.js";
+import { type DeployRequest, isCompose } from "../request.js";
+import type { PayloadChange } from "./operations.js";
+import type { Role } from "./select.js";
+import { type SiteTrial, siteTrial, withoutTrialSites } from "./site-trial.js";
+import { payloadKey, payloadKeysOf, portKey, withForceUpdate, withPayloadIds } from "./specs.js";
+import { hasFinished } from "./started.js";
+
+/** A service with its final image and mounts. */
+export interface Candidate extends StackService, ChosenImage {
+  readonly role: Exclude<Role, "leave">;
+  readonly present: Service | undefined;
+  /** The X-Registry-Auth header. Secret. */
+  readonly auth: string | undefined;
+}
+
+export interface Draft extends Candidate {
+  /** `replace` removes the service first, because an update cannot turn a service into a job or back. */
+  readonly action: "create" | "update" | "replace";
+  /** The change as the leader can try it now, before the deploy has made its networks and secrets. */
+  readonly request: PlanRequest;
+  /** The same without the other changes of the deploy. */
+  readonly alone: PlanRequest;
+  readonly sites: SiteTrial;
+  /** Reasons for an update that the plan's fields do not show. */
+  readonly causes: readonly string[];
+  /** Services that must give up a port before this service can have it. */
+  readonly after: readonly string[];
+}
+
+/** A draft with the leader's plan for it. */
+export interface Trial extends Omit<Draft, "action" | "alone" | "sites"> {
+  readonly action: Draft["action"] | "keep";
+  readonly plan: Plan;
+  /** True: the plan does not know the other changes, and one of them may give its unplaced tasks a node. */
+  readonly mayFitLater?: boolean;
+}
+
+export interface Resources {
+  readonly newNetworks: readonly StackNetwork[];
+  readonly payloads: readonly PayloadChange[];
+  /** The present IDs of secrets and configs, by `payloadKey`. */
+  readonly ids: ReadonlyMap<string, string>;
+}
+
+/** What the deploy provides before it changes a service. */
+export interface Provided {
+  readonly resources: Resources;
+  /** The ports that this deploy frees, each with the name of its service. */
+  readonly freed: ReadonlyMap<string, string>;
+  /** By the name of a service: the paths whose new content a dry run has not sent. */
+  readonly unsentFiles: ReadonlyMap<string, readonly string[]>;
+}
+
+export interface DraftFacts extends Provided {
+  readonly request: DeployRequest;
+  /** By service ID. */
+  readonly convergences: ReadonlyMap<string, Convergence>;
+  /** By name: the trials of the services that come earlier, which include all dependencies. */
+  readonly earlier: ReadonlyMap<string, Trial>;
+}
+
+/** With its suffix, the name of a trial has the 63 characters that a name may have. */
+const trialNameLength = 57;
+
+export function draftChange(candidate: Candidate, facts: DraftFacts): Draft {
+  const { present, name } = candidate;
+  const isWhole = candidate.role !== "receive";
+  const restarts = isWhole ? restartCauses(candidate, facts) : [];
+  const spec = restarts.length > 0 ? withForceUpdate(candidate.spec) : candidate.spec;
+  const sites = siteTrial(spec, present?.Spec, facts.resources, facts.freed);
+  const { trial: dryRun, pending: lacking } = dryRunSpec({ ...spec, Labels: sites.labels }, facts);
+  const pending = [...lacking, ...sites.pending];
+  const holders = (spec.EndpointSpec?.Ports ?? []).flatMap((port) => facts.freed.get(portKey(port)) ?? []);
+  // The leader checks a deployer's rights to the parts that the trial lacks.
+  const final = pending.length > 0 ? { FinalSpec: spec } : {};
+  const creation = { Spec: dryRun, ...final };
+  const draft = { ...candidate, spec, sites, after: [...holders, ...sites.after], request: creation };
+  if (present === undefined) {
+    const causes = facts.unsentFiles.get(name)?.map((path) => `the deploy sends ${path}`) ?? [];
+    return { ...draft, action: "create", causes, alone: creation };
+  }
+  if (needsReplacement(present.Spec, spec)) {
+    // The old service still has the name and the ports.
+    const Spec = { ...dryRun, Name: `${name.slice(0, trialNameLength)}-trial`, EndpointSpec: {} };
+    return { ...draft, action: "replace", causes: [], alone: { Spec, FinalSpec: spec } };
+  }
+  // A forced update stands in for the parts that the trial lacks. A site's own secret replaces no task.
+  const isForced = lacking.length > 0 || sites.after.length > 0;
+  const request = { Service: present.ID, Spec: isForced ? withForceUpdate(dryRun) : dryRun, ...final };
+  const isRescaled = manualScaleOf(candidate, facts.request.flags.auto !== undefined)?.isKept === false;
+  const own = [
+    ...(isRescaled ? ["its replicas follow the file again"] : []),
+    ...stateCauses(present, candidate, facts),
+  ];
+  return {
+    ...draft,
+    action: "update",
+    request,
+    alone: request,
+    causes: [...pending, ...restarts, ...(isWhole ? own : [])],
+  };
+}
+
+/** `answer`: the leader's plan for `draft.alone`. An update that changes nothing is not sent. */
+export function withPlan(drafted: Draft, answer: Plan): Trial {
+  const { alone: _, sites, ...draft } = drafted;
+  const plan = withoutTrialSites(answer, sites);
+  if (draft.action === "create") return { ...draft, plan };
+  if (draft.action === "replace") return { ...draft, plan: { ...plan, Name: draft.name } };
+  const Changes = plan.Changes.filter(({ Field }) => Field !== "TaskTemplate.ForceUpdate");
+  return {
+    ...draft,
+    action: Changes.length + draft.causes.length === 0 ? "keep" : "update",
+    plan: { ...plan, Changes },
+  };
+}
+
+/** The request for the plan of a service that may be unchanged. */
+export function plainUpdateOf({ spec, present }: Candidate, provided: Provided): PlanRequest | undefined {
+  if (present === undefined) return undefined;
+  const sites = siteTrial(spec, present.Spec, provided.resources, provided.freed);
+  const { trial, pending } = dryRunSpec({ ...spec, Labels: sites.labels }, provided);
+  return pending.length + sites.pending.length === 0 ? { Service: present.ID, Spec: trial } : undefined;
+}
+
+export function freedPorts(candidates: readonly Candidate[], pruned: readonly Service[]): Provided["freed"] {
+  const freed = (service: Service, next?: ServiceSpec) => {
+    const kept = new Set(next?.EndpointSpec?.Ports?.map(portKey));
+    const published = service.Spec.EndpointSpec?.Ports?.map(portKey) ?? [];
+    return published.filter((port) => !kept.has(port)).map((port) => [port, objectName(service)] as const);
+  };
+  return new Map([
+    ...pruned.flatMap((service) => freed(service)),
+    ...candidates.flatMap(({ present, spec }) => (present ? freed(present, spec) : [])),
+  ]);
+}
+
+function needsReplacement(present: ServiceSpec, spec: ServiceSpec): boolean {
+  // A sidecar takes its owner's mode.
+  const isSidecar = spec.TaskTemplate.ContainerSpec?.Labels?.[sidecarLabel.name] !== undefined;
+  // `compose run` creates a service without replicas, whatever its mode will be.
+  const isUnstarted = present.Mode.Replicated?.Replicas === 0;
+  return isJob(present) !== isJob(spec) || ((isSidecar || isUnstarted) && !present.Mode.Global !== !spec.Mode.Global);
+}
+
+/** The reasons to replace the tasks even if the spec is the same. */
+function restartCauses({ present, key, dependencies }: Candidate, facts: DraftFacts): readonly string[] {
+  const causes = dependencies
+    .filter(({ service, restarts }) => restarts && facts.earlier.get(service)?.plan.Rollout)
+    .map(({ service }) => `${service} gets new tasks`);
+  if (present === undefined) return causes;
+  const { targets, flags } = facts.request;
+  const convergence = facts.convergences.get(present.ID);
+  const isNamed = targets.length === 0 || targets.includes(key);
+  if (flags[isNamed ? "force-recreate" : "always-recreate-deps"]) return [...causes, "a flag asks for new tasks"];
+  if (isCompose(facts.request) && hasFinished(present, convergence))
+    return [...causes, "it has finished, and runs again"];
+  const hasGivenUp = !isJob(present.Spec) && convergence?.Outcome === "failed";
+  return hasGivenUp ? [...causes, "its tasks have failed, and its restart policy starts no more"] : causes;
+}
+
+/** The spec without the networks, secrets, configs, files and ports that the deploy must provide first. */
+function dryRunSpec(
+  spec: ServiceSpec,
+  { resources, freed, unsentFiles }: Provided,
+): { trial: ServiceSpec; pending: readonly string[] } {
+  const networks = spec.TaskTemplate.Networks ?? [];
+  const ports = spec.EndpointSpec?.Ports ?? [];
+  const isNew = (target: string | undefined): boolean => resources.newNetworks.some(({ name }) => name === target);
+  const used = new Set(payloadKeysOf(spec));
+  const payloads = resources.payloads.filter(
+    ({ kind, name, action }) => action !== "relabel" && used.has(payloadKey(kind, name)),
+  );
+  const dryRun = withTemplate(withPayloadIds(spec, resources.ids), {
+    Networks: networks.filter(({ Target }) => !isNew(Target)),
+  });
+  return {
+    trial: {
+      ...dryRun,
+      EndpointSpec: { ...spec.EndpointSpec, Ports: ports.filter((port) => !freed.has(portKey(port))) },
+    },
+    pending: [
+      ...networks.filter(({ Target }) => isNew(Target)).map(({ Target }) => `network ${Target} is new`),
+      ...payloads.map(
+        ({ kind, name, action }) => `${kind} ${name} ${action === "create" ? "is new" : "has new content"}`,
+      ),
+      ...(unsentFiles.get(spec.Name ?? "") ?? []).map((path) => `${path} has new content, which the deploy sends`),
+      ...ports
+        .map(portKey)
+        .filter((port) => freed.has(port))
+        .map((port) => `port ${port} comes from ${freed.get(port)}`),
+    ],
+  };
+}
+
+/** Each update runs a job again. So a job that has completed gets no update for a new login alone. */
+function stateCauses(service: Service, { auth }: Candidate, facts: DraftFacts): readonly string[] {
+  const { Spec, ServiceStatus, UpdateStatus } = service;
+  if (
+    isJob(Spec) &&
+    facts.convergences.get(service.ID)?.Reason !== "scheduled" &&
+    !(service.Stopped && Spec.Labels?.["skep.cron"])
+  ) {
+    const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
+    const total = Spec.Mode.ReplicatedJob?.TotalCompletions ?? Math.max(1, DesiredTasks + CompletedTasks);
+    return RunningTasks === 0 && CompletedTasks < total ? ["the job has not completed"] : [];
+  }
+  if (facts.convergences.get(service.ID)?.Outcome === "completed") return [];
+  const isDeliberate = UpdateStatus?.Canary !== undefined || UpdateStatus?.PausedByUser;
+  if (UpdateStatus?.State?.endsWith("paused") && !isDeliberate) return ["the last update is paused"];
+  const isRestarting = !isDeliberate && !isJob(Spec) && facts.convergences.get(service.ID)?.Reason === "restarting";
+  if (isRestarting) return ["a task waits for its restart, and the deploy ends its backoff"];
+  return auth === undefined ? [] : ["the registry login is sent again"];
+}

@@ -1,0 +1,90 @@
+// Fits the groups that the conversion has found to the swarm as it is. Pure.
+
+import type { StackService } from "../../../compose/index.js";
+import { modelOf, type Service, type ServiceSpec, type SwarmVolume, withContainer } from "../../../docker/index.js";
+import {
+  type ExpectedMember,
+  expectedMembersLabel,
+  parseExpectedMembers,
+  placementGroup,
+  sidecarLabel,
+  volumesFrom,
+  writtenDataOf,
+} from "../../../model/index.js";
+import { objectName } from "../read/members.js";
+import type { Snapshot } from "../read/snapshot.js";
+import { type DeployRequest, isCompose } from "../request.js";
+import type { Selection } from "./select.js";
+import { withoutLabels } from "./specs.js";
+
+export function hasGroupLabels(services: readonly StackService[]): boolean {
+  return services.some(({ spec }) => spec.Labels?.[placementGroup.name] ?? spec.Labels?.[expectedMembersLabel]);
+}
+
+/** Whether the deploy creates a service whose group may already have data on a node. */
+export function needsDataNodes(selection: Selection, request: DeployRequest, members: readonly Service[]): boolean {
+  return (
+    followsData(selection, request) &&
+    selection.stack.services.some(({ name }) => !members.some((each) => objectName(each) === name)) &&
+    selection.file.services.some(({ spec }) => writtenDataOf(modelOf(spec)).length > 0)
+  );
+}
+
+const followsData = ({ file }: Selection, request: DeployRequest): boolean =>
+  isCompose(request) && file.defaults === "compose" && file.services.length > 1;
+
+/**
+ * Starts each group on the node that already has its data, as after `down` or with an external volume. The managers
+ * learn of a volume only with its service, so the members that start earlier would otherwise choose another node.
+ */
+export function withDataNodes(
+  services: readonly StackService[],
+  selection: Selection,
+  request: DeployRequest,
+  { members, volumes }: Snapshot,
+): readonly StackService[] {
+  if (!followsData(selection, request)) return services;
+  const present = new Map(members.map(({ Spec }) => [Spec.Name, Spec]));
+  const nodes = new Map(volumes.Volumes.map((volume) => [volume.Name, nodeOf(volume)]));
+  const holders = new Map<string | undefined, ExpectedMember>();
+  for (const { name, group, spec } of selection.file.services) {
+    const [dataNode] = writtenDataOf(modelOf(spec)).flatMap(({ id }) => nodes.get(id) ?? []);
+    if (dataNode && group !== undefined && !holders.has(group)) holders.set(group, { name, dataNode, ...noNeeds });
+  }
+  return services.map((service) => {
+    const { name, group, spec } = service;
+    const current = present.get(name);
+    // An existing service keeps its entry, so that its spec does not change.
+    const holder = current ? expectedOf(current).find(({ dataNode }) => dataNode) : holders.get(group);
+    if (holder === undefined) return service;
+    const Labels = { ...spec.Labels, [expectedMembersLabel]: JSON.stringify([holder, ...expectedOf(spec)]) };
+    return { ...service, spec: { ...spec, Labels } };
+  });
+}
+
+const noNeeds = { isSidecar: false, cpus: 0, memory: 0, constraints: [], allowances: [] };
+const expectedOf = ({ Labels }: ServiceSpec) => parseExpectedMembers(Labels?.[expectedMembersLabel]);
+
+function nodeOf({ Home, Copies }: SwarmVolume): string | undefined {
+  const local = Copies.filter(({ Role }) => Role === "local");
+  return Home?.ID ?? (local.length === 1 ? local[0]?.Node.ID : undefined);
+}
+
+/** Until all managers know groups, a file deploys as it did before. @compat 0.6 */
+export function withoutGroups(given: readonly StackService[]) {
+  const warnings: string[] = [];
+  const services = given.map((service) => {
+    const dropped = [expectedMembersLabel, ...(service.asksForGroup ? [] : [placementGroup.name])];
+    const spec = withoutLabels(service.spec, dropped);
+    const {
+      [volumesFrom.name]: sources,
+      [sidecarLabel.name]: sidecar = "",
+      ...Labels
+    } = spec.TaskTemplate.ContainerSpec?.Labels ?? {};
+    // A shared namespace is never dropped, so the leader refuses it.
+    if (sources === undefined || sidecarLabel.parse(sidecar)?.options.length) return { ...service, spec };
+    warnings.push(`${service.name} gets no anonymous volumes from volumes_from until every manager is upgraded`);
+    return { ...service, spec: withContainer(spec, { Labels }) };
+  });
+  return { services, warnings };
+}

@@ -1,0 +1,56 @@
+// What `up` does about things that already run: Docker Compose's containers, and other projects. Pure.
+import { escapeControls, listSome } from "../../../base/index.js";
+import type { Stack } from "../../../compose/index.js";
+import {
+  composeServiceLabel,
+  containerNameOf,
+  type Service,
+  type ServiceSpec,
+  stackLabel,
+} from "../../../docker/index.js";
+import type { Snapshot } from "../read/snapshot.js";
+import type { Findings } from "./operations.js";
+
+/** Refuses to start a second copy of a project on the same volumes. */
+export function handoverFindings(project: string, containers: Snapshot["composeContainers"]): Findings {
+  const anonymous = containers.flatMap(({ Labels, Mounts = [] }) =>
+    Mounts.filter(({ Name = "" }) => /^[0-9a-f]{64}$/.test(Name)).map(({ Name, Destination }) =>
+      escapeControls(`  ${Labels[composeServiceLabel]}: ${Name}:${Destination}`),
+    ),
+  );
+  const head = "Docker Compose's anonymous volumes are not taken over. To keep one, mount it as an external volume:";
+  const notes = anonymous.length === 0 ? [] : [[head, ...anonymous].join("\n")];
+  const running = containers
+    .filter(({ State }) => ["running", "paused", "restarting"].includes(State))
+    .map(({ Labels }) => Labels[composeServiceLabel] ?? "");
+  if (running.length === 0) return { warnings: notes, refusals: [] };
+  const lines = [
+    `Docker Compose is running the project ${project} on this node (${escapeControls(listSome(running, 5))}). Nothing was changed.`,
+    `To hand it over, run 'docker compose -p ${project} down' there, without -v. Then repeat this command in the project's directory on that node, ` +
+      "so that the services find their named volumes and bind mounts.",
+    ...notes,
+  ];
+  return { warnings: [], refusals: [lines.join("\n")] };
+}
+
+/** `docker exec NAME` must keep reaching the project that had the name first. */
+export function takenNameRefusal(
+  stack: Stack,
+  members: readonly Service[],
+  all: readonly Service[],
+): string | undefined {
+  const added = addedContainerNames(stack, members);
+  const other = all.find(({ Spec }) => Spec.Labels?.[stackLabel] !== stack.name && added.includes(nameOf(Spec)))?.Spec;
+  return (
+    other &&
+    `Conflict. The container name "/${nameOf(other)}" is already in use by service ${other.Name}. ` +
+      "Nothing was changed. Set another container_name, or remove that key."
+  );
+}
+
+export function addedContainerNames({ services }: Stack, members: readonly Service[]): readonly (string | undefined)[] {
+  const held = new Set(members.map(({ Spec }) => nameOf(Spec)));
+  return services.map(({ spec }) => nameOf(spec)).filter((name) => name && !held.has(name));
+}
+
+const nameOf = ({ TaskTemplate }: ServiceSpec) => containerNameOf(TaskTemplate.ContainerSpec?.Labels, 1);

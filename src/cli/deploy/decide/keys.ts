@@ -1,0 +1,45 @@
+// Relates the services of the swarm to the keys of a Compose file. Pure.
+import type { ServiceOutline, VolumeOutline } from "../../../compose/index.js";
+import { composeServiceLabel, type Service, type ServiceSpec, stackLabel } from "../../../docker/index.js";
+import { preStartOfLabel } from "../../../model/index.js";
+import { CliError } from "../../errors.js";
+
+/** What a command knows about a project without converting its file. The parts are undefined if it has only the name. */
+export interface Outline {
+  readonly name: string;
+  /** By key, including those of inactive profiles. */
+  readonly services: ReadonlyMap<string, ServiceOutline> | undefined;
+  readonly volumes: readonly VolumeOutline[] | undefined;
+}
+
+/** The service's name in the Compose file. */
+export function keyOf({ Name = "", Labels, TaskTemplate }: ServiceSpec): string {
+  return TaskTemplate.ContainerSpec?.Labels?.[composeServiceLabel] ?? Name.slice(`${Labels?.[stackLabel]}_`.length);
+}
+
+/** The members with these keys, or else those that the file and its active profiles have. */
+export function chooseMembers({ services }: Outline, members: readonly Service[], keys: readonly string[]) {
+  const unknown = keys.find((key) => !services?.has(key) && !members.some(({ Spec }) => keyOf(Spec) === key));
+  if (unknown !== undefined) throw new CliError(`no such service: ${unknown}`);
+  const isChosen = (key: string) => (keys.length > 0 ? keys.includes(key) : !services || services.get(key)?.isActive);
+  return members.filter(({ Spec }) => isChosen(keyOf(Spec)) || isChosen(ownerKeyOf(Spec, services)));
+}
+
+/** The key of the service or, for a `pre_start` step, of its owner. Only the file knows a key that the swarm's name alters. */
+export function ownerKeyOf(spec: ServiceSpec, services?: Outline["services"]): string {
+  const owner = spec.Labels?.[preStartOfLabel] ?? spec.Name?.replace(stepSuffix, "");
+  const [key] = [...(services ?? [])].find(([, { name }]) => name === spec.Name || name === owner) ?? [];
+  return key ?? keyOf(spec).replace(stepSuffix, "");
+}
+
+const stepSuffix = /-pre-start-\d+$/;
+
+/** Adds every key that `next` reaches from them. */
+export function closureOf(
+  keys: readonly string[],
+  next: (key: string) => readonly string[] | undefined,
+): readonly string[] {
+  const all = new Set(keys);
+  for (const key of all) for (const other of next(key) ?? []) all.add(other);
+  return [...all];
+}

@@ -1,0 +1,66 @@
+// Compares the networks of a file with those of the swarm. Pure.
+import type { Stack, StackNetwork } from "../../../compose/index.js";
+import { type Network, type NetworkCreateRequest, stackLabel } from "../../../docker/index.js";
+import { type DeployRequest, isCompose } from "../request.js";
+import type { Findings } from "./operations.js";
+
+/** The engine's predefined networks exist on every node. */
+export function missingNetworks({ networks }: Stack, all: readonly Network[]): readonly StackNetwork[] {
+  return networks.filter(({ name }) => !["host", "bridge", "none"].includes(name) && !swarmNetwork(name, all));
+}
+
+/** Refuses a missing external network, and names the options that an existing network does not have. */
+export function networkFindings(stack: Stack, request: DeployRequest, all: readonly Network[]): Findings {
+  const refusals = missingNetworks(stack, all).flatMap(({ name, origin, request }) =>
+    request
+      ? []
+      : `${origin}: network "${name}" is declared as external, but could not be found in the swarm. ` +
+        `Create it with 'skep network create --driver overlay ${name}'.`,
+  );
+  const [first, ...others] = stack.networks.flatMap(({ name, origin, request, isAttachableByDefault }) => {
+    const present = swarmNetwork(name, all);
+    const options = (present && request ? differences(request, present) : [])
+      .filter((option) => !(option === "attachable" && isAttachableByDefault))
+      .join(", ");
+    return options ? { name, origin, options, isOwn: present?.Labels?.[stackLabel] === stack.name } : [];
+  });
+  if (first === undefined) return { warnings: [], refusals };
+  const removal = isCompose(request) ? "skep compose down" : `skep stack rm ${stack.name}`;
+  const fix = first.isOwn
+    ? `To apply them, run '${removal}' and deploy again, or rename the network.`
+    : "Rename it to create a new network.";
+  const listed = others.map(({ name, options }) => `${name} (${options})`).join(", ");
+  const warning =
+    `${first.origin}: the network ${first.name} already exists, so the changed options (${first.options}) are ignored. ` +
+    `${fix}${listed && ` The same applies to: ${listed}`}`;
+  return { warnings: [warning], refusals };
+}
+
+const swarmNetwork = (name: string, all: readonly Network[]): Network | undefined =>
+  all.find(({ Name, Scope }) => Name === name && Scope === "swarm");
+
+function differences(wanted: NetworkCreateRequest, present: Network): readonly string[] {
+  const pools = present.IPAM.Config ?? [];
+  const isSame = {
+    driver: wanted.Driver === present.Driver,
+    internal: (wanted.Internal ?? false) === present.Internal,
+    attachable: (wanted.Attachable ?? false) === present.Attachable,
+    enable_ipv6: (wanted.EnableIPv6 ?? false) === present.EnableIPv6,
+    driver_opts: hasPairs(wanted.Options, present.Options),
+    labels: hasPairs(wanted.Labels, present.Labels),
+    ipam: (wanted.IPAM?.Config ?? []).every(({ Subnet, IPRange, Gateway }) =>
+      pools.some(
+        (pool) =>
+          pool.Subnet === Subnet && (!IPRange || pool.IPRange === IPRange) && (!Gateway || pool.Gateway === Gateway),
+      ),
+    ),
+  };
+  return Object.entries(isSame).flatMap(([key, same]) => (same ? [] : [key]));
+}
+
+type Pairs = Readonly<Record<string, string>> | null | undefined;
+
+/** Whether `present` has all of `wanted`, apart from the stack's label. */
+export function hasPairs(wanted: Pairs, present: Pairs): boolean {
+  return Object.entries(wanted ?? {}).every(([key, value]) => key === stackLabel || present?.[key] === value);
+}

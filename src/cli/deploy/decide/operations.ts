@@ -1,0 +1,88 @@
+// A plan: the operations of a command with their reasons, and its warnings and refusals.
+import type { StackNetwork, StackPayload } from "../../../compose/index.js";
+import type { Service, ServiceSpec } from "../../../docker/index.js";
+import type { RecordChange } from "../../commands/compose/record.js";
+import type { PlannedMount } from "../prepare/mounts/describe.js";
+import type { StackObject } from "../read/removal-snapshot.js";
+import type { Trial } from "./draft.js";
+
+export interface Findings {
+  readonly warnings: readonly string[];
+  /** With any of these, nothing is applied. The command reports the first. */
+  readonly refusals: readonly string[];
+}
+
+export interface ProjectPlan extends Findings {
+  readonly name: string;
+  /** In the order in which they are applied. A service also waits for its dependencies. */
+  readonly operations: readonly Operation[];
+  /** The IDs of the secrets and configs that exist already, by `payloadKey`. */
+  readonly payloadIds?: ReadonlyMap<string, string>;
+}
+
+export type Operation = { readonly name: string; readonly reasons: readonly string[] } & (
+  | { readonly type: "record"; readonly change: RecordChange; readonly members: readonly Service[] }
+  | ({ readonly type: "create network" } & StackNetwork)
+  | ({ readonly type: "payload" } & PayloadChange)
+  | {
+      readonly type: "remove service";
+      readonly id: string;
+      /** Present: its tasks stop before the next wave is removed, and its retained volumes are released. */
+      readonly wave?: number;
+    }
+  | {
+      readonly type: "leave service";
+      /** The services that it requires. Absent: the file does not have it. */
+      readonly after?: readonly string[];
+    }
+  | ServiceOperation
+  | ({ readonly type: "remove object" } & StackObject)
+  | { readonly type: "remove preview" }
+  | {
+      readonly type: "delete volumes";
+      /** The named volumes. Undefined: all that the stack has created. */
+      readonly only: readonly string[] | undefined;
+    }
+);
+
+export interface PayloadChange extends StackPayload {
+  readonly action: "create" | "rotate" | "relabel";
+  /** The services that get the new version with their own update, so that they roll once. */
+  readonly except: readonly string[];
+  /** The other services that get the new version. */
+  readonly others: readonly string[];
+  /** The user who set the present content outside a deploy. */
+  readonly rotatedBy?: string | undefined;
+}
+
+export interface ServiceOperation extends Trial {
+  readonly type: "service";
+  /** The deploy waits only for a service that is to run. The others wait for their dependencies all the same. */
+  readonly goal: "running" | "stopped" | "one-off";
+  /** For the goal `one-off`: the spec of that task. */
+  readonly oneOffSpec?: ServiceSpec;
+  /** The replicas do not come from the file, so automatic deploys keep them. */
+  readonly isScaledManually: boolean;
+  readonly mounts: readonly PlannedMount[];
+  /** The variables whose values a printed plan hides. */
+  readonly hiddenVariables: ReadonlySet<string> | undefined;
+}
+
+/** The part of an operation that decides when it is sent. */
+export type DeployedChange = Pick<ServiceOperation, "name" | "action" | "spec" | "present" | "dependencies" | "after"> &
+  Partial<Pick<ServiceOperation, "goal">>;
+
+export function operationsOf<Type extends Operation["type"]>(
+  { operations }: Pick<ProjectPlan, "operations">,
+  type: Type,
+): Extract<Operation, { type: Type }>[] {
+  return operations.filter((each): each is Extract<Operation, { type: Type }> => each.type === type);
+}
+
+export const serviceOperations = (plan: Pick<ProjectPlan, "operations">) => operationsOf(plan, "service");
+
+export function changesServices(plan: ProjectPlan): boolean {
+  return (
+    serviceOperations(plan).some(({ action }) => action !== "keep") || operationsOf(plan, "remove service").length > 0
+  );
+}

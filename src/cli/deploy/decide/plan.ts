@@ -1,0 +1,174 @@
+// The planner of a deploy: turns the selection, the snapshot and the leader's dry runs into operations. Pure.
+import { mountsOf, type Service, type ServiceSpec, withContainer } from "../../../docker/index.js";
+import { sidecarLabel } from "../../../model/index.js";
+import { manualScaleOf } from "../../commands/releases/manual.js";
+import type { Prepared } from "../prepare/prepare.js";
+import type { Answers } from "../prepare/questions.js";
+import { objectName } from "../read/members.js";
+import type { Snapshot } from "../read/snapshot.js";
+import { type DeployRequest, isCompose, pruneFlagOf } from "../request.js";
+import type { Trial } from "./draft.js";
+import { missingImageLines, missingImagesError, newDigestWarnings } from "./images.js";
+import { capacityLossError } from "./losses.js";
+import { type Operation, type ProjectPlan, type ServiceOperation } from "./operations.js";
+import type { Selection } from "./select.js";
+
+export function planDeploy(
+  selection: Selection,
+  request: DeployRequest,
+  { members }: Pick<Snapshot, "members">,
+  prepared: Prepared,
+  answers: Answers,
+): ProjectPlan {
+  const { file, orphans } = selection;
+  const { resources, trials } = prepared;
+  const services = trials.flatMap((trial) => serviceOperation(trial, request, prepared) ?? []);
+  const pruned = request.prunes ? orphans : [];
+  const staying = request.prunes ? [] : orphans.filter((orphan) => isWorthNaming(orphan, request));
+  const existing = new Set(members.map(objectName));
+  const changed = new Set(services.map(({ name }) => name));
+  const operations: readonly Operation[] = [
+    ...recordOperations(file.name, request, trials, answers, members),
+    ...resources.newNetworks.map((network) => ({ ...network, type: "create network", reasons: [] }) as const),
+    ...resources.payloads.map((payload) => {
+      const reasons = payload.others.map((other) => `also updates the service ${other}`);
+      return { ...payload, type: "payload", reasons } as const;
+    }),
+    ...pruned.map((each) => ({ type: "remove service", name: objectName(each), id: each.ID, reasons: [] }) as const),
+    ...staying.map((orphan) => {
+      const reasons = [`not in the Compose file: use ${pruneFlagOf(request)} to remove it`];
+      return { type: "leave service", name: objectName(orphan), reasons } as const;
+    }),
+    ...services.map((service) => ({ ...service, reasons: reasonsOf(service) })),
+    ...file.services.flatMap(({ name, dependencies }) => {
+      const after = dependencies.flatMap(({ service, isRequired }) => (isRequired ? service : []));
+      const reasons = ["the command leaves it alone"];
+      return existing.has(name) && !changed.has(name) ? ({ type: "leave service", name, after, reasons } as const) : [];
+    }),
+  ];
+  const refusals = [
+    request.until === "submitted" ? undefined : missingImagesError(services, !isCompose(request)),
+    request.flags.force ? undefined : capacityLossError(services, pruned),
+  ].flatMap((text) => text ?? []);
+  const deployed = services.filter(({ goal }) => goal !== "one-off");
+  const warnings = [
+    ...prepared.warnings,
+    ...deployed.flatMap(({ action, plan }) => (action === "keep" ? [] : (plan.Losses ?? []))),
+    ...deployed.flatMap((each) => manualScaleOf(each, request.flags.auto !== undefined)?.warning ?? []),
+    ...(refusals.length > 0 && !request.isDryRun ? [] : newDigestWarnings(services)),
+    // A dry run has these among its refusals and its reasons.
+    ...(refusals.length > 0 || request.isDryRun
+      ? []
+      : [...missingImageLines(services), ...orphanWarning(staying, request)]),
+  ];
+  return { name: file.name, operations, warnings, refusals, payloadIds: resources.ids };
+}
+
+/** Undefined: the service is left alone after all. */
+function serviceOperation(
+  tried: Trial,
+  { command, flags }: DeployRequest,
+  { mounts, takeover }: Prepared,
+): ServiceOperation | undefined {
+  const trial = flags["no-recreate"] ? withoutRecreation(tried) : tried;
+  const { name, key, role, action, present, spec, plan } = trial;
+  const isScaledByFlag =
+    flags.auto === undefined && !trial.precedes && flags.scale?.some((pair) => pair.startsWith(`${key}=`));
+  const operation = {
+    ...trial,
+    type: "service",
+    isScaledManually: role === "receive" ? present?.ScaledFrom !== undefined : isScaledByFlag === true,
+    mounts: mounts.get(name) ?? [],
+    hiddenVariables: takeover.variables.get(name),
+  } as const;
+  if (role === "run") {
+    const host = present ? ({ action: "keep" } as const) : { spec: placeholderSpec(trial) };
+    return { ...operation, ...host, goal: "one-off", oneOffSpec: spec, after: [], causes: [] };
+  }
+  if (role === "receive" && action === "keep") return undefined;
+  if (command !== "create")
+    return { ...operation, goal: role === "receive" && present?.Stopped ? "stopped" : "running" };
+  const keepsTasks = flags["no-recreate"] || !plan.Rollout;
+  if (action !== "update" || !present?.ServiceStatus?.RunningTasks || !keepsTasks)
+    return { ...operation, goal: "stopped" };
+  // As in Compose, a container that would stay the same keeps running. It gets its new ports and sites, but no sibling.
+  const isChanged = plan.Changes.some(({ Field }) => !Field.startsWith("Mode"));
+  const isScaledManually = present.ScaledFrom !== undefined;
+  return isChanged
+    ? { ...operation, spec: { ...spec, Mode: present.Spec.Mode }, isScaledManually, goal: "running" }
+    : undefined;
+}
+
+/** For `--no-recreate`, which still scales a service, and runs a finished one again. */
+function withoutRecreation(trial: Trial): Trial {
+  const { present, spec } = trial;
+  const replicas = present?.Spec.Mode.Replicated?.Replicas;
+  if (present === undefined || replicas === 0) return trial;
+  const { TaskTemplate } = present.Spec;
+  const { ForceUpdate } = present.ServiceStatus?.RunningTasks === 0 ? spec.TaskTemplate : TaskTemplate;
+  const Replicas = replicas && (spec.Mode.Replicated?.Replicas ?? replicas);
+  return {
+    ...trial,
+    action: Replicas === replicas && ForceUpdate === TaskTemplate.ForceUpdate ? "keep" : "update",
+    spec: {
+      ...present.Spec,
+      ...(Replicas !== undefined && { Mode: { Replicated: { Replicas } } }),
+      TaskTemplate: { ...TaskTemplate, ForceUpdate },
+    },
+    plan: { ...trial.plan, Changes: trial.plan.Changes.filter(({ Field }) => Field.startsWith("Mode")) },
+  };
+}
+
+/** A one-off task belongs to a service. Before the first `up`, that service has no replicas and gets no traffic. */
+function placeholderSpec({ spec, flagMounts = [] }: Trial): ServiceSpec {
+  const labels = Object.entries(spec.Labels ?? {}).filter(
+    ([name]) => !/^skep\.(cron|autoscale|http|client-address)/.test(name),
+  );
+  // A sidecar would get a task for each task of its owner.
+  const { [sidecarLabel.name]: _, ...Labels } = spec.TaskTemplate.ContainerSpec?.Labels ?? {};
+  const Mounts = mountsOf(spec).filter(({ Target = "" }) => !flagMounts.includes(Target));
+  return {
+    ...withContainer(spec, { Labels, Mounts }),
+    Labels: Object.fromEntries(labels),
+    Mode: { Replicated: { Replicas: 0 } },
+    EndpointSpec: { ...spec.EndpointSpec, Ports: [] },
+  };
+}
+
+function reasonsOf({ role, goal, action, precedes, causes }: ServiceOperation): readonly string[] {
+  const isKept = action === "keep";
+  return [
+    precedes && `a pre_start step of ${precedes.service}: it ${isKept ? "does not run again" : "runs first"}`,
+    role === "receive" && "it carries the ports, sites or names of a selected service",
+    goal === "one-off" && `it ${isKept ? "hosts" : "has no replicas, and only hosts"} the one-off task`,
+    goal === "stopped" && !isKept && "it is left stopped",
+    ...(isKept ? [] : causes),
+  ].flatMap((text) => text || []);
+}
+
+/** The services that the command leaves alone get a fresh build at their next `up`. */
+function recordOperations(
+  name: string,
+  request: DeployRequest,
+  trials: readonly Trial[],
+  { sent, accepted }: Answers,
+  members: readonly Service[],
+): readonly Operation[] {
+  const isFresh = isCompose(request) && (request.flags.build || request.flags.pull === "always");
+  const chosen = trials.flatMap(({ role, spec }) => (isFresh && role !== "receive" ? spec : []));
+  if (chosen.length + sent.length + accepted.length === 0) return [];
+  return [{ type: "record", name, change: { chosen, sent, accepted }, members, reasons: [] }];
+}
+
+/** `run` leaves a service without replicas, where Compose leaves no container to warn about. */
+function isWorthNaming({ Spec }: Service, request: DeployRequest): boolean {
+  return !isCompose(request) || !(request.ignoresOrphans || Spec.Mode.Replicated?.Replicas === 0);
+}
+
+function orphanWarning(orphans: readonly Service[], request: DeployRequest): readonly string[] {
+  const [first, ...others] = orphans.map(objectName);
+  const likewise = others.length === 0 ? "" : `. The same applies to: ${others.join(", ")}`;
+  return first
+    ? [`the service ${first} is not in the Compose file: use ${pruneFlagOf(request)} to remove it${likewise}`]
+    : [];
+}

@@ -1,0 +1,46 @@
+// What can be said about a deploy before anything is built or uploaded. Pure.
+
+import { resolveImageModes } from "../../commands/stack/deploy-flags.js";
+import { defaultsOf } from "../read/defaults.js";
+import type { Snapshot } from "../read/snapshot.js";
+import { type DeployRequest, isCompose } from "../request.js";
+import { handoverFindings, takenNameRefusal } from "./handover.js";
+import { networkFindings } from "./networks.js";
+import type { Findings } from "./operations.js";
+import { previewNetworkRefusal } from "./preview-names.js";
+import type { Selection } from "./select.js";
+import { changedVolumeWarnings, externalVolumeRefusal } from "./volumes.js";
+
+export function preflight({ stack }: Selection, request: DeployRequest, snapshot: Snapshot): Findings {
+  const { flags } = request;
+  const { members, record, volumes } = snapshot;
+  const { "resolve-image": resolve = "always" } = flags;
+  const handover = handoverFindings(stack.name, snapshot.composeContainers);
+  const networks = networkFindings(stack, request, snapshot.networks);
+  const refusals = [
+    !resolveImageModes.includes(resolve) &&
+      `Invalid option ${resolve} for flag --resolve-image: use always, changed or never`,
+    request.command === "create" &&
+      stack.defaults !== "compose" &&
+      `${stack.name} has Swarm's defaults, so it can be created only as a whole: name no service`,
+    ...handover.refusals,
+    takenNameRefusal(stack, members, snapshot.composeServices),
+    isCompose(request) && externalVolumeRefusal(stack, members, volumes),
+    // The file was converted before the deploy had the stack's lock.
+    stack.defaults === "swarm" &&
+      defaultsOf(members, record) === "compose" &&
+      `the stack ${stack.name} has Compose's defaults, which was not known when the file was read. Nothing was changed: run the command again`,
+    ...networks.refusals,
+    flags.expires !== undefined && previewNetworkRefusal(stack, snapshot.networks),
+  ];
+  const names = `--compatibility is ignored: containers have names such as ${stack.name}-web-1, not ${stack.name}_web_1`;
+  return {
+    warnings: [
+      ...handover.warnings,
+      ...networks.warnings,
+      ...changedVolumeWarnings(stack, request, volumes.Volumes),
+      ...(flags.compatibility ? [names] : []),
+    ],
+    refusals: refusals.flatMap((text) => text || []),
+  };
+}

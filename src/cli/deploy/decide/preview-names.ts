@@ -1,0 +1,48 @@
+// Keeps production from the names of a preview that Docker Engine resolves. Skep's name server hides all others.
+
+import type { Stack } from "../../../compose/index.js";
+import { type Network, type ServiceSpec, withContainer, withTemplate } from "../../../docker/index.js";
+
+const hostnameLengthMax = 63;
+
+/**
+ * Rejects short names on a shared network that is local to each node, such as a bridge. Docker Engine resolves those,
+ * so Skep cannot hide them from production. A service that also joins an overlay network has no aliases there.
+ */
+export function previewNetworkRefusal(
+  { name, services, networks }: Stack,
+  present: readonly Network[],
+): string | undefined {
+  const drivers = new Map([
+    ...networks.map((each) => [each.name, each.request?.Driver || "overlay"] as const),
+    ...present.filter(({ Scope }) => Scope === "swarm").map(({ Name, Driver }) => [Name, Driver] as const),
+  ]);
+  for (const { spec, origin } of services) {
+    const [shared] = sharedNetworksOf(spec, name);
+    if (!shared || spec.TaskTemplate.Networks?.some(({ Target = "" }) => drivers.get(Target) === "overlay")) continue;
+    return (
+      `${origin}: other containers on the network ${shared.Target} would resolve ${shared.Aliases?.[0]} to this preview. ` +
+      "Also attach the service to an overlay network, such as default."
+    );
+  }
+  return undefined;
+}
+
+/** The engine's predefined networks have no aliases, and resolve no names. */
+function sharedNetworksOf({ TaskTemplate }: ServiceSpec, stack: string) {
+  return (
+    TaskTemplate.Networks?.filter(({ Target, Aliases }) => Aliases?.length && !Target?.startsWith(`${stack}_`)) ?? []
+  );
+}
+
+/** Docker Engine resolves a hostname for all containers of a network. As an alias, it is visible only to the preview. */
+export function withOwnHostname(spec: ServiceSpec, stack: string): ServiceSpec {
+  const name = spec.TaskTemplate.ContainerSpec?.Hostname;
+  if (!name || name.startsWith(stack) || sharedNetworksOf(spec, stack).length === 0) return spec;
+  const Hostname = `${stack}-${name}`;
+  if (name.includes("{{")) return withContainer(spec, { Hostname });
+  const Networks = (spec.TaskTemplate.Networks ?? []).map((each) =>
+    each.Aliases?.length ? { ...each, Aliases: [...new Set([...each.Aliases, name])] } : each,
+  );
+  return withTemplate(withContainer(spec, { Hostname: Hostname.slice(0, hostnameLengthMax) }), { Networks });
+}

@@ -1,0 +1,31 @@
+// When a service counts as started, and when as finished. Pure.
+
+import { type Convergence, isJob, type Service } from "../../../docker/index.js";
+import { isExitError } from "../../../model/index.js";
+import { isDeployed } from "../../progress/status.js";
+import { keyOf, ownerKeyOf } from "./keys.js";
+
+/**
+ * Whether `up -d` may return. As in Compose, a container that has started may be unhealthy, or have exited. A site is
+ * awaited in full, because its update may still be rolled back.
+ */
+export function hasStarted(convergence: Convergence): boolean {
+  const { State, Reason, Sites, Update, Tasks, Total, Error } = convergence;
+  if (isDeployed(convergence)) return true;
+  if (Sites || Update?.Canary || Update?.State?.startsWith("rollback")) return false;
+  if (State === "verifying" || (Total === 1 && isExitError(Error))) return true;
+  const states = ["running", "complete", ...(Reason === "unhealthy" ? ["starting"] : [])];
+  return Total > 0 && Tasks.length === Total && Tasks.every((task) => task.HasProcess || states.includes(task.State));
+}
+
+/** Whether Compose would find an exited container, which `up` and `start` run again. */
+export function hasFinished(service: Service, convergence: Convergence | undefined): boolean {
+  if (!isRepeatable(service)) return false;
+  if (!isJob(service.Spec)) return convergence?.Outcome !== undefined;
+  return convergence?.State === "converged" || convergence?.State === "failed";
+}
+
+/** Cron jobs and `pre_start` steps have their own rules for when they run. */
+export function isRepeatable({ Spec }: Service): boolean {
+  return !isJob(Spec) || (Spec.Labels?.["skep.cron"] === undefined && keyOf(Spec) === ownerKeyOf(Spec));
+}

@@ -1,0 +1,72 @@
+// A deploy from start to end: read the swarm, prepare, decide and apply. `stack deploy`, `stack plan`, and `up`,
+// `create` and `run` of `skep compose` differ only in their request. Start here, and at remove.ts for removals.
+import type { CommandContext } from "../command.js";
+import { unlessSkipped } from "../commands/releases/auto.js";
+import { warn } from "../commands/volumes/words.js";
+import { CliError } from "../errors.js";
+import { type Applied, applyPlan, untilSurplusStops } from "./apply/apply.js";
+import { uncheckedImagesError } from "./decide/images.js";
+import { type Findings, type ProjectPlan, serviceOperations } from "./decide/operations.js";
+import { planDeploy } from "./decide/plan.js";
+import { preflight } from "./decide/preflight.js";
+import { select } from "./decide/select.js";
+import { type PlannedBuild } from "./prepare/builds.js";
+import { prepareImages, prepareServices } from "./prepare/prepare.js";
+import { confirmNewDefaults, Questions } from "./prepare/questions.js";
+import type { ReadStack } from "./read/files.js";
+import { readSnapshot } from "./read/snapshot.js";
+import { asRelease } from "./release.js";
+import type { DeployRequest } from "./request.js";
+
+/** Resolves with undefined if `--auto` skips the deploy. */
+export async function deployStack(
+  file: ReadStack,
+  request: DeployRequest,
+  context: CommandContext,
+): Promise<{ readonly plan: ProjectPlan; readonly applied: Applied } | undefined> {
+  const phases = {
+    async plan(): Promise<ProjectPlan> {
+      const { plan } = await makePlan(file, request, context);
+      accept(plan, context);
+      if (file.defaults === "compose") await confirmNewDefaults(plan, request, context.io);
+      return plan;
+    },
+    apply: (plan: ProjectPlan, locked: CommandContext, lost: AbortSignal) => applyPlan(plan, locked, request, lost),
+  };
+  const done = await unlessSkipped(asRelease(file, request, phases, context), context.io);
+  if (done && request.command !== "stack deploy") await untilSurplusStops(done.plan, context);
+  return done;
+}
+
+/** The plan of a deploy, with the builds that a dry run has left out. A refusal that ends a step is thrown. */
+export async function makePlan(
+  file: ReadStack,
+  request: DeployRequest,
+  context: CommandContext,
+): Promise<{ readonly plan: ProjectPlan; readonly builds: readonly PlannedBuild[] }> {
+  const first = await readSnapshot(file, request, context.client);
+  const selected = select(file, request, first.members);
+  accept(preflight(selected, request, first), context);
+  const questions = new Questions(selected.stack, request, first, context.io);
+  await questions.confirmKeys();
+  const { stack, builds } = await prepareImages(selected, request, first, context);
+  // A build may take minutes, and a change by hand does not wait for the lock.
+  const hasBuilt = builds.length > 0 && !request.isDryRun;
+  const snapshot = hasBuilt ? await readSnapshot(file, request, context.client) : first;
+  const selection = hasBuilt ? select(file, request, snapshot.members) : selected;
+  const prepared = await questions.confirmFiles((answered, io) =>
+    prepareServices(stack, selection, answered, snapshot, { ...context, io }),
+  );
+  return { plan: planDeploy(selection, request, snapshot, prepared, questions.answers), builds };
+}
+
+/** Fails if a service may still run an old image. It comes last, so that an outage of the registry holds back no change. */
+export function requireCheckedImages(plan: ProjectPlan): void {
+  const doubt = uncheckedImagesError(serviceOperations(plan));
+  if (doubt !== undefined) throw new CliError(doubt);
+}
+
+function accept({ warnings, refusals: [refusal] }: Findings, { io }: CommandContext): void {
+  warn(warnings, io);
+  if (refusal !== undefined) throw new CliError(refusal);
+}

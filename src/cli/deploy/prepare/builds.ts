@@ -1,0 +1,162 @@
+// Gives the services of a stack their built images: new ones in a deploy, and the present ones in a plan.
+
+import { isAbsolute } from "node:path";
+import { append, isStoredImage, shortestImageName, storedRepository } from "../../../base/index.js";
+import type { StackBuild, StackService } from "../../../compose/index.js";
+import {
+  imageOf,
+  type Service,
+  type ServiceSpec,
+  type StoredImage,
+  withContainer,
+  withTemplate,
+} from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
+import type { buildFlags } from "../../commands/stack/deploy-flags.js";
+import { CliError } from "../../errors.js";
+import type { FlagValues } from "../../flags/flag.js";
+import { type Io } from "../../io.js";
+import type { ReadStack } from "../read/files.js";
+import { objectName } from "../read/members.js";
+
+type BuildValues = FlagValues<typeof buildFlags> & { readonly quiet?: boolean | undefined };
+
+/** The part of a spec that a build decides. */
+interface Built {
+  readonly image: string;
+  readonly platforms: NonNullable<ServiceSpec["TaskTemplate"]["Placement"]>["Platforms"];
+}
+
+export interface PlannedBuild {
+  readonly build: StackBuild;
+  readonly platforms: readonly string[];
+}
+
+/**
+ * Leaves out each build whose folder is missing, because the user may have loaded its image on the nodes. A service
+ * that runs a stored image needs its folder, or the deploy would succeed with old code.
+ */
+export async function withoutMissingSources(
+  stack: ReadStack,
+  flags: BuildValues,
+  members: readonly Service[],
+  io: Io,
+): Promise<ReadStack> {
+  if (flags.build || flags["no-build"]) return stack;
+  const skipped = new Set<StackBuild>();
+  for (const build of stack.builds) {
+    const { isWanted, context, service } = build;
+    if (!isWanted || !isAbsolute(context) || (await io.exists(context))) continue;
+    const present = members.find((each) => objectName(each) === service);
+    const cause = `the build context ${context} does not exist`;
+    if (build.namesImage)
+      throw new CliError(
+        `cannot build ${service}, which has pull_policy: build, because ${cause}. ` +
+          "Use --no-build to deploy without building.",
+      );
+    if (present && isStoredImage(imageOf(present.Spec)))
+      throw new CliError(
+        `cannot build ${service}, because ${cause}. Use --no-build to keep the service's current image.`,
+      );
+    io.stderr.write(
+      `WARNING: nothing was built for ${service}, because ${cause}. Its image must already exist on the nodes.\n`,
+    );
+    skipped.add(build);
+  }
+  return { ...stack, builds: stack.builds.filter((build) => !skipped.has(build)) };
+}
+
+/** Refuses what the build or the push would refuse at its start. */
+export async function planBuilds(
+  stack: ReadStack,
+  flags: BuildValues,
+  { client }: CommandContext,
+): Promise<readonly PlannedBuild[]> {
+  if (flags.build && flags["no-build"]) throw new CliError("conflicting options: --build and --no-build", 125);
+  const planned: PlannedBuild[] = [];
+  for (const build of flags["no-build"] ? [] : stack.builds.filter(({ isWanted }) => isWanted)) {
+    if (build.fault) throw new CliError(build.fault);
+    const { Constraints = [] } =
+      stack.services.find(({ name }) => name === build.service)?.spec.TaskTemplate.Placement ?? {};
+    const { Platforms } = await client.post<{ Platforms: string[] }>("/skep/v1/images/platforms", {
+      query: { stack: stack.name },
+      body: { Constraints },
+    });
+    planned.push({ build, platforms: build.platforms.length > 0 ? build.platforms : Platforms });
+  }
+  return planned;
+}
+
+/** Builds and pushes. No service changes before every image has reached the managers. */
+export async function withBuiltImages(
+  stack: ReadStack,
+  planned: readonly PlannedBuild[],
+  flags: BuildValues,
+  context: CommandContext,
+): Promise<ReadStack> {
+  const { buildImages, DockerCli } = await import("../../images/index.js");
+  const docker = await DockerCli.open({ buildHost: flags["build-host"], swarmHost: context.client.host }, context.io);
+  const targets = new Map<string, StackBuild[]>();
+  for (const { build, platforms } of planned)
+    for (const platform of new Set(platforms)) append(targets, platform, build);
+  const request = { stack: stack.name, targets, all: stack.builds, isQuiet: flags.quiet === true };
+  const stored = await buildImages(request, docker, context);
+  return withImages(stack, new Map([...stored].map(([{ service }, image]) => [service, builtFrom(image)])));
+}
+
+/**
+ * For a plan, and for --no-build. With that flag, a new service gets the last image that was pushed for it, or else the
+ * name that Compose gives it.
+ */
+export async function withPresentImages(
+  stack: ReadStack,
+  flags: BuildValues,
+  members: readonly Service[],
+  { client, io }: CommandContext,
+): Promise<ReadStack> {
+  const isPlan = flags["no-build"] !== true;
+  const builds = stack.builds.filter(({ isWanted }) => isWanted || !isPlan);
+  if (builds.length === 0) return stack;
+  const kept = new Map<string, Built>();
+  for (const { key, service, isWanted } of builds) {
+    const spec = members.find((each) => objectName(each) === service)?.Spec;
+    // A service that names an image keeps only what --build has given it.
+    if (!isWanted && !(spec && isStoredImage(imageOf(spec)))) continue;
+    const query = { name: storedRepository(stack.name, key) };
+    const [last] = spec ? [] : await client.get<StoredImage[]>("/skep/v1/images", { query });
+    const own = spec ?? (isPlan ? stack.services.find(({ name }) => name === service)?.spec : undefined);
+    if (last?.Ready && last.Stack === stack.name && !isPlan) kept.set(service, builtFrom(last));
+    else if (own) kept.set(service, { image: imageOf(own), platforms: own.TaskTemplate.Placement?.Platforms });
+    else io.stderr.write(`WARNING: ${service} was never built, so its image must already exist on the nodes\n`);
+  }
+  return withImages(stack, kept);
+}
+
+function builtFrom({ ID, Platforms }: StoredImage): Built {
+  return {
+    image: ID.replace("@", ":latest@"),
+    // Nodes name the variants of 32-bit ARM in many ways.
+    platforms: Platforms.map(({ OS, Architecture }) => ({ ...(Architecture !== "arm" && { Architecture }), OS })),
+  };
+}
+
+/** As in Compose, a service that names the image of a build gets that build. `images` is by the name of the service. */
+function withImages(stack: ReadStack, images: ReadonlyMap<string, Built>): ReadStack {
+  const byImage = new Map(
+    stack.builds.flatMap(({ service, images: names }) =>
+      images.has(service) ? names.map((name) => [name, images.get(service)] as const) : [],
+    ),
+  );
+  const services = stack.services.map((service): StackService => {
+    const { name, precedes, spec } = service;
+    const built =
+      images.get(precedes?.sharesImage ? precedes.service : name) ?? byImage.get(shortestImageName(imageOf(spec)));
+    if (built === undefined) return service;
+    const { Placement } = spec.TaskTemplate;
+    const placed = withTemplate(spec, {
+      Placement: { ...Placement, Platforms: Placement?.Platforms ?? built.platforms ?? [] },
+    });
+    return { ...service, spec: withContainer(placed, { Image: built.image }), isPinned: true };
+  });
+  return { ...stack, services };
+}

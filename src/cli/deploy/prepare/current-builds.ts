@@ -1,0 +1,65 @@
+// As in Compose, a project keeps the build of each tag until `pull`, `build` or a flag chooses a new one.
+import { isStoredImage, shortestImageName } from "../../../base/index.js";
+import type { StackBuild, StackService } from "../../../compose/index.js";
+import {
+  imageOf,
+  type ServiceSpec,
+  type StoredImage,
+  stackImageLabel,
+  withContainer,
+  withTemplate,
+} from "../../../docker/index.js";
+import type { Client } from "../../client.js";
+import { currentBuildOf } from "../../commands/compose/record.js";
+import { hasDigest } from "../../commands/images/names.js";
+import type { ReadStack } from "../read/files.js";
+import type { Snapshot } from "../read/snapshot.js";
+import type { DeployRequest } from "../request.js";
+
+/** Gives each service the current build of its tag, and leaves only the builds that are still needed. */
+export async function withCurrentBuilds(
+  stack: ReadStack,
+  flags: DeployRequest["flags"],
+  { members, record }: Snapshot,
+  client: Client,
+): Promise<ReadStack> {
+  const mustRebuild = ({ key }: StackBuild): boolean =>
+    flags.build === true || stack.outline.services.get(key)?.isAlwaysBuilt === true;
+  // `image prune` deletes a build that no service uses.
+  const exists = async (name: string): Promise<boolean> =>
+    members.some(({ Spec }) => imageOf(Spec) === name) ||
+    (await client.get<StoredImage[]>("/skep/v1/images", { query: { name } })).length > 0;
+  const choose = async (service: StackService): Promise<StackService> => {
+    const { spec } = service;
+    const current = record && currentBuildOf(spec, members, record);
+    const build = stack.builds.find(({ images }) => images.includes(tagOf(spec)));
+    if (current === undefined || (build && mustRebuild(build))) return service;
+    if (!isStoredImage(imageOf(current))) return { ...service, currentBuild: current };
+    if (!build || !(await exists(imageOf(current)))) return service;
+    const Placement = { Platforms: current.TaskTemplate.Placement?.Platforms ?? [], ...spec.TaskTemplate.Placement };
+    return {
+      ...service,
+      isPinned: true,
+      spec: withTemplate(withContainer(spec, { Image: imageOf(current) }), { Placement }),
+    };
+  };
+  const services = await Promise.all(stack.services.map(choose));
+  const builds = stack.builds.map((each) =>
+    services.some(({ spec, isPinned }) => !isPinned && each.images.includes(tagOf(spec)))
+      ? { ...each, isWanted: each.isWanted || mustRebuild(each) }
+      : { ...each, isWanted: false, service: "" },
+  );
+  return { ...stack, services: services.map((service) => withPullPolicy(service, flags.pull)), builds };
+}
+
+/** Applies `--pull`. The command `pull` only records a digest, so a node may download that build even with `never`. */
+function withPullPolicy(service: StackService, flag: string | undefined): StackService {
+  const { isPinned, currentBuild, pullPolicy = { kind: "missing" } } = service;
+  if (flag !== "never" && flag !== "missing" && flag !== "if_not_present") return { ...service, pullPolicy };
+  const isChosen = isPinned || (currentBuild && hasDigest(imageOf(currentBuild)));
+  const isForbidden = flag === "never" && (pullPolicy.kind === "never" || !isChosen);
+  return { ...service, pullPolicy: { kind: isForbidden ? "never" : "missing" } };
+}
+
+/** The image as the Compose file names it. */
+export const tagOf = ({ Labels }: ServiceSpec): string => shortestImageName(Labels?.[stackImageLabel] ?? "");

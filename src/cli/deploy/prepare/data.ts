@@ -1,0 +1,133 @@
+// Asks the leader what a deploy would do to the stack's data. Only this machine knows which paths were relative.
+
+import { listSome } from "../../../base/index.js";
+import type { Stack } from "../../../compose/index.js";
+import { type DataPlan, type Service, type ServiceSpec, toJson, withContainer } from "../../../docker/index.js";
+import { isWithin } from "../../../model/index.js";
+import type { Client } from "../../client.js";
+import type { CommandContext } from "../../command.js";
+import { stackPath } from "../../commands/releases/path.js";
+import { warn } from "../../commands/volumes/words.js";
+import { CliError, DaemonError, needsNewerManagers } from "../../errors.js";
+import { ownerKeyOf } from "../decide/keys.js";
+import { type Selection } from "../decide/select.js";
+import { objectName } from "../read/members.js";
+import { type DeployRequest, pruneFlagOf } from "../request.js";
+
+type DataPlanFinding = DataPlan["Findings"][number];
+
+export interface ValidatedStack<S> {
+  /** Its services keep the folders that hold their data. */
+  readonly stack: S;
+  readonly warnings: readonly string[];
+  /** By the text of each warning that is about a new folder: its path. */
+  readonly newFolders?: ReadonlyMap<string, string | undefined>;
+  /** The leader did not answer a deployer. The plan of each service comes first, because it names the line. */
+  readonly denial?: DaemonError;
+}
+
+/** `members`: the stack's services in the swarm. @throws CliError with all refusals, after it has printed all warnings */
+export async function validateData<S extends Stack>(
+  stack: S,
+  selection: Selection,
+  request: DeployRequest,
+  members: readonly Service[],
+  { client, io }: CommandContext,
+): Promise<ValidatedStack<S>> {
+  const scope = scopeOf(selection, request, members);
+  const specs = [...members.map(({ Spec }) => Spec), ...stack.services.map(({ spec }) => spec)];
+  // Only the leader knows the volumes of an image.
+  const removes = scope.Prune && selection.orphans.length > 0;
+  if (!removes && !specs.some(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts?.length))
+    return { stack, warnings: [] };
+  const first = await requestValidation(stack, scope, client).catch((error: unknown) =>
+    error instanceof DaemonError && error.status === 403 ? error : Promise.reject(error),
+  );
+  if (first instanceof DaemonError) return { stack, warnings: [], denial: first };
+  // A service comes after its pre_start steps, and should give its name to the message.
+  const keeping = [
+    ...new Map(first.flatMap((each) => (each.Keeps ? [[toJson(each.Keeps), each] as const] : []))).values(),
+  ];
+  const kept = keeping.flatMap(({ Keeps }) => Keeps ?? []);
+  const validated = {
+    ...stack,
+    services: stack.services.map((each) => ({ ...each, spec: withSources(each.spec, kept) })),
+  };
+  const torn = keeping.flatMap(({ Service, Keeps }) => {
+    const other = kept.find(({ To }) => To === Keeps?.To)?.From;
+    const Message = `the data of ${Keeps?.To} may be in ${Keeps?.From} or in ${other}. Set the correct path in the Compose file.`;
+    return other === Keeps?.From ? [] : { Service, Message, Refuses: true };
+  });
+  const findings =
+    torn.length > 0
+      ? torn
+      : kept.length > 0
+        ? [...keeping, ...(await requestValidation(validated, scope, client))]
+        : first;
+  const warnings = [...new Set(findings.filter(({ Refuses }) => !Refuses).map(({ Message }) => Message))];
+  const originOf = (name: string) => stack.services.find((each) => each.name === name)?.origin ?? name;
+  const refusals = findings
+    .filter(({ Refuses }) => Refuses)
+    .map((each) => `${originOf(each.Service)}: ${each.Message}`);
+  const newFolders = new Map(findings.map((each: DataPlanFinding) => [each.Message, each.NewFolder]));
+  if (refusals.length === 0) return { stack: validated, warnings, newFolders };
+  warn(warnings, io);
+  throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
+}
+
+/**
+ * Puts the new directories of a stack on one line, so that they do not bury other warnings. A Compose project is
+ * expected to stay on one node, so it gets a note instead.
+ */
+export function withFoldersJoined(
+  warnings: readonly string[],
+  { stack, newFolders }: ValidatedStack<Stack>,
+): { readonly warnings: readonly string[]; readonly note?: string } {
+  const paths = warnings.flatMap((text) => newFolders?.get(text) ?? []);
+  const others = warnings.filter((text) => newFolders?.get(text) === undefined);
+  if (paths.length > 0 && stack.defaults === "compose")
+    return { warnings: others, note: `Bind-mounted data is stored on the server, in ${listSome(paths, 3)}` };
+  if (paths.length < 2) return { warnings };
+  const joined = `the directories ${listSome(paths, 3)} cannot move to another node, so their data stays on the node that first mounts them. 'skep volume convert PATH' turns one into a named volume`;
+  return { warnings: [joined, ...others] };
+}
+
+/** What becomes of the members that the request has no spec for. */
+function scopeOf({ file, stack, roles, orphans }: Selection, request: DeployRequest, members: readonly Service[]) {
+  const sent = new Set(stack.services.map(({ name }) => name));
+  const { services } = file.outline;
+  const staying = request.prunes ? [] : orphans.filter(({ Spec }) => !services.has(ownerKeyOf(Spec, services)));
+  return {
+    // It means that all of them are removed.
+    Prune: request.prunes && members.every((each) => sent.has(objectName(each)) || orphans.includes(each)),
+    Orphans: staying.map(objectName),
+    PruneFlag: pruneFlagOf(request),
+    OneOff: [...sent].find((name) => roles.get(name) === "run") ?? "",
+  };
+}
+
+async function requestValidation(
+  stack: Stack,
+  scope: ReturnType<typeof scopeOf>,
+  client: Client,
+): Promise<readonly DataPlanFinding[]> {
+  const body = {
+    Services: stack.services.map(({ spec }) => spec),
+    ...scope,
+    Folders: Object.fromEntries(stack.folders),
+  };
+  const { Findings } = await client
+    .post<DataPlan>(stackPath(stack.name, "data-plan"), { body })
+    .catch(needsNewerManagers("a stack with mounts"));
+  return Findings;
+}
+
+/** Readers follow the writer, also those that mount only a part of its folder. */
+function withSources(spec: ServiceSpec, kept: readonly NonNullable<DataPlanFinding["Keeps"]>[]): ServiceSpec {
+  const Mounts = spec.TaskTemplate.ContainerSpec?.Mounts?.map((mount) => {
+    const { Source = "" } = mount;
+    const folder = kept.find(({ To }) => To === Source) ?? kept.find(({ To }) => isWithin(Source, To));
+    return folder ? { ...mount, Source: folder.From + Source.slice(folder.To.length) } : mount;
+  });
+  return Mounts ? withContainer(spec, { Mounts }) : spec;
+}

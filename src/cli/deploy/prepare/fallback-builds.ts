@@ -1,0 +1,62 @@
+// As in Compose, a service with `build` and `image` is built if no node has that image or can pull it.
+
+import { isAbsolute } from "node:path";
+import { isStoredImage, parseImage, shortestImageName } from "../../../base/index.js";
+import type { StackBuild, StackService } from "../../../compose/index.js";
+import { imageOf, type Service } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
+import type { ReadStack } from "../read/files.js";
+import { objectName } from "../read/members.js";
+import { effectivePolicy, taggedImageOf } from "./image-choice.js";
+import { type ImageFlags, ImageSources } from "./image-sources.js";
+
+export async function withFallbackBuilds(
+  stack: ReadStack,
+  flags: ImageFlags & { readonly "no-build"?: boolean | undefined },
+  members: readonly Service[],
+  context: CommandContext,
+): Promise<ReadStack> {
+  const serviceOf = (build: StackBuild) => stack.services.find(({ name }) => name === build.service);
+  if (flags["no-build"] || stack.builds.every((build) => build.isWanted || !serviceOf(build))) return stack;
+  const sources = new ImageSources(stack.name, flags, context);
+  const decide = async (build: StackBuild): Promise<StackBuild> => {
+    const service = build.isWanted ? undefined : serviceOf(build);
+    if (!service || !isRun(build, stack)) return build;
+    if (isAbsolute(build.context) && !(await context.io.exists(build.context))) return build;
+    const present = members.find((each) => objectName(each) === service.name);
+    return { ...build, isWanted: await lacksImage(service, present, flags["resolve-image"], sources) };
+  };
+  return { ...stack, builds: await Promise.all(stack.builds.map(decide)) };
+}
+
+/** A base of other builds often has no replicas. Those builds get it without a push. */
+function isRun({ images }: StackBuild, { services }: ReadStack): boolean {
+  return services.some(
+    ({ spec }) => spec.Mode.Replicated?.Replicas !== 0 && images.includes(shortestImageName(imageOf(spec))),
+  );
+}
+
+async function lacksImage(
+  service: StackService,
+  present: Service | undefined,
+  resolve: string | undefined,
+  sources: ImageSources,
+): Promise<boolean> {
+  const image = taggedImageOf(service.spec);
+  const had = present ? taggedImageOf(present.Spec) : "";
+  // A service that has pulled this very tag keeps its image.
+  if (isStoredImage(image) || had.startsWith(`${image}@`)) return false;
+  if (effectivePolicy(service.pullPolicy, resolve)?.kind !== "never") {
+    const fault = resolve === "never" ? undefined : (await sources.lookUp(image)).fault;
+    // The nodes may have the login of an earlier deploy, or reach a registry that the manager does not.
+    if (fault === undefined || (fault !== "unknown" && runsFromRepository(present, image))) return false;
+  }
+  const presence = await sources.presence(image);
+  return presence === "absent" || (presence === "unknown" && isStoredImage(had));
+}
+
+function runsFromRepository(present: Service | undefined, image: string): boolean {
+  const before = present && parseImage(imageOf(present.Spec));
+  const after = parseImage(image);
+  return !!before && before.domain === after?.domain && before.path === after.path;
+}

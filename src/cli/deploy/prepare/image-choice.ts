@@ -1,0 +1,158 @@
+// Decides which image each service of a stack gets: the digest that the registry has now, or the service's present image.
+import { isStoredImage, parseImage } from "../../../base/index.js";
+import type { PullPolicy, StackService } from "../../../compose/index.js";
+import { imageOf, isJob, type ServiceSpec, withContainer, withTemplate } from "../../../docker/index.js";
+import { pullLabel, pullPolicyOf } from "../../../model/index.js";
+import type { CommandContext } from "../../command.js";
+import { hasDigest, taggedImage } from "../../commands/images/names.js";
+import { pinToDigest, unpinnedWarning } from "../../commands/service/registry.js";
+import { isLocalImage, lookupFix, reasonText, type UncheckedImage } from "../../commands/service/unchecked-image.js";
+import { type FailedLookUp, type ImageFlags, ImageSources, type LookUp } from "./image-sources.js";
+
+export interface ChosenImage {
+  readonly spec: ServiceSpec;
+  /** Present if the service keeps its image only because the registry gave no answer. */
+  readonly unchecked?: UncheckedImage | undefined;
+  /** Present if no node can get the image: why. */
+  readonly missingImage?: string | undefined;
+}
+
+export class Images {
+  /** Undefined: the flag is not given. */
+  readonly #resolve: string | undefined;
+  readonly #context: CommandContext;
+  readonly #sources: ImageSources;
+  readonly #warned = new Set<string>();
+
+  constructor(stack: string, flags: ImageFlags, parts: CommandContext) {
+    this.#resolve = flags["resolve-image"];
+    this.#context = parts;
+    this.#sources = new ImageSources(stack, flags, parts);
+  }
+
+  /** The X-Registry-Auth header. Secret. */
+  auth(image: string): Promise<string | undefined> {
+    return this.#sources.auth(image);
+  }
+
+  /**
+   * Pins the digest. If the registry is silent, an unchanged image keeps its own, so an outage replaces no task.
+   * `owner`: the present spec of the service or, for a step, of the service whose image it shares.
+   */
+  async choose(
+    { spec, pullPolicy }: StackService,
+    present: ServiceSpec | undefined,
+    owner: ServiceSpec | undefined,
+  ): Promise<ChosenImage> {
+    const image = taggedImageOf(spec);
+    const policy = isStoredImage(image) ? undefined : effectivePolicy(pullPolicy, this.#resolve);
+    const same = owner && namesImage(owner, image) ? owner : undefined;
+    const found = (await this.#looksUp(image, policy, same)) ? await this.#sources.lookUp(image) : undefined;
+    const kept = same && hasDigest(imageOf(same)) ? same : undefined;
+    const tagged = withContainer(spec, { Image: image });
+    const source = found && !found.fault ? pinToDigest(tagged, image, found.answer) : (kept ?? tagged);
+    const { Placement } = spec.TaskTemplate;
+    const Platforms = Placement?.Platforms ?? source.TaskTemplate.Placement?.Platforms ?? [];
+    const pinned = withTemplate(withContainer(spec, { Image: imageOf(source) }), {
+      Placement: { ...Placement, Platforms },
+    });
+    const hasTasks = spec.Mode.Replicated?.Replicas !== 0;
+    const missingImage = hasTasks && !kept ? await this.#whyMissing(image, policy, found) : undefined;
+    if (found?.fault && missingImage === undefined) this.#warn(image, found);
+    if (policy?.kind !== "never" && !found?.fault) await this.#warnOfJobToken(image);
+    return {
+      spec: withPullLabel(pinned, policy, present, this.#context.io.now()),
+      unchecked: found?.fault && (await this.#unchecked(image, found.reason, present)),
+      missingImage,
+    };
+  }
+
+  /** `same`: the present spec, if it names this image. */
+  async #looksUp(image: string, policy: PullPolicy | undefined, same: ServiceSpec | undefined): Promise<boolean> {
+    if (this.#resolve === "never" || policy?.kind === "never" || (same && this.#resolve === "changed")) return false;
+    if (policy?.kind !== "missing") return true;
+    if (policy.refreshMs === undefined) return !same && (await this.#sources.presence(image)) !== "present";
+    const sinceMs = Date.parse(same?.Labels?.[pullLabel]?.split(" ")[1] ?? "");
+    return Number.isNaN(sinceMs) || Math.abs(this.#context.io.now() - sinceMs) >= policy.refreshMs;
+  }
+
+  async #whyMissing(image: string, policy: PullPolicy | undefined, found: LookUp | undefined) {
+    const isRefused = policy?.kind === "never" || found?.fault === "unknown";
+    if (!isRefused || isStoredImage(image) || (await this.#sources.presence(image)) !== "absent") return undefined;
+    return found?.fault
+      ? `the registry does not know the image ${image}, and no node has it (${reasonText(found.reason)})`
+      : `no node has the image ${image}, and pull_policy: never forbids a pull`;
+  }
+
+  /** Prints Docker's warning, and then the cause that Docker leaves out. */
+  #warn(image: string, { fault, reason }: FailedLookUp): void {
+    if (this.#warned.has(image)) return;
+    this.#warned.add(image);
+    const cause = {
+      unknown: `does not know ${image}`,
+      login: `needs a login for ${image}, or has no such repository`,
+      limit: `has rate-limited the lookup of ${image}`,
+      silent: `did not respond for ${image}`,
+    }[fault];
+    const remedy = fault === "login" || fault === "limit" ? `${lookupFix({ image, reason })}\n` : "";
+    this.#context.io.stderr.write(`${unpinnedWarning(image)}The registry ${cause}: ${reasonText(reason)}\n${remedy}\n`);
+  }
+
+  async #warnOfJobToken(image: string): Promise<void> {
+    const registry = parseImage(image)?.domain ?? "";
+    if (!(await this.#sources.dependsOnJobToken(image, this.#resolve !== "never")) || this.#warned.has(registry))
+      return;
+    this.#warned.add(registry);
+    this.#context.io.stderr.write(
+      `WARNING: the only login for ${image} is a short-lived token. Once it expires, no other node can pull the image ` +
+        `to replace a lost task. Have an admin run 'skep registry login ${registry}' with a long-lived token.\n`,
+    );
+  }
+
+  async #unchecked(
+    image: string,
+    reason: string,
+    present: ServiceSpec | undefined,
+  ): Promise<UncheckedImage | undefined> {
+    if (present === undefined || this.#resolve === "changed") return undefined;
+    const [had, digest] = taggedImageOf(present).split("@");
+    if (had !== image) return undefined;
+    return {
+      image,
+      reason,
+      isLocal: digest === undefined && (await isLocalImage(image, reason, this.#context.client)),
+    };
+  }
+}
+
+/** `--resolve-image always` overrides the file, as `--pull always` does in Compose. */
+export function effectivePolicy(policy: PullPolicy | undefined, resolve: string | undefined): PullPolicy | undefined {
+  return resolve === "always" ? undefined : policy;
+}
+
+export function taggedImageOf(spec: ServiceSpec): string {
+  return taggedImage(imageOf(spec)) ?? imageOf(spec);
+}
+
+/** Whether the spec has this image, with or without a digest that a deploy has added. */
+export function namesImage(spec: ServiceSpec, image: string): boolean {
+  return `${taggedImageOf(spec)}@`.startsWith(`${image}@`);
+}
+
+/** Tells the nodes the policy. The label alone is no reason for an update, unless the nodes would then act differently. */
+function withPullLabel(
+  spec: ServiceSpec,
+  policy: PullPolicy | undefined,
+  present: ServiceSpec | undefined,
+  nowMs: number,
+): ServiceSpec {
+  const image = imageOf(spec);
+  const before = pullPolicyOf(present?.Labels, image);
+  const after = policy?.kind === "always" ? undefined : policy?.kind;
+  const actsAlike = before === after || (hasDigest(image) && before !== "never" && after !== "never");
+  // Each update runs a job again.
+  const stays = present !== undefined && taggedImageOf(present) === image && (actsAlike || isJob(spec));
+  const isTimed = policy?.kind === "missing" && policy.refreshMs !== undefined;
+  const value = stays ? present.Labels?.[pullLabel] : isTimed ? `missing ${new Date(nowMs).toISOString()}` : after;
+  return value === undefined ? spec : { ...spec, Labels: { ...spec.Labels, [pullLabel]: value } };
+}

@@ -1,0 +1,243 @@
+// Resolves the mounts of a stack, and sends the project files that they need. A plan sends nothing.
+
+import { relative, resolve } from "node:path";
+import { append, escapeControls, listSome, mapAtMost, storedRepository } from "../../../../base/index.js";
+import type { Stack } from "../../../../compose/index.js";
+import { type Mount, mountsOf } from "../../../../docker/index.js";
+import { isWithin } from "../../../../model/index.js";
+import type { CommandContext } from "../../../command.js";
+import { warn } from "../../../commands/volumes/words.js";
+import { CliError } from "../../../errors.js";
+import type { ContentsReader, PathContents } from "./contents.js";
+import { changesDelivery, mountLine, type PlannedMount, plannedMount } from "./describe.js";
+import { withEarlierSources } from "./earlier-sources.js";
+import { isNodeDirectory, localContentOf, locatePaths } from "./path-presence.js";
+import { type Mounters, presentImageOf, projectPaths, withBinds } from "./project-paths.js";
+import { type MountPlan, needsPresence, type PathState, resolveMount } from "./resolve.js";
+
+interface FilesOptions extends Mounters, Pick<PathState, "isAuto" | "isPreview"> {
+  /** The values of `--send-untracked`. */
+  readonly untracked: readonly string[];
+  readonly isPlan: boolean;
+  readonly isQuiet: boolean;
+}
+
+interface Resolved {
+  readonly state: PathState;
+  plan: MountPlan;
+  contents?: PathContents;
+}
+
+const pathsAtOnce = 4;
+/** @limit Stacks: files and directories listed in the warning about project files that were not sent */
+const leftBehindShownMax = 200;
+
+export class ProjectFiles {
+  /** In a plan: the paths with new content, by the name of each service that mounts them. */
+  readonly unsent = new Map<string, string[]>();
+  readonly #options: FilesOptions;
+  readonly #context: CommandContext;
+  readonly #untrackedPaths: readonly string[];
+  /** By the path on this machine. */
+  readonly #resolved = new Map<string, Resolved>();
+  #reader: ContentsReader | undefined;
+
+  constructor(options: FilesOptions, context: CommandContext) {
+    this.#options = options;
+    this.#context = context;
+    this.#untrackedPaths = options.untracked.map((given) => untrackedPathOf(given, options.read));
+  }
+
+  /** Replaces bind mounts with read-only copies. Call it before the leader validates the change to the stack's data. */
+  async withCopies<S extends Stack>(given: S): Promise<S> {
+    const stack = this.#options.isPreview
+      ? given
+      : await withEarlierSources(given, projectPaths(given, this.#options), this.#context.client);
+    await this.#resolve(stack);
+    return this.#send(stack, ({ kind }) => kind === "copy");
+  }
+
+  /** Gives bind mounts their project files. Call it when the leader has chosen each mount's final directory. */
+  async withSyncedFiles<S extends Stack>(given: S): Promise<S> {
+    await this.#resolve(given);
+    // An empty path is read too, because it may be a submodule.
+    const stack = await this.#send(
+      given,
+      ({ kind }, { local, found }) =>
+        kind !== "bind" || (local === "nothing" && found.every(({ Having }) => Having === 0)),
+    );
+    this.#report();
+    const required = this.#all.flatMap((each) => (this.#mustExist(each) ? each.plan.source : []));
+    return withBinds(stack, ({ BindOptions, ...mount }) => {
+      if (!required.includes(mount.Source ?? "")) return undefined;
+      const { CreateMountpoint: _, ...options } = BindOptions ?? {};
+      return [Object.keys(options).length === 0 ? mount : { ...mount, BindOptions: options }];
+    });
+  }
+
+  isSynced(source: string | undefined): boolean {
+    return this.#all.some(({ plan }) => plan.kind === "synced" && plan.source === source);
+  }
+
+  /** By the name of each service. */
+  get mounts(): ReadonlyMap<string, readonly PlannedMount[]> {
+    const { read, members } = this.#options;
+    const current = new Map(members.map(({ Spec }) => [Spec.Name, mountsOf(Spec)]));
+    const describe = (service: string, mount: Mount): PlannedMount => {
+      const { plan = resolveMount(mount), state } = this.#resolved.get(mount.Source ?? "") ?? {};
+      const before = current.get(service)?.find(({ Target }) => Target === mount.Target);
+      return plannedMount(mount.Target ?? "", plan, before, state && storedRepository(read.name, state.path.name));
+    };
+    return new Map(read.services.map(({ name, spec }) => [name, mountsOf(spec).map((mount) => describe(name, mount))]));
+  }
+
+  /** The mounted paths with files that this checkout has, and that tasks may lack. */
+  get leftBehind() {
+    return this.#all.flatMap(({ plan, contents, state }) => {
+      const { path, shown, services } = state.path;
+      const names = plan.isLeftBehind ? [shown] : (contents?.leftBehind ?? []);
+      return names.length === 0
+        ? []
+        : { path, shown, names, isUntracked: !plan.isLeftBehind, services: services.map(({ name }) => name) };
+    });
+  }
+
+  get #all(): readonly Resolved[] {
+    return [...this.#resolved.values()];
+  }
+
+  /**
+   * Whether a node that lacks this unsent file must reject the task, because its engine would create a directory. The
+   * scheduler already keeps a writer with its file, and a mount that works today is not changed.
+   */
+  #mustExist({ plan, state: { local, path, found } }: Resolved): boolean {
+    if (plan.kind !== "bind" || local !== "file") return false;
+    const mounts = this.#options.members.flatMap(({ Spec }) => mountsOf(Spec));
+    const isInUse = mounts.some(({ Source, BindOptions }) => Source === plan.source && BindOptions?.CreateMountpoint);
+    if (path.isWritten) return found.every(({ Having }) => Having === 0);
+    return plan.isLeftBehind === true || !isInUse;
+  }
+
+  /** Resolves the paths that are new, or that have been given another directory. */
+  async #resolve(stack: Stack): Promise<void> {
+    const { read, isAuto, isPreview } = this.#options;
+    const paths = projectPaths(stack, this.#options).filter(
+      ({ path, source }) => this.#resolved.get(path)?.state.path.source !== source,
+    );
+    const found = await locatePaths(
+      paths.filter((path) => isPreview || needsPresence(path)),
+      this.#context.client,
+    );
+    for (const path of paths) {
+      const isRequested = this.#untrackedPaths.some((each) => overlaps(each, path.path));
+      const local = localContentOf(path.path);
+      const state = {
+        path,
+        found: found(path),
+        local,
+        isOnNode: isNodeDirectory(path.path, found(path)),
+        stack: read.name,
+        isAuto,
+        isPreview,
+        isRequested,
+      };
+      this.#resolved.set(path.path, { state, plan: resolveMount({ Type: "bind", Source: path.source }, state) });
+    }
+  }
+
+  async #send<S extends Stack>(stack: S, isDue: (plan: MountPlan, state: PathState) => boolean): Promise<S> {
+    const due = this.#all.filter(({ plan, state, contents }) => contents === undefined && isDue(plan, state));
+    if (due.length === 0) return stack;
+    this.#reader ??= new (await import("./contents.js")).ContentsReader(this.#untrackedPaths, this.#context);
+    const reader = this.#reader;
+    await mapAtMost(due, pathsAtOnce, async (each) => {
+      each.contents = await reader.read(each.state, each.plan);
+      const { image, upload, failure } = each.contents;
+      if (image || upload || each.plan.kind === "bind") return;
+      const reason = failure ?? "Git tracks no files there";
+      each.plan = { kind: "bind", source: each.state.path.source, reason, isLeftBehind: failure !== undefined };
+    });
+    const sent = due.filter(({ plan }) => plan.kind !== "bind");
+    const images = await this.#upload(sent);
+    return withBinds(stack, (mount) => {
+      const each = sent.find(({ state }) => state.path.source === mount.Source);
+      const image = each && (images.get(each) ?? presentImageOf(each.state.path));
+      if (each?.plan.kind !== "copy") return image ? [{ ...mount, Files: image }] : undefined;
+      return image ? [{ Type: "image", Source: image, Target: mount.Target ?? "", ReadOnly: true }] : [];
+    });
+  }
+
+  /** Resolves with the IDs of the new images. */
+  async #upload(paths: readonly Resolved[]): Promise<ReadonlyMap<Resolved, string | undefined>> {
+    const { read, isPlan, isQuiet } = this.#options;
+    const uploads = paths.flatMap((each) =>
+      each.contents?.upload ? { each, ...each.state.path, archive: each.contents.upload } : [],
+    );
+    if (isPlan)
+      for (const { services, shown } of uploads) for (const { name } of services) append(this.unsent, name, shown);
+    if (isPlan || uploads.length === 0) return new Map();
+    const { Push } = await import("../../../images/index.js");
+    const images = uploads.map(({ name, shown, archive }) => ({
+      name,
+      tag: archive.tag,
+      title: `Files ${escapeControls(shown)}`,
+      platforms: [archive],
+    }));
+    const pushed = await new Push({ stack: read.name, images, isQuiet }, this.#context).run();
+    return new Map(uploads.map(({ each }, at) => [each, pushed[at]?.ID]));
+  }
+
+  #report(): void {
+    const { isPlan, isQuiet } = this.#options;
+    const { io } = this.#context;
+    const notes = this.#all.flatMap(
+      ({ state, contents }) => contents?.notes?.map((text) => `Files ${state.path.shown}: ${text}`) ?? [],
+    );
+    const changes = [...this.mounts].flatMap(([service, mounts]) =>
+      mounts.flatMap((mount) => (changesDelivery(mount) && !isPlan ? `Service ${service}, ${mountLine(mount)}` : [])),
+    );
+    if (!isQuiet) for (const line of [...notes, ...changes]) io.stderr.write(`${escapeControls(line)}\n`);
+    const own = this.#all.flatMap(({ contents }) => contents?.warnings ?? []);
+    warn([...own, ...pinnedWarning(this.#all), ...leftBehindWarning(this.#all)].map(escapeControls), io);
+  }
+}
+
+function pinnedWarning(all: readonly Resolved[]): readonly string[] {
+  const paths = all.flatMap(({ plan, state: { path } }) =>
+    plan.kind === "synced" && path.isWritten && !path.present ? path.shown : [],
+  );
+  if (paths.length === 0) return [];
+  return [
+    `tasks may write ${listSome(paths, 5)}, and a writable bind mount cannot move to another node. Add :ro wherever no task writes`,
+  ];
+}
+
+function leftBehindWarning(all: readonly Resolved[]): readonly string[] {
+  const byReason = new Map<string, string[]>();
+  const untracked =
+    "a writable mount gets only files that Git tracks. Use 'git add', --send-untracked PATH, or :ro if no task writes there";
+  for (const { plan, state, contents } of all) {
+    if (plan.isLeftBehind) append(byReason, plan.reason, state.path.shown);
+    for (const name of contents?.leftBehind ?? []) append(byReason, untracked, name);
+  }
+  const parts = [...byReason].map(
+    ([reason, names]) => `${listSome([...new Set(names)], leftBehindShownMax)}: ${reason}`,
+  );
+  return parts.length === 0 ? [] : [`the deploy does not send ${parts.join(". Nor does it send ")}`];
+}
+
+/** Takes a path as the Compose file writes it, or else relative to the working directory. */
+function untrackedPathOf(given: string, { projectPaths: paths }: Stack): string {
+  const inFile = [...paths].flatMap(([path, shown]) =>
+    overlaps(resolve(given), resolve(shown)) ? resolve(path, relative(shown, given)) : [],
+  );
+  const [found] = [...inFile, resolve(given)].filter((each) => [...paths.keys()].some((path) => overlaps(each, path)));
+  if (given !== "" && found !== undefined) return found;
+  const choice =
+    paths.size === 0
+      ? "this stack mounts no project files"
+      : `name a mounted path, such as ${listSome([...paths.values()], 5)}`;
+  throw new CliError(escapeControls(`invalid argument "${given}" for "--send-untracked" flag: ${choice}`), 125);
+}
+
+const overlaps = (a: string, b: string): boolean => isWithin(a, b) || isWithin(b, a);

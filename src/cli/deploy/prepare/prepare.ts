@@ -1,0 +1,191 @@
+// The steps between the snapshot and the plan. They build images, upload project files, and have the leader try each
+// change. None of them changes a service, and a refusal by the leader ends the command here.
+import { escapeControls } from "../../../base/index.js";
+import type { StackService, Takeover } from "../../../compose/index.js";
+import { imageOf, type Service } from "../../../docker/index.js";
+import type { Client } from "../../client.js";
+import type { CommandContext } from "../../command.js";
+import { checkRotations } from "../../commands/releases/manual.js";
+import { whenUnlocked } from "../../commands/releases/when-unlocked.js";
+import { requireKnownLabels } from "../../commands/service/label-flags.js";
+import { warn } from "../../commands/volumes/words.js";
+import { type Candidate, freedPorts, type Resources, type Trial } from "../decide/draft.js";
+import { withDataNodes, withoutGroups } from "../decide/groups.js";
+import { receivedSpec } from "../decide/moved-keys.js";
+import type { Selection } from "../decide/select.js";
+import {
+  hasClientLabel,
+  keepEquivalentValues,
+  withClearedAddresses,
+  withClientLabel,
+  withNetworkNames,
+  withoutPayloadIds,
+} from "../decide/specs.js";
+import type { ReadStack } from "../read/files.js";
+import type { Snapshot } from "../read/snapshot.js";
+import { type DeployRequest, isCompose } from "../request.js";
+import { type PlannedBuild, planBuilds, withBuiltImages, withoutMissingSources, withPresentImages } from "./builds.js";
+import { withCurrentBuilds } from "./current-builds.js";
+import { validateData, withFoldersJoined } from "./data.js";
+import { withFallbackBuilds } from "./fallback-builds.js";
+import { withUsableAddresses } from "./fixed-addresses.js";
+import { Images } from "./image-choice.js";
+import type { PlannedMount } from "./mounts/describe.js";
+import { ProjectFiles } from "./mounts/project-files.js";
+import { compareResources } from "./payloads.js";
+import { tryAlone, tryTogether } from "./trials.js";
+
+export interface Prepared {
+  readonly resources: Resources;
+  /** In the file's start order. */
+  readonly trials: readonly Trial[];
+  /** By the name of each service. */
+  readonly mounts: ReadonlyMap<string, readonly PlannedMount[]>;
+  readonly leftBehind: ProjectFiles["leftBehind"];
+  readonly takeover: Takeover;
+  /** What the deploy does to data and to changes by hand. */
+  readonly warnings: readonly string[];
+}
+
+/** Gives the selected services their built images. A dry run builds nothing, and keeps the present images. */
+export async function prepareImages(
+  { stack: selected }: Selection,
+  request: DeployRequest,
+  snapshot: Snapshot,
+  context: CommandContext,
+): Promise<{ readonly stack: ReadStack; readonly builds: readonly PlannedBuild[] }> {
+  const { flags } = request;
+  const { members } = snapshot;
+  const current = isCompose(request) ? await withCurrentBuilds(selected, flags, snapshot, context.client) : selected;
+  const wanted = await withFallbackBuilds(current, flags, members, context);
+  const stack = await withoutMissingSources(wanted, flags, members, context.io);
+  const builds = await planBuilds(stack, flags, context);
+  return {
+    stack: await (request.isDryRun || builds.length === 0
+      ? withPresentImages(stack, flags, members, context)
+      : withBuiltImages(stack, builds, flags, context)),
+    builds,
+  };
+}
+
+/** `built`: the selected services after `prepareImages`. */
+export async function prepareServices(
+  built: ReadStack,
+  selection: Selection,
+  request: DeployRequest,
+  snapshot: Snapshot,
+  context: CommandContext,
+): Promise<Prepared> {
+  const { client, io } = context;
+  const { members } = snapshot;
+  const resources = await compareResources(selection, snapshot, client);
+  const overwritten = checkRotations(built.name, resources.payloads, request.flags.auto !== undefined);
+  const placed = withDataNodes(built.services, selection, request, snapshot);
+  const grouped = snapshot.isLevel7 ? { services: placed, warnings: [] } : withoutGroups(placed);
+  warn(grouped.warnings, io);
+  const addressed = await withUsableAddresses({ ...built, services: grouped.services }, members, context);
+  const { stack, files, denial, warnings } = await resolveMounts(addressed, selection, request, members, context);
+  const networkNames = new Map(snapshot.networks.map(({ Id, Name }) => [Id, Name]));
+  const images = new Images(stack.name, request.flags, context);
+  const known = new Map(members.map((member) => [member.Spec.Name, member]));
+  const own = await Promise.all(stack.services.map((service) => toCandidate(service, selection, known, images)));
+  const receivers = selection.receivers.map((receiver): Candidate => {
+    const spec = withoutPayloadIds(receivedSpec(receiver, networkNames), resources.ids);
+    return { ...receiver.service, role: "receive", spec, present: receiver.present, auth: undefined };
+  });
+  const byName = new Map([...own, ...receivers].map((candidate) => [candidate.name, candidate]));
+  const candidates = selection.file.services.flatMap(({ name }) => byName.get(name) ?? []);
+  await requireKnownLabels(
+    client,
+    candidates.map(({ spec, present }) => ({ spec, before: present?.Spec })),
+  );
+  const pruned = request.prunes ? selection.orphans : [];
+  const provided = { resources, freed: freedPorts(candidates, pruned), unsentFiles: files.unsent };
+  const alone = await tryAlone(stack.name, candidates, provided, request, context);
+  if (denial) throw denial;
+  const { trials, dropped } = await tryTogether(alone, pruned, resources, client);
+  const takeover = await stack.takeover(
+    own.flatMap(({ present }) =>
+      present && !hasClientLabel(present.Spec) ? withNetworkNames(present.Spec, networkNames) : [],
+    ),
+  );
+  warn(takeover.warnings, io);
+  return {
+    resources,
+    trials,
+    mounts: files.mounts,
+    leftBehind: files.leftBehind,
+    takeover,
+    warnings: [...(await selinuxWarnings(stack, client)), ...warnings, ...dropped, ...overwritten],
+  };
+}
+
+/** Uploads the project files, and has the leader check what the new mounts do to the stack's data. */
+async function resolveMounts(
+  read: ReadStack,
+  selection: Selection,
+  request: DeployRequest,
+  members: readonly Service[],
+  context: CommandContext,
+) {
+  const { flags, timeoutMs } = request;
+  const { io } = context;
+  const files = new ProjectFiles(
+    {
+      read,
+      others: selection.file.services.filter((service) => !selection.stack.services.includes(service)),
+      members,
+      untracked: flags["send-untracked"] ?? [],
+      isAuto: flags.auto !== undefined,
+      isPreview: flags.expires !== undefined,
+      isPlan: request.isDryRun,
+      isQuiet: flags.quiet === true,
+    },
+    context,
+  );
+  const withCopies = await files.withCopies(read);
+  const validate = () => validateData(withCopies, selection, request, members, context);
+  const { denial, ...validated } = await whenUnlocked(read.name, validate, timeoutMs, io, "another stack");
+  const stack = await files.withSyncedFiles(validated.stack);
+  const { warnings, note } = withFoldersJoined(
+    validated.warnings.filter((text) => !files.isSynced(validated.newFolders?.get(text))),
+    validated,
+  );
+  if (note !== undefined && !flags.quiet) io.stderr.write(`${escapeControls(note)}\n`);
+  return { stack, files, denial, warnings };
+}
+
+async function toCandidate(
+  service: StackService,
+  { roles }: Selection,
+  known: ReadonlyMap<string | undefined, Service>,
+  images: Images,
+): Promise<Candidate> {
+  const { name, precedes } = service;
+  const present = known.get(name);
+  // A step gets the digest of its service. A newer one would migrate the data for a release that does not come.
+  const owner = precedes?.sharesImage ? known.get(precedes.service) : present;
+  const { spec: pinned, ...faults } = service.isPinned
+    ? { spec: service.spec }
+    : await images.choose(service, present?.Spec, service.currentBuild ?? owner?.Spec);
+  const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
+  const spec = present
+    ? keepEquivalentValues(withClearedAddresses(pinned, present.Spec), present.Spec, RunningTasks >= DesiredTasks)
+    : pinned;
+  return {
+    ...service,
+    role: roles.get(name) === "run" ? "run" : "deploy",
+    // The mark alone is no reason for an update.
+    spec: present && hasClientLabel(present.Spec) ? withClientLabel(spec) : spec,
+    present,
+    auth: await images.auth(imageOf(spec)),
+    ...faults,
+  };
+}
+
+/** Only the manager's engine is asked. `doctor` reports SELinux on the other nodes. */
+async function selinuxWarnings({ selinuxWarnings }: ReadStack, client: Client): Promise<readonly string[]> {
+  if (selinuxWarnings.length === 0) return [];
+  const info = await client.get<{ readonly SecurityOptions?: readonly string[] }>("/info").catch(() => undefined);
+  return info?.SecurityOptions?.includes("name=selinux") ? selinuxWarnings : [];
+}

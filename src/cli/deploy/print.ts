@@ -1,0 +1,127 @@
+// Prints a plan, for `stack plan` and `compose --dry-run`.
+import type { Plan, VolumeRecord } from "../../docker/index.js";
+import { adminSocketPhrase, dataName } from "../../model/index.js";
+import { type Paint, paintFor } from "../colour.js";
+import type { CommandContext } from "../command.js";
+import { fetchVolumeRecords } from "../commands/node/plan.js";
+import { planLines } from "../commands/service/plan-text.js";
+import { warn } from "../commands/volumes/words.js";
+import { withoutLogins } from "../words.js";
+import { type Operation, type ProjectPlan, serviceOperations } from "./decide/operations.js";
+import type { PlannedBuild } from "./prepare/builds.js";
+import { mountLine, type PlannedMount, withRetained } from "./prepare/mounts/describe.js";
+
+interface Step {
+  readonly Action: string;
+  readonly Kind: string;
+  readonly Name: string;
+  readonly Notes: readonly string[];
+  readonly Mounts?: readonly PlannedMount[] | undefined;
+  readonly Plan?: Plan;
+}
+
+/** Prints the warnings that no step repeats, and returns the steps, both as values and as lines. */
+export async function describePlan(plan: ProjectPlan, builds: readonly PlannedBuild[], { client, io }: CommandContext) {
+  const repeated = serviceOperations(plan).flatMap(({ action, plan }) => (action === "keep" ? [] : plan.Warnings));
+  warn(
+    plan.warnings.filter((text) => !repeated.includes(text)),
+    io,
+  );
+  const exists = plan.operations.some((each) =>
+    each.type === "service" ? each.present : each.type === "remove service",
+  );
+  const records = exists ? await fetchVolumeRecords(client) : [];
+  const steps = [...builds.map(buildStep), ...plan.operations.flatMap((each) => stepOf(each, records) ?? [])];
+  const built = new Set(builds.map(({ build }) => build.service));
+  return {
+    steps,
+    lines: steps.flatMap((step) => stepLines(step, built.has(step.Name), paintFor(io))),
+    isChange: steps.some(({ Action }) => Action !== "keep"),
+  };
+}
+
+function buildStep({ build: { key, service, context }, platforms }: PlannedBuild): Step {
+  const Notes = [
+    `from ${withoutLogins(context)} for ${platforms.join(", ")}`,
+    `${service} gets new tasks if the image changes, which is only known after the build`,
+  ];
+  return { Action: "build", Kind: "image", Name: key, Notes };
+}
+
+function stepOf(operation: Operation, records: readonly VolumeRecord[]): Step | undefined {
+  const { name: Name, reasons } = operation;
+  const step = (Action: string, Kind: string, notes: readonly string[] = []): Step => ({
+    Action,
+    Kind,
+    Name,
+    Notes: [...reasons, ...notes],
+  });
+  switch (operation.type) {
+    case "record":
+      return undefined;
+    case "create network":
+      return step("create", "network");
+    case "payload":
+      return step(operation.action, operation.kind);
+    case "leave service":
+      return step("keep", "service");
+    case "remove service":
+      return step("remove", "service", dataNotes(Name, records));
+    case "remove object":
+      return step("remove", operation.kind);
+    case "remove preview":
+      return step("remove", "preview");
+    case "delete volumes":
+      return step("delete", "volumes");
+    case "service": {
+      const { action, goal, plan, present, mounts, hiddenVariables } = operation;
+      const Mounts = withRetained(mounts, Name, records);
+      const starts = action === "keep" && goal === "running" && present?.Stopped;
+      return {
+        ...step(starts ? "start" : action, "service", action === "keep" ? socketWarnings(plan) : []),
+        ...(Mounts.length > 0 && { Mounts }),
+        ...(action !== "keep" && goal !== "one-off" && { Plan: withoutValues(plan, hiddenVariables) }),
+      };
+    }
+    default:
+      return operation satisfies never;
+  }
+}
+
+/** Picks the socket warnings. A service that stays as it is gets no plan, but its admin socket is still named. */
+function socketWarnings({ Warnings }: Plan): readonly string[] {
+  return Warnings.filter((text) => text.includes(adminSocketPhrase)).map((text) => `WARNING: ${text}`);
+}
+
+/** Hides the values of variables that only the other CLI read differently. They often are passwords with quotes. */
+function withoutValues(plan: Plan, names: ReadonlySet<string> | undefined): Plan {
+  const hidden = (lines: unknown, word: string): readonly string[] =>
+    ((lines ?? []) as readonly string[]).map((line) => {
+      const [name = ""] = line.split("=", 1);
+      return names?.has(name) ? `${name}=(${word})` : line;
+    });
+  const Changes = plan.Changes.map((change) =>
+    names && change.Field === "TaskTemplate.ContainerSpec.Env"
+      ? { ...change, Old: hidden(change.Old, "old"), New: hidden(change.New, "new") }
+      : change,
+  );
+  return { ...plan, Changes };
+}
+
+function dataNotes(service: string, records: readonly VolumeRecord[]): readonly string[] {
+  return records.flatMap(({ Name, Home, Services }) =>
+    Home && Services.includes(service) ? `the ${dataName(Name)} stays on ${Home.Hostname}` : [],
+  );
+}
+
+function stepLines(
+  { Action, Kind, Name, Notes, Mounts = [], Plan }: Step,
+  isBuilt: boolean,
+  paint: Paint,
+): readonly string[] {
+  const details = [
+    ...[...Notes, ...Mounts.map(mountLine)].map((note) => `  ${note}`),
+    ...(Plan ? planLines({ ...Plan, isBuilt }, paint) : []),
+  ];
+  return [`${Action} ${Kind} ${Name}`, ...details.filter(Boolean).map((line) => `  ${line}`)];
+}

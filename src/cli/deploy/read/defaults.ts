@@ -1,0 +1,29 @@
+// Finds out whether a running stack has Compose's defaults, so that every later deploy keeps them.
+import type { Defaults } from "../../../compose/index.js";
+import type { Service } from "../../../docker/index.js";
+import { defaultsLabel } from "../../../model/index.js";
+import type { Client } from "../../client.js";
+import { type ProjectRecord, readRecord } from "../../commands/compose/record.js";
+import { listMembers } from "./members.js";
+
+/** `record` counts only for a stack without services. */
+export function defaultsOf(services: readonly Service[], record?: ProjectRecord): Defaults {
+  const hasLabel = services.some(({ Spec }) => Spec.Labels?.[defaultsLabel] === "compose");
+  return hasLabel || (services.length === 0 && record?.hadDefaults) ? "compose" : "swarm";
+}
+
+/** Errors in the file come before those of the swarm, so a failed request is left to the deploy's own check. */
+export async function deployedDefaults(stack: string, client: Client): Promise<Defaults> {
+  try {
+    const members = await listMembers(stack, client);
+    return defaultsOf(members, members.length === 0 ? await readRecord(stack, client) : undefined);
+  } catch {
+    return "swarm";
+  }
+}
+
+/** Only an `up` of the whole project changes the defaults of an existing stack, because it lists all that follows. */
+export async function defaultsForPart(project: string, client: Client): Promise<Defaults> {
+  const members = await listMembers(project, client);
+  return members.length > 0 ? defaultsOf(members) : "compose";
+}

@@ -1,0 +1,119 @@
+// Reads the Compose files of a command line, and prints their warnings.
+import { resolve } from "node:path";
+import type * as Compose from "../../../compose/index.js";
+import type { ServiceSpec } from "../../../docker/index.js";
+import { CliError } from "../../errors.js";
+import { list } from "../../flags/basic.js";
+import type { FlagValues } from "../../flags/flag.js";
+import { words } from "../../flags/words.js";
+import type { Io } from "../../io.js";
+import { fileErrorText, readBytes } from "../../text-file.js";
+import type * as Converter from "./converter.js";
+
+export const fileFlags = {
+  "compose-file": words('Path to a Compose file, or "-" to read from stdin', {
+    short: "c",
+    offers: "files",
+    shown: "compose.yaml",
+  }),
+  "env-file": list("File with the variables for interpolation, in place of .env; a service's env_file still applies", {
+    offers: "files",
+  }),
+  profile: words("Enable the services of a Compose profile"),
+};
+
+type FileValues = FlagValues<typeof fileFlags> & {
+  readonly "skip-interpolation"?: boolean;
+  readonly build?: boolean | undefined;
+};
+
+export interface ReadStack extends Compose.Stack {
+  /** The whole file, with the services of inactive profiles. */
+  readonly outline: Pick<ReturnType<typeof Compose.outlineOf>, "services" | "volumes">;
+  /** `present`: the services in the swarm, with the names of their networks. */
+  readonly takeover: (present: readonly ServiceSpec[]) => Promise<Compose.Takeover>;
+}
+
+export interface MoreOptions extends Partial<Compose.LoadOptions> {
+  /** Gets the stack's name as soon as it is known, which may be before an error. */
+  readonly onName?: ((name: string) => void) | undefined;
+}
+
+type DefaultsChoice = Compose.Defaults | ((stack: string) => Promise<Compose.Defaults>);
+
+export async function readStack(
+  given: string | undefined,
+  flags: FileValues,
+  io: Io,
+  defaults: DefaultsChoice,
+  onName?: MoreOptions["onName"],
+): Promise<ReadStack> {
+  const compose = await import("./converter.js");
+  const convert = (project: Compose.Project) => convertProject(project, flags.build, defaults, compose);
+  return withProject(compose, given, flags, io, convert, { onName });
+}
+
+export async function convertProject(
+  project: Compose.Project,
+  buildsAll: boolean | undefined,
+  defaults: DefaultsChoice,
+  { convertStack, checkRoutes, analyzeTakeover, outlineOf }: typeof Converter,
+): Promise<ReadStack> {
+  const { name } = project;
+  if (name === undefined)
+    throw new CliError('the stack needs a name: pass it as an argument, or set "name" in the Compose file');
+  checkStackName(name);
+  const stack = await convertStack(
+    project,
+    name,
+    buildsAll,
+    typeof defaults === "string" ? defaults : await defaults(name),
+  );
+  checkRoutes(stack.services);
+  return { ...stack, outline: outlineOf(project), takeover: (present) => analyzeTakeover(project, stack, present) };
+}
+
+export function checkStackName(name: string): void {
+  if (!/^[a-zA-Z0-9][\w-]*$/.test(name))
+    throw new CliError(`invalid stack name: "${name}". Use letters, digits, _ and -.`);
+}
+
+/** The caller passes the parser in, so that it decides when the parser is loaded. */
+export async function withProject<T>(
+  compose: Pick<typeof Compose, "loadProject" | "Warnings" | "ComposeError">,
+  name: string | undefined,
+  flags: FileValues,
+  io: Io,
+  use: (project: Compose.Project) => Promise<T>,
+  { onName, ...more }: MoreOptions = {},
+): Promise<T> {
+  const warnings = new compose.Warnings();
+  const options = {
+    name,
+    paths: flags["compose-file"] ?? [],
+    envFiles: flags["env-file"],
+    profiles: flags.profile,
+    skipsInterpolation: flags["skip-interpolation"],
+    workingFolder: resolve(),
+    env: io.env,
+    ...more,
+  };
+  try {
+    return await use(await compose.loadProject(options, { read: (path) => read(path, io), warnings, onName }));
+  } catch (error) {
+    throw error instanceof compose.ComposeError ? new CliError(error.message) : error;
+  } finally {
+    for (const warning of warnings.all) io.stderr.write(`WARNING: ${warning}\n`);
+  }
+}
+
+async function read(path: string, io: Io): Promise<Uint8Array | undefined> {
+  try {
+    return await readBytes(path === "-" ? io.stdin.bytes() : await io.openFile(path));
+  } catch (error) {
+    const code = error instanceof Error && "code" in error ? error.code : "";
+    // A virtual environment of Python is often a folder named .env.
+    if (code === "ENOENT" || (code === "EISDIR" && path.endsWith("/.env"))) return undefined;
+    throw new Error(fileErrorText(path, error));
+  }
+}

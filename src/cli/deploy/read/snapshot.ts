@@ -1,0 +1,117 @@
+// Reads what a deploy needs to know about the swarm. Nothing that decides asks the swarm again, except through the
+// leader's dry runs.
+import { mapAtMost } from "../../../base/index.js";
+import type { StackPayload } from "../../../compose/index.js";
+import {
+  composeProjectLabel,
+  mountsOf,
+  type Network,
+  type Payload,
+  type Service,
+  type SwarmVolume,
+  type SwarmVolumeList,
+} from "../../../docker/index.js";
+import { defaultsLabel } from "../../../model/index.js";
+import { type Client, filtersParam, segment, unlessNotFound } from "../../client.js";
+import { type ProjectRecord, readRecord } from "../../commands/compose/record.js";
+import { hasLevel7 } from "../../commands/service/label-flags.js";
+import { ignoreCliError } from "../../errors.js";
+import { allInOrder, requestsAtOnce } from "../../parallel.js";
+import { hasGroupLabels, needsDataNodes } from "../decide/groups.js";
+import { addedContainerNames } from "../decide/handover.js";
+import { type Selection, select } from "../decide/select.js";
+import { payloadKey } from "../decide/specs.js";
+import { addedExternalVolumes, mayDifferFromVolumes } from "../decide/volumes.js";
+import { type DeployRequest, isCompose } from "../request.js";
+import type { ReadStack } from "./files.js";
+import { listMembers, objectName } from "./members.js";
+
+/** A list that the deploy has no use for is empty. */
+export interface Snapshot {
+  /** The stack's services. */
+  readonly members: readonly Service[];
+  /** `stack deploy` reads it only for a stack without services. */
+  readonly record: ProjectRecord | undefined;
+  readonly networks: readonly Network[];
+  /** The file's secrets and configs that exist, by `payloadKey`. */
+  readonly payloads: ReadonlyMap<string, Payload>;
+  readonly volumes: SwarmVolumeList;
+  /** Docker Compose's containers of a project with this name, on the daemon's own host. */
+  readonly composeContainers: readonly ComposeContainer[];
+  /** The services of all Compose projects. */
+  readonly composeServices: readonly Service[];
+  /** False: a manager runs 0.6, which knows no groups. @compat 0.6 */
+  readonly isLevel7: boolean;
+}
+
+interface ComposeContainer {
+  readonly State: string;
+  readonly Labels: Readonly<Record<string, string>>;
+  readonly Mounts?: readonly { readonly Name?: string; readonly Destination: string }[];
+}
+
+/** An unchanged deploy takes one round trip. What only new services need takes a second. */
+export async function readSnapshot(file: ReadStack, request: DeployRequest, client: Client): Promise<Snapshot> {
+  const { name, services } = file;
+  const hasVolumeOptions = services.some(({ spec }) => mountsOf(spec).some((each) => each.VolumeOptions?.DriverConfig));
+  const [members, record, networks, payloads, isLevel7, listed] = await allInOrder([
+    listMembers(name, client),
+    isCompose(request) ? readRecord(name, client) : undefined,
+    client.get<readonly Network[]>("/networks"),
+    findPayloads(file.payloads, client),
+    hasGroupLabels(services) ? hasLevel7(client) : true,
+    hasVolumeOptions ? listVolumes(client).catch(ignoreCliError) : undefined,
+  ]);
+  const selection = select(file, request, members);
+  const isFirst = members.length === 0;
+  const addsNames = isCompose(request) && addedContainerNames(selection.stack, members).length > 0;
+  const [stackRecord, volumes, composeContainers, composeServices] = await allInOrder([
+    record ?? (isFirst ? readRecord(name, client) : undefined),
+    readVolumes(selection, request, members, listed, client),
+    isCompose(request) && isFirst ? listComposeContainers(name, client) : [],
+    addsNames
+      ? client.get<Service[]>("/services", { query: { filters: filtersParam({ label: [defaultsLabel] }) } })
+      : [],
+  ]);
+  return { members, record: stackRecord, networks, payloads, volumes, composeContainers, composeServices, isLevel7 };
+}
+
+async function findPayloads(payloads: readonly StackPayload[], client: Client): Promise<Snapshot["payloads"]> {
+  const found = await mapAtMost(payloads, requestsAtOnce, async ({ kind, name }) => {
+    const present = await unlessNotFound(client.get<Payload>(`/${kind}s/${segment(name)}`));
+    // The daemon also matches the name as an ID prefix.
+    return present && objectName(present) === name ? [[payloadKey(kind, name), present] as const] : [];
+  });
+  return new Map(found.flat());
+}
+
+/** The list asks every node, so it is read only if a decision depends on it. */
+async function readVolumes(
+  selection: Selection,
+  request: DeployRequest,
+  members: readonly Service[],
+  listed: SwarmVolumeList | undefined,
+  client: Client,
+): Promise<SwarmVolumeList> {
+  const external = isCompose(request) ? addedExternalVolumes(selection.stack, members) : [];
+  if (external.length === 0) {
+    const isUseful = mayDifferFromVolumes(selection.stack, members) || needsDataNodes(selection, request, members);
+    const list = listed ?? (isUseful ? await listVolumes(client).catch(ignoreCliError) : undefined);
+    return list ?? { Volumes: [], Warnings: [] };
+  }
+  const { Volumes, Warnings } = listed ?? (await listVolumes(client));
+  // The list omits anonymous volumes.
+  const unlisted = external.filter((name) => !Volumes.some(({ Name }) => Name === name));
+  const found = await mapAtMost(unlisted, requestsAtOnce, (name) =>
+    unlessNotFound(client.get<SwarmVolume>(`/skep/v1/volumes/${segment(name)}`)),
+  );
+  return { Volumes: [...Volumes, ...found.flatMap((each) => each ?? [])], Warnings };
+}
+
+const listVolumes = (client: Client) => client.get<SwarmVolumeList>("/skep/v1/volumes");
+
+async function listComposeContainers(project: string, client: Client): Promise<readonly ComposeContainer[]> {
+  const filters = filtersParam({ label: [`${composeProjectLabel}=${project}`, "com.docker.compose.config-hash"] });
+  const request = client.get<ComposeContainer[]>("/containers/json", { query: { all: 1, filters } });
+  return (await request.catch(ignoreCliError)) ?? [];
+}

@@ -1,0 +1,196 @@
+// Makes a deploy a release: locks the stack, reports the result, and deals with a failure. Every refusal is recorded, so
+// that `deploy || rollback` ends on the last good release.
+
+import { dirname } from "node:path";
+import type { StackLockRequest, StackRollback } from "../../docker/index.js";
+import { releasedServicesMax } from "../../model/index.js";
+import type { CommandContext } from "../command.js";
+import { type FollowOptions, followRollback, printRollback } from "../commands/releases/follow.js";
+import { StackLock } from "../commands/releases/lock.js";
+import { requireManualCommit } from "../commands/releases/manual.js";
+import { readStackHistory, stackPath } from "../commands/releases/path.js";
+import { findCommit } from "../commands/releases/source.js";
+import { readState } from "../commands/releases/state.js";
+import { whenUnlocked } from "../commands/releases/when-unlocked.js";
+import { warn } from "../commands/volumes/words.js";
+import { CliError, hasCode, ignoreCliError } from "../errors.js";
+import { ConvergencePoller } from "../progress/convergence.js";
+import { DeployFailure } from "../progress/failure.js";
+import { isTemporary } from "../progress/wait.js";
+import type { Applied } from "./apply/apply.js";
+import { uncheckedImagesError } from "./decide/images.js";
+import { changesServices, operationsOf, type ProjectPlan, serviceOperations } from "./decide/operations.js";
+import type { ReadStack } from "./read/files.js";
+import type { DeployRequest } from "./request.js";
+
+interface Phases {
+  /** Changes no service. */
+  plan(): Promise<ProjectPlan>;
+  /** The writes of `locked` carry the lock. `lost` aborts when the deploy no longer has it. */
+  apply(plan: ProjectPlan, locked: CommandContext, lost: AbortSignal): Promise<Applied>;
+}
+
+interface ReleaseOptions extends FollowOptions {
+  readonly rollsBack: boolean;
+}
+
+const interruptedCode = 130;
+
+export async function asRelease(file: ReadStack, request: DeployRequest, phases: Phases, context: CommandContext) {
+  const { io } = context;
+  const body = { ...(await lockRequestOf(request, context)), Declared: declarationOf(file) };
+  const lock = await StackLock.take(file.name, body, request.timeoutMs, context);
+  if (lock === undefined)
+    throw new CliError("stack deploy requires Skep 0.6 or newer on every manager. Nothing was changed.");
+  try {
+    await requireManualCommit(file.name, lock.answer, dirname(request.file ?? "."), io);
+    const plan = await lock
+      .freeOnSignal(() => phases.plan())
+      .catch(async (error: unknown) => {
+        if (isRefusal(error, request)) await lock.release("failed");
+        throw error;
+      });
+    const isAnnounced = await announce(plan, lock, context);
+    const options = {
+      stack: file.name,
+      isQuiet: request.isQuiet,
+      rollsBack: request.flags["rollback-on-failure"] === true,
+    };
+    const applied = await phases.apply(plan, { client: lock.client, io }, lock.lost).catch(async (error: unknown) => {
+      throw error instanceof CliError ? await afterFailure(error, lock, options, context) : error;
+    });
+    // Such a command fails although it has changed nothing, so it counts as aborted.
+    if (!isAnnounced && uncheckedImagesError(serviceOperations(plan)) !== undefined) return { plan, applied };
+    const isWhole = operationsOf(plan, "leave service").every(({ after }) => after === undefined);
+    await lock.release(applied.hasConverged && isWhole ? "converged" : undefined);
+    return { plan, applied };
+  } finally {
+    // Every successful deploy has freed the stack by now.
+    await lock.abort();
+  }
+}
+
+/** Reads the file of a deploy. If that fails, the stack that `read` has named gets a failed release. */
+export async function readForRelease<T>(
+  request: DeployRequest,
+  read: (onName: (name: string) => void) => Promise<T>,
+  context: CommandContext,
+): Promise<T> {
+  let stack: string | undefined;
+  try {
+    return await read((name) => (stack = name));
+  } catch (error) {
+    if (stack === undefined || !isRefusal(error, request)) throw error;
+    // The user wants to see the error, so this waits for no other deploy.
+    const lock = await StackLock.take(stack, await lockRequestOf(request, context), 0, context).catch(ignoreCliError);
+    await lock?.release("failed");
+    throw error;
+  }
+}
+
+/** Ctrl-C and a lost connection say nothing about the release, and neither does a one-off command. */
+function isRefusal(error: unknown, { command, isDryRun }: DeployRequest): boolean {
+  const isVerdict = !isTemporary(error) && error instanceof CliError && error.exitCode !== interruptedCode;
+  return isVerdict && command !== "run" && !isDryRun;
+}
+
+async function lockRequestOf(request: DeployRequest, { io }: CommandContext): Promise<StackLockRequest> {
+  const { command, targets, file, flags } = request;
+  const { message = "", auto, expires } = flags;
+  return {
+    ...(await findCommit(dirname(file ?? "."), io)),
+    Message: message,
+    ...((targets.length > 0 || flags["no-recreate"]) && { Partial: true }),
+    ...(command === "run" && { Run: true }),
+    ...(auto !== undefined && { Auto: auto }),
+    ...(expires !== undefined && { ExpiresIn: expires }),
+  };
+}
+
+/** What the project's record keeps of the file, for commands that have only the project's name. */
+function declarationOf({ outline: { services, volumes } }: ReadStack) {
+  return {
+    Services: [...services].map(([Key, { name, dependencies, awaits, restartsWith }]) => ({
+      Name: name,
+      Key,
+      DependsOn: dependencies,
+      Awaits: awaits,
+      RestartsWith: restartsWith,
+    })),
+    Volumes: volumes.map(({ name, isExternal }) => ({ Name: name, External: isExternal })),
+  };
+}
+
+/**
+ * Tells the leader what the deploy will send, so that it can evaluate the release without this process. Resolves with
+ * false if there is nothing to tell.
+ */
+async function announce(plan: ProjectPlan, lock: StackLock, { io }: CommandContext): Promise<boolean> {
+  if (!changesServices(plan) && !lock.answer.NeedsRelease) return false;
+  const left = operationsOf(plan, "leave service");
+  const Services = [
+    ...serviceOperations(plan).map(({ name, action, dependencies }) => ({
+      Name: name,
+      After: dependencies.flatMap(({ service, isRequired }) => (isRequired ? service : [])),
+      Pending: action !== "keep",
+    })),
+    ...left.flatMap(({ name, after }) => (after ? { Name: name, After: after, Pending: false } : [])),
+  ];
+  if (serviceOperations(plan).length + left.length + operationsOf(plan, "remove service").length > releasedServicesMax)
+    warn(
+      [`no release is recorded in the history, because the stack has more than ${releasedServicesMax} services`],
+      io,
+    );
+  else await lock.announce({ Services });
+  return true;
+}
+
+/** Ends the release, and returns the error with the state of the stack and one next step. */
+async function afterFailure(
+  error: CliError,
+  lock: StackLock,
+  options: ReleaseOptions,
+  context: CommandContext,
+): Promise<CliError> {
+  const steps = error instanceof DeployFailure ? error.steps : undefined;
+  const lines = [error instanceof DeployFailure ? error.report : error.message];
+  // Ctrl-C and a lost connection say nothing about the release.
+  const hasFailed =
+    error.exitCode === 1 && !lock.lost.aborted && !hasCode(error.cause ?? error, "lock-lost") && !isTemporary(error);
+  try {
+    if (hasFailed && options.rollsBack) lines.push(...(await rollBack(lock, options, context)));
+  } catch (failure) {
+    if (!(failure instanceof CliError)) throw failure;
+    lines.push(`--rollback-on-failure: ${failure.message}`);
+  }
+  await (hasFailed ? lock.release("failed") : lock.abort());
+  const state = await readState(options.stack, error.message, context);
+  const step = steps?.fix ?? state.wayBack ?? [state.standing ?? [], steps?.otherwise ?? []].flat().join(" ");
+  return new CliError([...lines, ...state.lines, step].filter(Boolean).join("\n"), error.exitCode, error);
+}
+
+/** Hands the lock over to a rollback, so that no other deploy comes between. */
+async function rollBack(
+  lock: StackLock,
+  { stack, isQuiet }: ReleaseOptions,
+  context: CommandContext,
+): Promise<readonly string[]> {
+  const { Releases, Services } = await readStackHistory(stack, context.client);
+  const newest = Releases[0];
+  const good = Releases.find(({ Result }) => Result === "converged");
+  if (good === undefined || good === newest) return [];
+  const convergences = await new ConvergencePoller({ stack }, context).poll();
+  const starting = Services.find(({ ID }) => convergences.get(ID)?.StartsWithData);
+  if (starting)
+    throw new CliError(
+      `nothing was rolled back, because ${starting.Name} is still starting and may be migrating its data`,
+    );
+  const body = { To: good.Number, Message: `release ${newest?.Number} failed` };
+  const request = () => lock.client.post<StackRollback>(stackPath(stack, "rollback"), { body });
+  const started = await whenUnlocked(stack, request, undefined, context.io);
+  lock.forget();
+  printRollback(stack, started, context.io);
+  if (started.Release === undefined) return [];
+  await followRollback(started, { stack, isQuiet }, context);
+  return [`Release ${started.Release} has rolled the stack back to release ${started.To}.`];
+}

@@ -1,0 +1,70 @@
+// `compose down` and `rm` from start to end: read the swarm, decide and apply.
+import type { CommandContext } from "../command.js";
+import { confirm } from "../commands/confirm.js";
+import { removePreview } from "../commands/previews.js";
+import { StackLock } from "../commands/releases/lock.js";
+import { warn } from "../commands/volumes/words.js";
+import { CliError, DaemonError } from "../errors.js";
+import { applyPlan } from "./apply/apply.js";
+import type { Outline } from "./decide/keys.js";
+import { operationsOf, type ProjectPlan } from "./decide/operations.js";
+import { planRemoval } from "./decide/removal.js";
+import { readRemovalSnapshot } from "./read/removal-snapshot.js";
+import type { RemovalRequest } from "./request.js";
+
+interface RemovalOptions {
+  readonly auto?: number | undefined;
+  /** Whether the user must confirm the list of services. */
+  readonly asks?: boolean;
+}
+
+export function removeFromProject(
+  project: Outline,
+  request: RemovalRequest,
+  { auto, asks }: RemovalOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { io } = context;
+  const remove = async (lock: StackLock | undefined): Promise<void> => {
+    const plan = await makeRemovalPlan(project, request, context, Boolean(lock?.answer.Preview));
+    if (plan.refusals[0] !== undefined) throw new CliError(plan.refusals[0]);
+    // The leader removes a preview, and takes over the lock for that.
+    if (lock && operationsOf(plan, "remove preview").length > 0) return removePreview(plan.name, lock, false, context);
+    const names = operationsOf(plan, "remove service").map(({ name }) => name);
+    if (request.command === "rm" && names.length === 0) return io.stderr.write("No stopped containers\n");
+    if (asks && !(await confirm(`Going to remove ${names.sort().join(", ")}. Continue?`, io))) return;
+    await applyPlan(plan, context);
+    warn(plan.warnings, io);
+  };
+  return whileLocked(project.name, auto, remove, context);
+}
+
+/** `isPreview`: what the lock says, if the command has it. */
+export async function makeRemovalPlan(
+  project: Outline,
+  request: RemovalRequest,
+  context: CommandContext,
+  isPreview?: boolean,
+): Promise<ProjectPlan> {
+  const snapshot = await readRemovalSnapshot(project.name, request, context);
+  return planRemoval(project, request, { ...snapshot, isPreview: isPreview ?? snapshot.isPreview });
+}
+
+/** Waits for a deploy or a rollback of the stack, and lets the next deploy wait until `work` has ended. */
+export async function whileLocked(
+  stack: string,
+  auto: number | undefined,
+  work: (lock: StackLock | undefined) => Promise<void>,
+  context: CommandContext,
+): Promise<void> {
+  const body = { Removal: true, ...(auto !== undefined && { Auto: auto }) };
+  const lock = await StackLock.take(stack, body, undefined, context).catch((error: unknown) =>
+    // Docker allows names that no lock can have. A caller without rights gets the refusal of the removal itself.
+    auto === undefined && error instanceof DaemonError && error.status < 500 ? undefined : Promise.reject(error),
+  );
+  try {
+    await (lock ? lock.freeOnSignal(() => work(lock)) : work(undefined));
+  } finally {
+    await lock?.release();
+  }
+}

@@ -1,0 +1,56 @@
+// What a command line asks for. The commands fill these in, and every later stage reads them.
+import type { buildFlags, changeFlags, releaseFlags } from "../commands/stack/deploy-flags.js";
+import type { FlagValues } from "../flags/flag.js";
+
+export interface DeployRequest {
+  /** `up`, `create` and `run` are those of `skep compose`. */
+  readonly command: "stack deploy" | "up" | "create" | "run";
+  /** The keys of the named services. Empty: the whole file. */
+  readonly targets: readonly string[];
+  readonly flags: DeployFlags;
+  /** The first Compose file, whose checkout gives the release's commit. */
+  readonly file: string | undefined;
+  /** Only the plan is wanted, so nothing is locked, built, uploaded or asked. */
+  readonly isDryRun: boolean;
+  /** Whether the services that the file no longer has are removed. */
+  readonly prunes: boolean;
+  readonly ignoresOrphans?: boolean;
+  /** When the command returns. */
+  readonly until: "submitted" | "started" | "converged";
+  readonly timeoutMs: number | undefined;
+  readonly isQuiet: boolean;
+}
+
+type DeployFlags = FlagValues<typeof changeFlags & typeof buildFlags & typeof releaseFlags> & {
+  /** Nanoseconds. */
+  readonly expires?: number;
+  /** Hides the output of builds and uploads. */
+  readonly quiet?: boolean | undefined;
+  readonly pull?: string;
+  /** `SERVICE=NUMBER` */
+  readonly scale?: readonly string[];
+} & { readonly [Name in ComposeToggle]?: boolean };
+
+type ComposeToggle =
+  | "always-recreate-deps"
+  | "compatibility"
+  | "force-recreate"
+  | "ignore-unsupported"
+  | "no-deps"
+  | "no-recreate"
+  | "skip-unsent"
+  | "yes";
+
+export interface RemovalRequest {
+  readonly command: "down" | "rm";
+  readonly targets: readonly string[];
+  readonly prunes: boolean;
+  /** Whether `rm` also removes services that run. */
+  readonly stops: boolean;
+  readonly deletesVolumes: boolean;
+  /** The images that the project forgets. */
+  readonly rmi: "all" | "local" | undefined;
+}
+
+export const isCompose = ({ command }: DeployRequest): boolean => command !== "stack deploy";
+export const pruneFlagOf = (request: DeployRequest): string => (isCompose(request) ? "--remove-orphans" : "--prune");

@@ -1,0 +1,106 @@
+// Keeps a service and an orphan from writing the same data, as they would after a rename. Pure.
+
+import { millis, parseImage, SwarmError } from "../../../base/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  bringsSettings,
+  type ChangeFinding,
+  type DataChange,
+  type DataUse,
+  dataName,
+  dataWriters,
+  deepEqual,
+  isJob,
+  isLive,
+  isStopped,
+  replicasOf,
+  singleWriterUsesOf,
+  writtenDataOf,
+} from "../../../model/index.js";
+import { nameKey, type View } from "../../../store/index.js";
+import { memberOf, type Stack } from "../releases/stack.js";
+import type { NodeFacts } from "./facts.js";
+
+export function secondWriters(view: View, change: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
+  const { before, after, staying, orphans } = change;
+  // A CLI of 0.7 also leaves out the services that it has not selected, so it gets no refusal. @compat 0.7
+  const writers = staying
+    .filter((spec) => orphans?.names.includes(nameOf(spec)) ?? before.includes(spec))
+    .filter((spec) => !isJob(spec) && runs(view, spec));
+  if (writers.length === 0) return [];
+  return after
+    .filter((spec) => !isJob(spec) && replicasOf(spec) !== 0 && nameOf(spec) !== orphans?.oneOff)
+    .flatMap((spec) => {
+      const earlier = before.find((old) => nameOf(old) === nameOf(spec) && runs(view, old));
+      const known = earlier ? writtenDataOf(earlier).map(({ id }) => id) : [];
+      const added = writtenDataOf(spec).filter(({ id, writers }) => !known.includes(id) && writers !== "many");
+      return writers.flatMap((orphan) => {
+        const found = added.flatMap((use) => conflictOf(orphan, spec, use, change, facts) ?? []);
+        return found.find(({ remedies }) => remedies) ?? found.slice(0, 1);
+      });
+    });
+}
+
+function conflictOf(
+  orphan: ServiceSpec,
+  spec: ServiceSpec,
+  { id, mount }: DataUse,
+  { orphans }: DataChange,
+  facts: NodeFacts,
+): ChangeFinding | undefined {
+  const theirs = singleWriterUsesOf(orphan).find((use) => use.id === id);
+  if (theirs === undefined || facts.isOnlyRead(id, nameOf(orphan))) return undefined;
+  const service = nameOf(spec);
+  const flag = orphans?.pruneFlag ?? "--prune";
+  const text = `${nameOf(orphan)} is no longer in the Compose file, but keeps writing to the ${dataName(id)} alongside ${service}, which can corrupt a database`;
+  if (orphans && takesOver(orphan, theirs, spec, mount.target)) {
+    const share = `to share the files, mount them read-only, or set the label ${dataWriters.name}=many`;
+    return { service, text, remedies: [`remove ${nameOf(orphan)} with ${flag}`, share] };
+  }
+  // A template stands for unknown data.
+  return id !== mount.source || facts.isWritten(id)
+    ? { service, text: `${text}. Use ${flag} to remove it` }
+    : undefined;
+}
+
+/** A different program with the data at another path, such as a backup tool, shares it on purpose. */
+function takesOver(former: ServiceSpec, use: DataUse, spec: ServiceSpec, target: string): boolean {
+  return !bringsSettings(target) && (use.mount.target === target || deepEqual(programOf(former), programOf(spec)));
+}
+
+/** Refuses to start a service whose data another service has taken over while it was stopped, if either is an orphan. */
+export function requireNoSuccessor(stack: Stack, service: Service): void {
+  const spec = stack.specOf(service);
+  const isOrphan = ({ name }: Service): boolean => memberOf(stack.releases[0], name)?.isOrphan === true;
+  for (const use of isJob(spec) || replicasOf(spec) === 0 ? [] : singleWriterUsesOf(spec)) {
+    if (!stack.view.table("volume").get(use.id)?.home) continue;
+    const successor = [...stack.services.values()].find((other) => {
+      const theirs = stack.specOf(other);
+      const isLater = millis(other.meta?.createdAt) > millis(service.stoppedAt);
+      if (!isLater || isJob(theirs) || replicasOf(theirs) === 0 || !(isOrphan(service) || isOrphan(other)))
+        return false;
+      return singleWriterUsesOf(theirs).some(
+        ({ id, mount }) => id === use.id && takesOver(spec, use, theirs, mount.target),
+      );
+    });
+    if (successor)
+      throw new SwarmError(
+        "FailedPrecondition",
+        `${successor.name} has taken over the ${dataName(use.id)} from ${service.name}, and two writers can corrupt a database. Remove one of them with 'skep service rm'`,
+      );
+  }
+}
+
+/** False for a service that is stopped, has finished, or has no replicas. */
+function runs(view: View, spec: ServiceSpec): boolean {
+  const [service] = view.table("service").by("name", nameKey(nameOf(spec)));
+  return service !== undefined && !isStopped(service) && [...view.table("task").by("service", service.id)].some(isLive);
+}
+
+function programOf({ task }: ServiceSpec): unknown {
+  const { image = "", command, args } = task?.container ?? {};
+  return [parseImage(image)?.path ?? image, command, args];
+}
+
+const nameOf = ({ annotations }: ServiceSpec): string => annotations?.name ?? "";
