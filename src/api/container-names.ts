@@ -2,7 +2,7 @@
 // because two tasks of a slot may exist at once.
 
 import { groupBy } from "../base/index.js";
-import { containerNameLabel, containerNameOf } from "../docker/index.js";
+import { containerNameLabel, containerNameOf, startsWithStack } from "../docker/index.js";
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { serviceConfinement, specOf, type View } from "../manager/control/index.js";
 import { confinedLabel, createdAtMs, isWanted, replicasOf, stackOf, stateOf } from "../model/index.js";
@@ -110,10 +110,6 @@ function entitled(view: View, claimants: readonly ComposeService[], name: string
     ...[...view.table("config").all()].map(({ spec }) => stackOf(spec)),
   ].filter((stack) => startsWithStack(name, stack));
   return own.filter(({ stack = "" }) => stacks.every((other = "") => other.length <= stack.length));
-}
-
-function startsWithStack(name: string, stack = ""): boolean {
-  return stack !== "" && name.startsWith(stack) && /^([-_.]|$)/.test(name.slice(stack.length));
 }
 
 /** After scaling down, the remaining replicas may have any slots. */

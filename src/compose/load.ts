@@ -58,6 +58,7 @@ export interface ReloadOptions {
 
 export interface Project {
   readonly name: string | undefined;
+  readonly isNamedAfterDirectory: boolean;
   /** In the long form, with only the services that the profiles switch on. */
   readonly tree: Tree;
   readonly allServices: Tree | undefined;
@@ -159,6 +160,7 @@ export async function loadProject(
     );
   return {
     name,
+    isNamedAfterDirectory: named === undefined,
     tree: normalize(withKeys(merged, { services }), name),
     allServices: all,
     inactive,

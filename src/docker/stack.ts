@@ -20,6 +20,11 @@ export function containerNameOf(
   return own !== "" && slot <= 1 ? own : `${project}-${service}-${Math.max(1, slot)}`;
 }
 
+/** Whether a container's name lies in the stack's namespace, as `shop-db` and `shop_db` do. */
+export function startsWithStack(name: string, stack = ""): boolean {
+  return stack !== "" && name.startsWith(stack) && /^([-_.]|$)/.test(name.slice(stack.length));
+}
+
 /** One node in the response of `/skep/v1/stacks/{name}/volumes/prune`. */
 export interface NodeVolumesReport {
   readonly NodeID: string;

@@ -2,7 +2,7 @@
 // that `deploy || rollback` ends on the last good release.
 
 import { dirname } from "node:path";
-import type { StackLockRequest, StackRollback } from "../../docker/index.js";
+import { mountsOf, type StackLockRequest, type StackRollback } from "../../docker/index.js";
 import { releasedServicesMax } from "../../model/index.js";
 import type { CommandContext } from "../command.js";
 import { type FollowOptions, followRollback, printRollback } from "../commands/releases/follow.js";
@@ -62,7 +62,7 @@ export async function asRelease(file: ReadStack, request: DeployRequest, phases:
     // Such a command fails although it has changed nothing, so it counts as aborted.
     if (!isAnnounced && uncheckedImagesError(serviceOperations(plan)) !== undefined) return { plan, applied };
     const isWhole = operationsOf(plan, "leave service").every(({ after }) => after === undefined);
-    await lock.release(applied.hasConverged && isWhole ? "converged" : undefined);
+    await lock.release(applied.hasConverged && isWhole ? "converged" : undefined, keptFilesOf(plan, request));
     return { plan, applied };
   } finally {
     // Every successful deploy has freed the stack by now.
@@ -108,7 +108,7 @@ async function lockRequestOf(request: DeployRequest, { io }: CommandContext): Pr
 }
 
 /** What the project's record keeps of the file, for commands that have only the project's name. */
-function declarationOf({ outline: { services, volumes } }: ReadStack) {
+function declarationOf({ outline: { services, volumes }, source }: ReadStack) {
   return {
     Services: [...services].map(([Key, { name, dependencies, awaits, restartsWith }]) => ({
       Name: name,
@@ -118,6 +118,7 @@ function declarationOf({ outline: { services, volumes } }: ReadStack) {
       RestartsWith: restartsWith,
     })),
     Volumes: volumes.map(({ name, isExternal }) => ({ Name: name, External: isExternal })),
+    ...(source && { Source: source }),
   };
 }
 
@@ -143,6 +144,14 @@ async function announce(plan: ProjectPlan, lock: StackLock, { io }: CommandConte
     );
   else await lock.announce({ Services });
   return true;
+}
+
+/** The files of the services that were up to date. Another service may have sent other files to their directories. */
+function keptFilesOf(plan: ProjectPlan, { command, flags }: DeployRequest): Readonly<Record<string, string>> {
+  if (command === "run" || flags["no-recreate"]) return {};
+  const kept = serviceOperations(plan).filter(({ action, role }) => action === "keep" && role === "deploy");
+  const mounts = kept.flatMap(({ spec }) => mountsOf(spec));
+  return Object.fromEntries(mounts.flatMap(({ Source, Files }) => (Source && Files ? [[Source, Files]] : [])));
 }
 
 /** Ends the release, and returns the error with the state of the stack and one next step. */

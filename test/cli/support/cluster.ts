@@ -32,6 +32,8 @@ const newId = () => `request${++count}`;
 
 interface ClusterOptions {
   readonly isOlderLeader?: boolean;
+  /** The paths of the routes that the leader does not know. */
+  readonly lacks?: RegExp | undefined;
   readonly caller?: Caller;
   /** Each request waits for this. */
   readonly onRequest?: (path: string) => Promise<void>;
@@ -41,12 +43,13 @@ interface ClusterOptions {
 
 export function commandLineOf(
   cluster: SimCluster,
-  { isOlderLeader = false, registry, caller, onRequest }: ClusterOptions = {},
+  { isOlderLeader = false, registry, caller, onRequest, lacks }: ClusterOptions = {},
 ) {
   const { clock } = cluster;
   const api = transportOf(cluster, isOlderLeader, caller);
   const transport: HttpTransport = async (address, request) => {
     if (onRequest) await onRequest(request.path);
+    if (lacks?.test(request.path.replace(/\?.*/, ""))) return answer(404, { message: "page not found" });
     const [, image] = /\/distribution\/(.+)\/json$/.exec(request.path) ?? [];
     return registry && image ? registry(decodeURIComponent(image)) : api(address, request);
   };

@@ -36,10 +36,17 @@ interface ReadOptions extends Pick<MoreOptions, "targets" | "overrides" | "choos
 /** Converts the files. Naming a service in `targets` enables its profile. */
 export async function readProject(source: Source, { defaults, ...options }: ReadOptions): Promise<ReadProject> {
   const compose = await import("../../deploy/read/converter.js");
-  return loadWith(source, options, async (project) => ({
-    ...describe(project),
-    stack: await convertProject(project, false, defaults ?? "compose", compose),
-  }));
+  return loadWith(source, options, async (project) => {
+    const outline = describe(project);
+    const stack = await convertProject(project, false, defaults ?? "compose", compose);
+    if (stack.folders.size === 0) return { ...outline, stack };
+    const { reading, isNamedAfterDirectory } = project;
+    const { readSource } = await import("../../deploy/read/source.js");
+    return {
+      ...outline,
+      stack: { ...stack, source: await readSource(reading.folder, source.io), isNamedAfterDirectory },
+    };
+  });
 }
 
 /** For commands that act on what already runs. As in Compose, a project name without --file needs no files. */

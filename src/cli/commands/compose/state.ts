@@ -1,6 +1,6 @@
 // `skep compose stop`, `kill`, `start` and `restart`
 
-import { isJob, type Service } from "../../../docker/index.js";
+import { isJob, mountsOf, type Service } from "../../../docker/index.js";
 import { Deployment } from "../../deploy/apply/deployment.js";
 import { untilServicesStop } from "../../deploy/apply/removal.js";
 import { updateService } from "../../deploy/apply/send.js";
@@ -9,10 +9,12 @@ import { withForceUpdate } from "../../deploy/decide/specs.js";
 import { hasFinished, hasStarted, isRepeatable } from "../../deploy/decide/started.js";
 import { listMembers, objectName } from "../../deploy/read/members.js";
 import { CliError } from "../../errors.js";
+import { allInOrder } from "../../parallel.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { membersOf, send, stopInOrder } from "../stack/state.js";
 import type { ComposeCall, restartFlags, startFlags, stopFlags } from "./flags.js";
 import { findProject, type ProjectOutline, warnOfTimeout } from "./project.js";
+import { type ProjectRecord, readRecord } from "./record.js";
 
 export async function stop(call: ComposeCall<typeof stopFlags>): Promise<void> {
   warnOfTimeout(call.flags.timeout, call.io);
@@ -32,27 +34,65 @@ export async function kill(call: ComposeCall): Promise<void> {
 }
 
 export async function start(call: ComposeCall<typeof startFlags>): Promise<void> {
-  const project = await findProject(call);
-  const keys = closureOf(call.args, (key) => project.services?.get(key)?.dependencies);
-  const chosen = chooseMembers(project, await listMembers(project.name, call.client), keys);
-  if (chosen.length === 0)
-    throw new CliError(`project "${project.name}" has no container to start: use 'skep compose up -d'`);
+  const project = await readRunning(call);
+  const keys = closureOf(call.args, (key) => project.declared.get(key)?.dependencies);
+  const chosen = chooseStartable(project, call.args, keys);
+  const idle = call.args.find((key) => project.members.some((each) => each.Placeholder && keyOf(each.Spec) === key));
+  if (chosen.length === 0 || idle !== undefined) {
+    const subject = idle === undefined ? `project "${project.name}"` : `service "${idle}"`;
+    throw new CliError(`${subject} has no container to start: use 'skep compose up -d'`);
+  }
   await bringUp("start", project, chosen, call);
 }
 
 export async function restart(call: ComposeCall<typeof restartFlags>): Promise<void> {
   warnOfTimeout(call.flags.timeout, call.io);
-  const project = await findProject(call);
+  const project = await readRunning(call);
   const dependents = (key: string) =>
-    [...(project.services ?? [])].flatMap(([other, { restartsWith }]) => (restartsWith.includes(key) ? other : []));
+    [...project.declared].flatMap(([other, { restartsWith }]) => (restartsWith.includes(key) ? other : []));
   const keys = call.flags["no-deps"] ? call.args : closureOf(call.args, dependents);
-  const chosen = chooseMembers(project, await listMembers(project.name, call.client), keys);
+  const chosen = chooseStartable(project, call.args, keys);
   if (chosen.length > 0) await bringUp("restart", project, chosen, call);
+}
+
+interface RunningProject extends ProjectOutline {
+  readonly members: readonly Service[];
+  /** From the file, or else from the record of the last deploy. */
+  readonly declared: ProjectRecord["services"];
+}
+
+async function readRunning(call: ComposeCall): Promise<RunningProject> {
+  const project = await findProject(call);
+  const { name, services } = project;
+  const [members, declared] = await allInOrder([
+    listMembers(name, call.client),
+    services ?? readRecord(name, call.client).then((record) => record.services),
+  ]);
+  return { ...project, members, declared };
+}
+
+/** `keys`: the `named` services, and those that follow from them. */
+function chooseStartable(project: RunningProject, named: readonly string[], keys: readonly string[]) {
+  const { members, declared, services } = project;
+  const isPresent = (key: string) => members.some(({ Spec }) => keyOf(Spec) === key);
+  const known = keys.filter((key) => services !== undefined || named.includes(key) || isPresent(key));
+  const names = new Set([...declared.values()].map(({ name }) => name));
+  const dataOf = ({ Spec }: Service) =>
+    mountsOf(Spec).flatMap(({ Source, ReadOnly }) => (Source && !ReadOnly ? Source : []));
+  const used = new Set(members.filter((each) => names.has(objectName(each))).flatMap(dataOf));
+  // The service from before a rename must not start beside its successor.
+  const isReplaced = (each: Service): boolean =>
+    named.length === 0 &&
+    each.Stopped === true &&
+    !names.has(objectName(each)) &&
+    !isJob(each.Spec) &&
+    dataOf(each).some((source) => used.has(source));
+  return chooseMembers(project, members, known).filter((each) => !each.Placeholder && !isReplaced(each));
 }
 
 async function bringUp(
   verb: "start" | "restart",
-  { name: stack, services }: ProjectOutline,
+  { name: stack, declared }: RunningProject,
   chosen: readonly Service[],
   call: ComposeCall<typeof startFlags>,
 ) {
@@ -66,7 +106,7 @@ async function bringUp(
     const dependencies = chosen
       .filter((other) => After.includes(objectName(other)))
       .map((other) => {
-        const isAwaited = isJob(other.Spec) || services?.get(keyOf(present.Spec))?.awaits.includes(keyOf(other.Spec));
+        const isAwaited = isJob(other.Spec) || declared.get(keyOf(present.Spec))?.awaits.includes(keyOf(other.Spec));
         return {
           service: objectName(other),
           condition: isAwaited ? "service_healthy" : "service_started",

@@ -70,8 +70,8 @@ export class StackLock {
   }
 
   /** Frees the stack, once. If the request fails, the lock runs out and the leader finds the result. */
-  release(Result?: DeployEndRequest["Result"]): Promise<void> {
-    return this.#unlock(Result ? { Result } : {});
+  release(Result?: DeployEndRequest["Result"], KeptFiles?: DeployEndRequest["KeptFiles"]): Promise<void> {
+    return this.#unlock({ ...(Result && { Result }), ...(KeptFiles && { KeptFiles }) });
   }
 
   /** Frees the stack after an error that says nothing about the release. */

@@ -54,7 +54,7 @@ export async function containsCommit(directory: string, commit: string, io: Io):
   return oldest?.stdout.includes(`\nparent ${commit}`) || undefined;
 }
 
-function runGit(directory: string, args: readonly string[], io: Io) {
+export function runGit(directory: string, args: readonly string[], io: Io) {
   const command = ["git", "--no-optional-locks", "-c", "core.fsmonitor=false", "-C", directory, ...args];
   return io.runProgram(undefined, command, { timeoutMs: gitMaxMs }).catch(() => undefined);
 }

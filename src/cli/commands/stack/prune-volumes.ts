@@ -1,9 +1,15 @@
 // Deletes the volumes of a stack whose services are gone.
 import { groupBy, keptPathLabel } from "../../../base/index.js";
-import type { NodeVolumesReport, SwarmVolume, SwarmVolumeList, VolumeRemoval } from "../../../docker/index.js";
+import {
+  type NodeVolumesReport,
+  type StackVolumesRequest,
+  type SwarmVolume,
+  type SwarmVolumeList,
+  type VolumeRemoval,
+} from "../../../docker/index.js";
 import { anonymousCopyLabels, isBindFolder, namesVolume, stackIn } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
-import { CliError } from "../../errors.js";
+import { CliError, hasCode } from "../../errors.js";
 import { stackPath } from "../releases/path.js";
 
 /**
@@ -15,12 +21,24 @@ export async function pruneVolumes(
   only: readonly string[] | undefined,
   client: Client,
 ): Promise<NodeVolumesReport[]> {
-  const pruneAll = () => client.post<NodeVolumesReport[]>(stackPath(stack, "volumes/prune"));
-  if (only === undefined) return pruneAll();
+  if (only === undefined) return pruneAll(stack, client);
+  return client
+    .post<NodeVolumesReport[]>(stackPath(stack, "volumes/remove"), {
+      body: { Names: only } satisfies StackVolumesRequest,
+    })
+    .catch((error: unknown) =>
+      hasCode(error, "unknown-route") ? pruneFromList(stack, only, client) : Promise.reject(error),
+    );
+}
+
+const pruneAll = (stack: string, client: Client) => client.post<NodeVolumesReport[]>(stackPath(stack, "volumes/prune"));
+
+/** For a leader that can only delete all volumes of a stack. @compat 0.7 */
+async function pruneFromList(stack: string, only: readonly string[], client: Client): Promise<NodeVolumesReport[]> {
   const { Volumes, Warnings } = await client.get<SwarmVolumeList>("/skep/v1/volumes");
   const made = Volumes.filter((volume) => isMadeFor(stack, volume));
   const own = made.filter((volume) => isAnonymous(volume) || only.some((name) => namesVolume(name, volume.Name)));
-  if (own.length === made.length && Warnings.length === 0) return pruneAll();
+  if (own.length === made.length && Warnings.length === 0) return pruneAll(stack, client);
   const used = own.find(({ Services }) => Services.length > 0);
   if (used)
     throw new CliError(

@@ -7,6 +7,7 @@ import {
   type Service,
   type ServiceSpec,
   stackLabel,
+  startsWithStack,
 } from "../../../docker/index.js";
 import type { Snapshot } from "../read/snapshot.js";
 import type { Findings } from "./operations.js";
@@ -40,7 +41,9 @@ export function takenNameRefusal(
   all: readonly Service[],
 ): string | undefined {
   const added = addedContainerNames(stack, members);
-  const other = all.find(({ Spec }) => Spec.Labels?.[stackLabel] !== stack.name && added.includes(nameOf(Spec)))?.Spec;
+  const other = all
+    .filter(holdsName)
+    .find(({ Spec }) => Spec.Labels?.[stackLabel] !== stack.name && added.includes(nameOf(Spec)))?.Spec;
   return (
     other &&
     `Conflict. The container name "/${nameOf(other)}" is already in use by service ${other.Name}. ` +
@@ -51,6 +54,11 @@ export function takenNameRefusal(
 export function addedContainerNames({ services }: Stack, members: readonly Service[]): readonly (string | undefined)[] {
   const held = new Set(members.map(({ Spec }) => nameOf(Spec)));
   return services.map(({ spec }) => nameOf(spec)).filter((name) => name && !held.has(name));
+}
+
+/** A limited deployer gets only the names that start with its stack's name. */
+function holdsName({ Confined, Spec }: Service): boolean {
+  return !Confined || startsWithStack(nameOf(Spec) ?? "", Spec.Labels?.[stackLabel]);
 }
 
 const nameOf = ({ TaskTemplate }: ServiceSpec) => containerNameOf(TaskTemplate.ContainerSpec?.Labels, 1);

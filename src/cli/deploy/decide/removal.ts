@@ -92,14 +92,15 @@ function removeInOrder(chosen: readonly Service[], { released }: RemovalSnapshot
 }
 
 /** A volume that the file or a deployed service calls external is never the project's own. */
-function deleteVolumes({ name, volumes }: Outline, { members }: RemovalSnapshot): Operation {
+function deleteVolumes({ name, volumes }: Outline, { members, record }: RemovalSnapshot): Operation {
   const external = new Set([
+    ...(record?.externalVolumes ?? []),
     ...(volumes ?? []).flatMap((each) => (each.isExternal ? each.name : [])),
     ...members
       .flatMap(({ Spec }) => mountsOf(Spec))
       .flatMap(({ Source = "", VolumeOptions }) => (stackIn(VolumeOptions?.Labels ?? {}) === name ? [] : Source)),
   ]);
-  const only = volumes?.map((each) => each.name).filter((each) => !external.has(each));
+  const only = (volumes?.map((each) => each.name) ?? record?.ownVolumes)?.filter((each) => !external.has(each));
   const named = only ? only.map((each) => `the volume ${each}`) : ["the volumes that the project has created"];
   return { type: "delete volumes", name, only, reasons: [...named, "the project's anonymous volumes"] };
 }

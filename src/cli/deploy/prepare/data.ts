@@ -22,6 +22,8 @@ export interface ValidatedStack<S> {
   readonly warnings: readonly string[];
   /** By the text of each warning that is about a new folder: its path. */
   readonly newFolders?: ReadonlyMap<string, string | undefined>;
+  /** The directories of an earlier checkout that its services mount in place of their own. */
+  readonly inherited?: readonly string[];
   /** The leader did not answer a deployer. The plan of each service comes first, because it names the line. */
   readonly denial?: DaemonError;
 }
@@ -70,7 +72,7 @@ export async function validateData<S extends Stack>(
     .filter(({ Refuses }) => Refuses)
     .map((each) => `${originOf(each.Service)}: ${each.Message}`);
   const newFolders = new Map(findings.map((each: DataPlanFinding) => [each.Message, each.NewFolder]));
-  if (refusals.length === 0) return { stack: validated, warnings, newFolders };
+  if (refusals.length === 0) return { stack: validated, warnings, newFolders, inherited: kept.map(({ From }) => From) };
   warn(warnings, io);
   throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
 }

@@ -1,5 +1,6 @@
 // The steps between the snapshot and the plan. They build images, upload project files, and have the leader try each
 // change. None of them changes a service, and a refusal by the leader ends the command here.
+
 import { escapeControls } from "../../../base/index.js";
 import type { StackService, Takeover } from "../../../compose/index.js";
 import { imageOf, type Service } from "../../../docker/index.js";
@@ -9,8 +10,10 @@ import { checkRotations } from "../../commands/releases/manual.js";
 import { whenUnlocked } from "../../commands/releases/when-unlocked.js";
 import { requireKnownLabels } from "../../commands/service/label-flags.js";
 import { warn } from "../../commands/volumes/words.js";
+import { CliError } from "../../errors.js";
 import { type Candidate, freedPorts, type Resources, type Trial } from "../decide/draft.js";
 import { withDataNodes, withoutGroups } from "../decide/groups.js";
+import { identityRefusal } from "../decide/identity.js";
 import { receivedSpec } from "../decide/moved-keys.js";
 import type { Selection } from "../decide/select.js";
 import {
@@ -84,7 +87,7 @@ export async function prepareServices(
   const grouped = snapshot.isLevel7 ? { services: placed, warnings: [] } : withoutGroups(placed);
   warn(grouped.warnings, io);
   const addressed = await withUsableAddresses({ ...built, services: grouped.services }, members, context);
-  const { stack, files, denial, warnings } = await resolveMounts(addressed, selection, request, members, context);
+  const { stack, files, denial, warnings } = await resolveMounts(addressed, selection, request, snapshot, context);
   const networkNames = new Map(snapshot.networks.map(({ Id, Name }) => [Id, Name]));
   const images = new Images(stack.name, request.flags, context);
   const known = new Map(members.map((member) => [member.Spec.Name, member]));
@@ -125,9 +128,10 @@ async function resolveMounts(
   read: ReadStack,
   selection: Selection,
   request: DeployRequest,
-  members: readonly Service[],
+  snapshot: Snapshot,
   context: CommandContext,
 ) {
+  const { members } = snapshot;
   const { flags, timeoutMs } = request;
   const { io } = context;
   const files = new ProjectFiles(
@@ -146,6 +150,8 @@ async function resolveMounts(
   const withCopies = await files.withCopies(read);
   const validate = () => validateData(withCopies, selection, request, members, context);
   const { denial, ...validated } = await whenUnlocked(read.name, validate, timeoutMs, io, "another stack");
+  const refusal = identityRefusal(selection.file, snapshot, validated.inherited ?? []);
+  if (refusal !== undefined) throw new CliError(refusal);
   const stack = await files.withSyncedFiles(validated.stack);
   const { warnings, note } = withFoldersJoined(
     validated.warnings.filter((text) => !files.isSynced(validated.newFolders?.get(text))),

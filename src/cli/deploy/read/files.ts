@@ -1,7 +1,7 @@
 // Reads the Compose files of a command line, and prints their warnings.
 import { resolve } from "node:path";
 import type * as Compose from "../../../compose/index.js";
-import type { ServiceSpec } from "../../../docker/index.js";
+import { type ServiceSpec, type StackSource } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { list } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
@@ -28,6 +28,9 @@ type FileValues = FlagValues<typeof fileFlags> & {
 };
 
 export interface ReadStack extends Compose.Stack {
+  /** Present if `skep compose` has read a file that mounts paths of its directory. */
+  readonly source?: StackSource;
+  readonly isNamedAfterDirectory?: boolean;
   /** The whole file, with the services of inactive profiles. */
   readonly outline: Pick<ReturnType<typeof Compose.outlineOf>, "services" | "volumes">;
   /** `present`: the services in the swarm, with the names of their networks. */

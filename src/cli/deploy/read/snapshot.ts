@@ -56,7 +56,7 @@ export async function readSnapshot(file: ReadStack, request: DeployRequest, clie
   const hasVolumeOptions = services.some(({ spec }) => mountsOf(spec).some((each) => each.VolumeOptions?.DriverConfig));
   const [members, record, networks, payloads, isLevel7, listed] = await allInOrder([
     listMembers(name, client),
-    isCompose(request) ? readRecord(name, client) : undefined,
+    isCompose(request) ? readRecord(name, client, file.source?.DirectoryID) : undefined,
     client.get<readonly Network[]>("/networks"),
     findPayloads(file.payloads, client),
     hasGroupLabels(services) ? hasLevel7(client) : true,

@@ -9,7 +9,9 @@ import { projectVolumesMax, stackIn, stackOf } from "../../../model/index.js";
 export function withDeclaration(project: Project, declared: ProjectDeclaration | undefined): Project {
   const namesOf = (isExternal: boolean) =>
     (declared?.volumes ?? []).flatMap((each) => (each.isExternal === isExternal ? each.name : []));
-  return withVolumes({ ...project, declared }, namesOf(false), namesOf(true));
+  // Only `skep compose` says where the project is.
+  const source = declared?.source ?? project.declared?.source;
+  return withVolumes({ ...project, declared: declared && { ...declared, source } }, namesOf(false), namesOf(true));
 }
 
 /** A name in both lists is external. */

@@ -1,0 +1,37 @@
+// Keeps a project that is named after its directory from opening another project's data, and from starting empty after
+// that directory is renamed. A user who names the project has said which one it is. Pure.
+import { escapeControls, listSome } from "../../../base/index.js";
+import type { StackSource } from "../../../docker/index.js";
+import type { ReadStack } from "../read/files.js";
+import type { Snapshot } from "../read/snapshot.js";
+
+/** `inherited`: the directories of an earlier checkout that the deploy would mount in place of its own. */
+export function identityRefusal(
+  { name, source, isNamedAfterDirectory }: ReadStack,
+  { record, members }: Snapshot,
+  inherited: readonly string[],
+): string | undefined {
+  if (!isNamedAfterDirectory || source === undefined || record === undefined) return undefined;
+  const isRunning = members.length > 0;
+  if (inherited.length > 0 && record.source && !isSameProject(record.source, source, isRunning))
+    return refusal(
+      `the project ${name} was deployed from ${record.source.Directory}, and has its data in ${listSome(inherited, 3)}. This directory may hold another project with the same name.`,
+      `To deploy it as a separate project, choose a name with -p NAME. If it is the same project, pass -p ${name} once.`,
+    );
+  const { Name, Directory } = (!isRunning && !record.source && record.FormerProject) || {};
+  if (Name === undefined || Directory === source.Directory) return undefined;
+  return refusal(
+    `this directory was deployed as the project ${Name}, which has its data in ${Directory}. The project ${name} would start without that data.`,
+    `To keep the data, set "name: ${Name}" in the Compose file. To start empty, pass -p ${name} once.`,
+  );
+}
+
+/** Without Git's word, only a project that runs is taken for the same: the deploy updates its services in place. */
+function isSameProject(earlier: StackSource, source: StackSource, isRunning: boolean): boolean {
+  if (earlier.Directory === source.Directory) return true;
+  if (earlier.DirectoryID !== "" && earlier.DirectoryID === source.DirectoryID) return true;
+  if (earlier.RepositoryIDs.length === 0 || source.RepositoryIDs.length === 0) return isRunning;
+  return earlier.RepositoryIDs.some((id) => source.RepositoryIDs.includes(id));
+}
+
+const refusal = (problem: string, fix: string): string => `${escapeControls(problem)} Nothing was changed.\n${fix}`;

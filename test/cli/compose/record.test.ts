@@ -1,0 +1,131 @@
+// The record of a project, as the managers keep it: beside older versions, for limited users, and within its bounds.
+import { describe, expect, test } from "vitest";
+import { Project } from "../../../src/gen/skep/v1/projects.js";
+import { forgetRemovedStacks } from "../../../src/manager/control/projects/removed.js";
+import { parseProjectLabel } from "../../../src/model/index.js";
+import { SimCluster } from "../../../src/sim/cluster/index.js";
+import { projectConfigOf, projectLabelOf } from "../../../src/store/index.js";
+import { commandLineOf } from "../support/cluster.js";
+import { answer } from "../support/io.js";
+
+const digestOf = (build: number) => `sha256:${String(build).repeat(64)}`;
+
+async function start(level?: number) {
+  const cluster = await SimCluster.start({ hosts: 0, areManagersHosts: true, isSilent: true, ...(level && { level }) });
+  const state = { build: 1, file: "services: {db: {image: 'db:1'}}" };
+  const registry = () => answer(200, { Descriptor: { digest: digestOf(state.build) } });
+  const userOf =
+    (lacksRecord: boolean) =>
+    async (...lines: readonly string[]) => {
+      let last = "";
+      for (const line of lines) {
+        const files = { "compose.yaml": `name: shop\n${state.file}` };
+        const { exit, out, err } = await commandLineOf(cluster, {
+          registry,
+          lacks: lacksRecord ? /\/record$/ : undefined,
+        })(line, { files });
+        expect(exit, `${line}\n${out}${err}`).toBe(0);
+        await cluster.advance(7_000);
+        last = out;
+      }
+      return last;
+    };
+  const { store } = cluster;
+  return {
+    cluster,
+    state,
+    ok: userOf(false),
+    /** Finds no route for the record, so it reads and writes the config's label, as the CLI of 0.7 does. */
+    byLabel: userOf(true),
+    build: (key = "db") => cluster.running(`shop_${key}`)[0]?.image.at(-1),
+    label: () => parseProjectLabel(projectLabelOf(projectConfigOf(store, "shop"))),
+    releases: () => [...store.table("release").all()].map(({ number }) => number).sort(),
+  };
+}
+
+describe("the config's label", () => {
+  test("carries builds from an older client to the record, and repairs back", async () => {
+    const { state, ok, byLabel, build } = await start();
+    await byLabel("compose up -d");
+    state.build = 2;
+    await byLabel("compose pull");
+    await ok("compose up -d");
+    expect(build()).toBe("2");
+    await ok("service rollback shop_db");
+    await byLabel("compose up -d");
+    expect(build()).toBe("1");
+    await ok("service rm shop_db");
+    await byLabel("compose up -d");
+    expect(build()).toBe("1");
+  });
+
+  test("is the whole record until every manager reads format 8, and is then taken over", async () => {
+    const { cluster, state, ok, build, label } = await start(7);
+    await ok("compose up -d", "compose down");
+    expect([cluster.store.table("project").size, label().hadDefaults]).toEqual([0, true]);
+    const [host = expect.unreachable()] = cluster.hosts;
+    host.level = 8;
+    host.killDaemon();
+    host.startDaemon();
+    await cluster.eventually("the level rises", () => cluster.store.cluster?.level === 8);
+    state.build = 2;
+    await ok("compose up -d");
+    expect([build(), cluster.store.table("project").get("shop")?.hadDefaults]).toEqual(["1", true]);
+  });
+
+  test("may hold anything", () => {
+    const text = '{"images":[1,{"image":7},{"image":"a@b","replaces":{}}],"sent":"x","accepted":[null,"k"]}';
+    const image = { tag: "", image: "a@b", platforms: [], replaces: [] };
+    expect(parseProjectLabel(text)).toEqual({ images: [image], sent: [], accepted: ["k"] });
+  });
+});
+
+test("two services keep their different builds of one tag across down", async () => {
+  const { state, ok, build } = await start();
+  state.file = "services: {a: {image: 'app:1'}, b: {image: 'app:1'}}";
+  await ok("compose up -d");
+  state.build = 2;
+  await ok("compose pull", "compose up -d", "service rollback shop_a", "compose down", "compose up -d");
+  expect([build("a"), build("b")]).toEqual(["1", "2"]);
+});
+
+test("a rollback restores the networks and configs that down removed, and stack rm deletes the rest", async () => {
+  const { cluster, state, ok, build, releases } = await start();
+  const configs = () =>
+    [...cluster.store.table("config").all()].map(({ spec }) => Buffer.from(spec?.data ?? []).toString());
+  const fileOf = (text: string) =>
+    `services: {db: {image: db, configs: [c], networks: [${text}]}}\nconfigs: {c: {content: ${text}}}\nnetworks: {${text}: {}}`;
+  state.file = fileOf("old");
+  await ok("compose up -d", "compose down", "compose up -d", "compose down");
+  expect([releases(), await ok("config ls --format {{.Name}}")]).toEqual([[1], "shop_skep-compose\n"]);
+  state.file = fileOf("new");
+  await ok("compose up -d", "stack rollback shop");
+  expect(await ok("config inspect --pretty shop_c")).toMatch(/\nold\s*$/);
+  expect([build(), await ok("network ls --format {{.Name}}")]).toEqual(["1", expect.stringContaining("shop_old")]);
+  await ok("compose down", "stack rm shop");
+  expect([releases(), configs(), cluster.store.table("project").size]).toEqual([[], [], 0]);
+});
+
+test("neither a second removal nor volume prune deletes an external volume", async () => {
+  const { state, ok } = await start();
+  const fileOf = (volume: string) => `services: {db: {image: db, volumes: ['rows:/d']}}\nvolumes: {rows: ${volume}}`;
+  state.file = fileOf("{}");
+  await ok("compose up -d");
+  state.file = fileOf("{external: true, name: shop_rows}");
+  await ok("compose up -d", "stack rollback shop", "compose down", "volume prune --all --force", "stack rm shop");
+  expect(await ok("stack rm --volumes shop", "volume ls -q")).toBe("shop_rows\n");
+  state.file = fileOf("{}");
+  expect(await ok("compose up -d", "stack rm --volumes shop", "volume ls -q")).toBe("");
+});
+
+test("of more than 1,000 removed projects, the oldest without an external volume is forgotten", async () => {
+  const { store } = (await start()).cluster;
+  const left = store.dryRun((tx) => {
+    tx.put("project", Project.fromPartial({ id: "external", externalVolumes: ["rows"] }));
+    for (let at = 0; at < 1_000; at++)
+      tx.put("project", Project.fromPartial({ id: `p${at}`, declared: { volumes: [{ name: "rows" }] } }));
+    for (const write of forgetRemovedStacks(tx)) write(tx);
+    return [tx.table("project").size, tx.table("project").get("external")?.id, forgetRemovedStacks(tx).length];
+  });
+  expect(left).toEqual([1_000, "external", 0]);
+});
