@@ -62,11 +62,16 @@ test("a preview takes no path of production's site, and none of its Traefik rout
   await deployed("shop", file("skep.http=http://shop.test:80", router("web", "a.test"), backend));
   for (const [label, text] of [
     ["skep.http=http://shop.test/api:80", "cannot serve shop.test/api, which shop_web serves now"],
+    ["skep.http=http://shop.test/api/v1:80", "cannot serve shop.test/api/v1"],
+    ["skep.http=http://shop.test/pr-10:80", "cannot serve shop.test/pr-10"],
     [backend, "Traefik http service web with shop_web"],
     [router("web", "b.test"), "Traefik http router web"],
     [router("pr", "a.test"), "Traefik rule Host(`a.test`)"],
   ] as const)
     expect(await deploy(preview, file(label))).toMatchObject(refused(text));
   await deployed(preview, file("skep.http=http://shop.test/shop-pr-1:80", router("pr", "b.test")));
+  for (const path of ["pr-1", "pr/1", "PR1", "previews/1"])
+    await deployed(preview, file(`skep.http=http://shop.test/${path}:80`));
+  await deployed("--expires 1h shop-new-cart", file("skep.http=http://shop.test/branch/new-cart:80"));
   await deployed(preview, file(backend, "traefik.enable=false"));
 });

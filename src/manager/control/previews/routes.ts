@@ -6,23 +6,38 @@ import { previewOf, specOf, type View } from "../../../store/index.js";
 
 /** Each text follows "the preview cannot". `spec` must have its sites. */
 export function takenRouteErrors(view: View, spec: ServiceSpec, stack: string): readonly string[] {
-  // Nobody requests a path with the preview's name by accident.
-  const claims = siteClaimsOf(spec).filter(({ path }) => !path.includes(stack));
+  const claims = siteClaimsOf(spec);
   const traefik = traefikClaimsOf(spec);
   if (claims.length + traefik.length === 0) return [];
   return [...view.table("service").all()].flatMap((service) => {
     const other = specOf(view, service);
     if (previewOf(view, stackOf(other))) return [];
     // An equal route is rejected for every stack.
-    const taken = claims.find((claim) =>
+    const foreign = claims.filter(({ path }) => !namesPreview(path, stack, stackOf(other) ?? ""));
+    const taken = foreign.find((claim) =>
       siteClaimsOf(other).some((each) => each.name === claim.name && each.path !== claim.path && reaches(each, claim)),
     );
-    if (taken) return `serve ${routeKey(taken)}, which ${service.name} serves now: use a separate domain name`;
+    if (taken) return `serve ${routeKey(taken)}, which ${service.name} serves now: use a separate domain name, or put the preview's name in the path`;
     const shared = traefikClaimsOf(other).find((each) => traefik.includes(each));
     return shared
       ? `share the Traefik ${shared} with ${service.name}: use \${COMPOSE_PROJECT_NAME} in that label, or set traefik.enable=false`
       : [];
   });
+}
+
+/**
+ * Whether the path has what tells the preview's name from that of the other stack, or else its number. Nobody requests
+ * such a path by accident: beside `shop`, the preview `shop-pr-42` may serve `/pr-42`, `/pr/42` and `/preview/42`.
+ */
+function namesPreview(path: string, preview: string, other: string): boolean {
+  const wordsOf = (text: string): readonly string[] => text.toLowerCase().match(/[a-z]+|\d+/g) ?? [];
+  const own = wordsOf(preview).filter((word) => !wordsOf(other).includes(word));
+  const number = preview.split(/[-_.]/).findLast((part) => /\d/.test(part) && !other.includes(part));
+  return (
+    path.includes(preview) ||
+    (own.length > 0 && ` ${wordsOf(path).join(" ")} `.includes(` ${own.join(" ")} `)) ||
+    (number !== undefined && path.split(/[-_./]/).includes(number))
+  );
 }
 
 /** Traefik balances across all services of one name, and drops a router that has two definitions. */
