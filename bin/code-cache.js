@@ -9,6 +9,7 @@ const { crc32 } = require("node:zlib");
 /** There is one file of about 2 MB for each combination of Skep and Node. Older files are deleted. */
 const filesMax = 8;
 const lengthBytes = 4;
+const projectMarks = [".git", "compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
 module.exports = { cachingCompiler };
 
@@ -36,7 +37,7 @@ function cachingCompiler(digest) {
 
   function save() {
     if (!caches && !fs.existsSync(home)) return;
-    if (!makeTrustedDirectory(paths.dirname(path))) return;
+    if (isInProject(path) || !makeTrustedDirectory(paths.dirname(path))) return;
     for (const [chunk, script] of scripts) cache.set(chunk, () => script.createCachedData());
     write(path, cache);
     prune(paths.dirname(path));
@@ -96,6 +97,12 @@ function prune(directory) {
   const files = fs.readdirSync(directory).map((name) => paths.join(directory, name));
   files.sort((a, b) => fs.lstatSync(b).mtimeMs - fs.lstatSync(a).mtimeMs);
   for (const file of files.slice(filesMax)) fs.rmSync(file);
+}
+
+/** A CI job's HOME may be its checkout. A new file there would reach mounts and builds, and count as uncommitted. */
+function isInProject(path) {
+  const parent = paths.dirname(path);
+  return parent !== path && (projectMarks.some((name) => fs.existsSync(paths.join(path, name))) || isInProject(parent));
 }
 
 /** Creates nothing below another user's directory, which is where `sudo -E` leaves HOME. */

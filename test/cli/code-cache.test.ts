@@ -101,6 +101,12 @@ test("a user without a home directory gets no cache", () => {
   expect(fs.readdirSync(home)).toEqual([]);
 });
 
+test.each([".git", "compose.yaml"])("a home directory with %s is a project, and gets no cache", (name) => {
+  fs.writeFileSync(join(home, name), "");
+  run("old");
+  expect(fs.readdirSync(home)).toEqual([name]);
+});
+
 test("only the newest eight files are kept", () => {
   fs.mkdirSync(directory, { recursive: true });
   for (let second = 1; second <= 9; second++) {
