@@ -15,6 +15,8 @@ export interface Contents {
   readonly entries: Entries;
   /** Undefined: it is not known which files are untracked. */
   readonly senders: Senders | undefined;
+  /** Whether the sender has looked for write permissions that were set although its umask gives them anyway. */
+  readonly hasSetModes?: boolean;
 }
 
 export interface Archive extends ImageSource {
@@ -26,7 +28,7 @@ export interface Archive extends ImageSource {
 const pieceBytes = 1024 * 1024;
 
 /** @throws TooLarge */
-export async function pack({ entries, senders }: Contents): Promise<Archive> {
+export async function pack({ entries, senders, hasSetModes }: Contents): Promise<Archive> {
   requireWithinLimits(
     entries.size,
     [...entries.values()].reduce((sum, { content }) => sum + content.length, 0),
@@ -37,7 +39,8 @@ export async function pack({ entries, senders }: Contents): Promise<Archive> {
     ...sentPlatform(entries.get("")?.type === "directory"),
     rootfs: { type: "layers", diff_ids: layers },
   };
-  const json = Buffer.from(JSON.stringify({ ...image, untracked: senders && Object.fromEntries(senders) }));
+  const record = { untracked: senders && Object.fromEntries(senders), ...(hasSetModes && { hasSetModes }) };
+  const json = Buffer.from(JSON.stringify({ ...image, ...record }));
   const config = digestOf(json);
   const opened = {
     digests: [config, ...layers],
@@ -70,7 +73,8 @@ export async function unpack(config: Buffer, layer: Buffer): Promise<Contents> {
   await finished;
   const json = tryParseJson(config.toString());
   const untracked = isRecord(json) && isRecord(json["untracked"]) ? Object.entries(json["untracked"]) : undefined;
-  return { entries, senders: untracked && new Map(untracked.map(([name, sender]) => [name, String(sender)])) };
+  const senders = untracked && new Map(untracked.map(([name, sender]) => [name, String(sender)]));
+  return { entries, senders, ...(isRecord(json) && json["hasSetModes"] === true && { hasSetModes: true }) };
 }
 
 async function tarOf(entries: Entries): Promise<Buffer> {

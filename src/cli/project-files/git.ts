@@ -8,6 +8,7 @@ import { getOrInsert } from "../../base/index.js";
 import type { Io } from "../io.js";
 import { tryStat } from "./entries.js";
 import { isLfsPointer, lfsPointerBytesMax } from "./placeholders.js";
+import { wasModeSet } from "./times.js";
 
 /** What Git knows about one path. Names are relative to that path, and "" is the path itself. */
 export interface GitPath {
@@ -18,6 +19,8 @@ export interface GitPath {
   readonly checkoutId: string;
   /** The umask under which Git wrote the checkout. */
   readonly umask: number;
+  /** Whether a user has set this entry's mode, as opposed to a command that has touched the whole checkout. */
+  wasModeSet(name: string): boolean;
   /** Whether the clone lacks older commits. */
   readonly isShallow: boolean;
   ignored(names: readonly string[]): Promise<ReadonlySet<string>>;
@@ -54,6 +57,7 @@ export class Git {
     if (root === undefined || index === undefined) return undefined;
     const gitFile = statSync(join(root, existsSync(join(root, ".git/HEAD")) ? ".git/HEAD" : ".git"));
     const unset = ~gitFile.mode & 0o066;
+    const isRetouched = wasModeSet(join(root, existsSync(join(root, ".git/refs")) ? ".git/refs" : ".git"));
     const inRoot = (names: readonly string[] = []) =>
       new Set(
         below(
@@ -68,6 +72,7 @@ export class Git {
       checkoutId: checkoutIdOf(join(root, ".git")),
       // A umask that takes away reading also takes away executing.
       umask: unset | ((unset & 0o044) >> 2),
+      wasModeSet: (name) => !isRetouched && wasModeSet(join(path, name), gitFile.uid),
       isShallow: existsSync(join(root, ".git/shallow")),
       ignored: async (names) => {
         const input = names.map((name) => `./${relative(root, join(path, name))}\0`).join("");

@@ -19,3 +19,6 @@ export function sentModeOf({ type, mode }: Entry, { umask, isTracked, isReadOnly
   // Under umask 077 a key looks like any other file. So no untracked file becomes readable, nor one that was private.
   return isTracked && previous !== narrowed ? unmasked & ~0o022 : narrowed;
 }
+
+/** Whether a `chmod` that lets others write may leave the mode as the umask has made it. */
+export const hidesWriteModes = (umask: number): boolean => (umask & 0o022) !== 0o022;

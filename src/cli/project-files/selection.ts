@@ -1,6 +1,7 @@
 // Selects what a deploy sends of one path: the checkout's files, and the untracked files of earlier deploys.
 
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { listSome } from "../../base/index.js";
 import { folderPlaceholders, isWithin } from "../../model/index.js";
 import type { Contents } from "./archive.js";
@@ -15,8 +16,9 @@ import {
   tryStat,
 } from "./entries.js";
 import { checkoutIdOf, type GitPath } from "./git.js";
-import { sentModeOf } from "./modes.js";
+import { hidesWriteModes, sentModeOf } from "./modes.js";
 import { emptySubmoduleText, isLfsPointer, lfsPointerText } from "./placeholders.js";
+import { hasLostEntrySince, wasModeSet } from "./times.js";
 import { type Checkout, ciSender, type MissingFiles, sortMissing } from "./untracked.js";
 
 export interface SelectionOptions {
@@ -28,11 +30,20 @@ export interface SelectionOptions {
   readonly untrackedPaths: readonly string[];
   /** The targets of mounts inside this one. An engine cannot create them in a read-only mount. */
   readonly mountPoints: ReadonlyMap<string, "file" | "directory">;
+  /** The CLI's own cache directory, which is never sent. */
+  readonly cachePath?: string | undefined;
+}
+
+export interface Previous extends Contents {
+  /** When the files were uploaded, by this machine's clock. */
+  readonly sentMs?: number | undefined;
 }
 
 export interface Selected extends Contents, MissingFiles {
   /** The checkout's files that the tasks do not get. */
   readonly leftBehind: readonly string[];
+  /** The entries whose write permissions are sent only with the next change. */
+  readonly postponed?: readonly string[];
 }
 
 /** The checkout has placeholders instead of some of its content. */
@@ -47,6 +58,7 @@ export class Selection implements Checkout {
   /** With their directories. */
   readonly #tracked: ReadonlySet<string>;
   readonly #skipped: readonly string[];
+  readonly #umask: number;
 
   /** @throws TooLarge */
   constructor(options: SelectionOptions, git: GitPath | undefined) {
@@ -62,19 +74,37 @@ export class Selection implements Checkout {
     const leadsToUntracked = (name: string) => untrackedPaths.some((each) => isWithin(each, join(path, name)));
     const found = readEntries(
       path,
-      (name) => this.#tracked.has(name) || this.sendsUntracked(name) || leadsToUntracked(name),
+      (name) =>
+        this.#tracked.has(name) || ((this.sendsUntracked(name) || leadsToUntracked(name)) && !this.#isCache(name)),
     );
-    this.entries = found.entries;
-    this.#skipped = found.skipped.filter((name) => !folderPlaceholders.has(basename(name)));
+    this.entries = this.#withoutCache(found.entries);
+    this.#skipped = found.skipped.filter((name) => !folderPlaceholders.has(basename(name)) && !this.#isCache(name));
+    this.#umask = git?.umask ?? ~(tryStat(dirname(path))?.mode ?? 0) & 0o022;
   }
 
   sendsUntracked(name: string): boolean {
     return this.#options.untrackedPaths.some((each) => isWithin(join(this.#options.path, name), each));
   }
 
-  /** `previous`: what the tasks have now. */
-  async mergedWith(previous: Contents | undefined): Promise<Selected> {
-    const entries = this.#withSentModes(previous);
+  /** `given`: what the tasks have now. Files that differ only by the version that sent them stay as they are. */
+  async mergedWith(given: Previous | undefined): Promise<Selected> {
+    const previous = given && { ...given, entries: this.#withoutCache(given.entries) };
+    const shared = this.#sharedNames(previous);
+    const merged = await this.#merge(previous, shared);
+    if (given === undefined) return merged;
+    // 0.7 took every write permission for the umask's.
+    const postponed = given.hasSetModes ? [] : [...shared].filter((name) => !this.#hadSameMode(name, given));
+    const plain =
+      postponed.length === 0
+        ? merged
+        : await this.#merge(previous, new Set([...shared].filter((name) => this.#hadSameMode(name, given))));
+    return isDeepStrictEqual(plain.entries, previous?.entries)
+      ? { ...plain, entries: given.entries, postponed }
+      : merged;
+  }
+
+  async #merge(previous: Previous | undefined, shared: ReadonlySet<string>): Promise<Selected> {
+    const entries = this.#withSentModes(previous, shared);
     const isUntracked = (name: string) =>
       this.git || !this.#options.isReadOnly ? !this.#tracked.has(name) : previous?.senders?.has(name);
     const senders = new Map(
@@ -84,11 +114,15 @@ export class Selection implements Checkout {
     );
     for (const [name, type] of this.#options.mountPoints)
       addEntry(entries, name, (each) => (each === name ? { ...emptyDirectory, type } : undefined));
-    const lacking = leavesOf(previous?.entries ?? new Map()).filter((name) => !entries.has(name));
+    const sent = leavesOf(previous?.entries ?? new Map());
+    const lacking = sent.filter((name) => !entries.has(name));
     // Without Git, a writable mount cannot tell which files have left the project.
     const isBlind = (name: string) => this.git === undefined && !this.sendsUntracked(name);
     for (const name of lacking.filter(isBlind)) addEntry(entries, name, (each) => previous?.entries.get(each));
-    const missing = await sortMissing(lacking, previous?.senders, this);
+    const missing = await sortMissing(lacking, previous?.senders, this, {
+      names: sent,
+      hasLost: (name) => this.#hasLost(name, previous?.sentMs),
+    });
     for (const name of missing.kept) {
       addEntry(entries, name, (each) => previous?.entries.get(each));
       senders.set(name, previous?.senders?.get(name) ?? "");
@@ -96,26 +130,32 @@ export class Selection implements Checkout {
     return {
       entries,
       senders: this.git || senders.size > 0 ? senders : undefined,
+      ...(this.#mayHideModes && { hasSetModes: true }),
       kept: missing.kept.filter((name) => entries.has(name)),
       dropped: missing.dropped,
       leftBehind: this.#skipped.filter((name) => !this.#isAlreadyIn(entries, name)),
     };
   }
 
-  /** Accepts a placeholder only if the tasks have the same one already. @throws IncompleteCheckout */
-  requireComplete(previous: Contents | undefined, shown: string): void {
+  /**
+   * Returns a warning for each kind of new placeholder. `had`: the files that the tasks have now, or undefined if they
+   * may have any. @throws IncompleteCheckout if a placeholder would replace one of them
+   */
+  checkPlaceholders(
+    had: readonly string[] | undefined,
+    previous: Contents | undefined,
+    shown: string,
+  ): readonly string[] {
     const list = (names: readonly string[]) =>
       listSome(
         names.map((name) => (name ? `${shown}/${name}` : shown)),
         3,
       );
-    const filled = new Set(
-      [...(previous?.entries ?? [])].flatMap(([name, { type }]) =>
-        type === "directory" ? [] : [...parentsOf(name), name],
-      ),
-    );
-    const submodules = this.git?.emptySubmodules.filter((name) => !previous || filled.has(name)) ?? [];
-    if (submodules.length > 0) throw new IncompleteCheckout(emptySubmoduleText(list(submodules)));
+    const filled = new Set(had?.flatMap((name) => [...parentsOf(name), name]));
+    // A task that mounts the placeholder itself needs its content.
+    const isNeeded = (name: string) => had === undefined || filled.has(name) || (name === "" && !previous);
+    const submodules = this.git?.emptySubmodules ?? [];
+    if (submodules.some(isNeeded)) throw new IncompleteCheckout(emptySubmoduleText(list(submodules.filter(isNeeded))));
     // Git tracks no empty directory, so an export of a commit has one only in place of a submodule.
     const emptied =
       !this.git && previous?.senders
@@ -125,14 +165,16 @@ export class Selection implements Checkout {
       throw new IncompleteCheckout(
         `${list(emptied)} is empty, but the last deploy sent files from Git there. Check out the submodule ('submodules: recursive' for actions/checkout), or delete the empty directory`,
       );
+    const isPointer = (entry: Entry | undefined) => entry?.type === "file" && isLfsPointer(entry.content);
     const pointers = [...this.entries].flatMap(([name, entry]) =>
-      entry.type === "file" &&
-      isLfsPointer(entry.content) &&
-      !previous?.entries.get(name)?.content.equals(entry.content)
-        ? name
-        : [],
+      isPointer(entry) && !isPointer(previous?.entries.get(name)) ? name : [],
     );
-    if (pointers.length > 0) throw new IncompleteCheckout(lfsPointerText(list(pointers)));
+    if (pointers.some(isNeeded)) throw new IncompleteCheckout(lfsPointerText(list(pointers.filter(isNeeded))));
+    const added = previous ? [] : submodules;
+    return [
+      ...(added.length > 0 ? [emptySubmoduleText(list(added))] : []),
+      ...(pointers.length > 0 ? [lfsPointerText(list(pointers))] : []),
+    ];
   }
 
   #hadTrackedFiles(name: string, { entries, senders }: Contents): boolean {
@@ -142,20 +184,62 @@ export class Selection implements Checkout {
     );
   }
 
-  #withSentModes(previous: Contents | undefined): Map<string, Entry> {
-    const { path, isReadOnly } = this.#options;
-    const umask = this.git?.umask ?? ~(tryStat(dirname(path))?.mode ?? 0) & 0o022;
+  #withSentModes(previous: Contents | undefined, shared: ReadonlySet<string>): Map<string, Entry> {
     const entries = new Map([["", emptyDirectory]]);
     for (const [name, entry] of this.entries) {
       const context = {
-        umask,
-        isReadOnly,
+        umask: this.#umask,
+        isReadOnly: this.#options.isReadOnly,
         isTracked: this.#tracked.has(name),
         previous: previous?.entries.get(name)?.mode,
       };
-      entries.set(name, { ...entry, mode: sentModeOf(entry, context) });
+      entries.set(name, shared.has(name) ? entry : { ...entry, mode: sentModeOf(entry, context) });
     }
     return entries;
+  }
+
+  get #mayHideModes(): boolean {
+    return !this.#options.isReadOnly && hidesWriteModes(this.#umask);
+  }
+
+  /** The entries that a user has made writable for others, although the umask would explain their mode too. */
+  #sharedNames(previous: Contents | undefined): ReadonlySet<string> {
+    const wasSet = (name: string) => this.git?.wasModeSet(name) ?? wasModeSet(join(this.#options.path, name));
+    const names = [...(this.#mayHideModes ? this.entries : [])].flatMap(([name, { type, mode }]) => {
+      if (type === "symlink" || (mode & 0o022) === 0) return [];
+      // `chmod +x` leaves the same trace as `chmod 777`, so an executable counts only with its directory.
+      const isExecutable = type === "file" && (mode & 0o100) !== 0;
+      const isSet = wasSet(name) && (!isExecutable || wasSet(parentsOf(name).at(-1) ?? ".."));
+      // A later write removes the trace.
+      return isSet || this.#hadSameMode(name, previous) ? name : [];
+    });
+    return new Set(names);
+  }
+
+  #hadSameMode(name: string, previous: Contents | undefined): boolean {
+    return previous?.entries.get(name)?.mode === this.entries.get(name)?.mode;
+  }
+
+  /** Never in CI, where a job cleans a workspace that it reuses. */
+  #hasLost(name: string, sentMs: number | undefined): boolean {
+    const { path, isCi } = this.#options;
+    const directory = parentsOf(name).findLast((each) => this.entries.has(each));
+    return !isCi && sentMs !== undefined && directory !== undefined && hasLostEntrySince(join(path, directory), sentMs);
+  }
+
+  #isCache(name: string): boolean {
+    const { path, cachePath } = this.#options;
+    return cachePath !== undefined && !isWithin(path, cachePath) && isWithin(join(path, name), cachePath);
+  }
+
+  /** Also leaves out the directories that hold nothing else. */
+  #withoutCache(entries: Entries): Entries {
+    const { path, cachePath } = this.#options;
+    if (cachePath === undefined || !isWithin(cachePath, path)) return entries;
+    const rest = new Map([...entries].filter(([name]) => this.#tracked.has(name) || !this.#isCache(name)));
+    for (const name of parentsOf(relative(path, cachePath)).toReversed())
+      if (leavesOf(rest).includes(name)) rest.delete(name);
+    return rest;
   }
 
   /** Whether an earlier deploy has sent this skipped file or directory as it is now. */

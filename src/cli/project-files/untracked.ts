@@ -1,5 +1,7 @@
 // Decides whether a file that the tasks have, and this checkout lacks, was deleted or has just never been here.
 
+import { dirname } from "node:path";
+import { getOrInsert } from "../../base/index.js";
 import { type Entries, parentsOf } from "./entries.js";
 import type { GitPath } from "./git.js";
 
@@ -19,6 +21,12 @@ export interface Checkout {
   sendsUntracked(name: string): boolean;
 }
 
+export interface LastUpload {
+  readonly names: readonly string[];
+  /** Whether the file's directory was in this checkout before the upload, and has only lost entries since. */
+  hasLost(name: string): boolean;
+}
+
 export interface MissingFiles {
   readonly kept: readonly string[];
   /** Files that are dropped although they are, or may be, untracked. */
@@ -30,6 +38,7 @@ export async function sortMissing(
   names: readonly string[],
   senders: Senders | undefined,
   checkout: Checkout,
+  last?: LastUpload,
 ): Promise<MissingFiles> {
   const { git } = checkout;
   const missing = names.filter((name) => !git?.tracked.has(name));
@@ -37,23 +46,42 @@ export async function sortMissing(
   const doubtful = missing.filter((name) => !ignored?.has(name) && (senders?.has(name) ?? git !== undefined));
   const committed = doubtful.length > 0 ? await git?.everTracked() : undefined;
   const untracked = [...(ignored ?? []), ...doubtful.filter((name) => !committed?.has(name))].sort();
-  const isRebuilt = rebuiltTest(checkout);
+  const untrackedNames = new Set(untracked);
+  const isRegenerated = regeneratedTest(checkout);
+  const senderOf = (name: string): string => senders?.get(name) ?? "";
+  // Files without a sender have all come in one upload. A fresh clone has none of them.
+  const hasOthers = last?.names.some(
+    (name) =>
+      (checkout.entries.get(name)?.type ?? "directory") !== "directory" &&
+      !git?.tracked.has(name) &&
+      (senders === undefined || senders.get(name) === ""),
+  );
+  const lostIn = new Map<string, boolean>();
+  // Git has removed an entry too, where a commit has deleted a file.
+  for (const name of missing) if (!untrackedNames.has(name)) lostIn.set(dirname(name), false);
+  const isLostHere = (name: string): boolean => getOrInsert(lostIn, dirname(name), () => last?.hasLost(name) === true);
   const isDeleted = (name: string): boolean => {
     // A shallow clone cannot tell such a file from one that a commit has deleted.
     if (senders === undefined && git?.isShallow && !ignored?.has(name)) return true;
     // The last deploy found it tracked, although an ignore rule matches it.
     if (senders?.has(name) === false) return true;
     if (!checkout.sendsUntracked(name)) return false;
-    const sender = senders?.get(name) ?? "";
-    if (sender === "") return checkout.isRequested;
-    return sender === checkout.sender && (sender !== ciSender || isRebuilt(name));
+    const sender = senderOf(name);
+    if (sender === "") return checkout.isRequested || hasOthers || isLostHere(name);
+    return sender === checkout.sender && (sender !== ciSender || checkout.isRequested || isRegenerated(name));
   };
   return { kept: untracked.filter((name) => !isDeleted(name)), dropped: untracked.filter(isDeleted) };
 }
 
-/** Tests whether the checkout has other files in a wholly untracked directory above the name, as in a build's output. */
-function rebuiltTest({ git, entries }: Checkout): (name: string) => boolean {
-  const tracked = new Set([...(git?.tracked ?? [])].flatMap(parentsOf));
-  const filled = new Set([...entries].flatMap(([name, { type }]) => (type === "directory" ? [] : parentsOf(name))));
-  return (name) => git !== undefined && parentsOf(name).some((each) => filled.has(each) && !tracked.has(each));
+/**
+ * Tests whether the checkout has other untracked files in the same tracked directory. A CI job without any has skipped
+ * the step that generates them.
+ */
+function regeneratedTest({ git, entries }: Checkout): (name: string) => boolean {
+  if (git === undefined) return () => false;
+  const tracked = new Set([...git.tracked].flatMap(parentsOf));
+  const homeOf = (name: string): string => parentsOf(name).findLast((each) => tracked.has(each)) ?? "";
+  const generated = [...entries].filter(([name, { type }]) => type !== "directory" && !git.tracked.has(name));
+  const homes = new Set(generated.map(([name]) => homeOf(name)));
+  return (name) => homes.has(homeOf(name));
 }

@@ -206,6 +206,53 @@ describe(...needs(["git"], "a deploy"), () => {
     expect(await sentAt("/www")).toBe("2.js:");
   });
 
+  // https://github.com/Azure/webapps-deploy/issues/128
+  test.each([
+    ["./conf:/conf:ro", ""],
+    ["./conf:/conf", " --send-untracked conf"],
+  ])("from CI removes a key from %s that the job no longer generates", async (mount, flag) => {
+    const { ok, sentAt } = await start(mount);
+    const origin = repository({ "conf/app": "1" });
+    const job = (run: number, keys: Record<string, string>, more = flag) =>
+      ok(writeTree(cloneOf(origin), keys), `deploy --auto ${run}${more}`);
+    await job(1, { "conf/alice.key": "a", "conf/bob.key": "b", "conf/carol/key": "c" });
+    await job(2, { "conf/alice.key": "a" });
+    expect(await sentAt("/conf")).toBe("alice.key:a app:1");
+    await job(3, {}, "");
+    expect(await sentAt("/conf"), "a job that generates nothing").toBe("alice.key:a app:1");
+    await job(4, {}, " --send-untracked conf");
+    expect(await sentAt("/conf")).toBe("app:1");
+  });
+
+  describe("after one that recorded no senders, as 0.6 did,", () => {
+    async function upgraded(keys: Record<string, string>) {
+      const server = await start("./conf:/conf:ro");
+      const laptop = writeTree(repository({ ".gitignore": "*.key", "conf/app": "1" }), keys);
+      const colleague = cloneOf(laptop);
+      server.cluster.clock.jumpWall(Date.now() - server.cluster.clock.now() + 1_000);
+      sh(laptop, "mv .git hidden");
+      await server.ok(laptop);
+      sh(laptop, "mv hidden .git");
+      /** The cluster's clock is ahead of the disk's. */
+      const later = `touch -d @${Math.ceil(server.cluster.clock.now() / 1_000) + 1} conf`;
+      return { ...server, laptop, colleague, later };
+    }
+
+    test("removes the only key when it is deleted in the same checkout", async () => {
+      const { ok, sentAt, laptop, colleague, later } = await upgraded({ "conf/bob.key": "b" });
+      for (const checkout of [laptop, colleague, cloneOf(laptop)]) expect(await ok(checkout)).not.toContain("Updating");
+      sh(laptop, `rm conf/bob.key; ${later}`);
+      await ok(laptop);
+      expect(await sentAt("/conf")).toBe("app:1");
+    });
+
+    test("removes a key that a CI job omits", async () => {
+      const { ok, sentAt, laptop } = await upgraded({ "conf/alice.key": "a", "conf/bob.key": "b" });
+      await ok(writeTree(cloneOf(laptop), { "conf/alice.key": "a" }), "deploy --auto 1");
+      expect(await sentAt("/conf")).toBe("alice.key:a app:1");
+    });
+  });
+
   test("from CI takes no key from a stack that ran from a checkout on its server", async () => {
     const { ok, attempt, sentAt, write, mountAt } = await start("./conf:/conf:ro, ./b.key:/b.key:ro");
     const server = repository({ ...withKey, "b.key": "b" });
@@ -250,14 +297,19 @@ describe(...needs(["git"], "a deploy"), () => {
     expect((await attempt(checkout, "deploy --expires 1h", "pr3")).out).toContain("another stack writes there");
   });
 
-  test.each(["./site:/www:ro", "./site:/www", "./site/theme/css:/www:ro"])(
-    "refuses an empty submodule in %s",
-    async (mount) => {
+  // https://github.com/OctopusDeploy/Issues/issues/9169
+  test.each([
+    ["./site:/www:ro", 0],
+    ["./site:/www", 0],
+    ["./site/theme/css:/www:ro", 1],
+  ])(
+    "with an empty submodule in %s first exits with %i, and is refused once the tasks have its files",
+    async (mount, exit) => {
       const { ok, attempt, sentAt } = await start(mount);
       const project = repository({ "site/page": "1" });
       sh(project, `git submodule -q add ${repository({ "css/a": "style" })} site/theme; ${commit}`);
       const refusal = { exit: 1, out: expect.stringContaining("'submodules: recursive'") };
-      expect(await attempt(cloneOf(project))).toMatchObject(refusal);
+      expect(await attempt(cloneOf(project))).toMatchObject({ ...refusal, exit });
       await ok(project);
       expect(await attempt(cloneOf(project))).toMatchObject(refusal);
       expect(await sentAt("/www")).toContain("a:style");
@@ -275,6 +327,91 @@ describe(...needs(["git"], "a deploy"), () => {
       expect.stringMatching(/site\/logo.*'lfs: true'/),
       "logo:picture",
     ]);
+  });
+
+  test("sends an LFS pointer that replaces no content, with a warning", async () => {
+    const { ok, sentAt } = await start("./site:/www:ro");
+    const pointer = `version https://git-lfs.github.com/spec/v1\noid sha256:${"a".repeat(64)}\nsize 7\n`;
+    const project = repository({ "site/page": "1", "site/film": pointer });
+    expect(await ok(project)).toMatch(/^WARNING: .*site\/film/m);
+    expect(await ok(project)).not.toContain("WARNING");
+    expect(await sentAt("/www")).toContain("page:1");
+  });
+
+  describe("from a clone under umask 000", () => {
+    const files = { "www/db": "", "www/run": "", "www/uploads/.gitkeep": "" };
+    const plain = ":755 db:644 run:644 uploads:755 uploads/.gitkeep:644";
+    /** The pause lets the clock of file times tick. */
+    const cloneWith = (origin: string, script: string) => {
+      const clone = cloneOf(origin, "000");
+      sh(clone, `sleep 0.02; ${script}`);
+      return clone;
+    };
+
+    test("keeps the write permissions that chmod has set", async () => {
+      const { ok, sentAt } = await start("./www:/www");
+      const origin = repository(files);
+      await ok(cloneOf(origin, "000"));
+      const clone = cloneWith(origin, "chmod 777 www/uploads; chmod 666 www/db; chmod +x www/run");
+      await ok(clone);
+      expect(await sentAt("/www", { modes: true })).toBe(":755 db:666 run:755 uploads:777 uploads/.gitkeep:644");
+      sh(clone, "touch www/uploads/a; rm www/uploads/a");
+      expect(await ok(clone)).not.toContain("Updating");
+    });
+
+    // https://github.com/woodpecker-ci/plugin-git/issues/322
+    test.each(["true", "chmod -R a+rwX .", "cp -a www copy; rm -r www; mv copy www"])(
+      "makes nothing writable for others after '%s'",
+      async (script) => {
+        const { ok, sentAt } = await start("./www:/www");
+        await ok(cloneWith(repository(files), script));
+        expect(await sentAt("/www", { modes: true })).toBe(plain);
+      },
+    );
+
+    test("replaces no task for a mode that an earlier version has dropped", async () => {
+      const { ok, sentAt } = await start("./www:/www");
+      const origin = repository(files);
+      await ok(cloneOf(origin));
+      const clone = cloneWith(origin, "chmod 777 www/uploads");
+      expect(await ok(clone)).not.toContain("Updating");
+      sh(clone, "echo 2 > www/db");
+      await ok(clone);
+      expect(await sentAt("/www", { modes: true })).toBe(plain.replace("uploads:755", "uploads:777"));
+    });
+  });
+
+  test("leaves out the CLI's cache if HOME is the mounted checkout", async () => {
+    const { run, sentAt } = await start("");
+    const [before, after] = [{ ".cache/skep/bytecode/a": "1" }, { ".cache/skep/bytecode/b": "2" }];
+    const HOME = writeTree(repository({ main: "1" }), before);
+    const deploy = async (env = {}) =>
+      (await run("deploy", HOME, ["web: {image: 'app:1', volumes: [.:/app:ro]}"], "shop", { runProgram, env })).out;
+    // Without HOME it sends the cache, as 0.7 did.
+    await deploy();
+    writeTree(HOME, after);
+    expect(await deploy({ HOME })).toContain("is up to date");
+    writeTree(HOME, { main: "2" });
+    await deploy({ HOME });
+    expect(await sentAt("/app", { modes: true })).toBe(":700 main:644");
+  });
+
+  test.each([
+    ["077", "400"],
+    ["022", "600"],
+  ])("from a clone under umask %s keeps a tracked key at mode %s", async (umask, mode) => {
+    const { ok, sentAt } = await start("./conf:/conf:ro");
+    const clone = cloneOf(repository({ "conf/key": "k" }), umask);
+    sh(clone, `chmod ${mode} conf/key`);
+    await ok(clone);
+    expect(await sentAt("/conf", { modes: true })).toBe(`:755 key:${mode}`);
+  });
+
+  test("with --auto mounts the node's own files if their path is outside the project", async () => {
+    const { ok, write, mountsOf } = await start("/srv/certs:/certs:ro");
+    await write("/srv/certs/site.pem");
+    await ok(repository({ README: "" }), "deploy --auto 1");
+    expect(mountsOf("shop_web")).toMatchObject([{ folder: "/srv/certs", target: "/certs" }]);
   });
 
   test.each(["000", "077"])("gives the same modes and release under every umask, starting with %s", async (first) => {

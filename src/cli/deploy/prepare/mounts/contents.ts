@@ -1,5 +1,6 @@
 // Prepares the image for one path of the project. It changes nothing in the swarm.
 
+import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { escapeControls, listSome, messageOf, shellQuote, storedRepository } from "../../../../base/index.js";
 import type { StoredImage } from "../../../../docker/index.js";
@@ -65,16 +66,18 @@ export class ContentsReader {
     const selection = await this.#select(state, kind === "copy");
     const present = presentImageOf(path);
     if (present && localKindOf(path.path) === undefined) {
-      selection.requireComplete(undefined, path.shown);
+      selection.checkPlaceholders(undefined, undefined, path.shown);
       return { image: present, notes: [absentNote] };
     }
     const own = await selection.mergedWith(undefined);
     const leftBehind = shownNames(path, own.leftBehind);
-    if (!present) selection.requireComplete(undefined, path.shown);
+    const placeholders = present ? [] : selection.checkPlaceholders([], undefined, path.shown);
     if (kind !== "copy" && !present && selection.entries.size === 0) return { leftBehind };
     const upload = await pack(own);
-    if (!present)
-      return { upload, leftBehind, warnings: kind === "copy" ? await this.#compareWithNodes(state, selection) : [] };
+    if (!present) {
+      const losses = kind === "copy" ? await this.#compareWithNodes(state, selection) : [];
+      return { upload, leftBehind, warnings: [...placeholders, ...losses] };
+    }
     if (await this.#isStoredAs(present, upload, state)) return { image: present, leftBehind };
     const downloaded = await downloadContents(present, stack, this.#context);
     // Without a record, a writable mount has only tracked files.
@@ -84,7 +87,8 @@ export class ContentsReader {
     // Docker Compose leaves an empty directory in place of a missing file.
     if (state.local === "nothing" && previous?.entries.get("")?.type === "file")
       return { image: present, notes: [absentNote] };
-    selection.requireComplete(previous, path.shown);
+    const had = previous && [...previous.entries].flatMap(([name, { type }]) => (type === "directory" ? [] : name));
+    const warnings = selection.checkPlaceholders(had, previous, path.shown);
     const merged = await selection.mergedWith(previous);
     const note = (text: string, names: readonly string[]) =>
       names.length > 0 ? [`${text}: ${listSome(names, namesShownMax)}`] : [];
@@ -94,7 +98,12 @@ export class ContentsReader {
       notes: [
         ...note("keeping untracked files from an earlier deploy", merged.kept),
         ...note("removing files that this checkout no longer has", merged.dropped),
+        ...note(
+          "sending write permissions only with the next change of a file",
+          merged.postponed?.map((name) => name || ".") ?? [],
+        ),
       ],
+      warnings,
     };
   }
 
@@ -119,6 +128,7 @@ export class ContentsReader {
         isReadOnly,
         isRequested,
         isCi: isAuto || Boolean(this.#context.io.env["CI"]),
+        cachePath: cacheDirectoryOf(this.#context.io),
         untrackedPaths: sendsAll ? [path.path] : this.#untrackedPaths,
         mountPoints: new Map(
           inner.map(([name, { Type, Source = "" }]) => [name, (Type === "bind" && localKindOf(Source)) || "directory"]),
@@ -141,6 +151,7 @@ export class ContentsReader {
       return [`${shown} is not in this checkout, so tasks get an empty directory`];
     if (boundCheckout === undefined || isPreview || local === "file") return [];
     const listed = await listOnNodes(boundCheckout, path, this.#context.client);
+    selection.checkPlaceholders(listed, undefined, shown);
     if (listed === undefined)
       return [
         `${shown} replaces ${boundCheckout}, which its node did not list. The tasks no longer see any untracked files there`,
@@ -159,6 +170,10 @@ export class ContentsReader {
       ? []
       : [`${shown} replaces ${boundCheckout}, so the tasks no longer see ${listSome(dropped, namesShownMax)}`];
   }
+}
+
+function cacheDirectoryOf({ env: { XDG_CACHE_HOME: caches, HOME: home } }: CommandContext["io"]): string | undefined {
+  return caches ? resolve(caches, "skep") : home ? resolve(home, ".cache/skep") : undefined;
 }
 
 function refusal({ services, shown }: ProjectPath, reason: string): CliError {
