@@ -13,8 +13,10 @@ export function runStatusOf(view: View, job: Service, nowMs: number): RunStatus 
   if (task?.status === undefined) return { State: "waiting" };
   const state = stateOf(task);
   const { err, message, container } = task.status;
-  if (state === TaskState.COMPLETE || isOwnExitError(err))
-    return { State: "exited", ExitCode: container?.exitCode ?? 0 };
+  if (state === TaskState.COMPLETE || isOwnExitError(err)) {
+    const Discarded = container?.unnamed?.volumes.flatMap(({ path, isWritten }) => (isWritten ? path : [])) ?? [];
+    return { State: "exited", ExitCode: container?.exitCode ?? 0, ...(Discarded.length > 0 && { Discarded }) };
+  }
   if (isTerminal(state)) return { State: "failed", Message: err || task.stopReason || "its task was stopped" };
   if (state === TaskState.RUNNING) return { State: "running" };
   if (state === TaskState.STARTING && message === awaitsClientMessage) return { State: "ready" };

@@ -11,6 +11,7 @@ import { listFiles } from "../project-files/host/listing.js";
 import { Semaphore } from "../tasks/semaphore.js";
 import type { FolderFacts, HostFiles } from "../volumes/copies.js";
 import { type HostMount, isOnSharedFileSystem, mountsBelow } from "../volumes/file-systems.js";
+import { prepareOverlay } from "./overlay.js";
 
 /** Node has four threads for files, and the Raft log needs them too. */
 const readsMax = 2;
@@ -20,6 +21,7 @@ const entriesPerTurn = 256;
 const encoding = "latin1";
 
 export class RealFiles implements HostFiles {
+  readonly prepareOverlay = prepareOverlay;
   readonly #reads = new Semaphore(() => readsMax);
 
   /** A folder on a file system that hangs takes one thread, however often the leader asks. */

@@ -22,6 +22,7 @@ import { fetchedFilesStep, syncedFilesStep } from "./project-files.js";
 import { quiesceStep } from "./quiesce.js";
 import { requiredDataStep } from "./required-data.js";
 import { routedPortsStep } from "./routed-ports.js";
+import { runOverlaysStep } from "./run-overlays.js";
 import { sidecarStep } from "./sidecar.js";
 import { apiSocketStep, roleSocketStep } from "./sockets.js";
 import { successorPullStep } from "./successor-pull.js";
@@ -52,6 +53,8 @@ export const taskSteps: readonly MakeTaskStep[] = [
   syncedFilesStep,
   newDirectoriesStep,
   confinedMountsStep,
+  // The steps above check the volume that it replaces.
+  runOverlaysStep,
   canaryStep,
   connectionDrainingStep,
   localRestartStep,

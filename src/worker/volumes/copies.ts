@@ -38,7 +38,11 @@ export interface HostFiles {
   submounts?(path: string): Promise<readonly HostMount[] | undefined>;
   /** The files and symlinks below a directory, without `.git`. */
   list?(path: string): Promise<string[]>;
+  /** Resolves with the options to mount an overlay. Undefined: an overlay cannot stand in for `lower`. */
+  prepareOverlay?(layers: OverlayLayers, signal: AbortSignal): Promise<string | undefined>;
 }
+
+export type OverlayLayers = Readonly<Record<"lower" | "upper" | "work", string>>;
 
 export type FolderFacts = Pick<
   VolumeCopy,

@@ -66,7 +66,7 @@ describe.each<[string, App]>([
     await deployAndWrite();
     const { container, ReadOnly } = await run();
     expect([container?.files(), container?.write("/www/a"), ReadOnly]).toEqual([["/www/upload"], undefined, ["/www"]]);
-    expect((await run({ Cmd: [] })).message).toContain("second writer");
+    expect((await run({ Cmd: [], ShareData: true })).container).toBeUndefined();
     await ok("service scale blog_app=0");
     (await run()).container?.write("/www/import");
     await cluster.advance(60_000);
@@ -150,6 +150,29 @@ test.each([["stack rm blog", "volume rm NAME"], ["stack rm --volumes blog"]])(
     expect([cluster.running("blog_app").length, seen()]).toEqual([1, []]);
   },
 );
+
+test.each<[string, App, boolean]>([
+  ["a named volume", { volumes: ["site:/www"] }, false],
+  ["an image's VOLUME", {}, true],
+])("whether a run beside a service with %s may have the default command", async (_, app, isAllowed) => {
+  const { deployAndWrite, run } = await start(app);
+  await deployAndWrite();
+  expect((await run({ Cmd: [] })).container !== undefined).toBe(isAllowed);
+});
+
+test("a run writes to an overlay of its service's VOLUME, whose layers go with the run", async () => {
+  const { cluster, deployAndWrite, run, seen } = await start();
+  for (const { files } of cluster.hosts) Object.assign(files ?? {}, { prepareOverlay: async () => "layers" });
+  await deployAndWrite();
+  expect((await run()).container?.write("/www/a")).toBeDefined();
+  const layers = async () => {
+    const lists = cluster.hosts.map(({ engine }) => engine.volumes({}, new AbortController().signal));
+    return (await cluster.do(Promise.all(lists))).flat().filter((name) => name.startsWith("skep-run."));
+  };
+  expect([seen(), (await layers()).length]).toEqual([["upload"], 2]);
+  await cluster.advance(90_000);
+  expect(await layers()).toEqual([]);
+});
 
 test("a step sees the retained files in the deploy that names their volume", async () => {
   const { deployAndWrite, deploy, seen } = await start();

@@ -13,6 +13,8 @@ const startWaitMaxMs = 30 * 60_000;
 const blockedMaxMs = 10_000;
 /** @limit Requests: timeout for `service run` to reconnect to its node */
 const reattachMaxMs = 2 * 60_000;
+/** @limit Requests: time that `service run` waits to learn whether writes were discarded */
+const endWaitMaxMs = 10_000;
 const noticeEveryMs = 5_000;
 const retryMs = 1_000;
 /** The codes of `docker run`. */
@@ -22,6 +24,8 @@ interface CreatedRun {
   readonly path: string;
   readonly hasInput: boolean;
   readonly hasTty: boolean;
+  /** Whether the command has data that it cannot change. */
+  readonly mayDiscard?: boolean;
 }
 
 export class RunSession {
@@ -52,6 +56,7 @@ export class RunSession {
       const code = await this.#attach(this.#run.hasInput).catch((error: unknown) =>
         error instanceof ExecInterrupted ? this.#resume(error) : Promise.reject(notStarted(messageOf(error))),
       );
+      if (this.#run.mayDiscard) await this.#warnOfDiscarded().catch(ignoreCliError);
       return this.#over.signal.aborted ? codes.interrupted : code;
     } catch (error) {
       if (this.#over.signal.aborted) return codes.interrupted;
@@ -88,6 +93,23 @@ export class RunSession {
       if (Message === told || nowMs - toldMs < noticeEveryMs) continue;
       io.stderr.write(`Waiting: ${escapeControls(Message)}\n`);
       [toldMs, told] = [nowMs, Message];
+    }
+  }
+
+  /** The node reports the writes with the end of the task, a moment after the exit code has arrived. */
+  async #warnOfDiscarded(): Promise<void> {
+    const { client, io } = this.#context;
+    const { signal } = this.#over;
+    const startMs = io.monotonic();
+    for (let waitedMs = 0; waitedMs < endWaitMaxMs; waitedMs = io.monotonic() - startMs) {
+      const { State, Discarded } = await client.post<RunStatus>(`${this.#run.path}/renew`, { signal });
+      if (Discarded)
+        io.stderr.write(
+          `WARNING: what the command wrote to ${escapeControls(Discarded.join(", "))} was discarded, because a running ` +
+            "service writes there. To keep it, stop that service first, or use --share-data if concurrent writes are safe.\n",
+        );
+      if (State === "exited" || State === "failed") return;
+      await io.sleep(shortPollMs(waitedMs), signal);
     }
   }
 

@@ -13,6 +13,7 @@ import {
   dataUsesOf,
   deepEqual,
   isBindFolder,
+  isKeptMount,
   localDataOf,
   type OneOffCommand,
   replacesAllTasks,
@@ -134,11 +135,13 @@ export function validateMountedData(
 /** Refuses the service's own program on its data. A service without a task may get one at any time. */
 export function validateRunData(
   spec: ServiceSpec,
-  { argv, entrypoint }: OneOffCommand,
+  { argv, entrypoint, sharesData }: OneOffCommand,
   facts: NodeFacts,
 ): readonly ChangeFinding[] {
   if (entrypoint.length > 0 || (argv.length > 0 && !deepEqual(argv, spec.task?.container?.args))) return [];
-  return singleWriterUsesOf(withReplicas(spec, 1)).flatMap(({ id }) => {
+  // A run never writes the retained volume of a running service, unless it is asked to.
+  const uses = singleWriterUsesOf(withReplicas(spec, 1)).filter(({ mount }) => sharesData || !isKeptMount(mount));
+  return uses.flatMap(({ id }) => {
     const text = `the default command of ${nameOf(spec)} would be a second writer of the ${dataName(id)}`;
     return facts.isOnlyRead(id)
       ? []
