@@ -1,6 +1,7 @@
 // Compose files and commands that worked with 0.6, and that a safeguard or a default of 0.7 must not stop.
 import { describe, expect, test } from "vitest";
 import { SimCluster } from "../../src/sim/cluster/index.js";
+import { startShop } from "./releases/support.js";
 import { commandLineOf } from "./support/cluster.js";
 import { addImageVolumes } from "./volumes/image-volumes.js";
 
@@ -8,7 +9,10 @@ type Services = Readonly<Record<string, object>>;
 
 async function start(hosts = 2) {
   const cluster = await SimCluster.start({ hosts, engine: { cpus: 10 } });
-  await addImageVolumes(cluster, { "code:1": { "/code": ["index"] }, "socket:1": { "/run/app": [] } });
+  const { containersOf } = await addImageVolumes(cluster, {
+    "code:1": { "/code": ["index"] },
+    "socket:1": { "/run/app": [] },
+  });
   const skep = commandLineOf(cluster);
   const attempt = (given: Services, command = "deploy s", rest: object = {}) => {
     const all = Object.entries(given).map(([key, each]) => [key, { image: "app:1", stop_grace_period: "1s", ...each }]);
@@ -26,7 +30,7 @@ async function start(hosts = 2) {
     await cluster.advance(10_000);
     return [hostsOf("source").length, hostsOf("user").length];
   };
-  return { cluster, skep, attempt, deploy, hostsOf, taskIds, counts };
+  return { cluster, containersOf, skep, attempt, deploy, hostsOf, taskIds, counts };
 }
 
 const readOnlyFile = { volumes: ["/etc/localtime:/etc/localtime:ro"] };
@@ -84,6 +88,15 @@ describe("service scale of a service with volumes_from and its source's replicas
     const result = await skep("service scale -d s_user=4");
     expect(result).toMatchObject({ exit: 0, out: "", err: expect.stringContaining("s_source") });
     expect([await counts(), taskIds()]).toEqual([[2, 2], before]);
+  });
+
+  // https://github.com/docker/compose/issues/1899, https://github.com/docker/compose/issues/8874
+  test("gives each replica a data container's files when both are scaled", async () => {
+    const { skep, deploy, containersOf, counts } = await start();
+    await deploy({ source: { image: "code:1", container_name: "data" }, user: { volumes_from: ["container:data"] } });
+    expect(await skep("service scale s_source=2 s_user=2")).toMatchObject({ exit: 0 });
+    expect(await counts()).toEqual([2, 2]);
+    expect(containersOf("s_user").map((each) => each.files())).toEqual([["/code/index"], ["/code/index"]]);
   });
 
   test("is left to the autoscaler if the file says so", async () => {
@@ -157,7 +170,34 @@ test("an ipv4_address that an external network cannot give only gets a warning",
     expect((await ask(stack, ip)).err).toContain(ip);
     expect(cluster.running(`${stack}_web`)).toHaveLength(1);
   }
+  // https://github.com/navilg/media-stack/issues/37
+  await skep("network create -d overlay plain");
+  const vpn = { networks: { default: { ipv4_address: "172.20.0.2" } } };
+  await deploy({ vpn }, "deploy media", { networks: { default: { external: true, name: "plain" } } });
   expect((await ask("second", "172.30.1.200")).out).not.toContain("Updating");
   const vip = await skep(["service", "inspect", "-f", "{{json .Endpoint.VirtualIPs}}", "first_web"]);
   expect(vip.out).toContain("172.30.1.200/24");
+});
+
+describe("the upgrade guide's way to the result of 0.6", () => {
+  const web = (image: string) => [`web: {image: ${image}, scale: 1}`];
+  const oneHost = { hosts: 0, areManagersHosts: true };
+
+  test.each(["service scale shop_web=1", "deploy"])("after a scale to 0 is '%s'", async (way) => {
+    const { cluster, release, ok } = await startShop(oneHost);
+    await release(web("a"), "--auto=1");
+    await ok("service scale shop_web=0");
+    await (way === "deploy" ? release(web("a")) : ok(way));
+    await release(web("b"), "--auto=2");
+    expect(cluster.running("shop_web")).toHaveLength(1);
+  });
+
+  test("for a test stack is to remove it with --auto", async () => {
+    const { release, ok, image } = await startShop(oneHost);
+    for (const run of [1, 2]) {
+      await ok(`stack rm --auto=${run} shop`);
+      await release(web(`v${run}`), `--auto=${run}`);
+    }
+    expect(image("web")).toBe("v2");
+  });
 });
