@@ -383,13 +383,12 @@ describe(...needs(["git"], "a deploy"), () => {
 
   test("leaves out the CLI's cache if HOME is the mounted checkout", async () => {
     const { run, sentAt } = await start("");
-    const [before, after] = [{ ".cache/skep/bytecode/a": "1" }, { ".cache/skep/bytecode/b": "2" }];
-    const HOME = writeTree(repository({ main: "1" }), before);
+    const HOME = writeTree(repository({ main: "1" }), { ".cache/skep/bytecode/a": "1" });
     const deploy = async (env = {}) =>
       (await run("deploy", HOME, ["web: {image: 'app:1', volumes: [.:/app:ro]}"], "shop", { runProgram, env })).out;
     // Without HOME it sends the cache, as 0.7 did.
     await deploy();
-    writeTree(HOME, after);
+    writeTree(HOME, { ".cache/skep/bytecode/b": "2" });
     expect(await deploy({ HOME })).toContain("is up to date");
     writeTree(HOME, { main: "2" });
     await deploy({ HOME });
