@@ -20,7 +20,7 @@ onRealHosts(...needs(["git"], "a task", { timeout: 900_000 }), () => {
   beforeAll(async () => {
     hosts = await startHosts(1, { images: [busybox, image] });
     await startSwarm(hosts);
-    await setHeartbeat(hosts.host(1), "20s");
+    await setHeartbeat(hosts.host(1), "4s");
   }, 600_000);
   afterAll(() => hosts.end(), 300_000);
 

@@ -17,7 +17,8 @@ export function takenRouteErrors(view: View, spec: ServiceSpec, stack: string): 
     const taken = foreign.find((claim) =>
       siteClaimsOf(other).some((each) => each.name === claim.name && each.path !== claim.path && reaches(each, claim)),
     );
-    if (taken) return `serve ${routeKey(taken)}, which ${service.name} serves now: use a separate domain name, or put the preview's name in the path`;
+    if (taken)
+      return `serve ${routeKey(taken)}, which ${service.name} serves now: use a separate domain name, or put the preview's name in the path`;
     const shared = traefikClaimsOf(other).find((each) => traefik.includes(each));
     return shared
       ? `share the Traefik ${shared} with ${service.name}: use \${COMPOSE_PROJECT_NAME} in that label, or set traefik.enable=false`
