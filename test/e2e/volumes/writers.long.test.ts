@@ -40,7 +40,8 @@ onRealHosts(...needs(["git"], "a task", { timeout: 900_000 }), () => {
     // A database's clients need its locks, so its volume stays read-only.
     const volume = (await blog.run("skep volume ls -q | grep blog_app.data")).trim();
     const { json } = await hosts.host(1).engine.http.ok("GET", `/volumes/${volume}`);
-    const lock = `exec 9<${(json as { Mountpoint: string }).Mountpoint}/rows; flock 9`;
+    const rows = `${(json as { Mountpoint: string }).Mountpoint}/rows`;
+    const lock = `flock -F ${rows} sleep 300 >/dev/null 2>&1 & trap "kill $!" EXIT; while flock -n ${rows} true; do sleep 1; done`;
     expect(await blog.refusal(`${lock}; skep service run blog_app touch /data/new`)).toContain("Read-only file system");
   });
 
@@ -67,6 +68,6 @@ onRealHosts(...needs(["git"], "a task", { timeout: 900_000 }), () => {
   first: {${sleeper}, user: "1000", ${mount}}
   second: {${sleeper}, cap_drop: [ALL], depends_on: [first], ${mount}}`,
     });
-    await tools.run(`mkdir data; ${deploy} tools; skep service exec tools_second touch /data/a`);
+    await tools.run(`mkdir data; ${deploy} tools; ls -lnd data; skep service exec tools_second sh -c 'id; ls -lnd /data; grep /data /proc/self/mountinfo'; skep service exec tools_second touch /data/a`);
   });
 });
