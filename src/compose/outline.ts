@@ -1,6 +1,5 @@
 // What commands need to know about a project without converting it.
 import { dnsLabel } from "./convert/names.js";
-import type { Project } from "./load.js";
 import { child, entriesOf, itemsOf, scalarText, type Tree, textAt } from "./tree.js";
 
 export interface ServiceOutline {
@@ -22,7 +21,14 @@ export interface VolumeOutline {
   readonly isExternal: boolean;
 }
 
-export function outlineOf({ name, tree, allServices }: Pick<Project, "name" | "tree" | "allServices">) {
+/** The parts of a `Project` that an outline needs. */
+interface OutlineSource {
+  readonly name: string | undefined;
+  readonly tree: Tree;
+  readonly allServices: Tree | undefined;
+}
+
+export function outlineOf({ name, tree, allServices }: OutlineSource) {
   const active = child(tree, "services");
   const keysOf = (section: string) => entriesOf(child(tree, section)).map(([key]) => key);
   const all = entriesOf(allServices);

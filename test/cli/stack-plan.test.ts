@@ -76,9 +76,12 @@ test.each(losing)("a deploy is refused if %s", async (_, before, after) => {
   const { version } = cluster.store;
   const { exit, err } = await stack("deploy --timeout 1m", after);
   expect(err).toMatch(/would stop running tasks, but no node can run 1 new task of shop_[ab]/);
-  // The only write records the failure for a later `service rollback`.
+  // The only write records the failure for a later rollback.
   expect([exit, cluster.store.version]).toEqual([1, version + 1]);
-  expect([...cluster.store.table("release").all()]).toMatchObject([{ unsent: { version } }]);
+  expect([...cluster.store.table("release").all()]).toMatchObject([
+    { number: 1 },
+    { result: "failed", unsent: { version } },
+  ]);
   expect((await stack("plan", after)).out).toContain(`The deploy would be refused:\n${err}`);
   await stack("deploy --force --timeout 1m", after);
   expect(stopped(after).filter((key) => key in before)).toHaveLength(1);

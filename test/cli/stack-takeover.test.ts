@@ -45,9 +45,12 @@ describe("a replacement that no node can take", () => {
     const { version } = cluster.store;
     const file = `${after}  other: {image: a}\nconfigs: {c: {content: a}}`;
     const { exit, out, err } = await stack(`deploy${flags}`, file);
-    // The only write records the failure for a later `service rollback`.
+    // The only write records the failure for a later rollback.
     expect([exit, out, cluster.store.version]).toEqual([1, "", version + 1]);
-    expect([...cluster.store.table("release").all()]).toMatchObject([{ unsent: { version } }]);
+    expect([...cluster.store.table("release").all()]).toMatchObject([
+      { number: 1 },
+      { result: "failed", unsent: { version } },
+    ]);
     expect(err).toMatch(/^compose.yaml:2: services.w\w+: .*--force/s);
     expect(err).toContain(reason);
     expect((await stack(`plan${flags}`, file)).out).toContain(`The deploy would be refused:\n${err}`);

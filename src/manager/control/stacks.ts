@@ -8,7 +8,7 @@ import { requireUnlocked } from "./releases/lock.js";
 import { concludeRelease, settleFiles } from "./releases/record.js";
 import { Stack } from "./releases/stack.js";
 import { restartService } from "./restart.js";
-import { requireNoSuccessor } from "./volumes/second-writers.js";
+import { requireNoSuccessor } from "./volumes/stopped-writers.js";
 import type { PartModules } from "./write.js";
 
 export interface StackSelection {

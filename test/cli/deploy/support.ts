@@ -1,6 +1,8 @@
 // Inputs for the pure planners: a converted file, the services that it would make, and a leader that compares specs.
+
 import { isDeepStrictEqual } from "node:util";
-import { type Candidate, draftChange, type Trial, withPlan } from "../../../src/cli/deploy/decide/draft.js";
+import { draftChange, type Trial, withPlan } from "../../../src/cli/deploy/decide/draft.js";
+import { type Candidate } from "../../../src/cli/deploy/decide/facts.js";
 import { receivedSpec } from "../../../src/cli/deploy/decide/moved-keys.js";
 import type { ProjectPlan } from "../../../src/cli/deploy/decide/operations.js";
 import { planDeploy } from "../../../src/cli/deploy/decide/plan.js";

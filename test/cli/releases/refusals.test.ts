@@ -33,7 +33,6 @@ test.each<[string, string, RegExp, string?]>([
 
 test.each<[string, (swarm: Swarm) => Promise<unknown>]>([
   ["by another user", async ({ deployer }) => (await deployer("anna", ["shop"])).ok("service rollback shop_web")],
-  ["of the stack", ({ ok }) => ok("stack rollback shop")],
   ["to a revision", ({ ok }) => ok("service rollback --to 1 shop_web")],
   [
     "much later",
@@ -54,6 +53,13 @@ test.each<[string, (swarm: Swarm) => Promise<unknown>]>([
   expect((await swarm.deploy("shop", tooBig)).exit).toBe(1);
   await rollBack(swarm);
   expect(swarm.images()).toEqual(["web:1"]);
+});
+
+test("after a refused deploy, a rollback of the stack stays on the last good release", async () => {
+  const { deploy, ok, images } = await afterTwoReleases();
+  expect((await deploy("shop", tooBig)).exit).toBe(1);
+  await ok("stack rollback shop");
+  expect(images()).toEqual(["web:2"]);
 });
 
 test("a held job's rollback keeps a person's rollback, and the hold", async () => {

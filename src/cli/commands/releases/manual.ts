@@ -2,8 +2,7 @@
 
 import { escapeControls, plural } from "../../../base/index.js";
 import type { StackLockResponse } from "../../../docker/index.js";
-import { type Candidate } from "../../deploy/decide/draft.js";
-import { type PayloadChange } from "../../deploy/decide/operations.js";
+import { type Candidate, type PayloadChange } from "../../deploy/decide/facts.js";
 import { CliError } from "../../errors.js";
 import type { Io } from "../../io.js";
 import { containsCommit } from "./source.js";

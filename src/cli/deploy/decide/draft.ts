@@ -1,7 +1,6 @@
 // Drafts the change of one service, with the dry run that the leader must try for it. Only the leader can tell whether
 // two specs differ, and what a change would do. Pure.
 
-import type { StackNetwork, StackService } from "../../../compose/index.js";
 import {
   type Convergence,
   isJob,
@@ -13,22 +12,12 @@ import {
 } from "../../../docker/index.js";
 import { sidecarLabel } from "../../../model/index.js";
 import { manualScaleOf } from "../../commands/releases/manual.js";
-import type { ChosenImage } from "../prepare/image-choice.js";
 import { objectName } from "../read/members.js";
 import { type DeployRequest, isCompose } from "../request.js";
-import type { PayloadChange } from "./operations.js";
-import type { Role } from "./select.js";
+import { type Candidate, type Resources } from "./facts.js";
 import { type SiteTrial, siteTrial, withoutTrialSites } from "./site-trial.js";
 import { payloadKey, payloadKeysOf, portKey, withForceUpdate, withPayloadIds } from "./specs.js";
 import { hasFinished } from "./started.js";
-
-/** A service with its final image and mounts. */
-export interface Candidate extends StackService, ChosenImage {
-  readonly role: Exclude<Role, "leave">;
-  readonly present: Service | undefined;
-  /** The X-Registry-Auth header. Secret. */
-  readonly auth: string | undefined;
-}
 
 export interface Draft extends Candidate {
   /** `replace` removes the service first, because an update cannot turn a service into a job or back. */
@@ -50,13 +39,6 @@ export interface Trial extends Omit<Draft, "action" | "alone" | "sites"> {
   readonly plan: Plan;
   /** True: the plan does not know the other changes, and one of them may give its unplaced tasks a node. */
   readonly mayFitLater?: boolean;
-}
-
-export interface Resources {
-  readonly newNetworks: readonly StackNetwork[];
-  readonly payloads: readonly PayloadChange[];
-  /** The present IDs of secrets and configs, by `payloadKey`. */
-  readonly ids: ReadonlyMap<string, string>;
 }
 
 /** What the deploy provides before it changes a service. */

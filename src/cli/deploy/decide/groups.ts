@@ -12,8 +12,8 @@ import {
   writtenDataOf,
 } from "../../../model/index.js";
 import { objectName } from "../read/members.js";
-import type { Snapshot } from "../read/snapshot.js";
 import { type DeployRequest, isCompose } from "../request.js";
+import { type Snapshot } from "./facts.js";
 import type { Selection } from "./select.js";
 import { withoutLabels } from "./specs.js";
 

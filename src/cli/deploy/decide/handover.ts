@@ -1,4 +1,5 @@
 // What `up` does about things that already run: Docker Compose's containers, and other projects. Pure.
+
 import { escapeControls, listSome } from "../../../base/index.js";
 import type { Stack } from "../../../compose/index.js";
 import {
@@ -9,7 +10,7 @@ import {
   stackLabel,
   startsWithStack,
 } from "../../../docker/index.js";
-import type { Snapshot } from "../read/snapshot.js";
+import { type Snapshot } from "./facts.js";
 import type { Findings } from "./operations.js";
 
 /** Refuses to start a second copy of a project on the same volumes. */

@@ -1,9 +1,10 @@
 // Keeps a project that is named after its directory from opening another project's data, and from starting empty after
 // that directory is renamed. A user who names the project has said which one it is. Pure.
+
 import { escapeControls, listSome } from "../../../base/index.js";
 import type { StackSource } from "../../../docker/index.js";
 import type { ReadStack } from "../read/files.js";
-import type { Snapshot } from "../read/snapshot.js";
+import { type Snapshot } from "./facts.js";
 
 /** `inherited`: the directories of an earlier checkout that the deploy would mount in place of its own. */
 export function identityRefusal(

@@ -1,10 +1,12 @@
 // A plan: the operations of a command with their reasons, and its warnings and refusals.
-import type { StackNetwork, StackPayload } from "../../../compose/index.js";
+
+import type { StackNetwork } from "../../../compose/index.js";
 import type { Service, ServiceSpec } from "../../../docker/index.js";
 import type { RecordChange } from "../../commands/compose/record.js";
 import type { PlannedMount } from "../prepare/mounts/describe.js";
 import type { StackObject } from "../read/removal-snapshot.js";
 import type { Trial } from "./draft.js";
+import { type PayloadChange } from "./facts.js";
 
 export interface Findings {
   readonly warnings: readonly string[];
@@ -44,16 +46,6 @@ export type Operation = { readonly name: string; readonly reasons: readonly stri
       readonly only: readonly string[] | undefined;
     }
 );
-
-export interface PayloadChange extends StackPayload {
-  readonly action: "create" | "rotate" | "relabel";
-  /** The services that get the new version with their own update, so that they roll once. */
-  readonly except: readonly string[];
-  /** The other services that get the new version. */
-  readonly others: readonly string[];
-  /** The user who set the present content outside a deploy. */
-  readonly rotatedBy?: string | undefined;
-}
 
 export interface ServiceOperation extends Trial {
   readonly type: "service";

@@ -1,13 +1,14 @@
 // The planner of a deploy: turns the selection, the snapshot and the leader's dry runs into operations. Pure.
+
 import { mountsOf, type Service, type ServiceSpec, withContainer } from "../../../docker/index.js";
 import { sidecarLabel } from "../../../model/index.js";
 import { manualScaleOf } from "../../commands/releases/manual.js";
 import type { Prepared } from "../prepare/prepare.js";
 import type { Answers } from "../prepare/questions.js";
 import { objectName } from "../read/members.js";
-import type { Snapshot } from "../read/snapshot.js";
 import { type DeployRequest, isCompose, pruneFlagOf } from "../request.js";
 import type { Trial } from "./draft.js";
+import { type Snapshot } from "./facts.js";
 import { missingImageLines, missingImagesError, newDigestWarnings } from "./images.js";
 import { capacityLossError } from "./losses.js";
 import { type Operation, type ProjectPlan, type ServiceOperation } from "./operations.js";

@@ -2,8 +2,8 @@
 
 import { resolveImageModes } from "../../commands/stack/deploy-flags.js";
 import { defaultsOf } from "../read/defaults.js";
-import type { Snapshot } from "../read/snapshot.js";
 import { type DeployRequest, isCompose } from "../request.js";
+import { type Snapshot } from "./facts.js";
 import { handoverFindings, takenNameRefusal } from "./handover.js";
 import { networkFindings } from "./networks.js";
 import type { Findings } from "./operations.js";

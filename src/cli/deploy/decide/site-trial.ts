@@ -17,7 +17,7 @@ import {
   traefikProtectionFault,
 } from "../../../model/index.js";
 import { CliError } from "../../errors.js";
-import { type Resources } from "./draft.js";
+import { type Resources } from "./facts.js";
 
 type Labels = Readonly<Record<string, string>>;
 

@@ -1,4 +1,5 @@
 // As in Compose, a project keeps the build of each tag until `pull`, `build` or a flag chooses a new one.
+
 import { isStoredImage, shortestImageName } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
 import {
@@ -12,8 +13,8 @@ import {
 import type { Client } from "../../client.js";
 import { currentBuildOf } from "../../commands/compose/record.js";
 import { hasDigest } from "../../commands/images/names.js";
+import { type Snapshot } from "../decide/facts.js";
 import type { ReadStack } from "../read/files.js";
-import type { Snapshot } from "../read/snapshot.js";
 import type { DeployRequest } from "../request.js";
 
 /** Gives each service the current build of its tag, and leaves only the builds that are still needed. */

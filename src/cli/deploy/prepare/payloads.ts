@@ -1,17 +1,16 @@
 // Finds the networks, secrets and configs that a deploy must provide. Only the leader can compare a secret's content.
+
 import { mapAtMost } from "../../../base/index.js";
 import type { StackPayload } from "../../../compose/index.js";
 import { type Payload, type Rotation, stackLabel } from "../../../docker/index.js";
 import { type Client, type Query, segment } from "../../client.js";
 import { CliError } from "../../errors.js";
 import { requestsAtOnce } from "../../parallel.js";
-import type { Resources } from "../decide/draft.js";
+import { type PayloadChange, type Resources, type Snapshot } from "../decide/facts.js";
 import { hasPairs, missingNetworks } from "../decide/networks.js";
-import type { PayloadChange } from "../decide/operations.js";
 import type { Selection } from "../decide/select.js";
 import { payloadKey } from "../decide/specs.js";
 import { withErrorOrigin } from "../origin.js";
-import type { Snapshot } from "../read/snapshot.js";
 
 type Rotated = StackPayload & Pick<PayloadChange, "except">;
 

@@ -11,7 +11,8 @@ import { whenUnlocked } from "../../commands/releases/when-unlocked.js";
 import { requireKnownLabels } from "../../commands/service/label-flags.js";
 import { warn } from "../../commands/volumes/words.js";
 import { CliError } from "../../errors.js";
-import { type Candidate, freedPorts, type Resources, type Trial } from "../decide/draft.js";
+import { freedPorts, type Trial } from "../decide/draft.js";
+import { type Candidate, type Resources, type Snapshot } from "../decide/facts.js";
 import { withDataNodes, withoutGroups } from "../decide/groups.js";
 import { identityRefusal } from "../decide/identity.js";
 import { receivedSpec } from "../decide/moved-keys.js";
@@ -25,7 +26,6 @@ import {
   withoutPayloadIds,
 } from "../decide/specs.js";
 import type { ReadStack } from "../read/files.js";
-import type { Snapshot } from "../read/snapshot.js";
 import { type DeployRequest, isCompose } from "../request.js";
 import { type PlannedBuild, planBuilds, withBuiltImages, withoutMissingSources, withPresentImages } from "./builds.js";
 import { withCurrentBuilds } from "./current-builds.js";

@@ -1,6 +1,7 @@
 // The questions of `skep compose`. It asks before it creates a service without some of its files or keys: a database
 // runs its init scripts only once, so a warning would come too late. The answers are recorded, so that `down` followed
 // by `up` does not ask again.
+
 import { resolve } from "node:path";
 import { escapeControls, listSome, shellQuote } from "../../../base/index.js";
 import type { Stack } from "../../../compose/index.js";
@@ -11,10 +12,10 @@ import { confirm } from "../../commands/confirm.js";
 import { planLines } from "../../commands/service/plan-text.js";
 import { CliError } from "../../errors.js";
 import type { Io } from "../../io.js";
+import { type Snapshot } from "../decide/facts.js";
 import { type ProjectPlan, serviceOperations } from "../decide/operations.js";
 import { defaultsOf } from "../read/defaults.js";
 import { objectName } from "../read/members.js";
-import type { Snapshot } from "../read/snapshot.js";
 import { type DeployRequest, isCompose } from "../request.js";
 import type { Prepared } from "./prepare.js";
 

@@ -15,15 +15,8 @@ import type { CommandContext } from "../../command.js";
 import { DaemonError, hasCode, ignoreCliError } from "../../errors.js";
 import { allInOrder } from "../../parallel.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
-import {
-  type Candidate,
-  draftChange,
-  type Provided,
-  plainUpdateOf,
-  type Resources,
-  type Trial,
-  withPlan,
-} from "../decide/draft.js";
+import { draftChange, type Provided, plainUpdateOf, type Trial, withPlan } from "../decide/draft.js";
+import { type Candidate, type Resources } from "../decide/facts.js";
 import { withSiteNotesOf } from "../decide/site-trial.js";
 import { wholeSpecPrefix } from "../decide/specs.js";
 import { withErrorOrigin } from "../origin.js";

@@ -1,5 +1,6 @@
 // Reads what a deploy needs to know about the swarm. Nothing that decides asks the swarm again, except through the
 // leader's dry runs.
+
 import { mapAtMost } from "../../../base/index.js";
 import type { StackPayload } from "../../../compose/index.js";
 import {
@@ -13,10 +14,11 @@ import {
 } from "../../../docker/index.js";
 import { defaultsLabel } from "../../../model/index.js";
 import { type Client, filtersParam, segment, unlessNotFound } from "../../client.js";
-import { type ProjectRecord, readRecord } from "../../commands/compose/record.js";
+import { readRecord } from "../../commands/compose/record.js";
 import { hasLevel7 } from "../../commands/service/label-flags.js";
 import { ignoreCliError } from "../../errors.js";
 import { allInOrder, requestsAtOnce } from "../../parallel.js";
+import { type ComposeContainer, type Snapshot } from "../decide/facts.js";
 import { hasGroupLabels, needsDataNodes } from "../decide/groups.js";
 import { addedContainerNames } from "../decide/handover.js";
 import { type Selection, select } from "../decide/select.js";
@@ -25,30 +27,6 @@ import { addedExternalVolumes, mayDifferFromVolumes } from "../decide/volumes.js
 import { type DeployRequest, isCompose } from "../request.js";
 import type { ReadStack } from "./files.js";
 import { listMembers, objectName } from "./members.js";
-
-/** A list that the deploy has no use for is empty. */
-export interface Snapshot {
-  /** The stack's services. */
-  readonly members: readonly Service[];
-  /** `stack deploy` reads it only for a stack without services. */
-  readonly record: ProjectRecord | undefined;
-  readonly networks: readonly Network[];
-  /** The file's secrets and configs that exist, by `payloadKey`. */
-  readonly payloads: ReadonlyMap<string, Payload>;
-  readonly volumes: SwarmVolumeList;
-  /** Docker Compose's containers of a project with this name, on the daemon's own host. */
-  readonly composeContainers: readonly ComposeContainer[];
-  /** The services of all Compose projects. */
-  readonly composeServices: readonly Service[];
-  /** False: a manager runs 0.6, which knows no groups. @compat 0.6 */
-  readonly isLevel7: boolean;
-}
-
-interface ComposeContainer {
-  readonly State: string;
-  readonly Labels: Readonly<Record<string, string>>;
-  readonly Mounts?: readonly { readonly Name?: string; readonly Destination: string }[];
-}
 
 /** An unchanged deploy takes one round trip. What only new services need takes a second. */
 export async function readSnapshot(file: ReadStack, request: DeployRequest, client: Client): Promise<Snapshot> {

@@ -1,7 +1,6 @@
 // Keeps a service and an orphan from writing the same data, as they would after a rename. Pure.
 
-import { millis, parseImage, SwarmError } from "../../../base/index.js";
-import type { Service } from "../../../gen/skep/v1/objects.js";
+import { parseImage } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   bringsSettings,
@@ -19,7 +18,6 @@ import {
   writtenDataOf,
 } from "../../../model/index.js";
 import { nameKey, type View } from "../../../store/index.js";
-import { memberOf, type Stack } from "../releases/stack.js";
 import type { NodeFacts } from "./facts.js";
 
 export function secondWriters(view: View, change: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
@@ -65,31 +63,8 @@ function conflictOf(
 }
 
 /** A different program with the data at another path, such as a backup tool, shares it on purpose. */
-function takesOver(former: ServiceSpec, use: DataUse, spec: ServiceSpec, target: string): boolean {
+export function takesOver(former: ServiceSpec, use: DataUse, spec: ServiceSpec, target: string): boolean {
   return !bringsSettings(target) && (use.mount.target === target || deepEqual(programOf(former), programOf(spec)));
-}
-
-/** Refuses to start a service whose data another service has taken over while it was stopped, if either is an orphan. */
-export function requireNoSuccessor(stack: Stack, service: Service): void {
-  const spec = stack.specOf(service);
-  const isOrphan = ({ name }: Service): boolean => memberOf(stack.releases[0], name)?.isOrphan === true;
-  for (const use of isJob(spec) || replicasOf(spec) === 0 ? [] : singleWriterUsesOf(spec)) {
-    if (!stack.view.table("volume").get(use.id)?.home) continue;
-    const successor = [...stack.services.values()].find((other) => {
-      const theirs = stack.specOf(other);
-      const isLater = millis(other.meta?.createdAt) > millis(service.stoppedAt);
-      if (!isLater || isJob(theirs) || replicasOf(theirs) === 0 || !(isOrphan(service) || isOrphan(other)))
-        return false;
-      return singleWriterUsesOf(theirs).some(
-        ({ id, mount }) => id === use.id && takesOver(spec, use, theirs, mount.target),
-      );
-    });
-    if (successor)
-      throw new SwarmError(
-        "FailedPrecondition",
-        `${successor.name} has taken over the ${dataName(use.id)} from ${service.name}, and two writers can corrupt a database. Remove one of them with 'skep service rm'`,
-      );
-  }
 }
 
 /** False for a service that is stopped, has finished, or has no replicas. */

@@ -1,0 +1,55 @@
+// What the decisions of a deploy are based on. `read/` and `prepare/` find it out.
+import type { StackNetwork, StackPayload, StackService } from "../../../compose/index.js";
+import type { Network, Payload, Service, SwarmVolumeList } from "../../../docker/index.js";
+import type { ProjectRecord } from "../../commands/compose/record.js";
+import type { ChosenImage } from "../prepare/image-choice.js";
+import type { Role } from "./select.js";
+
+/** A list that the deploy has no use for is empty. */
+export interface Snapshot {
+  /** The stack's services. */
+  readonly members: readonly Service[];
+  /** `stack deploy` reads it only for a stack without services. */
+  readonly record: ProjectRecord | undefined;
+  readonly networks: readonly Network[];
+  /** The file's secrets and configs that exist, by `payloadKey`. */
+  readonly payloads: ReadonlyMap<string, Payload>;
+  readonly volumes: SwarmVolumeList;
+  /** Docker Compose's containers of a project with this name, on the daemon's own host. */
+  readonly composeContainers: readonly ComposeContainer[];
+  /** The services of all Compose projects. */
+  readonly composeServices: readonly Service[];
+  /** False: a manager runs 0.6, which knows no groups. @compat 0.6 */
+  readonly isLevel7: boolean;
+}
+
+export interface ComposeContainer {
+  readonly State: string;
+  readonly Labels: Readonly<Record<string, string>>;
+  readonly Mounts?: readonly { readonly Name?: string; readonly Destination: string }[];
+}
+
+export interface Resources {
+  readonly newNetworks: readonly StackNetwork[];
+  readonly payloads: readonly PayloadChange[];
+  /** The present IDs of secrets and configs, by `payloadKey`. */
+  readonly ids: ReadonlyMap<string, string>;
+}
+
+export interface PayloadChange extends StackPayload {
+  readonly action: "create" | "rotate" | "relabel";
+  /** The services that get the new version with their own update, so that they roll once. */
+  readonly except: readonly string[];
+  /** The other services that get the new version. */
+  readonly others: readonly string[];
+  /** The user who set the present content outside a deploy. */
+  readonly rotatedBy?: string | undefined;
+}
+
+/** A service with its final image and mounts. */
+export interface Candidate extends StackService, ChosenImage {
+  readonly role: Exclude<Role, "leave">;
+  readonly present: Service | undefined;
+  /** The X-Registry-Auth header. Secret. */
+  readonly auth: string | undefined;
+}
