@@ -147,7 +147,6 @@ export const messageReaders: Readonly<Record<string, string>> = {
   "engine/docker/errors.ts": foreignText,
   "manager/insight/images/login-hints.ts": foreignText,
   "manager/orchestrator/update/failure.ts": wordsOnly,
-  "manager/volumes/transfer/jobs.ts": "nodes of 0.5 send no code",
   "migration/cli/logins.ts": foreignText,
   "migration/cli/reader-spec.ts": foreignText,
   "model/cluster/registry-errors.ts": foreignText,
