@@ -1,11 +1,15 @@
 // The record of a project, as the managers keep it: beside older versions, for limited users, and within its bounds.
+
 import { describe, expect, test } from "vitest";
+import { readAll } from "../../../src/base/index.js";
+import { AccessRole } from "../../../src/gen/skep/v1/access.js";
 import { Project } from "../../../src/gen/skep/v1/projects.js";
+import { ReleaseOrigin } from "../../../src/gen/skep/v1/releases.js";
 import { forgetRemovedStacks } from "../../../src/manager/control/projects/removed.js";
 import { parseProjectLabel } from "../../../src/model/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { projectConfigOf, projectLabelOf } from "../../../src/store/index.js";
-import { commandLineOf } from "../support/cluster.js";
+import { commandLineOf, transportOf } from "../support/cluster.js";
 import { answer } from "../support/io.js";
 
 const digestOf = (build: number) => `sha256:${String(build).repeat(64)}`;
@@ -128,4 +132,40 @@ test("of more than 1,000 removed projects, the oldest without an external volume
     return [tx.table("project").size, tx.table("project").get("external")?.id, forgetRemovedStacks(tx).length];
   });
   expect(left).toEqual([1_000, "external", 0]);
+});
+
+test("after a deploy that is killed before its first change, only the second rollback goes back", async () => {
+  const { cluster, state, ok, build } = await start();
+  await ok("compose up -d");
+  state.build = 2;
+  await ok("compose up -d --pull always");
+  const { control } = cluster.leading ?? expect.unreachable();
+  const request = { origin: ReleaseOrigin.fromPartial({ author: "ci" }), isRemoval: false };
+  await cluster.do(control.releases.lock(control.requestId(), "shop", request));
+  await cluster.advance(31_000);
+  await ok("stack rollback shop");
+  expect(build()).toBe("2");
+  await ok("stack rollback shop");
+  expect(build()).toBe("1");
+});
+
+test("only those who may deploy a stack read its record", async () => {
+  const { cluster, ok } = await start();
+  await ok("compose up -d");
+  const { control } = cluster.leading ?? expect.unreachable();
+  const buildsFor = async (name: string) => {
+    const rights = { role: AccessRole.DEPLOYER, stacks: [name], grants: [] };
+    const request = { name, rights, validMs: 1e9, publicKey: name, serverNames: [] };
+    const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
+    const transport = transportOf(cluster, false, {
+      kind: "remote",
+      address: "10.0.0.9",
+      name,
+      credentialId: credential.id,
+    });
+    const call = { method: "GET", path: "/skep/v1/stacks/shop/record", headers: {} };
+    const { body } = await cluster.do(transport({ kind: "unix", path: "" }, call));
+    return JSON.parse(Buffer.from(await readAll(body, 1e6, () => new Error("too long"))).toString()).Builds.length;
+  };
+  expect([await buildsFor("shop"), await buildsFor("blog")]).toEqual([1, 0]);
 });

@@ -63,3 +63,23 @@ test("a deploy delivers its files although a list of containers arrives just bef
     expect([exit, sent.versionIn(`${project}/site`)]).toEqual([0, version]);
   }
 });
+
+test("a directory that two services share follows the last deploy, whichever of them it names", async () => {
+  const { cluster, host, sent, skep } = await startServer();
+  const project = newFolder();
+  const service = "{image: 'app:1', volumes: [./site:/www]}";
+  const files = { [`${project}/compose.yaml`]: `name: shop\nservices: {web: ${service}, worker: ${service}}` };
+  const versionAfter = async (command: string, version?: number) => {
+    if (version) writeTree(project, { ".git/HEAD": "", "site/index": `version ${version}` });
+    const result = await skep(`compose -f ${project}/compose.yaml ${command}`, { files, runProgram: sent.git });
+    expect(result).toMatchObject({ exit: 0 });
+    await cluster.advance(7_000);
+    return sent.versionIn(`${project}/site`);
+  };
+  expect([await versionAfter("up -d", 1), await versionAfter("up -d web", 2)]).toEqual(["1", "2"]);
+  expect(await versionAfter("stop web")).toBe("2");
+  host.killDaemon();
+  host.startDaemon();
+  expect(await versionAfter("restart worker")).toBe("2");
+  expect(await versionAfter("up -d worker", 1), "worker still has the spec of version 1").toBe("1");
+});

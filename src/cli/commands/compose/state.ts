@@ -1,6 +1,7 @@
 // `skep compose stop`, `kill`, `start` and `restart`
 
-import { isJob, mountsOf, type Service } from "../../../docker/index.js";
+import { isJob, modelOf, type Service } from "../../../docker/index.js";
+import { writtenDataOf } from "../../../model/index.js";
 import { Deployment } from "../../deploy/apply/deployment.js";
 import { untilServicesStop } from "../../deploy/apply/removal.js";
 import { updateService } from "../../deploy/apply/send.js";
@@ -77,8 +78,7 @@ function chooseStartable(project: RunningProject, named: readonly string[], keys
   const isPresent = (key: string) => members.some(({ Spec }) => keyOf(Spec) === key);
   const known = keys.filter((key) => services !== undefined || named.includes(key) || isPresent(key));
   const names = new Set([...declared.values()].map(({ name }) => name));
-  const dataOf = ({ Spec }: Service) =>
-    mountsOf(Spec).flatMap(({ Source, ReadOnly }) => (Source && !ReadOnly ? Source : []));
+  const dataOf = ({ Spec }: Service) => writtenDataOf(modelOf(Spec)).map(({ id }) => id);
   const used = new Set(members.filter((each) => names.has(objectName(each))).flatMap(dataOf));
   // The service from before a rename must not start beside its successor.
   const isReplaced = (each: Service): boolean =>
