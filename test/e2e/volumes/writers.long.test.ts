@@ -66,8 +66,8 @@ onRealHosts(...needs(["git"], "a task", { timeout: 900_000 }), () => {
     const tools = await project("tools", {
       "compose.yaml": `services:
   first: {${sleeper}, user: "1000", ${mount}}
-  second: {${sleeper}, cap_drop: [ALL], depends_on: [first], ${mount}}`,
+  second: {${sleeper}, user: "0", cap_drop: [ALL], depends_on: [first], ${mount}}`,
     });
-    await tools.run(`mkdir data; ${deploy} tools; ls -lnd data; skep service exec tools_second sh -c 'id; ls -lnd /data; grep /data /proc/self/mountinfo'; skep service exec tools_second touch /data/a`);
+    await tools.run(`mkdir data; ${deploy} tools; skep service exec tools_second touch /data/a`);
   });
 });
