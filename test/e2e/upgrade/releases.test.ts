@@ -24,6 +24,13 @@ describe(...needs(programs, "a release", { timeout: timeoutMs }), () => {
     const said = await runScript(`${release}/surface.mjs`);
     expect(said.match(/^ok +\d+ (routes|metrics)/gm), said).toHaveLength(2);
   });
+
+  test.each(releasesWith("outputs.mjs"))(
+    "%s: its Compose keys, outputs and log lines are still there",
+    async (release) => {
+      expect(await runScript(`${release}/outputs.mjs`)).toMatch(/^ok +\d+ outputs/m);
+    },
+  );
 });
 
 /** Prints each step that the script skipped or repeated. Where real hosts are required, it may skip none. */

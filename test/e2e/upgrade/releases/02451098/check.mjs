@@ -4,8 +4,8 @@
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
-import { addresses, check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
-import { addDataPath, allBytes, askSite, base64, filesOf, repeats, resultIn, until } from "../lib/hosts.mjs";
+import { check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
+import { addDataPath, addresses, allBytes, askSite, base64, filesOf, repeats, resultIn, until } from "../lib/hosts.mjs";
 import { startAuthority, targetOf } from "../lib/outside.mjs";
 import { differences, read, without } from "../lib/state.mjs";
 import { leads, refused, restored, soon, steady } from "../lib/swarm-checks.mjs";

@@ -2,9 +2,10 @@
 // `shop` is one manager that had a real engine. target.tar.gz has the restic repositories of `plain` and `shop`.
 import fs from "node:fs";
 import path from "node:path";
-import { addresses, check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
+import { check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
 import {
   addDataPath,
+  addresses,
   addressOf,
   allBytes,
   askProxy,

@@ -3,8 +3,8 @@
 // Credentials last ten years at most, so from December 2036 the check expects them to be refused as expired.
 import fs from "node:fs";
 import path from "node:path";
-import { addresses, check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
-import { addressOf, allBytes, askSocket, askWith, base64, filesOf, until } from "../lib/hosts.mjs";
+import { check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
+import { addresses, addressOf, allBytes, askSocket, askWith, base64, filesOf, until } from "../lib/hosts.mjs";
 import { differences, read, without } from "../lib/state.mjs";
 
 /**

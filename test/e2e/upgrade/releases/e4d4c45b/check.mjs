@@ -1,7 +1,7 @@
 import fs from "node:fs";
 import path from "node:path";
-import { addresses, check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
-import { addDataPath, askWith, filesOf, until } from "../lib/hosts.mjs";
+import { check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
+import { addDataPath, addresses, askWith, filesOf, until } from "../lib/hosts.mjs";
 import { targetOf } from "../lib/outside.mjs";
 import { differences } from "../lib/state.mjs";
 import { leads, refused, restored, soon, steady } from "../lib/swarm-checks.mjs";

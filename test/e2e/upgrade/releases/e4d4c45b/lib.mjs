@@ -1,4 +1,4 @@
-// What make.mjs and check.mjs need for format 6.
+// Reads and opens what format 6 added.
 import { execFileSync, spawn } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";

@@ -3,19 +3,20 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
-import { absent, addressOf, Hosts } from "./hosts.mjs";
+import { absent, Hosts } from "./hosts.mjs";
 import { Outside } from "./outside.mjs";
 import { differences } from "./state.mjs";
 
 const [script, checkout, place] = process.argv.slice(1);
 const isAlone = place === "alone";
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "skep-fixture-"));
+// The CLI must not run bytecode that another checkout has cached.
+process.env.XDG_CACHE_HOME = folder;
 let failed = 0;
 
 export const fixture = path.dirname(script);
 export const manifestOf = (name, reviver) =>
   JSON.parse(fs.readFileSync(path.join(fixture, `${name}.json`), "utf8"), reviver);
-export const addresses = ["--advertise-addr", addressOf("m1"), "--listen-addr", addressOf("m1")];
 
 /** `body` returns a line for each fault. */
 export async function check(what, body) {
@@ -36,6 +37,7 @@ export function skips(what, ...needs) {
     root: isAlone,
     "x86-64": process.arch === "x64",
     "a loop device": fs.existsSync("/dev/loop-control"),
+    "a machine without a daemon": !fs.existsSync("/var/lib/skep") && !fs.existsSync("/run/skep"),
   };
   const lacking = needs.filter((need) => !(facts[need] ?? absent(need).length === 0));
   if (lacking.length > 0) console.log(`skip  ${what}: it needs ${lacking.join(" and ")}`);

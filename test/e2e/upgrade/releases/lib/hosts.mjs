@@ -12,6 +12,7 @@ export const names = ["m1", "m2", "w1", "w2"];
 /** A stored swarm has its nodes' addresses, in this order. x1 and x2 come after them. */
 export const addressesOf = (nodes) => (name) => `127.85.0.${[...nodes, "x1", "x2"].indexOf(name) + 1}:2377`;
 export const addressOf = addressesOf(names);
+export const addresses = ["--advertise-addr", addressOf("m1"), "--listen-addr", addressOf("m1")];
 
 // No daemon asks a public authority, and no command takes another swarm from the environment.
 process.env.SKEP_ACME_DIRECTORY = "";
