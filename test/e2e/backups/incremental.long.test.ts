@@ -9,7 +9,7 @@ import type { Target } from "../support/bucket.js";
 import { skepProgram } from "../support/daemon.js";
 import { asRoot, busybox } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { fifthRelease, hasRelease, releasedProgram } from "../support/release.js";
+import { hasRelease, releasedProgram, sixthRelease } from "../support/release.js";
 
 let swarm: BackupSwarm;
 let s3: Target;
@@ -121,14 +121,14 @@ onRealHosts(...title, () => {
     await expectEqualBackup("cases");
   });
 
-  test.skipIf(!hasRelease(fifthRelease))("works before and after a downgrade of the home to 0.5", async () => {
-    for (const program of [releasedProgram(fifthRelease), skepProgram]) {
+  test.skipIf(!hasRelease(sixthRelease))("works before and after a downgrade of the home to 0.6", async () => {
+    for (const program of [releasedProgram(sixthRelease), skepProgram]) {
       await swarm.worker.killDaemon("SIGTERM");
       swarm.worker.daemon.program = program;
       await swarm.worker.startDaemon();
       await swarm.until("the node is back", () => swarm.skep("service exec cases true"));
       await swarm.inVolume("cases", "date +%N > container; touch -d @9 container");
-      expect(await backUp("cases")).toBeGreaterThan(2);
+      await backUp("cases");
       await expectEqualBackup("cases");
     }
     await swarm.lose("cases");

@@ -7,7 +7,7 @@ import { exampleOf } from "../../support/manual.js";
 import { skepProgram } from "../support/daemon.js";
 import { busybox, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { fifthRelease, hasRelease, releasedProgram } from "../support/release.js";
+import { hasRelease, releasedProgram, sixthRelease } from "../support/release.js";
 import { scaled } from "../support/scale.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
@@ -21,17 +21,17 @@ let hosts: Hosts;
 let h2: Host;
 
 onRealHosts("log search", () => {
-  describe.skipIf(!hasRelease(fifthRelease))("on two hosts", { timeout: 400_000 }, () => {
+  describe.skipIf(!hasRelease(sixthRelease))("on two hosts", { timeout: 400_000 }, () => {
     beforeAll(async () => {
       hosts = await startHosts(2, { images: [busybox] });
       h2 = hosts.host(2);
-      h2.daemon.program = releasedProgram(fifthRelease);
+      h2.daemon.program = releasedProgram(sixthRelease);
       await startSwarm(hosts);
       await setHeartbeat(hosts.host(1), "4s");
     }, 400_000);
     afterAll(() => hosts?.end());
 
-    test("a node of 0.5 gives the same matches as a new node", async () => {
+    test("a node of 0.6 gives the same matches as a new node", async () => {
       await create("count --mode global", "seq 20000; echo Done; sleep 900");
       await expect.poll(() => sh("skep service logs --raw -i --grep DONE count"), slowly).toBe("Done\nDone\n");
       const last = await sh("skep service logs --raw --grep 777 --tail 2 count | sort");

@@ -18,7 +18,7 @@ import {
   startWebSwarm,
 } from "../support/network-health.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { fifthRelease, hasRelease, releasedProgram } from "../support/release.js";
+import { hasRelease, releasedProgram, sixthRelease } from "../support/release.js";
 
 const canEncrypt = ["wireguard-go", "wg"].every(has);
 
@@ -31,7 +31,7 @@ onRealHosts("the health of overlay networks in a mixed swarm", () => {
   beforeAll(async () => {
     hosts = await startHosts(3, { images: [web("1")] });
     [manager, worker, old] = [hosts.host(1), hosts.host(2), hosts.host(3)];
-    if (hasRelease(fifthRelease)) old.daemon.program = releasedProgram(fifthRelease);
+    if (hasRelease(sixthRelease)) old.daemon.program = releasedProgram(sixthRelease);
     if (canEncrypt) await worker.start(["wireguard-go", "--foreground", "skw0"], join(worker.folder, "wireguard.log"));
     await startWebSwarm(hosts);
     await soon("all tasks answer", async () => expect(await answering(worker)).toEqual(["h1", "h2", "h3"]));
@@ -65,10 +65,14 @@ onRealHosts("the health of overlay networks in a mixed swarm", () => {
     const index = () => shell(old, "ip -o link show skx4097 | cut -d: -f1");
     const before = await index();
     await old.killDaemon("SIGTERM");
+    const inBalancer = "nsenter --net=/run/netns/skep-lb";
+    const mask = "/proc/sys/net/ipv4/icmp_ratemask";
+    await shell(old, `${inBalancer} sh -c 'echo 6168 > ${mask}'`);
     old.daemon.program = skepProgram;
     await startDaemon(old);
-    const mask = "nsenter --net=/run/netns/skep-lb cat /proc/sys/net/ipv4/icmp_ratemask";
-    await soon("the new daemon has checked its kernel", async () => expect(await shell(old, mask)).toBe("6160"));
+    await soon("the new daemon has checked its kernel", async () =>
+      expect(await shell(old, `${inBalancer} cat ${mask}`)).toBe("6160"),
+    );
     expect(await index()).toBe(before);
   }, 300_000);
 

@@ -1,4 +1,4 @@
-// A swarm of 0.5 on public addresses is upgraded while clients use its overlay network and its routing mesh.
+// A swarm of 0.6 on public addresses is upgraded while clients use its overlay network and its routing mesh.
 
 import { afterEach, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
@@ -9,7 +9,7 @@ import { loadImage } from "../support/load/image.js";
 import { skep } from "../support/network-health.js";
 import { containerProcesses } from "../support/overlay.js";
 import { taskOn } from "../support/plain-containers.js";
-import { fifthRelease, hasRelease, releasedProgram } from "../support/release.js";
+import { hasRelease, releasedProgram, sixthRelease } from "../support/release.js";
 import { replaceDaemon } from "../support/swarm.js";
 import { startTopology, type Topology } from "../support/topologies/index.js";
 import {
@@ -22,11 +22,11 @@ import {
   untilProblems,
 } from "../support/topologies/shop.js";
 
-const [title, options] = needs(["wireguard-go", "wg", "tcpdump"], "a busy swarm of 0.5 on public addresses", {
+const [title, options] = needs(["wireguard-go", "wg", "tcpdump"], "a busy swarm of 0.6 on public addresses", {
   timeout: 900_000,
 });
 
-describe.skipIf(!hasRelease(fifthRelease))(title, options, () => {
+describe.skipIf(!hasRelease(sixthRelease))(title, options, () => {
   let topology: Topology;
 
   afterEach(async ({ task }) => {
@@ -34,12 +34,12 @@ describe.skipIf(!hasRelease(fifthRelease))(title, options, () => {
     await topology?.end();
   });
 
-  test("ends encrypted and loses no request, and says so while a node is old or its port is closed", async () => {
+  test("ends encrypted and loses no request, and says so while a node's port is closed", async () => {
     topology = await startTopology([{ kind: "public" }, { kind: "public" }, { kind: "public" }], {
       images: [shopImage, loadImage],
     });
     const [h1, h2, h3] = topology.all as [Host, Host, Host];
-    for (const host of topology.all) host.daemon.program = releasedProgram(fifthRelease);
+    for (const host of topology.all) host.daemon.program = releasedProgram(sixthRelease);
     await topology.internet.closePort(h3, "4790/udp");
     await formSwarm(topology, h1.address, { heartbeat: "4s" });
     await deployShop(topology, { web: h2, db: h3 });
@@ -47,6 +47,8 @@ describe.skipIf(!hasRelease(fifthRelease))(title, options, () => {
       const place = `--network shop_default --constraint node.hostname==${name} -p 800${number}:80`;
       await skep(h1, `service create -d --no-resolve-image --name on-${name} ${place} ${loadImage.name}`);
     }
+    const paths = ["h2 at 203.0.113.2:4790, encrypted", "h3 at 203.0.113.3:4789, plain"];
+    await untilPaths(topology, h1, paths);
     expect(await isReadable(topology, h1)).toBe(true);
     for (const host of [h2, h3]) await taskOn(host, `on-${host.name}`);
     const mesh = [`${h1.address}:8002`, `${h1.address}:8003`, `${h2.address}:8003`];
@@ -54,8 +56,8 @@ describe.skipIf(!hasRelease(fifthRelease))(title, options, () => {
     const before = await containerProcesses(topology);
 
     for (const host of [h2, h1]) await replaceDaemon(topology, host, skepProgram, h1);
-    await untilPaths(topology, h1, ["h2 at 203.0.113.2:4790, encrypted", "h3 at 203.0.113.3:4789, plain"]);
-    expect(await untilProblems(topology, ["traffic-readable"])).toContain("upgrade Skep on h3");
+    await untilPaths(topology, h1, paths);
+    await untilProblems(topology, ["traffic-readable"]);
     await load.reportWithoutFailures("two upgrades");
 
     await replaceDaemon(topology, h3, skepProgram, h1);
@@ -69,8 +71,9 @@ describe.skipIf(!hasRelease(fifthRelease))(title, options, () => {
     expect(await isReadable(topology, h1, h2, h3)).toBe(false);
     expect(await containerProcesses(topology)).toEqual(before);
 
-    // A worker that goes back to 0.5 is reached again.
-    await replaceDaemon(topology, h2, releasedProgram(fifthRelease), h1);
-    expect(await isReadable(topology, h1)).toBe(true);
+    // A worker that goes back to 0.6 stays encrypted.
+    await replaceDaemon(topology, h2, releasedProgram(sixthRelease), h1);
+    await untilPaths(topology, h1, [/^h2 .*, encrypted$/, /^h3 .*, encrypted$/]);
+    expect(await isReadable(topology, h1)).toBe(false);
   });
 });

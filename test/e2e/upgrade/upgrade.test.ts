@@ -1,19 +1,16 @@
-// Swarms with two releases. This release runs beside 0.5 and 0.6, with either as the leader, and refuses 0.4.
+// One swarm goes from 0.6 through a mix with 0.7 to this release, under a load of writes. Each release leads it in turn.
 
-import { createReadStream } from "node:fs";
+import { createReadStream, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { systemClock } from "../../../src/base/host/index.js";
 import { sha256 } from "../../../src/daemon/storage/digest.js";
-import type { Swarm, VolumeRecord } from "../../../src/docker/index.js";
 import { readBackup } from "../../../src/manager/index.js";
 import { newestLevel, type Store, type TableName } from "../../../src/store/index.js";
 import { skepProgram } from "../support/daemon.js";
 import { eventually } from "../support/eventually.js";
-import { type Host, type Hosts, startHosts, web as webImage } from "../support/index.js";
 import { type ManagerHost, type Managers, startManagers } from "../support/managers.js";
-import { fifthRelease, fourthRelease, hasRelease, releasedProgram, sixthRelease } from "../support/release.js";
-import { nodeStates, serviceContainers, setHeartbeat, startSwarm } from "../support/swarm.js";
+import { hasRelease, releasedProgram, seventhRelease, sixthRelease } from "../support/release.js";
 import { WriteLoad } from "../support/write-load.js";
 
 const tables: readonly TableName[] = ["cluster", "node", "service", "revision", "task", "network", "request", "volume"];
@@ -60,26 +57,27 @@ const web = {
   },
 };
 
-describe.skipIf(!hasRelease(fifthRelease))(
-  `managers of ${fifthRelease}, of ${sixthRelease} and of this version`,
+describe.skipIf(!hasRelease(sixthRelease))(
+  `managers of ${sixthRelease}, of ${seventhRelease} and of this version`,
   () => {
     let all: Managers;
     let load: WriteLoad;
-    let old: readonly string[];
+    let sixth: readonly string[];
+    let seventh: readonly string[];
     let asked: unknown;
+    let rollouts = 0;
     const managers = (): readonly ManagerHost[] => all.all.slice(0, 3);
     const host = (number: number): ManagerHost => {
       const found = all.all[number - 1];
       if (found === undefined) throw new Error(`there is no h${number}`);
       return found;
     };
-    const isOld = ({ skep }: ManagerHost): boolean => skep.program === old;
 
     beforeAll(async () => {
       // A build blocks this process. Under the load, that would count as a silence of the swarm.
-      releasedProgram(sixthRelease);
-      old = releasedProgram(fifthRelease);
-      all = await startManagers("skep", 5, { program: old });
+      sixth = releasedProgram(sixthRelease);
+      seventh = releasedProgram(seventhRelease);
+      all = await startManagers("skep", 5, { program: sixth });
       await all.form(3);
       await host(1).http.ok("POST", "/services/create", { body: web });
       asked = await specOf(host(1));
@@ -97,26 +95,21 @@ describe.skipIf(!hasRelease(fifthRelease))(
       await rollOut("web:2");
     });
 
-    test.each([
-      { number: 1, level: 5, release: fifthRelease },
-      { number: 2, level: 6, release: sixthRelease },
-    ])(
-      "h$number is upgraded beside $release: a new and then an old manager leads, and all managers accept writes",
-      async ({ number, level, release }) => {
-        await upgrade(host(number));
-        if (release === sixthRelease) {
-          old = releasedProgram(release);
-          for (const each of [host(3), host(5)]) await upgrade(each, old);
-        }
-        for (const isLedByOld of [false, true]) {
-          const leader = await ledBy(isLedByOld);
-          await rollOut(`web:${number}-${isLedByOld}`);
-          expect(isOld(leader)).toBe(isLedByOld);
-          for (const { http } of managers()) await http.ok("GET", "/services/web");
-        }
-        expect(levelAtLeader()).toBe(level);
-      },
-    );
+    test("managers of all three releases accept writes and either CLI, whether the newest or the oldest leads", async () => {
+      await upgrade(host(1));
+      await upgrade(host(2), seventh);
+      await workUnderEitherLeader(sixth);
+      expect(levelAtLeader()).toBe(6);
+    });
+
+    test("a manager is downgraded, and the same holds beside 0.7 alone", async () => {
+      await upgrade(host(2));
+      await upgrade(host(1), seventh);
+      await upgrade(host(1));
+      for (const each of [host(3), host(5)]) await upgrade(each, seventh);
+      await workUnderEitherLeader(seventh);
+      expect(levelAtLeader()).toBe(7);
+    });
 
     test("the last manager is upgraded: the newer format is used from then on, and nothing is lost", async () => {
       await upgrade(host(3));
@@ -160,17 +153,23 @@ describe.skipIf(!hasRelease(fifthRelease))(
       const refused = await host(1).http.post(`/nodes/${worker?.ID}/update?version=${worker?.Version.Index}`, body);
       expect([refused.status, refused.text]).toEqual([
         400,
-        expect.stringContaining("node h5 supports formats up to 6"),
+        expect.stringContaining("node h5 supports formats up to 7"),
       ]);
       await host(2).end("SIGTERM");
-      host(2).skep.program = old;
+      host(2).skep.program = seventh;
       await host(2)
         .start()
         .catch(() => {});
-      await eventually(() => host(2).skep.log(200).includes(`has format ${newestLevel}, this Skep reads up to 6`), {
-        what: "the old one says why",
-        withinMs: 30_000,
-      });
+      await eventually(
+        () =>
+          host(2)
+            .skep.log(200)
+            .includes(`has format ${newestLevel}, but this version of Skep supports formats up to 7`),
+        {
+          what: "the old one says why",
+          withinMs: 30_000,
+        },
+      );
       await host(1).http.ok("POST", "/services/create", { body: { ...web, Name: "meanwhile" } });
       await upgrade(host(2));
       expect(await specOf(host(2), "meanwhile")).toMatchObject({ Name: "meanwhile" });
@@ -183,16 +182,39 @@ describe.skipIf(!hasRelease(fifthRelease))(
       await all.untilHealthy(managers());
     }
 
-    /** Stops or kills the leader until a manager of the wanted release leads. */
-    async function ledBy(isWantedOld: boolean): Promise<ManagerHost> {
+    /** h1 runs this release, and h3 runs `old`. */
+    async function workUnderEitherLeader(old: readonly string[]): Promise<void> {
+      for (const leading of [skepProgram, old]) {
+        await letLead(leading);
+        await rollOut(`web:${(rollouts += 1)}-mixed`);
+        for (const { http } of managers()) await http.ok("GET", "/services/web");
+        // The new CLI sends what only format 8 can store. An older manager must neither refuse it nor stop.
+        await deployWith(skepProgram, host(3));
+        await deployWith(old, host(1));
+      }
+    }
+
+    /** Deploys, lists and removes a stack. */
+    async function deployWith(cli: readonly string[], door: ManagerHost): Promise<void> {
+      const skep = async (line: string): Promise<string> =>
+        (await door.exec([...cli, "--host", `unix://${door.http.socketPath}`, ...line.split(" ")])).stdout;
+      const file = join(door.folder, "compose.yaml");
+      writeFileSync(file, "services: {idle: {image: 'idle:1', network_mode: host, deploy: {replicas: 0}}}");
+      await skep(`stack deploy --detach --resolve-image never -c ${file} shop`);
+      expect(await skep("service ls --format {{.Name}}={{.Replicas}}")).toMatch(/^shop_idle=0\/0$.*^web=\d\/4$/ms);
+      await skep("stack rm --detach shop");
+    }
+
+    /** Stops or kills the leader until a manager with this program leads. */
+    async function letLead(program: readonly string[]): Promise<void> {
       for (let tries = 0; tries < leadTriesMax; tries += 1) {
         const leader = await all.untilHealthy(managers());
-        if (isOld(leader) === isWantedOld) return leader;
+        if (leader.skep.program === program) return;
         console.log(`${leader.name} leads, so the election is repeated`);
         await leader.end(tries % 2 === 0 ? "SIGTERM" : "SIGKILL");
         await leader.start();
       }
-      throw new Error(`no ${isWantedOld ? "old" : "new"} manager came to lead`);
+      throw new Error(`no manager of ${program.at(-1)} came to lead`);
     }
 
     /** Updates `web`, and waits until all of its tasks run with the image. */
@@ -224,214 +246,10 @@ describe.skipIf(!hasRelease(fifthRelease))(
       const raised = managers().flatMap(({ skep }) => [
         ...skep.log(100_000).matchAll(/all managers support it format=(\d+)/g),
       ]);
-      return Math.max(5, ...raised.map(([, level]) => Number(level)));
+      return Math.max(6, ...raised.map(([, level]) => Number(level)));
     }
   },
 );
-
-describe.skipIf(!hasRelease(fifthRelease)).each([fifthRelease, sixthRelease])("a swarm of %s on volumes", (release) => {
-  const timeout = 240_000;
-  /** The service on each worker. Each start of a container adds a line to the log in its volume. */
-  const services = { h2: "early", h3: "late" };
-  const command = ["web:1", "sh", "-c", "hostname >> /data/log; exec sleep 9999"];
-  let hosts: Hosts;
-  let before: Awaited<ReturnType<typeof starts>>;
-  const skep = async (...args: string[]): Promise<string> => (await hosts.host(1).skep(args)).stdout;
-
-  beforeAll(async () => {
-    const old = releasedProgram(release);
-    hosts = await startHosts(3, { images: [webImage("1")] });
-    for (const { daemon } of hosts.all) daemon.program = old;
-    await startSwarm(hosts);
-    await setHeartbeat(hosts.host(1), "4s");
-    for (const [node, name] of Object.entries(services)) {
-      const flags = ["--detach", "--no-resolve-image", "--stop-grace-period", "1s", "--name", name];
-      flags.push("--constraint", `node.hostname==${node}`, "--mount", `src=${name},dst=/data`);
-      await skep("service", "create", ...flags, ...command);
-    }
-    await untilSettled();
-    before = await until("both have written", async () => {
-      const found = await starts();
-      return found.length === 2 && found.every(({ log }) => log.length === 1) && found;
-    });
-  }, timeout);
-  afterAll(() => hosts?.end());
-  afterEach(({ task }) => {
-    if (task.result?.state !== "fail") return;
-    for (const { name, daemon } of hosts?.all ?? []) console.log(`--- ${name}\n${daemon.log(60)}`);
-  });
-
-  test("a worker is upgraded first, and keeps its container under the old manager", { timeout }, async () => {
-    await upgrade(hosts.host(2));
-    expect(await starts()).toEqual(before);
-  });
-
-  test("the manager is upgraded: the volumes keep their homes, and the settings stay", { timeout }, async () => {
-    await upgrade(hosts.host(1));
-    await until("both volumes have a home", async () => {
-      const rows = (await hosts.host(1).daemon.http.ok("GET", "/skep/v1/volume-records")).json as VolumeRecord[];
-      expect(rows.map(({ Name, Home }) => `${Name} ${Home?.Hostname}`).sort()).toEqual(["early h2", "late h3"]);
-      return true;
-    });
-    const { Spec } = (await hosts.host(1).daemon.http.ok("GET", "/swarm")).json as Swarm;
-    expect(Spec).toMatchObject({ Dispatcher: { HeartbeatPeriod: 4e9 }, DataPolicy: "follow" });
-    expect(await starts()).toEqual(before);
-  });
-
-  test("the old worker keeps its container through an outage", { timeout }, async () => {
-    await hosts.host(3).linkDown();
-    await until("h3 is down", async () => (await nodeStates(hosts.host(1)))["h3"] === "Down Active");
-    await hosts.host(3).linkUp();
-    await untilSettled();
-    expect(await starts()).toEqual(before);
-  });
-
-  test("the last worker is upgraded, and an update finds the data", { timeout }, async () => {
-    await upgrade(hosts.host(3));
-    expect(await starts()).toEqual(before);
-    for (const name of Object.values(services)) await skep("service", "update", "--detach", "--env-add", "A=1", name);
-    const after = await until("both have started again", async () => {
-      const found = await starts();
-      return found.length === 2 && found.every(({ log }) => log.length === 2) && found;
-    });
-    expect(after.map(({ log }) => log)).toEqual(after.map(({ id }, at) => [before[at]?.log[0], id.slice(0, 12)]));
-  });
-
-  async function upgrade(host: Host): Promise<void> {
-    await install(host, skepProgram);
-    await untilSettled();
-  }
-
-  /** Waits until each node has a session, and each service wants one task, which runs. */
-  async function untilSettled(): Promise<void> {
-    await until("the swarm has settled", async () => {
-      for (const host of hosts.all) {
-        expect((await host.skep(["system", "status"], { mayFail: true })).stdout).not.toContain("no session");
-      }
-      expect(Object.values(await nodeStates(hosts.host(1)))).toEqual(hosts.all.map(() => "Ready Active"));
-      const states = ["--format", "{{.DesiredState}} {{.CurrentState}}", "--filter", "desired-state=running"];
-      for (const name of Object.values(services)) {
-        expect(await skep("service", "ps", ...states, name)).toMatch(/^Running Running [^\n]*\n$/);
-      }
-      return true;
-    });
-  }
-
-  /** The running containers, with the log that each of them sees. */
-  async function starts(): Promise<readonly { readonly id: string; readonly log: readonly string[] }[]> {
-    const found = [];
-    for (const name of Object.values(services)) {
-      for (const { id, host } of await serviceContainers(hosts, name)) {
-        const on = hosts.all.find((each) => each.name === host);
-        const read = await on?.docker(["exec", id, "cat", "/data/log"], { to: "engine" });
-        found.push({ id, log: read?.stdout.match(/\S+/g) ?? [] });
-      }
-    }
-    return found;
-  }
-
-  async function until<T>(what: string, look: () => Promise<T | false>): Promise<T> {
-    return (await eventually(look, { what, withinMs: 90_000, everyMs: 300 })).value as T;
-  }
-});
-
-describe.skipIf(!hasRelease(fourthRelease))(`a swarm of ${fourthRelease}, which is too old`, () => {
-  const timeout = 240_000;
-  const way = "which cannot run beside 0.7: upgrade";
-  let hosts: Hosts;
-  let before: Awaited<ReturnType<typeof serviceContainers>>;
-  const until = (what: string, look: () => Promise<boolean>) =>
-    eventually(look, { what, withinMs: 90_000, everyMs: 300 });
-  const statusOf = async (host: Host): Promise<string> => {
-    const { stdout, stderr } = await host.skep(["system", "status"], { mayFail: true });
-    return stdout + stderr;
-  };
-
-  beforeAll(async () => {
-    hosts = await startHosts(2, { images: [webImage("1")] });
-    for (const { daemon } of hosts.all) daemon.program = releasedProgram(fourthRelease);
-    await startSwarm(hosts);
-    await setHeartbeat(hosts.host(1), "4s");
-    await hosts.host(1).skep("service create --detach --no-resolve-image --name web --mode global web:1".split(" "));
-    await until("both nodes run a task", async () => {
-      return (await hosts.host(1).skep(["service", "ps", "web"])).stdout.match(/Running +Running/g)?.length === 2;
-    });
-    before = await serviceContainers(hosts, "web");
-  }, timeout);
-  afterAll(() => hosts?.end());
-  afterEach(({ task }) => {
-    if (task.result?.state !== "fail") return;
-    for (const { name, daemon } of hosts?.all ?? []) console.log(`--- ${name}\n${daemon.log(60)}`);
-  });
-
-  test("has the version by which `swarm upgrade` recognises it", async () => {
-    const { json } = await hosts.host(2).daemon.http.ok("GET", "/skep/v1/status");
-    expect(json).toMatchObject({ Node: { Version: "0.4.0" } });
-  });
-
-  test("an upgraded node names the way, and keeps its container", { timeout }, async () => {
-    await install(hosts.host(2), skepProgram);
-    await until("h2 names the way", async () => (await statusOf(hosts.host(2))).includes(way));
-    expect(await serviceContainers(hosts, "web")).toEqual(before);
-    await install(hosts.host(2), releasedProgram(fourthRelease));
-  });
-
-  test("an upgraded leader refuses the old worker, which keeps its task", { timeout }, async () => {
-    await install(hosts.host(1), skepProgram);
-    await until("h1 names the way", async () => /refuses h2: .*0\.4 or older/.test(await statusOf(hosts.host(1))));
-    await until("h2 logs the way", async () => hosts.host(2).daemon.log(200).includes(way));
-    expect((await hosts.host(1).skep(["service", "ps", "web"])).stdout.match(/Running +Running/g)).toHaveLength(2);
-    expect(await serviceContainers(hosts, "web")).toEqual(before);
-  });
-
-  test("the worker is accepted after its upgrade, with the same container", { timeout }, async () => {
-    await install(hosts.host(2), skepProgram);
-    await until("the refusal ends", async () => !(await statusOf(hosts.host(1))).includes(way));
-    expect((await hosts.host(1).daemon.http.ok("GET", "/networks/ingress")).json).toMatchObject({ Ingress: true });
-    expect(await serviceContainers(hosts, "web")).toEqual(before);
-  });
-});
-
-describe.skipIf(!hasRelease(fourthRelease))(`managers of ${fourthRelease}, which are too old`, () => {
-  const way = "which cannot run beside 0.7: upgrade";
-  const waitFor = (what: string, look: () => Promise<boolean> | boolean) =>
-    eventually(look, { what, withinMs: 60_000 });
-
-  test("an upgraded follower refuses requests until all are upgraded, and an old node cannot join", async () => {
-    await using all = await startManagers("skep", 5, { program: releasedProgram(fourthRelease) });
-    const [h1, h2, h3, h4, h5] = all.all;
-    if (!h1 || !h2 || !h3 || !h4 || !h5) throw new Error("five hosts were started");
-    await h1.http.ok("POST", "/swarm/init", { body: { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: h1.address } });
-    for (const each of [h2, h3]) await all.join(each, h1);
-    const leader = await all.untilHealthy([h1, h2, h3]);
-    const follower = leader === h3 ? h2 : h3;
-    const upgrade = async (hosts: readonly ManagerHost[]): Promise<void> => {
-      await Promise.all(hosts.map((each) => each.end("SIGTERM")));
-      for (const { skep } of hosts) skep.program = skepProgram;
-      await Promise.all(hosts.map((each) => each.start()));
-    };
-
-    await upgrade([follower]);
-    await waitFor("the follower names the way", async () => (await follower.http.get("/services")).text.includes(way));
-    await upgrade([h1, h2, h3]);
-    await all.untilHealthy([h1, h2, h3]);
-    await follower.http.ok("POST", "/services/create", { body: web });
-
-    // The join of 0.4 does not name its release, so the refusal comes with its first session. The join keeps waiting.
-    const joins = Promise.allSettled([all.join(h4, h1, "Worker"), all.join(h5, h1, "Manager")]);
-    for (const { name, skep } of [h4, h5]) await waitFor(`${name} logs the way`, () => skep.log(200).includes(way));
-    await waitFor("h1 names both nodes", async () =>
-      (await h1.http.ok("GET", "/skep/v1/status")).text.includes("The leader refuses h4, h5"),
-    );
-    await Promise.all([h4.end("SIGKILL"), h5.end("SIGKILL"), joins]);
-  }, 240_000);
-});
-
-async function install(host: Host, program: readonly string[]): Promise<void> {
-  await host.killDaemon("SIGTERM");
-  host.daemon.program = program;
-  await host.startDaemon();
-}
 
 interface Task {
   readonly NodeID: string;

@@ -8,9 +8,8 @@ import { operations, perform, untilConnected } from "../support/matrix/operation
 import { owner } from "../support/matrix/rows.js";
 import { Shop } from "../support/matrix/shop.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { hasRelease, releasedProgram } from "../support/release.js";
+import { hasRelease, releasedProgram, sixthRelease } from "../support/release.js";
 
-const sixthRelease = "e4d4c45b";
 let shop: Shop;
 
 onRealHosts(...needs(["git", "restic", "weed", "rsync"], "the operations matrix"), () => {
