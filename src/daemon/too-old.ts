@@ -2,7 +2,7 @@
 
 import { listSome } from "../base/index.js";
 import type { SessionState } from "../gen/skep/v1/dispatcher.js";
-import { nodeName } from "../model/index.js";
+import { legacyIsTooOld, nodeName } from "../model/index.js";
 import { oldestRunningLevel, tooOldText, type View } from "../store/index.js";
 
 const namesShownMax = 10;
@@ -21,9 +21,9 @@ export function tooOldManagersIn(state: SessionState | undefined): string | unde
 
 /** A warning about the nodes that the leader refuses for their release. */
 export function tooOldNodesIn(view: View): readonly string[] {
-  // @compat 0.6: below format 7, only the message is stored. It names the release of the leader that wrote it.
+  // @compat 0.6: below format 7, only the message is stored.
   const names = [...view.table("node").all()]
-    .filter(({ status }) => status?.isTooOld ?? status?.message.startsWith("the node runs Skep "))
+    .filter(({ status }) => status && (status.isTooOld ?? legacyIsTooOld(status)))
     .map(nodeName);
   return names.length === 0 ? [] : [`The leader refuses ${listSome(names.sort(), namesShownMax)}: ${tooOldText}.`];
 }

@@ -79,7 +79,7 @@ export { duplicateError, duplicateFix } from "./nodes/duplicate.js";
 export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./nodes/engine-needs.js";
 export { clockSkewMinMs, diskFaultOf, diskFaultPrefix, hasDiskFault, storedDiskFault } from "./nodes/faults.js";
 export { heartbeatMsOf, reconnectSpreadMsOf, slackMsOf } from "./nodes/heartbeat.js";
-export { legacyIsRestarting } from "./nodes/legacy-status.js";
+export { legacyIsRestarting, legacyIsTooOld } from "./nodes/legacy-status.js";
 export { deferralMs, doublingMs, fellSilentWithMost, isDeferred, isInMassFailure } from "./nodes/mass-failure.js";
 export { withRemovedNode } from "./nodes/removed.js";
 export * from "./nodes/requests.js";

@@ -12,6 +12,11 @@ export function legacyIsRestarting({ suspended, message }: NodeStatus): boolean 
   return suspended && message.startsWith("daemon restarting since ");
 }
 
+/** The rest of the message names the release of the leader that wrote it. */
+export function legacyIsTooOld({ message }: NodeStatus): boolean {
+  return message.startsWith("the node runs Skep ");
+}
+
 export function legacyWarningCause(text: string): WarningCause {
   return {
     lostPeer: /^all packets to (\S+) are lost:/.exec(text)?.[1],
