@@ -18,7 +18,7 @@ import {
 import { checkoutIdOf, type GitPath } from "./git.js";
 import { hidesWriteModes, sentModeOf } from "./modes.js";
 import { emptySubmoduleText, isLfsPointer, lfsPointerText } from "./placeholders.js";
-import { hasLostEntrySince, wasModeSet } from "./times.js";
+import { wasModeSet } from "./times.js";
 import { type Checkout, ciSender, type MissingFiles, sortMissing } from "./untracked.js";
 
 export interface SelectionOptions {
@@ -32,11 +32,6 @@ export interface SelectionOptions {
   readonly mountPoints: ReadonlyMap<string, "file" | "directory">;
   /** The CLI's own cache directory, which is never sent. */
   readonly cachePath?: string | undefined;
-}
-
-export interface Previous extends Contents {
-  /** When the files were uploaded, by this machine's clock. */
-  readonly sentMs?: number | undefined;
 }
 
 export interface Selected extends Contents, MissingFiles {
@@ -87,7 +82,7 @@ export class Selection implements Checkout {
   }
 
   /** `given`: what the tasks have now. Files that differ only by the version that sent them stay as they are. */
-  async mergedWith(given: Previous | undefined): Promise<Selected> {
+  async mergedWith(given: Contents | undefined): Promise<Selected> {
     const previous = given && { ...given, entries: this.#withoutCache(given.entries) };
     const shared = this.#sharedNames(previous);
     const merged = await this.#merge(previous, shared);
@@ -103,7 +98,7 @@ export class Selection implements Checkout {
       : merged;
   }
 
-  async #merge(previous: Previous | undefined, shared: ReadonlySet<string>): Promise<Selected> {
+  async #merge(previous: Contents | undefined, shared: ReadonlySet<string>): Promise<Selected> {
     const entries = this.#withSentModes(previous, shared);
     const isUntracked = (name: string) =>
       this.git || !this.#options.isReadOnly ? !this.#tracked.has(name) : previous?.senders?.has(name);
@@ -119,10 +114,7 @@ export class Selection implements Checkout {
     // Without Git, a writable mount cannot tell which files have left the project.
     const isBlind = (name: string) => this.git === undefined && !this.sendsUntracked(name);
     for (const name of lacking.filter(isBlind)) addEntry(entries, name, (each) => previous?.entries.get(each));
-    const missing = await sortMissing(lacking, previous?.senders, this, {
-      names: sent,
-      hasLost: (name) => this.#hasLost(name, previous?.sentMs),
-    });
+    const missing = await sortMissing(lacking, previous?.senders, this, sent);
     for (const name of missing.kept) {
       addEntry(entries, name, (each) => previous?.entries.get(each));
       senders.set(name, previous?.senders?.get(name) ?? "");
@@ -218,13 +210,6 @@ export class Selection implements Checkout {
 
   #hadSameMode(name: string, previous: Contents | undefined): boolean {
     return previous?.entries.get(name)?.mode === this.entries.get(name)?.mode;
-  }
-
-  /** Never in CI, where a job cleans a workspace that it reuses. */
-  #hasLost(name: string, sentMs: number | undefined): boolean {
-    const { path, isCi } = this.#options;
-    const directory = parentsOf(name).findLast((each) => this.entries.has(each));
-    return !isCi && sentMs !== undefined && directory !== undefined && hasLostEntrySince(join(path, directory), sentMs);
   }
 
   #isCache(name: string): boolean {

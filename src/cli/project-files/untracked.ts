@@ -1,7 +1,5 @@
 // Decides whether a file that the tasks have, and this checkout lacks, was deleted or has just never been here.
 
-import { dirname } from "node:path";
-import { getOrInsert } from "../../base/index.js";
 import { type Entries, parentsOf } from "./entries.js";
 import type { GitPath } from "./git.js";
 
@@ -21,12 +19,6 @@ export interface Checkout {
   sendsUntracked(name: string): boolean;
 }
 
-export interface LastUpload {
-  readonly names: readonly string[];
-  /** Whether the file's directory was in this checkout before the upload, and has only lost entries since. */
-  hasLost(name: string): boolean;
-}
-
 export interface MissingFiles {
   readonly kept: readonly string[];
   /** Files that are dropped although they are, or may be, untracked. */
@@ -38,7 +30,7 @@ export async function sortMissing(
   names: readonly string[],
   senders: Senders | undefined,
   checkout: Checkout,
-  last?: LastUpload,
+  sent: readonly string[] = [],
 ): Promise<MissingFiles> {
   const { git } = checkout;
   const missing = names.filter((name) => !git?.tracked.has(name));
@@ -46,20 +38,15 @@ export async function sortMissing(
   const doubtful = missing.filter((name) => !ignored?.has(name) && (senders?.has(name) ?? git !== undefined));
   const committed = doubtful.length > 0 ? await git?.everTracked() : undefined;
   const untracked = [...(ignored ?? []), ...doubtful.filter((name) => !committed?.has(name))].sort();
-  const untrackedNames = new Set(untracked);
   const isRegenerated = regeneratedTest(checkout);
   const senderOf = (name: string): string => senders?.get(name) ?? "";
   // Files without a sender have all come in one upload. A fresh clone has none of them.
-  const hasOthers = last?.names.some(
+  const hasOthers = sent.some(
     (name) =>
       (checkout.entries.get(name)?.type ?? "directory") !== "directory" &&
       !git?.tracked.has(name) &&
       (senders === undefined || senders.get(name) === ""),
   );
-  const lostIn = new Map<string, boolean>();
-  // Git has removed an entry too, where a commit has deleted a file.
-  for (const name of missing) if (!untrackedNames.has(name)) lostIn.set(dirname(name), false);
-  const isLostHere = (name: string): boolean => getOrInsert(lostIn, dirname(name), () => last?.hasLost(name) === true);
   const isDeleted = (name: string): boolean => {
     // A shallow clone cannot tell such a file from one that a commit has deleted.
     if (senders === undefined && git?.isShallow && !ignored?.has(name)) return true;
@@ -67,7 +54,7 @@ export async function sortMissing(
     if (senders?.has(name) === false) return true;
     if (!checkout.sendsUntracked(name)) return false;
     const sender = senderOf(name);
-    if (sender === "") return checkout.isRequested || hasOthers || isLostHere(name);
+    if (sender === "") return checkout.isRequested || hasOthers;
     return sender === checkout.sender && (sender !== ciSender || checkout.isRequested || isRegenerated(name));
   };
   return { kept: untracked.filter((name) => !isDeleted(name)), dropped: untracked.filter(isDeleted) };

@@ -229,21 +229,25 @@ describe(...needs(["git"], "a deploy"), () => {
       const server = await start("./conf:/conf:ro");
       const laptop = writeTree(repository({ ".gitignore": "*.key", "conf/app": "1" }), keys);
       const colleague = cloneOf(laptop);
-      server.cluster.clock.jumpWall(Date.now() - server.cluster.clock.now() + 1_000);
       sh(laptop, "mv .git hidden");
       await server.ok(laptop);
       sh(laptop, "mv hidden .git");
-      /** The cluster's clock is ahead of the disk's. */
-      const later = `touch -d @${Math.ceil(server.cluster.clock.now() / 1_000) + 1} conf`;
-      return { ...server, laptop, colleague, later };
+      return { ...server, laptop, colleague };
     }
 
-    test("removes the only key when it is deleted in the same checkout", async () => {
-      const { ok, sentAt, laptop, colleague, later } = await upgraded({ "conf/bob.key": "b" });
+    test("keeps the only key until a deploy names its path", async () => {
+      const { ok, sentAt, laptop, colleague } = await upgraded({ "conf/bob.key": "b" });
       for (const checkout of [laptop, colleague, cloneOf(laptop)]) expect(await ok(checkout)).not.toContain("Updating");
-      sh(laptop, `rm conf/bob.key; ${later}`);
-      await ok(laptop);
+      sh(laptop, "rm conf/bob.key");
+      await ok(laptop, "deploy --send-untracked conf");
       expect(await sentAt("/conf")).toBe("app:1");
+    });
+
+    test("removes a key that is deleted in the same checkout", async () => {
+      const { ok, sentAt, laptop } = await upgraded({ "conf/alice.key": "a", "conf/bob.key": "b" });
+      sh(laptop, "rm conf/bob.key");
+      await ok(laptop);
+      expect(await sentAt("/conf")).toBe("alice.key:a app:1");
     });
 
     test("removes a key that a CI job omits", async () => {
