@@ -150,7 +150,7 @@ export const messageReaders: Readonly<Record<string, string>> = {
   "migration/cli/logins.ts": foreignText,
   "migration/cli/reader-spec.ts": foreignText,
   "model/cluster/registry-errors.ts": foreignText,
-  "model/nodes/legacy-status.ts": "nodes and managers of 0.5 and 0.6 have only the text",
+  "model/nodes/legacy-status.ts": "nodes and managers of 0.6 have only the text",
   "model/tasks/errors.ts": ownText,
   "model/volumes/archives.ts": ownText,
   "scheduler/homes/waits.ts": "formats 5 and 6 store only the text",
