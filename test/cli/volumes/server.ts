@@ -15,17 +15,21 @@ export interface ServerOptions {
   readonly overlooksWrites?: boolean;
   /** Lets the host sync a directory only when a container starts. */
   readonly syncsOnlyAtStart?: boolean;
+  /** Makes the host the manager, so that every node responds to questions about volumes. */
+  readonly isManager?: boolean;
 }
 
 export async function startServer({
   reportedChangeMs = (ms) => ms,
   overlooksWrites = false,
   syncsOnlyAtStart = false,
+  isManager = false,
 }: ServerOptions = {}) {
   /** The time of each file's last change, by its path. */
   const files = new Map<string, number>();
   const sent = Object.assign(new SentFiles(files), { syncsOnlyAtStart });
-  const cluster = await SimCluster.start({ hosts: 1, imageFiles: sent.imageFiles });
+  const nodes = isManager ? { hosts: 0, areManagersHosts: true, isSilent: true } : { hosts: 1 };
+  const cluster = await SimCluster.start({ ...nodes, imageFiles: sent.imageFiles });
   const [host] = cluster.hosts;
   if (host === undefined) throw new Error("the cluster has a host");
   const marks = new Map<string, string>();

@@ -1,0 +1,89 @@
+// The rules for rollbacks, as the guide states them. Where it leaves the target open, any earlier state will do.
+import { isDeepStrictEqual } from "node:util";
+import { isRunning, membersOf } from "./intent.js";
+import type { Seen, Services } from "./observe.js";
+import { differences, specOf, type Transition, type Violation } from "./outcome.js";
+
+export class History {
+  readonly #project: string;
+  /** The last good release. Here and below, undefined means that the model does not know. */
+  #released: Services | undefined;
+  /** What `stack rollback` restores. */
+  #target: Services | undefined;
+  /** Whether the project has been changed by other means than a release. */
+  #hasDrifted = false;
+  #isDown = false;
+  /** The last command that may have changed the target. */
+  #cause = "";
+  readonly #earlier = new Set<string>();
+
+  constructor(project: string) {
+    this.#project = project;
+  }
+
+  get target(): Services | undefined {
+    return this.#isDown ? undefined : this.#target;
+  }
+
+  *violations({ command, exit, after }: Transition): Iterable<Violation> {
+    if (command.verb !== "rollback") return;
+    const { target } = this;
+    const rule = `a rollback after ${this.#cause} restores the right release`;
+    if (target && exit !== 0) yield { rule, detail: `it exited with ${exit}` };
+    else if (target) yield* differences(rule, "services", resultOf(this.#own(after)), resultOf(target));
+    for (const [name, state] of Object.entries(resultOf(this.#own(after))))
+      if (!this.#earlier.has(JSON.stringify([name, state])))
+        yield {
+          rule: "a rollback restores an earlier state",
+          detail: `${name} has never been ${JSON.stringify(state)}`,
+        };
+  }
+
+  note({ command, exit, before, after }: Transition): void {
+    const { verb, isDryRun, deletesVolumes } = command;
+    const services = this.#own(after);
+    for (const entry of Object.entries(resultOf(services))) this.#earlier.add(JSON.stringify(entry));
+    const hasChanged = !isSameRelease(services, this.#own(before));
+    const isDeploy = verb === "up" || verb === "deploy" || verb === "create";
+    if (isDryRun) return;
+    if (exit !== 0) return isDeploy ? this.#noteDrift("a refusal", services) : undefined;
+    if (verb === "create" || verb === "service rollback" || deletesVolumes) return this.#forget();
+    if (isDeploy || verb === "rollback") return this.#noteRelease(verb, services);
+    if (verb === "run") return void (this.#hasDrifted ||= hasChanged);
+    if (verb === "down" && command.names.length === 0 && Object.keys(services).length === 0) this.#isDown = true;
+    else if (hasChanged && this.#released && isSameRelease(services, this.#released)) this.#forget();
+    else if (hasChanged) this.#noteDrift("a manual change", services);
+  }
+
+  #noteRelease(verb: string, services: Services): void {
+    const isRepeat = this.#released !== undefined && isSameRelease(services, this.#released);
+    if (verb === "rollback" || this.#hasDrifted || (isRepeat && this.#target === this.#released))
+      this.#target = undefined;
+    else if (!isRepeat) this.#target = this.#released;
+    this.#cause = this.#isDown ? "down and up" : "a deploy";
+    [this.#released, this.#hasDrifted, this.#isDown] = [services, false, false];
+    // A release converges only once all its services run.
+    if (!Object.values(services).every(isRunning) || Object.keys(services).length === 0) this.#forget();
+  }
+
+  #noteDrift(cause: string, services: Services): void {
+    this.#hasDrifted ||= !this.#isDown && !isSameRelease(services, this.#released ?? {});
+    [this.#target, this.#cause] = [this.#released, cause];
+  }
+
+  #forget(): void {
+    [this.#released, this.#target] = [undefined, undefined];
+  }
+
+  #own(seen: Seen): Services {
+    const names = membersOf(this.#project, seen).map((key) => `${this.#project}_${key}`);
+    return Object.fromEntries(Object.entries(seen.services).filter(([name]) => names.includes(name)));
+  }
+}
+
+const mapped = <T>(services: Services, map: (service: Services[string]) => T) =>
+  Object.fromEntries(Object.entries(services).map(([name, service]) => [name, map(service)]));
+/** A rollback leaves a site's allowlist as it is, so that it cannot open the site. */
+const resultOf = (services: Services) =>
+  mapped(services, ({ settings, image }) => ({ ...settings, allow: undefined, image }));
+const isSameRelease = (a: Services, b: Services): boolean => isDeepStrictEqual(mapped(a, specOf), mapped(b, specOf));

@@ -1,0 +1,178 @@
+// What a command asks for, worked out from its command line, its file and what runs. It shares no code with the CLI.
+import type { Seen, SeenService, Settings } from "./observe.js";
+import type { Project } from "./projects.js";
+import type { Command } from "./steps.js";
+
+export interface Intent {
+  readonly verdict: "succeeds" | "is refused" | "either";
+  /** By full name. Every other service must stay as it is. */
+  readonly fates: Readonly<Record<string, Fate>>;
+}
+
+/** What it leaves out stays as it is. */
+export interface Fate {
+  /** `any`: the command decides it from a state that the model does not have. */
+  readonly becomes?: "removed" | "any";
+  /** Whether the command sends the whole service, with its project files. */
+  readonly isDeployed?: true;
+  readonly settings?: Partial<Settings>;
+  readonly isStopped?: boolean | "either";
+  readonly getsNewContainer?: boolean;
+}
+
+export interface Situation {
+  readonly command: Command;
+  readonly project: Project;
+  readonly before: Seen;
+}
+
+/** Undefined: the command would wait until its timeout, or has nothing to act on, so the sequence leaves it out. */
+export function intentOf(situation: Situation): Intent | undefined {
+  const { verb } = situation.command;
+  if (verb === "up" || verb === "deploy" || verb === "create" || verb === "run") return deployIntent(situation);
+  if (verb === "down" || verb === "rm") return removalIntent(situation);
+  if (verb === "stop" || verb === "start" || verb === "restart") return stateIntent(situation);
+  if (verb === "pull") return { verdict: "succeeds", fates: {} };
+  // history.ts has the rules of a rollback.
+  if (verb === "rollback") return { verdict: "either", fates: {} };
+  return serviceIntent(situation);
+}
+
+function deployIntent(situation: Situation): Intent | undefined {
+  const { command, project, before } = situation;
+  const { verb, names, noDeps, prunes, mistake } = command;
+  const { find, fatesOf, orphans, members } = helpersOf(situation);
+  const named = names.length === 0 ? activeKeys(situation) : names;
+  const read = noDeps ? named : withDependencies(project, named);
+  const keys = read.filter((key) => verb !== "run" || !names.includes(key));
+  const lacksOwner = keys.includes("client") && !keys.includes("vpn");
+  if (lacksOwner && !isRunning(find("vpn"))) return undefined;
+  const isBroken = mistake !== undefined && read.includes("web");
+  // Without tasks to lose, or without a rival for the port, the file is not wrong.
+  if (isBroken && mistake === "reservation" && !(verb !== "run" && isRunning(find("web")))) return undefined;
+  if (isBroken && mistake === "port" && !(verb !== "run" && before.services["blog_web"])) return undefined;
+  if (isBroken && mistake === "image" && verb === "run") return undefined;
+
+  const deployed = fatesOf(keys, (key): Fate => {
+    const getsNewContainer = command.recreates === true && named.includes(key);
+    const isStopped = verb === "create" && (!isRunning(find(key)) && key !== "client" ? true : "either");
+    return { isDeployed: true, settings: settingsOf(project, key), isStopped, getsNewContainer };
+  });
+  const { port, allow } = settingsOf(project, "vpn");
+  const inactive = members.filter((key) => verb === "deploy" && project.services[key] && !keys.includes(key));
+  const fates = {
+    ...(lacksOwner && fatesOf(["vpn"], () => ({ settings: { port, allow } }))),
+    ...(prunes && fatesOf(inactive, () => ({ becomes: "any" }))),
+    ...(prunes && fatesOf(orphans, () => ({ becomes: "removed" }))),
+    ...deployed,
+  };
+
+  const volumes = keys.flatMap((key) => settingsOf(project, key).volume ?? []);
+  const rivals = prunes ? [] : orphans.filter((key) => volumes.includes(find(key)?.settings.volume ?? ""));
+  const external = `${project.name}_${project.external}`;
+  const lacksVolume =
+    project.external !== undefined && verb !== "deploy" && read.includes("web") && !before.volumes.includes(external);
+  const isRefused =
+    isBroken || (lacksVolume && !find("web")) || (verb !== "create" && rivals.some((key) => isRunning(find(key))));
+  const keepsSwarmDefaults = members.some((key) => !find(key)?.rest.includes("compose"));
+  const isOpen = lacksVolume || rivals.length > 0 || (verb === "create" && names.length > 0 && keepsSwarmDefaults);
+  return { verdict: isRefused ? "is refused" : isOpen ? "either" : "succeeds", fates };
+}
+
+function removalIntent(situation: Situation): Intent {
+  const { command } = situation;
+  const { fatesOf, members, orphans } = helpersOf(situation);
+  const keys = [...chosenMembers(situation, command.names), ...(command.prunes ? orphans : [])];
+  const staying = members.filter((key) => !keys.includes(key));
+  const isRefused = command.deletesVolumes && staying.length > 0;
+  const isOpen = namesUnknown(situation) || (keys.includes("vpn") && staying.includes("client"));
+  return {
+    verdict: isRefused ? "is refused" : isOpen ? "either" : "succeeds",
+    fates: fatesOf(keys, () => ({ becomes: "removed" })),
+  };
+}
+
+function stateIntent(situation: Situation): Intent | undefined {
+  const { command, project } = situation;
+  const { verb, names, isByName } = command;
+  const { find, fatesOf, orphans } = helpersOf(situation);
+  // Without the file, the dependencies are those of the last deploy, whose database may have had the other name.
+  if (isByName && verb === "start" && names.length > 0 && orphans.length > 0) return undefined;
+  const keys = chosenMembers(situation, verb === "start" ? withDependencies(project, names) : names);
+  const hasOwner = keys.includes("vpn") || isRunning(find("vpn"));
+  if (verb !== "stop" && keys.includes("client") && !hasOwner) return undefined;
+  const hasTwoDatabases = verb !== "stop" && find("db") !== undefined && find("postgres") !== undefined;
+  return {
+    verdict: keys.length === 0 || namesUnknown(situation) || hasTwoDatabases ? "either" : "succeeds",
+    fates: fatesOf(keys, () => ({ isStopped: verb === "stop", getsNewContainer: verb === "restart" })),
+  };
+}
+
+function serviceIntent(situation: Situation): Intent | undefined {
+  const { verb, names, n } = situation.command;
+  const { find, fatesOf } = helpersOf(situation);
+  if (!isRunning(find(names[0] ?? ""))) return undefined;
+  const fate: Fate =
+    verb === "service update"
+      ? { settings: { value: String(n) } }
+      : verb === "service restart"
+        ? { getsNewContainer: true }
+        : verb === "service pin"
+          ? {}
+          : { becomes: verb === "service rm" ? "removed" : "any" };
+  const isOpen = verb === "service rollback" || (verb === "service rm" && names[0] === "vpn");
+  return { verdict: isOpen ? "either" : "succeeds", fates: fatesOf(names, () => fate) };
+}
+
+/** A sidecar's port and site belong to its owner. */
+export function settingsOf({ name, services }: Project, key: string): Settings {
+  const { image = "", value, volume, config, owner } = services[key] ?? {};
+  const { port, allow } = owner
+    ? {}
+    : (Object.values(services).find((each) => each.owner === key) ?? services[key] ?? {});
+  return {
+    tag: image,
+    value: String(value),
+    volume: volume && `${name}_${volume}`,
+    config: config?.toString(),
+    port,
+    allow,
+  };
+}
+
+export const isRunning = (service: SeenService | undefined): boolean => (service?.containers.length ?? 0) > 0;
+
+/** The keys of the project's services in the swarm. */
+export const membersOf = (name: string, { services }: Seen): readonly string[] =>
+  Object.keys(services).flatMap((each) => (each.startsWith(`${name}_`) ? each.slice(name.length + 1) : []));
+
+export function activeKeys({ command, project }: Situation): readonly string[] {
+  return Object.keys(project.services).filter((key) => command.hasProfile || !project.services[key]?.hasProfile);
+}
+
+function withDependencies({ services }: Project, keys: readonly string[]): readonly string[] {
+  return [...new Set(keys.flatMap((key) => [key, services[key]?.needs ?? services[key]?.owner ?? key]))];
+}
+
+function chosenMembers(situation: Situation, keys: readonly string[]): readonly string[] {
+  const { members } = helpersOf(situation);
+  const chosen = keys.length > 0 ? keys : situation.command.isByName ? members : activeKeys(situation);
+  return members.filter((key) => chosen.includes(key));
+}
+
+/** Without the file, a service that does not exist may be a typo. */
+function namesUnknown(situation: Situation): boolean {
+  const { isByName = false, names } = situation.command;
+  return isByName && names.some((key) => !helpersOf(situation).find(key));
+}
+
+function helpersOf({ command, project, before }: Situation) {
+  const members = membersOf(project.name, before);
+  return {
+    members,
+    orphans: members.filter((key) => !project.services[key] && !(command.isByName && command.verb === "down")),
+    find: (key: string) => before.services[`${project.name}_${key}`],
+    fatesOf: (keys: readonly string[], fate: (key: string) => Fate): Intent["fates"] =>
+      Object.fromEntries(keys.map((key) => [`${project.name}_${key}`, fate(key)])),
+  };
+}

@@ -1,0 +1,202 @@
+// Runs a sequence through the CLI, checks each command against the model, and writes down the script.
+import { messageOf } from "../../../src/base/index.js";
+import { shrinker } from "../../../src/sim/shrink.js";
+import { digestOf, type Swarm, startSwarm } from "../support/project-swarm.js";
+import { History } from "./history.js";
+import { intentOf, type Situation, settingsOf } from "./intent.js";
+import { Memory } from "./memory.js";
+import { observe, valueIn } from "./observe.js";
+import { differences, outcomeViolations, type Transition, type Violation } from "./outcome.js";
+import { blog, databaseOf, edits, filesOf, type Project, shop } from "./projects.js";
+import type { Checkout, Command, Step } from "./steps.js";
+
+export interface Failure extends Violation {
+  /** The commands so far, with the output of the last. */
+  readonly script: string;
+  /** The index of the step. */
+  readonly at: number;
+}
+
+export interface Result {
+  readonly failure: Failure | undefined;
+  /** How many commands have passed. */
+  readonly commands: number;
+}
+
+/** Long enough for the leader to conclude a release that `up -d` has left to it. */
+const settleMs = 4_000;
+
+/** Stops at the first violation. */
+export async function runSteps(steps: readonly Step[]): Promise<Result> {
+  const swarm = await startSwarm();
+  const checkouts: Record<Checkout, Project> = { a: shop, b: shop, blog };
+  const modelOf = (name: string) => ({ history: new History(name), memory: new Memory() });
+  const models = { shop: modelOf("shop"), blog: modelOf("blog") };
+  const script = new Script(swarm);
+  let commands = 0;
+  await script.run("network create --driver overlay proxy");
+  let before = await observe(swarm);
+  for (const [at, step] of steps.entries()) {
+    if (step.kind === "edit") checkouts[step.checkout] = edited(checkouts[step.checkout], step);
+    else if (step.kind === "git pull") checkouts[step.checkout] = checkouts[step.checkout === "a" ? "b" : "a"];
+    else if (step.kind === "publish") script.comment(`The registry gets build ${++swarm.registry.build} of every tag.`);
+    if (step.kind !== "command") continue;
+    const project = checkouts[step.checkout];
+    const command = { ...step, names: step.names.map((key) => keyIn(project, key)) };
+    const situation = { command, project, before };
+    const intent = intentOf(situation);
+    if (intent === undefined) continue;
+    const { history, memory } = models[step.checkout === "blog" ? "blog" : "shop"];
+    const performed = await perform(situation, script, swarm).catch((error: unknown) => messageOf(error));
+    if (typeof performed === "string")
+      return {
+        failure: { rule: "the simulator's checks hold", detail: performed, script: script.text(), at },
+        commands,
+      };
+    const { exit, violations } = performed;
+    const transition: Transition = { ...situation, intent, exit, after: await observe(swarm) };
+    const [violation] = [
+      ...outcomeViolations(transition),
+      ...history.violations(transition),
+      ...memory.check(transition, history.target, swarm.registry.build),
+      ...violations,
+    ];
+    if (violation) return { failure: { ...violation, script: script.text(), at }, commands };
+    commands += 1;
+    history.note(transition);
+    before = transition.after;
+  }
+  return { failure: undefined, commands };
+}
+
+export const shrink = shrinker<{ readonly steps: readonly Step[] }, Failure>({
+  runsMax: 60,
+  failureSignature: ({ rule }) => rule,
+  stepsIn: ({ steps }) => steps.length,
+  without: ({ steps }, at, size) => ({ steps: steps.toSpliced(at, size) }),
+  simplifications: [],
+});
+
+/** Runs the command, and checks what is visible only while it runs. */
+async function perform({ command, project, before }: Situation, script: Script, swarm: Swarm) {
+  const { verb, checkout, names, isByName, isDryRun, mistake } = command;
+  const rollbackTarget = async () =>
+    /release \d+/.exec((await swarm.skep(`stack rollback --plan ${project.name}`)).out)?.[0];
+  const keepsTarget = verb === "run" || isDryRun;
+  const target = keepsTarget && (await rollbackTarget());
+  if (!isByName && verb !== "rollback" && !verb.startsWith("service")) script.save(checkout, filesOf(project, mistake));
+  const tag = before.services[`${project.name}_${names[0]}`]?.settings.tag;
+  const exit = await script.run(lineOf(command, project.name, `${tag}@${digestOf(1)}`));
+  await swarm.cluster.advance(settleMs);
+  const violations: Violation[] = [];
+  if (keepsTarget)
+    violations.push(
+      ...differences(
+        "a run or a dry run does not change what a rollback restores",
+        "the target",
+        await rollbackTarget(),
+        target,
+      ),
+    );
+  const { tag: image, value } = settingsOf(project, names[0] ?? "");
+  const runs = swarm.runs.splice(0).map((each) => ({ image: each.image.split("@")[0], value: valueIn(each.env) }));
+  const hasRun = verb === "run" && exit === 0 && !isDryRun;
+  violations.push(...differences("a run uses the current file", "runs", runs, hasRun ? [{ image, value }] : []));
+  for (const { started, beside } of swarm.starts.splice(0)) {
+    const rival = beside.find(({ volumes }) => started.image.startsWith("pg:") && volumes[0] === started.volumes[0]);
+    if (rival)
+      violations.push({
+        rule: "a database has one server",
+        detail: `${started.service} started beside ${rival.service}`,
+      });
+  }
+  return { exit, violations };
+}
+
+function lineOf(command: Command, project: string, firstBuild: string): string {
+  const { verb, checkout, names, n } = command;
+  const file = `${checkout}/compose.yaml`;
+  const service = `${project}_${names[0]}`;
+  const profile = command.hasProfile && "--profile tools";
+  const words = (...all: readonly (string | false | undefined)[]) => all.filter(Boolean).join(" ");
+  if (verb === "rollback") return `stack rollback --allow data ${project}`;
+  if (verb === "service update") return `service update --env-add V=${n} ${service}`;
+  if (verb === "service pin") return `service update --image ${firstBuild} ${service}`;
+  if (verb.startsWith("service")) return `${verb} ${service}`;
+  if (verb === "deploy")
+    return words(
+      "stack",
+      command.isDryRun ? "plan" : verb,
+      `-c ${file}`,
+      profile,
+      command.prunes && "--prune",
+      project,
+    );
+  return words(
+    "compose",
+    command.isByName ? `-p ${project}` : `-f ${file}`,
+    profile,
+    command.isDryRun && "--dry-run",
+    verb,
+    verb === "up" && (command.waits ? "--wait" : "-d"),
+    verb === "run" && "--interactive=false",
+    verb === "rm" && "--stop --force",
+    command.noDeps && "--no-deps",
+    command.prunes && "--remove-orphans",
+    command.recreates && "--force-recreate",
+    command.deletesVolumes && "--volumes",
+    ...names,
+    verb === "run" && "true",
+  );
+}
+
+const keyIn = (project: Project, key: string): string => (key === "db" ? databaseOf(project) : key);
+const edited = (project: Project, { edit, n, key }: Extract<Step, { kind: "edit" }>): Project =>
+  edits[edit](project, n, keyIn(project, key));
+
+/** Acts on the swarm, and keeps the shell script that does the same. */
+class Script {
+  readonly #swarm: Swarm;
+  readonly #lines: string[] = [];
+  readonly #files = new Map<string, string | undefined>();
+  #output = "";
+
+  constructor(swarm: Swarm) {
+    this.#swarm = swarm;
+  }
+
+  save(checkout: string, files: Readonly<Record<string, string | undefined>>): void {
+    for (const [name, text] of Object.entries(files)) {
+      const path = `${checkout}/${name}`;
+      if (![...this.#files.keys()].some((each) => each.startsWith(`${checkout}/`)))
+        this.#lines.push(`git init -q ${checkout}; mkdir ${checkout}/app ${checkout}/conf   # and commit each edit`);
+      if (this.#files.get(path) === text) continue;
+      this.#files.set(path, text);
+      this.#swarm.save({ [path]: text });
+      if (text === undefined) this.#lines.push(`rm ${path}`);
+      else this.#lines.push(text.includes("\n") ? `cat > ${path} <<'END'\n${text}\nEND` : `echo '${text}' > ${path}`);
+    }
+  }
+
+  async run(line: string): Promise<number> {
+    this.#lines.push(`skep ${line}`);
+    const { exit, out, err } = await this.#swarm.skep(line);
+    if (exit !== 0) this.comment(`It exits with ${exit}.`);
+    this.#output = out + err;
+    return exit;
+  }
+
+  comment(text: string): void {
+    this.#lines.push(`# ${text}`);
+  }
+
+  text(): string {
+    return [
+      ...this.#lines,
+      ...this.#output
+        .trimEnd()
+        .split("\n")
+        .map((line) => `#> ${line}`),
+    ].join("\n");
+  }
+}

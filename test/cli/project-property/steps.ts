@@ -1,0 +1,158 @@
+// Draws the steps of a sequence. A step makes sense after any other, so the shrinker can drop each one.
+import { SeededRandom } from "../../../src/sim/index.js";
+import { type edits, type Mistake, mistakes } from "./projects.js";
+
+/** `a` and `b` are two checkouts of the project `shop`. */
+export type Checkout = "a" | "b" | "blog";
+
+const composeVerbs = ["up", "create", "run", "rm", "down", "restart", "stop", "start", "pull"] as const;
+type ServiceVerb = "service update" | "service pin" | "service restart" | "service rollback" | "service rm";
+type Verb = (typeof composeVerbs)[number] | "deploy" | "rollback" | ServiceVerb;
+
+export interface Command {
+  readonly kind: "command";
+  readonly verb: Verb;
+  readonly checkout: Checkout;
+  /** `db` stands for the database, whatever the checkout calls it. */
+  readonly names: readonly string[];
+  readonly n: number;
+  readonly noDeps?: boolean;
+  readonly hasProfile?: boolean;
+  readonly prunes?: boolean;
+  readonly waits?: boolean;
+  readonly recreates?: boolean;
+  readonly deletesVolumes?: boolean;
+  /** `--dry-run`, or `stack plan`. */
+  readonly isDryRun?: boolean;
+  /** `-p NAME`, without the file. */
+  readonly isByName?: boolean;
+  /** It is in the checkout during this command only. */
+  readonly mistake?: Mistake | undefined;
+}
+
+export type Step =
+  | Command
+  | {
+      readonly kind: "edit";
+      readonly checkout: Checkout;
+      readonly edit: keyof typeof edits;
+      readonly key: string;
+      readonly n: number;
+    }
+  /** Gives a checkout the files of the other. */
+  | { readonly kind: "git pull"; readonly checkout: "a" | "b" }
+  /** The registry gets a new build under every tag. */
+  | { readonly kind: "publish" };
+
+type Weights<T extends string> = Readonly<Partial<Record<T, number>>>;
+
+const verbs: Weights<Verb> = {
+  up: 20,
+  deploy: 8,
+  rollback: 9,
+  run: 8,
+  create: 3,
+  down: 6,
+  rm: 2,
+  restart: 3,
+  stop: 3,
+  start: 4,
+  pull: 2,
+  "service update": 2,
+  "service pin": 1,
+  "service restart": 1,
+  "service rollback": 1,
+  "service rm": 1,
+};
+const keys = { web: 3, worker: 3, client: 3, db: 2, vpn: 1, tool: 1 };
+const editKinds: Weights<keyof typeof edits> = {
+  image: 3,
+  variable: 2,
+  app: 5,
+  conf: 1,
+  config: 1,
+  allowlist: 2,
+  port: 2,
+  volume: 1,
+  external: 1,
+  rename: 1,
+};
+
+const concernedBy: Partial<Record<keyof typeof edits, string>> = {
+  app: "web",
+  conf: "vpn",
+  config: "worker",
+  allowlist: "client",
+  port: "client",
+  volume: "db",
+  external: "web",
+  rename: "db",
+};
+
+export function drawSteps(seed: number, commands: number): readonly Step[] {
+  const random = new SeededRandom(seed);
+  const first = { kind: "command", checkout: "a", names: [], n: 0 } as const;
+  const steps: Step[] = [];
+  if (random.chance(0.5)) steps.push({ ...first, verb: "up", checkout: "blog" });
+  if (random.chance(0.8)) steps.push({ ...first, verb: random.chance(0.8) ? "up" : "deploy" });
+  for (let count = 0; count < commands; count++) {
+    const checkout = pick(random, { a: 15, b: 4, blog: 1 });
+    while (checkout !== "blog" && random.chance(0.55)) steps.push(drawEdit(random, checkout, steps.length + 2));
+    const edit = steps.at(-1);
+    const draw = (verb?: Verb) => drawCommand(random, checkout, steps.length + 2, verb);
+    // After an edit, a user often deploys only a service that it concerns.
+    const names = edit?.kind === "edit" && random.chance(0.4) && [concernedBy[edit.edit] ?? edit.key];
+    const command = names ? { ...draw("up"), names, noDeps: random.chance(0.5) } : draw();
+    steps.push(command);
+    const next = checkout === "blog" && command.verb !== "down" ? undefined : followerOf(command);
+    if (next && random.chance(0.6)) steps.push(next === "restart" ? draw(next) : { ...first, verb: next, checkout });
+  }
+  return steps;
+}
+
+/** The sequences that scripts have, such as `deploy || rollback` and `down && up`. */
+function followerOf({ verb, names, mistake }: Command): Verb | undefined {
+  if (verb === "down") return "up";
+  if (verb === "stop") return "start";
+  if (mistake || verb === "run") return "rollback";
+  return verb === "up" && names.includes("web") ? "restart" : undefined;
+}
+
+function drawEdit(random: SeededRandom, checkout: "a" | "b", n: number): Step {
+  if (random.chance(0.08)) return { kind: "publish" };
+  if (random.chance(checkout === "b" ? 0.4 : 0.03)) return { kind: "git pull", checkout };
+  return { kind: "edit", checkout, edit: pick(random, editKinds), key: pick(random, keys), n };
+}
+
+function drawCommand(random: SeededRandom, checkout: Checkout, n: number, given?: Verb): Command {
+  const verb = given ?? pick<Verb>(random, checkout === "blog" ? { up: 2, down: 1 } : verbs);
+  const may = (p: number, ...some: readonly Verb[]) => some.includes(verb) && random.chance(p);
+  const names = checkout === "blog" ? [] : drawNames(random, verb);
+  const isByName = may(0.3, "down", "rm", "stop", "start", "restart");
+  const hasMistake = checkout !== "blog" && may(0.18, "up", "deploy", "create", "run", "down", "stop", "restart");
+  const flags = {
+    noDeps: names.length > 0 && may(0.5, "up", "run"),
+    hasProfile: !isByName && may(0.12, "deploy", ...composeVerbs),
+    prunes: may(0.4, "up", "deploy", "down", "create"),
+    waits: may(0.3, "up"),
+    recreates: may(0.06, "up"),
+    deletesVolumes: names.length === 0 && may(0.35, "down"),
+    isDryRun: may(0.1, "up", "deploy", "create", "run", "down", "rm"),
+    isByName,
+    mistake: hasMistake ? random.pick(mistakes) : undefined,
+  };
+  const set = Object.fromEntries(Object.entries(flags).filter(([, value]) => value));
+  return { kind: "command", verb, checkout, names, n, ...set };
+}
+
+function drawNames(random: SeededRandom, verb: Verb): readonly string[] {
+  if (verb === "run") return [pick(random, { tool: 3, web: 1, worker: 1 })];
+  if (verb.startsWith("service")) return [pick(random, keys)];
+  if (verb === "deploy" || verb === "rollback" || random.chance(verb === "down" ? 0.75 : 0.4)) return [];
+  return [...new Set([pick(random, keys), ...(random.chance(0.2) ? [pick(random, keys)] : [])])];
+}
+
+function pick<T extends string>(random: SeededRandom, weights: Weights<T>): T {
+  const all = Object.entries(weights).flatMap(([key, weight]) => Array.from({ length: Number(weight) }, () => key));
+  return random.pick(all) as T;
+}
