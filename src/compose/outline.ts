@@ -45,6 +45,12 @@ export function outlineOf({ name, tree, allServices }: OutlineSource) {
         isExternal: textAt(volume, "external") === "true",
       }),
     ),
+    /** Such as `network proxy`: the networks, secrets and configs that are not the project's own. */
+    externalObjects: ["network", "secret", "config"].flatMap((kind) =>
+      entriesOf(child(tree, `${kind}s`)).flatMap(([key, object]) =>
+        textAt(object, "external") === "true" ? `${kind} ${textAt(object, "name") ?? key}` : [],
+      ),
+    ),
     names: {
       services: keysOf("services"),
       volumes: keysOf("volumes"),

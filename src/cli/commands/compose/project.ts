@@ -68,8 +68,8 @@ function describe(project: Project) {
   const { name = "", reading } = project;
   checkStackName(name);
   const isSet = (variable: string): boolean => /^(1|true|y)$/i.test(reading.lookup(variable) ?? "");
-  const { services, volumes } = outlineOf(project);
-  return { name, services, volumes, isSet };
+  const { services, volumes, externalObjects } = outlineOf(project);
+  return { name, services, volumes, externalObjects, isSet };
 }
 
 export function warnOfTimeout(timeout: number | undefined, io: Io): void {

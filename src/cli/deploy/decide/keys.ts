@@ -10,6 +10,8 @@ export interface Outline {
   /** By key, including those of inactive profiles. */
   readonly services: ReadonlyMap<string, ServiceOutline> | undefined;
   readonly volumes: readonly VolumeOutline[] | undefined;
+  /** Such as `network proxy`. */
+  readonly externalObjects?: readonly string[];
 }
 
 /** The service's name in the Compose file. */

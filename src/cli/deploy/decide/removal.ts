@@ -45,7 +45,9 @@ function planDown(project: Outline, request: RemovalRequest, snapshot: RemovalSn
       `${fix} with --volumes. To delete one volume, use 'skep volume rm'.`;
     return { refusals: [refusal] };
   }
-  const unused = staying ? [] : objects.filter(({ id }) => deletesVolumes || id !== recordId);
+  // An object keeps the project's label after the file has declared it external.
+  const own = objects.filter(({ kind, name }) => !project.externalObjects?.includes(`${kind} ${name}`));
+  const unused = staying ? [] : own.filter(({ id }) => deletesVolumes || id !== recordId);
   return {
     operations: [
       ...(deletesVolumes ? [] : keepImages(project, request, chosen, members)),

@@ -36,7 +36,11 @@ export function select(file: ReadStack, request: DeployRequest, members: readonl
     return precedes ? "leave" : "run";
   };
   const roles = new Map(file.services.map((service) => [service.name, ownRole(service)]));
-  const services = file.services.filter(({ name }) => roles.get(name) !== "leave");
+  const services = file.services
+    .filter(({ name }) => roles.get(name) !== "leave")
+    .map((each) =>
+      request.command === "run" && roles.get(each.name) === "deploy" ? notScaledDown(each, members) : each,
+    );
   const givers = request.flags["no-recreate"] ? [] : services.filter(({ name }) => roles.get(name) === "deploy");
   const receivers = keys ? receiversOf(givers, file, members).filter(({ name }) => roles.get(name) === "leave") : [];
   for (const { name } of receivers) roles.set(name, "receive");
@@ -49,6 +53,14 @@ export function select(file: ReadStack, request: DeployRequest, members: readonl
   };
   const orphans = members.filter((member) => !roles.has(objectName(member)) && !isKept(member));
   return { file, roles, stack: { ...file, services, networks }, receivers, orphans };
+}
+
+/** A one-off command must not take away the replicas that a user has given to its dependencies. */
+function notScaledDown(service: StackService, members: readonly Service[]): StackService {
+  const { name, spec } = service;
+  const Replicas = members.find((each) => objectName(each) === name)?.Spec.Mode.Replicated?.Replicas ?? 0;
+  const isLower = spec.Mode.Replicated && (spec.Mode.Replicated.Replicas ?? 1) < Replicas;
+  return isLower ? { ...service, spec: { ...spec, Mode: { Replicated: { Replicas } } } } : service;
 }
 
 /** The keys that a command line names, with their dependencies unless it excludes those. Undefined: all keys. */

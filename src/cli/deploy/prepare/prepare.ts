@@ -137,7 +137,9 @@ async function resolveMounts(
   const files = new ProjectFiles(
     {
       read,
-      others: selection.file.services.filter((service) => !selection.stack.services.includes(service)),
+      others: selection.file.services.filter(
+        ({ name }) => !selection.stack.services.some((each) => each.name === name),
+      ),
       members,
       untracked: flags["send-untracked"] ?? [],
       isAuto: flags.auto !== undefined,
