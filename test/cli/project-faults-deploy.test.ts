@@ -11,7 +11,11 @@ const run = "compose run --interactive=false";
 describe("a directory that two services share", () => {
   async function afterUpOfWeb(worker = "") {
     const app = mounting("./app:/app");
-    const shop = await startShop([`web: {image: web, ${app}}`, `worker: {image: worker, ${app}, ${worker}}`]);
+    const shop = await startShop([
+      `web: {image: web, ${app}}`,
+      `worker: {image: worker, ${app}, ${worker}}`,
+      `tool: {image: tool, ${app}, profiles: [tools]}`,
+    ]);
     const deploy = (version: number, line: string) => {
       shop.save({ "shop/app/index": `version ${version}` });
       return shop.ok(line);
@@ -36,6 +40,13 @@ describe("a directory that two services share", () => {
     }
     await ok("compose stop web");
     expect(containerOf("worker")?.files["/app"]).toBe("2");
+  });
+
+  test("keeps them after the first run of a tool from an older checkout", async () => {
+    const { ok, version, save } = await afterUpOfWeb();
+    save({ "shop/app/index": "version 1" });
+    await ok(`${run} tool true`);
+    expect(version()).toBe("2");
   });
 
   test("keeps them during each run of a cron job", async () => {

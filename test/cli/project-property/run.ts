@@ -23,7 +23,7 @@ export interface Result {
   readonly commands: number;
 }
 
-/** Long enough for the leader to conclude a release that `up -d` has left to it. */
+/** Long enough for the nodes to follow a command. */
 const settleMs = 4_000;
 
 /** Stops at the first violation. */
@@ -88,6 +88,9 @@ async function perform({ command, project, before }: Situation, script: Script, 
   const tag = before.services[`${project.name}_${names[0]}`]?.settings.tag;
   const exit = await script.run(lineOf(command, project.name, `${tag}@${digestOf(1)}`));
   await swarm.cluster.advance(settleMs);
+  // `up -d` leaves the result to the leader, and a release that the next one supersedes is no target for a rollback.
+  const newestResult = async () => (await swarm.skep(`stack history --format {{.Result}} ${project.name}`)).out;
+  if (verb === "up" && (await newestResult()).startsWith("deploying")) await swarm.cluster.advance(3 * settleMs);
   const violations: Violation[] = [];
   if (keepsTarget)
     violations.push(

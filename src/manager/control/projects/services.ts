@@ -3,7 +3,7 @@
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { Project, RemovedNetwork } from "../../../gen/skep/v1/projects.js";
 import { NetworkSpec, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { projectEntriesMax, releasedServicesMax, stackIn, stackOf } from "../../../model/index.js";
+import { projectEntriesMax, releasedServicesMax, replicasOf, stackIn, stackOf } from "../../../model/index.js";
 import {
   mayWrite,
   projectConfigOf,
@@ -52,6 +52,8 @@ export function recordSpec(tx: Transaction, change: SpecChange, nowMs: number): 
     const own = mountedVolumesOf(after, "own").filter((each) => !mountedVolumesOf(before, "own").includes(each));
     const external = mountedVolumesOf(after, "external");
     project = withVolumes(project, isRollback ? [] : own, lock?.deploy ? external : notOwned(tx, after, external));
+    // The placeholder of a `compose run` deploys no files. An older task with the same version would claim them.
+    if (lock?.isRun && replicasOf(after) === 0) return project;
     const old = syncedFilesOf(before);
     const sent = [...syncedFilesOf(after)].filter(([path, version]) => old.get(path) !== version);
     return isRollback
