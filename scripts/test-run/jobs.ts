@@ -29,6 +29,9 @@ const hostVariants: readonly Variant[] = [
   ),
 ];
 
+/** The comparison with the last release, for seeds that have no recording. */
+const moreScripts: Variant = ["upgrade/old-scripts", { SKEP_SCRIPT_SEEDS: "1..12", SKEP_OPERATION_SEEDS: "3,5" }];
+
 /** The files in test/e2e whose size has its own variable. Without it, each runs at the size of a release run. */
 const soakSizes: readonly Variant[] = [
   ["clients/compose.long", { SKEP_COMPOSE_SEEDS: "1..200" }],
@@ -52,7 +55,7 @@ export function releaseJobs(files: readonly TestFile[]): readonly Job[] {
       jobOf({ file: `test/sim/${name}.test.ts`, projectName: "simulation" }, { SIM_SEEDS: "25" }),
     ),
     ...files.filter(({ projectName }) => projectName.startsWith("long")).map((file) => jobOf(file)),
-    ...variantJobs(hostVariants, files),
+    ...variantJobs([...hostVariants, moreScripts], files),
   ];
 }
 

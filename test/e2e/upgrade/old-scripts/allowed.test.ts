@@ -1,95 +1,273 @@
-// Plants breaks into each step of many scripts. No entry of the list may be wide enough to cover one.
+// Each entry of the list covers its fix, and no regression that is planted just outside it.
 
 import { expect, test } from "vitest";
 import { allowed } from "./allowed.js";
-import { operationsOf } from "./operations.js";
-import { type Step, scriptOf } from "./script.js";
-import { viewChanges } from "./view.js";
+import { differencesOf, type Ran } from "./compare.js";
+import { aService, type Project } from "./project.js";
+import type { Workflow } from "./workflow.js";
 
-const success = { code: 0, stdout: "ID  NAME\n", stderr: "" };
-const failure = { code: 1, stdout: "", stderr: "a planted refusal\n" };
+/** A story is a list of steps. Its last step has the differences. */
+type Story = readonly Ran[];
 
-/** The steps up to the script's first mistake or removal, after which a failure may be right. */
-function soundStepsOf(seed: number): readonly Step[] {
-  const script = scriptOf(seed);
-  const end = script.findIndex(
-    ({ kind, deploys }) => kind === "stack rm" || /wrong tag|crash/.test(deploys?.edit ?? ""),
-  );
-  return end < 0 ? script : script.slice(0, end);
+interface Setting {
+  readonly project?: Partial<Project>;
+  readonly workflow?: Partial<Workflow>;
+  readonly setUp?: string;
+  readonly was?: string;
+  readonly is?: string;
 }
 
-test.each([
-  { planted: "a new refusal of a deploy", kind: "deploy", is: failure },
-  { planted: "a new refusal of a rollback", kind: "stack rollback", is: failure },
-  { planted: "a lost file", kind: "data", is: failure },
-  { planted: "a login that no longer works", kind: "login", is: failure },
-  { planted: "a new column", kind: "table", is: { ...success, stdout: "ID  NAME  STACK\n" } },
-])("the list does not allow $planted", ({ kind, is }) => {
-  const differences = Array.from({ length: 100 }, (_, at) => soundStepsOf(at + 1)).flatMap((steps) => {
-    const ran = steps.map((step) => ({ step, was: success, is: success }));
-    return ran.flatMap((each, at) => (each.step.kind === kind ? [{ ...each, is, earlier: ran.slice(0, at) }] : []));
-  });
-  expect(differences.length).toBeGreaterThan(10);
-  expect(allowed.filter(({ covers }) => differences.some(covers)).map(({ wrongResult }) => wrongResult)).toEqual([]);
-});
+const db = aService("db", { mounts: ["data:/data"] });
+const usualProject: Project = { services: [db], version: 1, generated: [], volume: "data", external: [] };
+const usualWorkflow: Workflow = {
+  cli: "skep",
+  usesCompose: false,
+  place: "laptop",
+  git: "full",
+  isAuto: false,
+  umask: "022",
+  chmods: [],
+  isHome: false,
+};
 
-const operations = operationsOf(2).map((step) => ({ step, was: success, is: success }));
-
-/** Whether an entry covers this change in the last view, in which 0.6 had made /conf root's and private. */
-function coversView(key: string, was: string, is: string, earlier = operations): boolean {
-  const damaged = "web /conf mode=700\nweb /conf/key owner=0:0\nweb /conf/app.conf owner=0:0";
-  const [seen = expect.unreachable()] = viewChanges(`${key}=${was}`, `${key}=${is}`);
-  const last = operations.at(-1) ?? expect.unreachable();
-  return allowed.some(({ covers }) => covers({ ...last, was: { ...success, stdout: damaged }, earlier, seen }));
-}
-
-test.each([
-  ["web /conf/key content", "unreadable", "test-only", true],
-  ["web /conf/key content", "test-only", "unreadable", false],
-  ["web /conf/key content", "unreadable", "absent", false],
-  ["web /conf/key owner", "0:0", "1001:1001", false],
-  ["web /conf/key mode", "600", "644", false],
-  ["web /conf/app.conf content", "unreadable", "version 1", false],
-  ["web task image", "nonroot:1", "nonroot:2", false],
-  ["wiki /uploads/upload mode", "644", "absent", false],
-])("%s changes from %s to %s: allowed is %s", (key, was, is, isAllowed) => {
-  expect(coversView(key, was, is)).toBe(isAllowed);
-});
-
-test("a mode may differ only after a daemon restart", () => {
-  const noRestart = operations.filter(({ step }) => step.kind !== "daemon restart");
-  const results = [operations, noRestart].map((earlier) =>
-    coversView("web /conf/app.conf mode", "600", "644", earlier),
-  );
-  expect(results).toEqual([true, false]);
-});
-
-test("a file may appear only where the release did not send it", () => {
-  const unsent = operations.map((ran) => ({ ...ran, was: { ...success, stderr: "./app.json is not sent" } }));
-  const content = '{ "version": 1 }';
-  expect([
-    coversView("web /app.json content", "absent", content, unsent),
-    coversView("web /app.json content", "absent", content),
-    coversView("web /app.json content", content, "absent", unsent),
-    coversView("web /app.json mode", "755", "666", unsent),
-  ]).toEqual([true, false, false, false]);
-});
-
-test("no operation may start to fail", () => {
-  const differences = operations.map((each, at) => ({ ...each, is: failure, earlier: operations.slice(0, at) }));
-  expect(allowed.filter(({ covers }) => differences.some(covers))).toEqual([]);
-});
-
-test("a service rollback may change nothing only after a failed deploy", () => {
-  const stayed = { ...success, stderr: "the service remains on its current revision" };
-  const ran = (kind: string, was = success, is = was) => ({ step: { kind, line: "", stack: "prod" }, was, is });
-  const coversAfter = (deploy: typeof success, rollback: typeof success) => {
-    const earlier = [ran("deploy", deploy), ran("service rollback", success, rollback)];
-    return allowed.some(({ covers }) => covers({ ...ran("settings", failure, success), earlier }));
+/** `was` and `is` of the setting are the outputs. */
+function command(kind: string, line: string, [was, is] = [0, 0], setting: Setting = {}): Ran {
+  const context = {
+    project: { ...usualProject, ...setting.project },
+    workflow: { ...usualWorkflow, ...setting.workflow },
   };
-  expect([coversAfter(failure, stayed), coversAfter(success, stayed), coversAfter(failure, success)]).toEqual([
-    true,
-    false,
-    false,
+  return {
+    step: { kind, line, stack: "shop", setUp: setting.setUp ?? "", context },
+    was: { code: was, facts: [], output: setting.was ?? "" },
+    is: { code: is, facts: [], output: setting.is ?? "" },
+  };
+}
+
+/** An empty fact is absent. */
+function view(was: string, is = was, setting: Setting = {}): Ran {
+  const ran = command("view", "", [0, 0], setting);
+  const factsOf = (text: string) => text.split(", ").filter(Boolean);
+  return {
+    step: { ...ran.step, reads: "view" },
+    was: { ...ran.was, facts: factsOf(was) },
+    is: { ...ran.is, facts: factsOf(is) },
+  };
+}
+
+const deployLine = "skep stack deploy shop";
+const deploy = command("deploy", deployLine);
+const rollback = command("stack rollback", "skep stack rollback shop");
+const version = (number: number) => `db task version=${number}`;
+const file = (number: number) => `db /conf/app.conf content=version ${number}`;
+
+const job = (generated: readonly string[], line = "skep stack deploy --auto 2 shop") =>
+  command("deploy", line, [0, 0], { project: { generated } });
+const loses = (name: string) => view(`web /conf/${name} mode=644`, "");
+
+const umask000 = { workflow: { umask: "000", chmods: ["777 html/uploads"] } };
+const opens = (path: string, setting: Setting) => view(`web ${path} mode=755`, `web ${path} mode=777`, setting);
+
+const scales = (volumesFrom: string, was: string, is: string, replicas = 3): Story => [
+  command("scale", `skep service scale shop_worker=${replicas}`),
+  view(was, is, { project: { services: [aService("worker", { volumesFrom, replicas: 2 })] } }),
+];
+
+const home = { workflow: { isHome: true } };
+const readOnly = { was: "touch: /uploads/run: Read-only file system" };
+const pair = (setUp: string, codes: [number, number]) => command("pair", deployLine, codes, { setUp });
+
+const addressed = (address: "inside" | "outside", external: Project["external"] = ["network"]) => ({
+  project: { services: [aService("web", { address })], external },
+});
+
+const emptySubmodule = { project: { submodule: "empty" }, was: "the submodule is not checked out" } as const;
+const preview = (path: string, codes: [number, number]) =>
+  command("preview", `env PREVIEW_SITE=shop.test${path} ${deployLine}`, codes);
+
+const keepsVolume = view("", "stack data volume=present");
+const downV = (project: Partial<Project>) => command("down -v", "skep compose down -v", [0, 0], { project });
+const stackRm = (project: Partial<Project>) => command("stack rm", "skep stack rm --volumes shop", [0, 0], { project });
+
+const renames = (service: Project["services"][number], flags = ""): Story => [
+  view("db /data mode=755"),
+  command("deploy", `${deployLine}${flags}`, [0, 1], { project: { services: [service] }, is: "add --prune" }),
+];
+
+const restart = command("restart", "skep compose -p shop restart db");
+const refused = command("huge reservation", deployLine, [1, 1]);
+const twoReleases = [deploy, view(version(1)), deploy, view(version(2))];
+const composeRun = command("compose run", "skep compose -p shop run tool");
+const down = command("down", "skep compose -p shop down");
+
+const cases: readonly { entry: string; fixes: readonly Story[]; planted: Readonly<Record<string, Story>> }[] = [
+  {
+    entry: "revoked key",
+    fixes: [[job(["alice.key"]), loses("bob.key")]],
+    planted: {
+      "a key that is still generated is lost": [job(["alice.key", "bob.key"]), loses("bob.key")],
+      "the other key is lost too": [job(["alice.key"]), loses("alice.key")],
+      "a user's fresh clone drops the key": [job(["alice.key"], deployLine), loses("bob.key")],
+    },
+  },
+  {
+    entry: "umask 000",
+    fixes: [[opens("/html/uploads", umask000)]],
+    planted: {
+      "another directory becomes writable": [opens("/html", umask000)],
+      "it becomes writable without a chmod": [opens("/html/uploads", { workflow: { umask: "000" } })],
+    },
+  },
+  {
+    entry: "service scale",
+    fixes: [
+      scales("web", "worker task running=2", "worker task running=3"),
+      scales("web", "worker task running=2, worker task user=0", "", 0),
+    ],
+    planted: {
+      "it gets another number": scales("web", "worker task running=2", "worker task running=1"),
+      "the source is scaled too": scales("web", "web task running=2", "web task running=3"),
+      "it has no volumes_from": scales("", "worker task running=2", "worker task running=3"),
+    },
+  },
+  {
+    entry: "its cache",
+    fixes: [[view("web /app/.cache mode=700", "", home)]],
+    planted: {
+      "a cache appears": [view("", "web /app/.cache mode=700", home)],
+      "a project file is lost": [view("web /app/app.json mode=644", "", home)],
+    },
+  },
+  {
+    entry: "service run",
+    fixes: [[command("run", "", [1, 0], readOnly)]],
+    planted: {
+      "a run starts to fail": [command("run", "", [0, 1], readOnly)],
+      "a run's exit code is lost": [command("run", "", [3, 0])],
+    },
+  },
+  {
+    entry: "stayed pending",
+    fixes: [[pair("app.json:ro reservations", [1, 0])]],
+    planted: {
+      "two writers of a volume run apart": [pair("data:/data reservations", [1, 0])],
+      "the pair starts to fail": [pair("app.json:ro reservations", [0, 1])],
+    },
+  },
+  {
+    entry: "fixed address",
+    fixes: [
+      [command("deploy", deployLine, [1, 0], addressed("outside"))],
+      [command("second stack", deployLine, [1, 0], addressed("inside"))],
+    ],
+    planted: {
+      "a refusal is lost for a usable address": [command("deploy", deployLine, [1, 0], addressed("inside"))],
+      "two stacks get one subnet": [command("second stack", deployLine, [1, 0], addressed("inside", []))],
+      "compose up accepts it": [command("deploy", "skep compose -p shop up -d", [1, 0], addressed("outside"))],
+    },
+  },
+  {
+    entry: "submodule",
+    fixes: [[command("deploy", deployLine, [1, 0], emptySubmodule)]],
+    planted: {
+      "tasks lose the submodule's files": [
+        view("web /html/theme/style.css mode=644"),
+        command("deploy", deployLine, [1, 0], emptySubmodule),
+      ],
+      "another refusal is lost": [command("deploy", deployLine, [1, 0], { ...emptySubmodule, was: "is held" })],
+    },
+  },
+  {
+    entry: "A preview",
+    fixes: [[preview("/pr-42", [1, 0])]],
+    planted: {
+      "a preview takes another path": [preview("/api", [1, 0])],
+      "a preview is refused": [preview("/pr-42", [0, 1])],
+    },
+  },
+  {
+    entry: "external volume",
+    fixes: [
+      [downV({ external: ["volume"] }), keepsVolume],
+      [downV({ volume: "data2" }), keepsVolume],
+      [stackRm({ external: ["volume"] }), keepsVolume],
+    ],
+    planted: {
+      "down -v keeps the project's own volume": [downV({}), keepsVolume],
+      "stack rm --volumes keeps an old volume": [stackRm({ volume: "data2" }), keepsVolume],
+      "a volume is deleted": [downV({ external: ["volume"] }), view("stack data volume=present", "")],
+    },
+  },
+  {
+    entry: "second writer",
+    fixes: [renames({ ...db, name: "db2" })],
+    planted: {
+      "a rename with --prune is refused": renames({ ...db, name: "db2" }, " --prune"),
+      "a rename without data is refused": renames(aService("db2", {})),
+      "an ordinary deploy is refused": renames(db),
+    },
+  },
+  {
+    entry: "A restart",
+    fixes: [[deploy, view(file(2)), restart, view(file(1), file(2))]],
+    planted: {
+      "a restart brings other files": [deploy, view(file(2)), restart, view(file(2), file(1))],
+      "a restart misses an edit on the server": [
+        deploy,
+        view(file(1)),
+        restart,
+        view(file(2), file(1), { workflow: { place: "server" } }),
+      ],
+      "a deploy keeps the old files": [restart, view(file(1)), deploy, view(file(2), file(1))],
+    },
+  },
+  {
+    entry: "refused deploy",
+    fixes: [[...twoReleases, refused, view(version(2)), rollback, view(version(1), version(2))]],
+    planted: {
+      "a rollback of a good deploy does nothing": [...twoReleases, rollback, view(version(1), version(2))],
+      "the rollback removes the service": [...twoReleases, refused, view(version(2)), rollback, view(version(1), "")],
+      "the rollback fails": [...twoReleases, refused, command("stack rollback", rollback.step.line, [0, 1])],
+    },
+  },
+  {
+    entry: "used up",
+    fixes: [
+      [...twoReleases, composeRun, rollback, view(version(2), version(1))],
+      [down, ...twoReleases, command("stack rollback", rollback.step.line, [1, 0])],
+    ],
+    planted: {
+      "the rollback stays on the release": [...twoReleases, composeRun, rollback, view(version(1), version(2))],
+      "it differs without a run or a down": [...twoReleases, rollback, view(version(2), version(1))],
+      "it loses data": [...twoReleases, composeRun, rollback, view("db /data/upload mode=644", "")],
+    },
+  },
+];
+
+/** For each difference of the story's last step, the entry that covers it. */
+function entriesFor(story: Story): readonly (string | undefined)[] {
+  const differences = differencesOf(story.at(-1) ?? expect.unreachable(), story.slice(0, -1));
+  return [...new Set(differences.map((each) => allowed.find(({ covers }) => covers(each))?.wrongResult))];
+}
+
+test("each entry has a case", () => {
+  expect(allowed.map(({ wrongResult }) => wrongResult)).toEqual(
+    cases.map(({ entry }) => expect.stringContaining(entry)),
+  );
+});
+
+test.each(cases)("the entry for $entry covers its fix", ({ entry, fixes }) => {
+  expect(fixes.map(entriesFor)).toEqual(fixes.map(() => [expect.stringContaining(entry)]));
+});
+
+test.each(cases.flatMap(({ planted }) => Object.entries(planted)))("it is not allowed that %s", (_, story) => {
+  expect(entriesFor(story)).toEqual([undefined]);
+});
+
+test("a replaced task is a difference of its own, unless the service differs anyway", () => {
+  const kept = "web task started=0";
+  const replaced = "web task started=1";
+  expect(entriesFor([view(kept, replaced)])).toEqual([undefined]);
+  expect(entriesFor([job(["alice.key"]), view(`${kept}, web /conf/bob.key mode=644`, replaced)])).toEqual([
+    expect.stringContaining("revoked key"),
   ]);
 });

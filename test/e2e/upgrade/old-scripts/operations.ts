@@ -1,8 +1,8 @@
 // Generates a script that operates one stack on two nodes. Every seed runs all operations, in its own order.
 
 import { SeededRandom } from "../../../../src/sim/random.js";
-import { one, registry } from "./project.js";
-import type { Step } from "./script.js";
+import { aService, composeOf, one, registry } from "./project.js";
+import type { Step } from "./step.js";
 
 type Fault = "crash" | "wrong tag";
 
@@ -20,16 +20,17 @@ export function operationsOf(seed: number): readonly Step[] {
 
   const step = (kind: string, line: string): Step => ({ kind, line, stack });
   const deploy = (kind: string, fault?: Fault): Step => {
-    const compose = JSON.stringify(composeOf(stack, mode, policy, fault));
+    const compose = JSON.stringify(fileOf(stack, mode, policy, fault));
     const command = `cd ${directory} && ${skep} stack deploy --timeout ${fault === "wrong tag" ? "15s" : "3m"} ${stack}`;
     const line = fault ? `${command} || skep stack rollback --timeout 3m ${stack}` : command;
-    return {
-      ...step(kind, line),
-      setUp: checkout(directory, compose, ++version),
-      ...(!fault && { intendedView: viewOf(version) }),
-    };
+    return { ...step(kind, line), setUp: checkout(directory, compose, ++version) };
   };
-  const isEmpty = (label: string) => `test -z "$(docker ps -q --filter label=com.docker.${label})"`;
+  const hasLeft = (name: string) =>
+    `test -z "$(docker ps -q --filter label=com.docker.swarm.service.name=${stack}_${name})"`;
+  const run = (command: string): Step => ({
+    ...step("run", `skep service run ${stack}_wiki ${command}`),
+    isIncidental: true,
+  });
   const edit = step("edit in place", `echo edited > ${directory}/conf/app.conf`);
   const operations: (() => readonly Step[])[] = [
     () => [step("daemon restart", "skep node ls")],
@@ -38,10 +39,10 @@ export function operationsOf(seed: number): readonly Step[] {
     () => [deploy("unknown tag", "wrong tag")],
     () => [edit],
     () => [step("update", `skep service update --force ${stack}_wiki`)],
-    () => [{ ...step("run", `skep service run ${stack}_wiki test -f /uploads/upload`), reads: "exit code" }],
+    () => ["test -f /uploads/upload", "touch /uploads/run"].map(run),
   ];
   const shuffled = operations.map((make) => ({ make, rank: random.next() })).sort((a, b) => a.rank - b.rank);
-  const view: Step = { ...step("view", "task-view"), reads: "view" };
+  const view: Step = { ...step("view", "true"), reads: "view" };
   return [
     // Tasks start on the manager, so that their placement is the same in both swarms.
     step(
@@ -58,19 +59,18 @@ export function operationsOf(seed: number): readonly Step[] {
     view,
     edit,
     view,
+    ...pair(`${stack}-pair`, random),
     step(
       "drain",
-      `skep node update --availability drain "$MANAGER"; for i in $(seq 20); do ${isEmpty(`stack.namespace=${stack}`)} && break; sleep 1; done`,
+      `skep node update --availability drain "$MANAGER"; for i in $(seq 60); do ${hasLeft("wiki")} && ${hasLeft("notes")} && break; sleep 1; done`,
     ),
-    ...services.map(
-      (name): Step => ({ ...step("drained", isEmpty(`swarm.service.name=${stack}_${name}`)), reads: "exit code" }),
-    ),
+    ...services.map((name): Step => ({ ...step("drained", hasLeft(name)), reads: "exit code" })),
     view,
   ];
 }
 
 /** All run as user 1000. The image of `wiki` and `notes` declares the volume /uploads. `notes` is never updated. */
-function composeOf(stack: string, mode: string, policy: string, fault: Fault | undefined): object {
+function fileOf(stack: string, mode: string, policy: string, fault: Fault | undefined): object {
   const quick = { update_config: { monitor: "1ms" }, rollback_config: { monitor: "1ms" } };
   const web = {
     image: `${registry}/nonroot:${fault === "wrong tag" ? "wrong" : stack}`,
@@ -94,13 +94,19 @@ function checkout(directory: string, compose: string, version: number): string {
   ].join("\n");
 }
 
-function viewOf(version: number): readonly string[] {
-  const files = {
-    "/conf": ["mode=755"],
-    "/conf/app.conf": ["mode=644", `content=version ${version}`],
-    "/conf/key": ["mode=600", "content=test-only"],
-  };
-  return Object.entries(files).flatMap(([path, facts]) =>
-    ["owner=1000:1000", ...facts].map((fact) => `web ${path} ${fact}`),
-  );
+/** A second stack, in which one service has the volumes of another. No node has the CPUs for two large reservations. */
+function pair(stack: string, random: SeededRandom): readonly Step[] {
+  const shared = { replicas: one(random, [1, 1, 2]), ...(random.chance(0.6) && { reservedCpus: "${MOST_CPUS}" }) };
+  const mount = one(random, ["./app.json:/app.json:ro", "./app.json:/app.json:ro", "data:/data"]);
+  const services = [
+    aService("web", { ...shared, mounts: [mount] }),
+    aService("worker", { ...shared, volumesFrom: "web" }),
+  ];
+  const compose = composeOf({ services, version: 1, generated: [], volume: "data", external: [] }, "");
+  const setUp = `mkdir pair && cd pair && echo shared > app.json && cat > compose.yaml <<'END'\n${compose}\nEND`;
+  const cpus = "MOST_CPUS=$(($(nproc) * 6 / 10)).$(($(nproc) * 6 % 10))";
+  return [
+    { kind: "pair", stack, setUp, line: `cd pair && ${cpus} on-laptop skep stack deploy --timeout 1m ${stack}` },
+    { kind: "view", stack, line: "true", reads: "view" },
+  ];
 }

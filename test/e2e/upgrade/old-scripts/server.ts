@@ -1,103 +1,65 @@
-// A swarm on real hosts. Scripts run on its manager, each in its own directory. It has one node until `addWorker`.
+// A swarm of one or two real hosts. Scripts run on its manager, each in its own directory.
 
-import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { programPath } from "../../../support/programs.js";
 import { hostEnv } from "../../support/daemon.js";
-import { layBusybox } from "../../support/images.js";
-import { eventually, type Host, type Image, type Result } from "../../support/index.js";
-import { join as joinSwarm } from "../../support/swarm.js";
+import type { RunningContainer } from "../../support/host.js";
+import { eventually, type Host, type Hosts, startHosts } from "../../support/index.js";
+import { join as joinSwarm, replaceDaemon } from "../../support/swarm.js";
+import { commands, gitConfig, images } from "./fixtures.js";
 import { registry } from "./project.js";
-import type { Step } from "./script.js";
-import { viewProgram } from "./view.js";
+import { type Outcome, outcomeOf, type Side, type Step } from "./step.js";
 
-const serve = `#!/bin/sh
-trap 'exit 0' TERM
-mkdir -p /www/api /www/admin
-for path in . api admin; do hostname > /www/$path/index.html; done
-[ ! -d /data ] || hostname >> /data/starts
-httpd -f -p 80 -h /www &
-wait
-`;
+export interface ServerOptions {
+  /** The daemon and `skep`. */
+  readonly program: readonly string[];
+  /** `old-skep`. */
+  readonly oldProgram: readonly string[];
+  readonly nodes: 1 | 2;
+}
 
-export const images: readonly Image[] = ["app:1", "app:2", "blog:1", "blog:2", "nonroot:1", "nonroot:2", "wiki:1"].map(
-  (name) => ({
-    name,
-    changes: [
-      'CMD ["/bin/serve"]',
-      `ENV IMAGE=${name}`,
-      ...(/blog|wiki/.test(name) ? ["VOLUME /uploads"] : []),
-      ...(/nonroot|wiki/.test(name) ? ["USER 1000:1000"] : []),
-    ],
-    recipe: "old-scripts-2",
-    async fill(root) {
-      await layBusybox(root);
-      writeFileSync(join(root, "bin/serve"), serve, { mode: 0o755 });
-      writeFileSync(join(root, "bin/task-view"), viewProgram, { mode: 0o755 });
-      for (const path of ["www", "uploads"]) {
-        mkdirSync(join(root, path), { recursive: true });
-        chmodSync(join(root, path), 0o777);
-      }
-    },
-  }),
-);
-
-const stepMsMax = 600_000;
+/** A command that waits for a stalled service gives up after 5 minutes. */
+const stepSecondsMax = 400;
 /** A task that waits forever must not hold the script up. */
-const settleMsMax = 60_000;
+const settleMsMax = 120_000;
 
-export class Server {
+export class Server implements Side {
+  readonly #hosts: Hosts;
   readonly #host: Host;
-  #worker: Host | undefined;
+  /** A step that is repeated is set up only once. */
+  readonly #prepared = new WeakSet<Step>();
+  /** By stack: the containers in its latest view, and in the last view before its latest change. */
+  readonly #viewed = new Map<string, readonly string[]>();
+  readonly #beforeChange = new Map<string, readonly string[]>();
 
-  private constructor(host: Host) {
-    this.#host = host;
+  private constructor(hosts: Hosts) {
+    this.#hosts = hosts;
+    this.#host = hosts.host(1);
   }
 
-  /** `program` is the daemon and `skep`. `oldProgram` is `old-skep`. */
-  static async start(host: Host, program: readonly string[], oldProgram: readonly string[]): Promise<Server> {
-    const commands = {
-      "old-skep": `exec ${oldProgram.join(" ")} "$@"`,
-      docker: `exec ${programPath("docker-29")} "$@"`,
-      // Only this command sees the checkout in the folder `remote`. The node does not.
-      "on-laptop": `exec unshare --mount sh -ec 'mount --bind . ../remote; cd ../remote; exec "$@"' - "$@"`,
-      // `retag IMAGE FROM TO` moves a tag in the registry, as a build on another machine does.
-      retag: `at=http://${registry}/v2/$1/manifests; type=$(curl -fsS -o manifest -w '%{content_type}' $at/$2) && curl -fsS -X PUT -H "Content-Type: $type" --data-binary @manifest $at/$3`,
-      get: 'url=$1; shift; curl -fsS -m 5 -o /dev/null --connect-to ::127.0.0.1: "http://$url" "$@" || exit 1',
-    };
-    mkdirSync(join(host.folder, "bin"));
-    const server = new Server(host);
-    for (const [name, line] of Object.entries(commands)) server.#addCommand(name, line);
-    server.installCli(program);
-    writeFileSync(join(host.folder, "home/.gitconfig"), "[user]\nname = Ann\nemail = ann@example.com\n");
-    host.daemon.program = program;
-    await Promise.all([startRegistry(host, host).then(() => pushImages(host)), host.startDaemon()]);
-    await host.skep(["swarm", "init", "--advertise-addr", host.address, "--dispatcher-heartbeat", "20s"]);
-    return server;
+  static async start(options: ServerOptions): Promise<Server> {
+    const server = new Server(await startHosts(options.nodes, { images: [] }));
+    try {
+      await server.#install(options);
+      return server;
+    } catch (error) {
+      await server.end();
+      throw error;
+    }
   }
 
-  /** The worker runs the manager's version, and has the same registry but none of the projects. */
-  async addWorker(worker: Host): Promise<void> {
-    const scripts = join(this.#host.folder, "scripts");
-    mkdirSync(scripts, { recursive: true });
-    await worker.exec(["mount", "-t", "tmpfs", "-o", "mode=755", "none", scripts]);
-    worker.daemon.program = this.#host.daemon.program;
-    await Promise.all([startRegistry(worker, this.#host), worker.startDaemon()]);
-    await joinSwarm(worker, this.#host, "worker");
-    this.#worker = worker;
-  }
-
-  async removeWorker(): Promise<void> {
-    if (this.#worker === undefined) return;
-    await this.#worker.skep(["swarm", "leave", "--force"]);
-    await this.#host.skep(["node", "rm", "--force", this.#worker.name]);
-    await this.#host.skep(["node", "update", "--availability", "active", this.#host.name]);
-    this.#worker = undefined;
+  end(): Promise<void> {
+    return this.#hosts.end();
   }
 
   installCli(program: readonly string[]): void {
     this.#addCommand("skep", `exec ${program.join(" ")} "$@"`);
+  }
+
+  installDaemon(program: readonly string[]): Promise<void> {
+    return replaceDaemon(this.#hosts, this.#host, program);
   }
 
   /** The ids of the stack's running containers. */
@@ -105,22 +67,31 @@ export class Server {
     return (await this.#containersOf(stack)).map(({ id }) => id).sort();
   }
 
-  /** Runs a step in the script's folder. After a change it waits until the stack is at rest. */
-  async run(script: string, { kind, setUp, line, stack, reads }: Step): Promise<Result> {
-    if (reads === "view") return this.#inEachTask(stack, line);
+  /** Runs a step in the script's directory. After a change it waits until the stack is at rest. */
+  async run(script: string, step: Step): Promise<Outcome> {
+    const { kind, setUp, line, stack, reads } = step;
     if (kind === "daemon restart") await this.#restartDaemon();
     const root = join(this.#host.folder, "scripts", script);
-    for (const name of ["certs", "remote"]) mkdirSync(join(root, name), { recursive: true });
-    writeFileSync(join(root, "certs/ca.pem"), "a certificate\n");
+    if (mkdirSync(join(root, "remote"), { recursive: true })) {
+      mkdirSync(join(root, "certs"));
+      writeFileSync(join(root, "certs/ca.pem"), "a certificate\n");
+    }
     const socket = `unix://${this.#host.daemon.socketPath}`;
     const PATH = `${this.#host.folder}/bin:${hostEnv["PATH"] ?? process.env["PATH"]}`;
-    const nodes = { MANAGER: this.#host.name, WORKER: this.#worker?.name ?? "" };
+    const nodes = { MANAGER: this.#host.name, WORKER: this.#hosts.all[1]?.name ?? "" };
     const env = { ...nodes, PATH, ROOT: root, STACK: stack, SKEP_HOST: socket, DOCKER_HOST: socket };
-    const shell = (lines: string) => ["sh", "-ec", `cd "$ROOT"\n${lines}`];
-    if (setUp) await this.#host.exec(shell(setUp), { env });
-    const result = await this.#host.exec(shell(line), { env, mayFail: true, timeoutMs: stepMsMax });
-    if (!reads) await this.#settle(stack);
-    return result;
+    // A deploy reads these variables of a CI job, which a recording did not have.
+    const shell = (lines: string) => ["sh", "-ec", `unset CI GITHUB_SHA; cd "$ROOT"\n${lines}`];
+    if (setUp && !this.#prepared.has(step)) await this.#host.exec(shell(setUp), { env });
+    this.#prepared.add(step);
+    const bounded = ["timeout", String(stepSecondsMax), ...shell(line)];
+    const result = await this.#host.exec(bounded, { env, mayFail: true, timeoutMs: 2000 * stepSecondsMax });
+    if (!reads) {
+      this.#beforeChange.set(stack, this.#viewed.get(stack) ?? []);
+      await this.#settle(stack);
+    }
+    const stdout = reads === "view" ? [result.stdout, ...(await this.#view(stack))].join("\n") : result.stdout;
+    return outcomeOf(step, { ...result, stdout, stderr: result.stderr.replaceAll(root, "$ROOT") });
   }
 
   async removeServices(stack: string): Promise<void> {
@@ -128,35 +99,67 @@ export class Server {
       await this.#host.daemon.http.ok("DELETE", `/services/${ID}`);
   }
 
-  get #nodes(): readonly Host[] {
-    return this.#worker ? [this.#host, this.#worker] : [this.#host];
+  async #install({ program, oldProgram }: ServerOptions): Promise<void> {
+    const host = this.#host;
+    const scripts = join(host.folder, "scripts");
+    for (const directory of [scripts, join(host.folder, "bin")]) mkdirSync(directory);
+    for (const [name, line] of Object.entries(commands)) this.#addCommand(name, line);
+    this.#addCommand("docker", `exec ${programPath("docker-29")} "$@"`);
+    this.#addCommand("old-skep", `exec ${oldProgram.join(" ")} "$@"`);
+    this.installCli(program);
+    writeFileSync(join(host.folder, "home/.gitconfig"), gitConfig);
+    const workers = this.#hosts.all.slice(1);
+    // A worker has the same registry as the manager, but none of the projects.
+    for (const worker of workers) await worker.exec(["mount", "-t", "tmpfs", "-o", "mode=755", "none", scripts]);
+    for (const each of this.#hosts.all) each.daemon.program = program;
+    await Promise.all(this.#hosts.all.flatMap((each) => [startRegistry(each, host), each.startDaemon()]));
+    await pushImages(host);
+    const init = ["swarm", "init", "--advertise-addr", host.address, "--dispatcher-heartbeat", "20s"];
+    await host.exec([...program, ...init], { env: { SKEP_HOST: `unix://${host.daemon.socketPath}` } });
+    for (const worker of workers) await joinSwarm(worker, host, "worker");
   }
 
   async #containersOf(stack: string) {
     const on = async (host: Host) =>
       (await host.containers([`com.docker.stack.namespace=${stack}`])).map((each) => ({ ...each, host }));
-    return (await Promise.all(this.#nodes.map(on))).flat();
+    return (await Promise.all(this.#hosts.all.map(on))).flat();
   }
 
-  /** Merges the output of a program in all running containers. A container that has just exited adds nothing. */
-  async #inEachTask(stack: string, program: string): Promise<Result> {
-    const outputs = (await this.#containersOf(stack)).map(async ({ host, id, labels }) => {
-      const { code, stdout } = await host.docker(["exec", id, program], { to: "engine", mayFail: true });
+  async #view(stack: string): Promise<readonly string[]> {
+    const { json } = await this.#host.engine.http.ok("GET", "/volumes");
+    const volumes = (json as { readonly Volumes: readonly { readonly Name: string }[] }).Volumes.flatMap(({ Name }) =>
+      new RegExp(`^${stack}_data\\d?$`).test(Name) ? `stack ${Name.slice(stack.length + 1)} volume=present` : [],
+    );
+    const addresses = (await this.#list<Listed>("services", stack)).flatMap(({ Spec, Endpoint }) =>
+      (Endpoint?.VirtualIPs ?? []).flatMap(({ Addr }) =>
+        Addr.includes(".200/") ? `${Spec.Name.slice(stack.length + 1)} task address=${Addr}` : [],
+      ),
+    );
+    return [...volumes, ...addresses, ...(await this.#taskFacts(stack))];
+  }
+
+  /** What the tasks see, how many run, and how many the latest change has started. One that has just exited is left out. */
+  async #taskFacts(stack: string): Promise<readonly string[]> {
+    const look = async ({ host, id, labels }: RunningContainer & { readonly host: Host }) => {
+      const lines = await viewIn(host, id);
       const service = labels["com.docker.swarm.service.name"]?.slice(stack.length + 1);
-      return code === 0
-        ? stdout
-            .trim()
-            .split("\n")
-            .map((line) => `${service} ${line}`)
-        : [];
+      return lines.length > 0 ? [{ id, service, lines }] : [];
+    };
+    const tasks = (await Promise.all((await this.#containersOf(stack)).map(look))).flat();
+    const ids = tasks.map(({ id }) => id);
+    this.#viewed.set(stack, ids);
+    return tasks.flatMap(({ service, lines }) => {
+      const replicas = tasks.filter((each) => each.service === service);
+      const started = replicas.filter(({ id }) => !this.#beforeChange.get(stack)?.includes(id));
+      const counts = [`task running=${replicas.length}`, `task started=${started.length}`];
+      return [...lines, ...counts].map((line) => `${service} ${line}`);
     });
-    return { code: 0, stdout: [...new Set((await Promise.all(outputs)).flat())].sort().join("\n"), stderr: "" };
   }
 
   async #restartDaemon(): Promise<void> {
     await this.#host.killDaemon("SIGTERM");
     await this.#host.startDaemon();
-    for (const { name, daemon } of this.#nodes) {
+    for (const { name, daemon } of this.#hosts.all) {
       const hasSession = async () => !(await daemon.http.ok("GET", "/skep/v1/status")).text.includes("no session");
       await eventually(hasSession, { what: `${name} has a session`, withinMs: 90_000, everyMs: 300 });
     }
@@ -174,7 +177,7 @@ export class Server {
     }
   }
 
-  /** No update goes on, each service runs or has failed, and no other container runs. */
+  /** No update goes on, each service runs, is stopped or has failed, and no other container runs. */
   async #isAtRest(stack: string): Promise<boolean> {
     const [services, tasks, containers] = await Promise.all([
       this.#list<Listed>("services", stack),
@@ -182,10 +185,13 @@ export class Server {
       this.containers(stack),
     ]);
     const runs = ({ DesiredState, Status }: Task) => DesiredState === "running" && Status.State === "running";
-    const isAtRest = ({ ID, Spec, UpdateStatus }: Listed): boolean => {
+    const isAtRest = ({ ID, Spec, UpdateStatus, Stopped }: Listed): boolean => {
       const own = tasks.filter(({ ServiceID }) => ServiceID === ID);
       const current = own.filter((task) => isOf(task, Spec));
-      const hasFault = current.some(({ Status }) => ["failed", "rejected"].includes(Status.State));
+      const hasFault = current.some(
+        ({ Status }) => ["failed", "rejected"].includes(Status.State) || Status.Err?.includes("insufficient resources"),
+      );
+      if (Stopped) return !own.some(runs);
       if (["updating", "rollback_started"].includes(UpdateStatus?.State ?? "")) return false;
       if (UpdateStatus?.State.endsWith("paused") || (hasFault && !current.some(runs))) return true;
       return current.filter(runs).length === Spec.Mode.Replicated?.Replicas || !Spec.Mode.Replicated;
@@ -206,9 +212,12 @@ interface TaskSpec {
 interface Listed {
   readonly ID: string;
   readonly Spec: {
+    readonly Name: string;
     readonly Mode: { readonly Replicated?: { readonly Replicas: number } };
     readonly TaskTemplate: TaskSpec;
   };
+  readonly Endpoint?: { readonly VirtualIPs?: readonly { readonly Addr: string }[] };
+  readonly Stopped?: boolean;
   readonly UpdateStatus?: { readonly State: string };
 }
 
@@ -216,13 +225,25 @@ interface Task {
   readonly ServiceID: string;
   readonly Spec: TaskSpec;
   readonly DesiredState: string;
-  readonly Status: { readonly State: string };
+  readonly Status: { readonly State: string; readonly Err?: string };
 }
 
 /** Whether the task has the service's image and command, which are what a script breaks. */
 function isOf(task: Task, { TaskTemplate }: Listed["Spec"]): boolean {
   const key = ({ ContainerSpec: { Image: image, Args } }: TaskSpec) => [image, Args].join();
   return key(task.Spec) === key(TaskTemplate);
+}
+
+/** Calls the engine directly, because a script has hundreds of views. No lines: the container has exited. */
+async function viewIn({ engine: { http } }: Host, container: string): Promise<readonly string[]> {
+  const created = await http.post(`/containers/${container}/exec`, {
+    Cmd: ["task-view"],
+    AttachStdout: true,
+    Tty: true,
+  });
+  if (created.status >= 400) return [];
+  const { text } = await http.post(`/exec/${(created.json as { readonly Id: string }).Id}/start`, { Tty: true });
+  return text.startsWith("task ") ? text.trim().split("\r\n") : [];
 }
 
 async function startRegistry(host: Host, storage: Host): Promise<void> {

@@ -1,7 +1,7 @@
 // A fixed script with what no seed draws: each default table, its JSON, mistyped commands, and odd Compose files.
 
 import { registry } from "./project.js";
-import type { Step } from "./script.js";
+import type { Step } from "./step.js";
 
 const stack = "tour";
 const inStack = `com.docker.stack.namespace=${stack}`;
