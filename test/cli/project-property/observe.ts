@@ -82,5 +82,5 @@ export async function observe(swarm: Swarm): Promise<Seen> {
 }
 
 export const valueIn = (env: readonly string[]) => env.find((line) => line.startsWith("V="))?.slice(2);
-export const filesIn = ({ files }: Container) => files["/app"] ?? files["/conf"];
+const filesIn = ({ files }: Container) => files["/app"] ?? files["/conf"];
 const configIdOf = ({ Spec }: Service) => Spec.TaskTemplate.ContainerSpec?.Configs?.[0]?.ConfigID;

@@ -1,6 +1,6 @@
 // The two projects of the property, as data: their Compose files, the edits that users make, and their mistakes.
 
-export interface ServiceFile {
+interface ServiceFile {
   readonly image: string;
   /** The value of the variable V. */
   readonly value: number;

@@ -10,14 +10,14 @@ import { differences, outcomeViolations, type Transition, type Violation } from 
 import { blog, databaseOf, edits, filesOf, type Project, shop } from "./projects.js";
 import type { Checkout, Command, Step } from "./steps.js";
 
-export interface Failure extends Violation {
+interface Failure extends Violation {
   /** The commands so far, with the output of the last. */
   readonly script: string;
   /** The index of the step. */
   readonly at: number;
 }
 
-export interface Result {
+interface Result {
   readonly failure: Failure | undefined;
   /** How many commands have passed. */
   readonly commands: number;
