@@ -62,6 +62,8 @@ export async function compare(
     }
     if (differences.some((each) => entryFor(each)?.diverges) || splits(ran)) diverged.add(step.stack);
     if (diverged.has(script[0]?.stack ?? "")) break;
+    // A stack that only the checkout has accepted would compete with the first one, as for a fixed address.
+    if (diverged.has(step.stack) && ran.was.code !== 0) await checkout.removeServices?.(step.stack);
   }
   if (fixes.size > 0 || all.length < script.length)
     console.log([`${name}: compared ${all.length} of ${script.length} steps`, ...fixes].join("\n  allowed: "));

@@ -31,6 +31,7 @@ export interface Outcome {
 /** Runs the steps of scripts: a swarm, or the recording of one. */
 export interface Side {
   run(script: string, step: Step): Promise<Outcome>;
+  removeServices?(stack: string): Promise<void>;
 }
 
 export function outcomeOf({ reads }: Step, { code, stdout, stderr }: Result): Outcome {
