@@ -523,8 +523,8 @@ export interface AssignedPayload {
 export interface TaskAssignment {
   readonly id: string;
   /**
-   * Together with the id it identifies the content. It is the number of the desired state, which only moves forward.
-   * Nothing else of an assigned task changes, because its spec is a revision.
+   * Together with the id it identifies the content. It follows from the desired state, which only moves forward, and
+   * from `files`. Nothing else of an assigned task changes, because its spec is a revision.
    */
   readonly version: number;
   readonly serviceId: string;
