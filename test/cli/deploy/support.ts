@@ -17,7 +17,7 @@ export async function fileOf(services: readonly string[], rest = "", profiles: r
   const read = async (path: string) => (path === "/shop/compose.yaml" ? Buffer.from(text) : undefined);
   const options = { paths: [], workingFolder: "/shop", env: {}, profiles };
   const project = await converter.loadProject(options, { read, warnings: new converter.Warnings() });
-  return convertProject(project, false, "compose", converter);
+  return convertProject(project, false, "compose");
 }
 
 /** The running services of a deployed file. */

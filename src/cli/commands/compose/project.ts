@@ -35,10 +35,9 @@ interface ReadOptions extends Pick<MoreOptions, "targets" | "overrides" | "choos
 
 /** Converts the files. Naming a service in `targets` enables its profile. */
 export async function readProject(source: Source, { defaults, ...options }: ReadOptions): Promise<ReadProject> {
-  const compose = await import("../../deploy/read/converter.js");
   return loadWith(source, options, async (project) => {
     const outline = describe(project);
-    const stack = await convertProject(project, false, defaults ?? "compose", compose);
+    const stack = await convertProject(project, false, defaults ?? "compose");
     if (stack.folders.size === 0) return { ...outline, stack };
     const { reading, isNamedAfterDirectory } = project;
     const { readSource } = await import("../../deploy/read/source.js");

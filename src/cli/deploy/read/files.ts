@@ -8,7 +8,6 @@ import type { FlagValues } from "../../flags/flag.js";
 import { words } from "../../flags/words.js";
 import type { Io } from "../../io.js";
 import { fileErrorText, readBytes } from "../../text-file.js";
-import type * as Converter from "./converter.js";
 
 export const fileFlags = {
   "compose-file": words('Path to a Compose file, or "-" to read from stdin', {
@@ -52,7 +51,7 @@ export async function readStack(
   onName?: MoreOptions["onName"],
 ): Promise<ReadStack> {
   const compose = await import("./converter.js");
-  const convert = (project: Compose.Project) => convertProject(project, flags.build, defaults, compose);
+  const convert = (project: Compose.Project) => convertProject(project, flags.build, defaults);
   return withProject(compose, given, flags, io, convert, { onName });
 }
 
@@ -60,8 +59,8 @@ export async function convertProject(
   project: Compose.Project,
   buildsAll: boolean | undefined,
   defaults: DefaultsChoice,
-  { convertStack, checkRoutes, analyzeTakeover, outlineOf }: typeof Converter,
 ): Promise<ReadStack> {
+  const { convertStack, checkRoutes, analyzeTakeover, outlineOf } = await import("./converter.js");
   const { name } = project;
   if (name === undefined)
     throw new CliError('the stack needs a name: pass it as an argument, or set "name" in the Compose file');
