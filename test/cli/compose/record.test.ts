@@ -43,7 +43,7 @@ async function start(level?: number) {
     byLabel: userOf(true),
     build: (key = "db") => cluster.running(`shop_${key}`)[0]?.image.at(-1),
     label: () => parseProjectLabel(projectLabelOf(projectConfigOf(store, "shop"))),
-    releases: () => [...store.table("release").all()].map(({ number }) => number).sort(),
+    releases: () => [...store.table("release").all()].map(({ number }) => number).sort((a, b) => a - b),
   };
 }
 
