@@ -40,6 +40,8 @@ export interface TaggedBuild extends ImageBuild {
 export interface StackDeclaration {
   readonly Services: readonly DeclaredService[];
   readonly Volumes: readonly { readonly Name: string; readonly External: boolean }[];
+  /** The networks, secrets and configs that are not the project's own, such as "network proxy". */
+  readonly ExternalObjects?: readonly string[];
   readonly Source?: StackSource;
 }
 

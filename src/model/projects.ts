@@ -9,7 +9,7 @@ export const projectConfigName = (project: string): string => `${project}_skep-c
 
 /** @limit Stacks: images, and answers of each kind, that a Compose project remembers; the oldest is dropped first */
 export const projectEntriesMax = 200;
-/** @limit Stacks: named volumes that a project's record holds */
+/** @limit Stacks: named volumes that a project's record holds, and as many other external objects */
 export const projectVolumesMax = 2_000;
 
 export interface ProjectLabel {

@@ -34,17 +34,20 @@ export function decodeDeclaration(body: Reader | undefined): ProjectDeclaration 
   const volumes = body
     .objects("Volumes")
     .map((each) => ({ name: textOf(each, "Name"), isExternal: each.flag("External") }));
+  const externalObjects = textsOf(body, "ExternalObjects");
   const dependencies = services.flatMap((each) => [...each.dependsOn, ...each.awaits, ...each.restartsWith]);
   if (
     services.length > releasedServicesMax ||
     dependencies.length > dependenciesMax ||
-    volumes.length > projectVolumesMax
+    volumes.length > projectVolumesMax ||
+    externalObjects.length > projectVolumesMax
   )
     return undefined;
   const source = body.object("Source");
   return {
     services,
     volumes,
+    externalObjects,
     source: source && {
       directory: textOf(source, "Directory"),
       directoryId: textOf(source, "DirectoryID"),

@@ -28,7 +28,7 @@ export function encodeProject(project: Project, builds: ReadonlyMap<string, Imag
   };
 }
 
-function encodeDeclaration({ services, volumes, source }: ProjectDeclaration): StackDeclaration {
+function encodeDeclaration({ services, volumes, externalObjects, source }: ProjectDeclaration): StackDeclaration {
   return {
     Services: services.map(({ name, key, dependsOn, awaits, restartsWith }) => ({
       Name: name,
@@ -38,6 +38,7 @@ function encodeDeclaration({ services, volumes, source }: ProjectDeclaration): S
       RestartsWith: restartsWith,
     })),
     Volumes: volumes.map(({ name, isExternal }) => ({ Name: name, External: isExternal })),
+    ExternalObjects: externalObjects,
     ...(source && {
       Source: { Directory: source.directory, DirectoryID: source.directoryId, RepositoryIDs: source.repositoryIds },
     }),

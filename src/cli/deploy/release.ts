@@ -108,7 +108,7 @@ async function lockRequestOf(request: DeployRequest, { io }: CommandContext): Pr
 }
 
 /** What the project's record keeps of the file, for commands that have only the project's name. */
-function declarationOf({ outline: { services, volumes }, source }: ReadStack) {
+function declarationOf({ outline: { services, volumes, externalObjects }, source }: ReadStack) {
   return {
     Services: [...services].map(([Key, { name, dependencies, awaits, restartsWith }]) => ({
       Name: name,
@@ -118,6 +118,7 @@ function declarationOf({ outline: { services, volumes }, source }: ReadStack) {
       RestartsWith: restartsWith,
     })),
     Volumes: volumes.map(({ name, isExternal }) => ({ Name: name, External: isExternal })),
+    ExternalObjects: externalObjects,
     ...(source && { Source: source }),
   };
 }

@@ -33,6 +33,8 @@ export interface ProjectRecord extends Pick<StackRecord, "Builds" | "Images" | "
   /** What the file of the last deploy declares as the project's own. Undefined: its client did not tell. */
   readonly ownVolumes: readonly string[] | undefined;
   readonly externalVolumes: readonly string[];
+  /** The external networks, secrets and configs of that file, such as `network proxy`. */
+  readonly externalObjects: readonly string[];
   /** The services of that file, by key. Empty: its client did not tell. */
   readonly services: ReadonlyMap<string, Omit<ServiceOutline, "isActive" | "isAlwaysBuilt">>;
   readonly source: StackSource | undefined;
@@ -68,6 +70,7 @@ export async function readRecord(project: string, client: Client, directory?: st
     hadDefaults: HadDefaults,
     ownVolumes: Declared?.Volumes.flatMap(({ Name, External }) => (External ? [] : Name)),
     externalVolumes: ExternalVolumes,
+    externalObjects: Declared?.ExternalObjects ?? [],
     services: new Map(services),
     source: Declared?.Source,
   };

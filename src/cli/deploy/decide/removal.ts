@@ -46,7 +46,8 @@ function planDown(project: Outline, request: RemovalRequest, snapshot: RemovalSn
     return { refusals: [refusal] };
   }
   // An object keeps the project's label after the file has declared it external.
-  const own = objects.filter(({ kind, name }) => !project.externalObjects?.includes(`${kind} ${name}`));
+  const external = project.externalObjects ?? snapshot.record?.externalObjects;
+  const own = objects.filter(({ kind, name }) => !external?.includes(`${kind} ${name}`));
   const unused = staying ? [] : own.filter(({ id }) => deletesVolumes || id !== recordId);
   return {
     operations: [

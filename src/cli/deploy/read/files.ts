@@ -31,7 +31,7 @@ export interface ReadStack extends Compose.Stack {
   readonly source?: StackSource;
   readonly isNamedAfterDirectory?: boolean;
   /** The whole file, with the services of inactive profiles. */
-  readonly outline: Pick<ReturnType<typeof Compose.outlineOf>, "services" | "volumes">;
+  readonly outline: Pick<ReturnType<typeof Compose.outlineOf>, "services" | "volumes" | "externalObjects">;
   /** `present`: the services in the swarm, with the names of their networks. */
   readonly takeover: (present: readonly ServiceSpec[]) => Promise<Compose.Takeover>;
 }

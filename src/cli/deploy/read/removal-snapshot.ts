@@ -19,7 +19,7 @@ export interface RemovalSnapshot {
   readonly objects: readonly StackObject[];
   /** The ID of the config that stands for the project's record. */
   readonly recordId: string | undefined;
-  /** Only `down --volumes` needs it. */
+  /** Only `down` needs it. */
   readonly record: ProjectRecord | undefined;
   readonly isPreview: boolean;
 }
@@ -32,7 +32,7 @@ export interface StackObject {
 
 export async function readRemovalSnapshot(
   stack: string,
-  { command, deletesVolumes }: RemovalRequest,
+  { command }: RemovalRequest,
   context: CommandContext,
 ): Promise<RemovalSnapshot> {
   const { client } = context;
@@ -42,7 +42,7 @@ export async function readRemovalSnapshot(
     isDown ? new Map<string, Convergence>() : new ConvergencePoller({ stack }, context).poll(),
     isDown ? listOtherObjects(stack, client) : [],
     isDown ? findConfig(stack, client) : undefined,
-    isDown && deletesVolumes ? readRecord(stack, client) : undefined,
+    isDown ? readRecord(stack, client) : undefined,
   ]);
   const history = members.length > 0 ? await readStackHistory(stack, client) : undefined;
   const released = history?.Services ?? [];

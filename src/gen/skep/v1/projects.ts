@@ -64,7 +64,11 @@ export interface ChosenBuild {
 export interface ProjectDeclaration {
   readonly services: readonly DeclaredService[];
   readonly volumes: readonly DeclaredVolume[];
-  readonly source: ProjectSource | undefined;
+  readonly source:
+    | ProjectSource
+    | undefined;
+  /** The networks, secrets and configs that are not the project's own, such as "network proxy". */
+  readonly externalObjects: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -451,7 +455,7 @@ export const ChosenBuild = {
 };
 
 function createBaseProjectDeclaration(): ProjectDeclaration {
-  return { services: [], volumes: [], source: undefined };
+  return { services: [], volumes: [], source: undefined, externalObjects: [] };
 }
 
 export const ProjectDeclaration = {
@@ -464,6 +468,9 @@ export const ProjectDeclaration = {
     }
     if (message.source !== undefined) {
       ProjectSource.encode(message.source, writer.uint32(26).fork()).ldelim();
+    }
+    for (const v of message.externalObjects) {
+      writer.uint32(34).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -497,6 +504,13 @@ export const ProjectDeclaration = {
 
           message.source = ProjectSource.decode(reader, reader.uint32());
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.externalObjects.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -517,6 +531,7 @@ export const ProjectDeclaration = {
     message.source = (object.source !== undefined && object.source !== null)
       ? ProjectSource.fromPartial(object.source)
       : undefined;
+    message.externalObjects = object.externalObjects?.map((e) => e) || [];
     return message;
   },
 };
