@@ -149,6 +149,7 @@ export const additions = {
   "config.rotatedBy": 7,
   project: 8,
   "release.precedesRefusal": 8,
+  "release.awaitsStart": 8,
   "release.files": 8,
   "stackLock.isRun": 8,
   "stackLock.declared": 8,

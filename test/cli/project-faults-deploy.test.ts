@@ -122,6 +122,21 @@ describe("a rollback", () => {
       await ok("compose up -d");
     }
   });
+
+  test.each([
+    ["stop", "start"],
+    ["stop", "up -d"],
+    ["down", "up -d"],
+  ])("after a refusal stays on a release that had a %s before it converged, and a %s", async (halt, resume) => {
+    const { ok, skep, edit, imageOf } = await afterTwoReleases();
+    edit(["web: {image: 'web:3', deploy: {update_config: {monitor: 5s}}}"]);
+    expect((await skep("compose up -d")).exit).toBe(0);
+    await ok(`compose ${halt}`, `compose ${resume}`);
+    edit(["web: {image: 'web:4', deploy: {resources: {reservations: {memory: 9000G}}}}"]);
+    expect((await skep("compose up -d")).exit).toBe(1);
+    await ok("stack rollback shop");
+    expect(imageOf("web")).toBe("web:3 build 1");
+  });
 });
 
 test("a run leaves neither its mounts nor a service that seems to start", async () => {

@@ -5,7 +5,7 @@ import type { Service } from "../../gen/skep/v1/objects.js";
 import { isJob, isStaged, isStopped, stagedText, withoutStop, withStop } from "../../model/index.js";
 import { type Transaction } from "../../store/index.js";
 import { requireUnlocked } from "./releases/lock.js";
-import { concludeRelease, settleFiles } from "./releases/record.js";
+import { resumeRelease, suspendRelease } from "./releases/record.js";
 import { Stack } from "./releases/stack.js";
 import { restartService } from "./restart.js";
 import { requireNoSuccessor } from "./volumes/stopped-writers.js";
@@ -30,12 +30,7 @@ export class Stacks {
     return this.#change(requestId, selection, (tx, stack, services, nowMs) => {
       const staged = [...stack.allServices.values()].find(isStaged);
       if (staged) throw new SwarmError("FailedPrecondition", `service ${staged.name} is ${stagedText}`);
-      // A stopped service has converged, which says nothing about a release that is still on its way.
-      const [newest] = stack.releases;
-      if (newest?.result === "deploying") {
-        concludeRelease(tx, newest, "interrupted", "the stack was stopped");
-        settleFiles(tx, stack);
-      }
+      suspendRelease(tx, stack);
       const ids = new Set(services.map(({ id }) => id));
       for (const { id, oneOffOf = "" } of [...tx.table("service").all()])
         if (ids.has(oneOffOf)) tx.delete("service", id);
@@ -46,6 +41,7 @@ export class Stacks {
 
   start(requestId: string, selection: StackSelection): Promise<void> {
     return this.#change(requestId, selection, (tx, stack, services, nowMs) => {
+      resumeRelease(tx, stack);
       for (const service of services.filter(isStopped)) {
         requireNoSuccessor(stack, service);
         tx.put("service", { ...withoutStop(service, stack.specOf(service), nowMs), specVersion: tx.version + 1 });

@@ -50,6 +50,8 @@ export interface Release {
     | undefined;
   /** The versions of the synced directories when the release converged. */
   readonly files: readonly DeployedFiles[];
+  /** A stop has interrupted it. The next start opens it again. */
+  readonly awaitsStart?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -272,6 +274,7 @@ function createBaseRelease(): Release {
     unsent: undefined,
     precedesRefusal: undefined,
     files: [],
+    awaitsStart: undefined,
   };
 }
 
@@ -321,6 +324,9 @@ export const Release = {
     }
     for (const v of message.files) {
       DeployedFiles.encode(v!, writer.uint32(7210).fork()).ldelim();
+    }
+    if (message.awaitsStart !== undefined) {
+      writer.uint32(7216).bool(message.awaitsStart);
     }
     writeUnknown(message, writer);
     return writer;
@@ -438,6 +444,13 @@ export const Release = {
 
           message.files.push(DeployedFiles.decode(reader, reader.uint32()));
           continue;
+        case 902:
+          if (tag !== 7216) {
+            break;
+          }
+
+          message.awaitsStart = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -472,6 +485,7 @@ export const Release = {
       : undefined;
     message.precedesRefusal = object.precedesRefusal ?? undefined;
     message.files = object.files?.map((e) => DeployedFiles.fromPartial(e)) || [];
+    message.awaitsStart = object.awaitsStart ?? undefined;
     return message;
   },
 };

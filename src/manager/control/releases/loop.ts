@@ -67,6 +67,7 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
       if (change.table === "release") this.#logResult(change.row, change.previous);
       else if (change.table === "network" || change.row === undefined) this.#mayHaveRemovedStacks = true;
       if (change.table === "stackLock") this.#open.add(change.id);
+      if (change.table === "release" && change.row?.result === "deploying") this.#open.add(change.row.stack);
     }
     if (this.#mayHaveRemovedStacks && store.table("release").size + store.table("project").size > 0)
       this.wakeup.notify();

@@ -104,6 +104,21 @@ export function concludeRelease(tx: Transaction, release: Release, result: Relea
   if (undone?.result === "failed") tx.put("release", { ...undone, result: "rolled back" });
 }
 
+/** deploying → interrupted. A stopped service has converged, which says nothing about a release that is on its way. */
+export function suspendRelease(tx: Transaction, stack: Stack): void {
+  const [newest] = stack.releases;
+  if (newest?.result !== "deploying") return;
+  const awaitsStart = mayWrite(tx, "release.awaitsStart") || undefined;
+  concludeRelease(tx, { ...newest, awaitsStart }, "interrupted", "the stack was stopped");
+  settleFiles(tx, stack);
+}
+
+/** interrupted → deploying. Otherwise a release that works after the start would never become a rollback's target. */
+export function resumeRelease(tx: Transaction, { releases: [newest] }: Stack): void {
+  if (newest?.awaitsStart && newest.result === "interrupted")
+    tx.put("release", { ...newest, result: "deploying", error: "", awaitsStart: undefined });
+}
+
 /** Makes the files that the services have now the files of all their tasks, and returns them. */
 export function settleFiles(tx: Transaction, stack: Stack): readonly DeployedFiles[] {
   const specs = [...stack.services.values()].map((each) => stack.specOf(each));

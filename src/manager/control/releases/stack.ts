@@ -132,7 +132,8 @@ export class Stack {
   get rollbackTarget(): Release | undefined {
     const [newest] = this.releases;
     if (newest?.rollbackTo && newest.result === "deploying") return this.release(newest.rollbackTo);
-    if (newest?.precedesRefusal && (newest.result === "converged" || newest.result === "deploying")) return newest;
+    const mayBeGood = newest?.result === "converged" || newest?.result === "deploying" || newest?.awaitsStart;
+    if (newest?.precedesRefusal && mayBeGood) return newest;
     return newest && newest === this.lastGood && this.matches(newest) ? this.release(newest.previous) : this.lastGood;
   }
 }

@@ -162,6 +162,7 @@ const owners: Readonly<
       changed: ["control"],
       unsent: ["control"],
       precedesRefusal: ["control"],
+      awaitsStart: ["control"],
       previous: ["control"],
       files: ["control"],
     },
