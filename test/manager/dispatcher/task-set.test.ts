@@ -190,6 +190,7 @@ describe("an assignment", () => {
       serviceName: "web",
       serviceLabels: { tier: "front" },
       slot: 2,
+      files: [],
       desiredState: running,
       networks: ["host"],
       nodeLocalNetworks: [],
