@@ -47,10 +47,12 @@ describe("a replacement that no node can take", () => {
     const { exit, out, err } = await stack(`deploy${flags}`, file);
     // The only write records the failure for a later rollback.
     expect([exit, out, cluster.store.version]).toEqual([1, "", version + 1]);
-    expect([...cluster.store.table("release").all()]).toMatchObject([
-      { number: 1 },
-      { result: "failed", unsent: { version } },
-    ]);
+    // The release of a running job has no result yet, and stays open.
+    expect([...cluster.store.table("release").all()]).toMatchObject(
+      before.includes("replicated-job")
+        ? [{ result: "deploying", precedesRefusal: true, unsent: { version } }]
+        : [{ result: "converged" }, { result: "failed", unsent: { version } }],
+    );
     expect(err).toMatch(/^compose.yaml:2: services.w\w+: .*--force/s);
     expect(err).toContain(reason);
     expect((await stack(`plan${flags}`, file)).out).toContain(`The deploy would be refused:\n${err}`);
