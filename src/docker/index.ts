@@ -60,6 +60,7 @@ export type * from "./rebalance.js";
 export type { ConfigReference, FileTarget, SecretReference } from "./references.js";
 export * from "./releases.js";
 export * from "./service.js";
+export * from "./service-model.js";
 export * from "./service-rules.js";
 export * from "./service-spec.js";
 export { type Shape, shapeOf } from "./shapes.js";

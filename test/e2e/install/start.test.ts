@@ -32,6 +32,7 @@ test.each([
   ["compose -f - exec web true", 260],
 ])("%s loads at most %i modules, and nothing of a deploy or of protobuf", (line, modulesMax) => {
   const modules = modulesOf(line);
-  expect(modules.filter((path) => /\/src\/gen\/|\/stack\/changes\.ts|\/convert\/stack\.ts/.test(path))).toEqual([]);
+  const unwanted = /\/src\/gen\/|\/deploy\/(apply\/|prepare\/|decide\/plan\.ts)|\/convert\/stack\.ts/;
+  expect(modules.filter((path) => unwanted.test(path))).toEqual([]);
   expect(modules.length).toBeLessThanOrEqual(modulesMax);
 });

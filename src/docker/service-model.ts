@@ -1,0 +1,33 @@
+// Makes the rules of `model` apply to a spec in Docker's JSON, so that no client needs a copy of them. It loads the
+// generated code, which frequent commands must not.
+
+import { getOrInsert, SwarmError } from "../base/index.js";
+import type { ServiceSpec as ServiceModel } from "../gen/skep/v1/specs.js";
+import { parseJson } from "./json/parse.js";
+import { Reader } from "./json/reader.js";
+import { toJson } from "./json/write.js";
+import { decodeService, type ServiceSpec } from "./service-spec.js";
+
+const models = new WeakMap<ServiceSpec, ServiceModel>();
+
+/**
+ * Decodes the parts that decide placement and data: the name, labels, mode, resources, mounts and host access. They are
+ * complete even before a deploy has created the spec's networks and secrets.
+ */
+export function modelOf(spec: ServiceSpec): ServiceModel {
+  return getOrInsert(models, spec, () => {
+    const { Name, Labels, Mode, TaskTemplate } = spec;
+    const { Labels: own, Mounts, HostAccess } = TaskTemplate.ContainerSpec ?? {};
+    const head = { Name, Labels, Mode: Mode.Replicated ? { Replicated: { Replicas: 1, ...Mode.Replicated } } : Mode };
+    const task = { Resources: TaskTemplate.Resources, ContainerSpec: { Labels: own, Mounts, HostAccess } };
+    try {
+      return decode({ ...head, TaskTemplate: task });
+    } catch (error) {
+      // The leader refuses such a spec, and its error names the field.
+      if (error instanceof SwarmError) return decode({ Name, Labels });
+      throw error;
+    }
+  });
+}
+
+const decode = (json: object): ServiceModel => decodeService(Reader.of(parseJson(toJson(json)), "Spec"));
