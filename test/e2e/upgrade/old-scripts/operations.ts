@@ -66,7 +66,7 @@ export function operationsOf(seed: number): readonly Step[] {
     ),
     ...services.map((name): Step => ({ ...step("drained", hasLeft(name)), reads: "exit code" })),
     view,
-  ];
+  ].map((each) => ({ ...each }));
 }
 
 /** All run as user 1000. The image of `wiki` and `notes` declares the volume /uploads. `notes` is never updated. */

@@ -36,6 +36,8 @@ export function replay(path: string, script: readonly Step[]): Side | undefined 
   const [digest, ...lines] = readFileSync(path, "utf8").trimEnd().split("\n");
   if (digest !== JSON.stringify(scriptDigest(script)))
     throw new Error(`${path} is outdated, because the generated script has changed. Run: ${refreshCommand}`);
+  if (new Set(script).size < script.length)
+    throw new Error(`${path}: a step is found by its identity, so a script cannot contain the same object twice`);
   const views = new Map<string, readonly string[]>();
   const outcomes = script.map(({ reads, stack }, at): Outcome => {
     const { code, facts = [], gone = [], output = "" } = JSON.parse(lines[at] ?? "") as Line;
