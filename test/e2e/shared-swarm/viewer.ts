@@ -1,13 +1,14 @@
 // Both CLIs read a swarm as a viewer. The engine is real, so its answers, events and errors quote the planted values.
 
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { type CredentialUser, createCredential } from "../support/credentials.js";
-import { busybox, eventually, type Hosts, startHosts } from "../support/index.js";
+import { busybox, eventually, type Hosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { setHeartbeat, startSwarm } from "../support/swarm.js";
+import { sharedSwarm } from "./swarm.js";
 
 const withinMs = 60_000;
-const create = "service create -d --no-resolve-image --stop-signal KILL --label com.docker.stack.namespace=shop --name";
+const create =
+  "service create -d --no-resolve-image --stop-signal KILL --constraint node.role==manager --label com.docker.stack.namespace=shop --name";
 const planted = new RegExp(`PLANTED|SWMTKN|${Buffer.from("PLANTED").toString("base64").slice(0, 8)}`);
 
 let hosts: Hosts;
@@ -48,9 +49,7 @@ const ofDocker = [
 
 onRealHosts("a viewer", () => {
   beforeAll(async () => {
-    hosts = await startHosts(1, { images: [busybox] });
-    await startSwarm(hosts);
-    await setHeartbeat(hosts.host(1), "4s");
+    hosts = await sharedSwarm([busybox]);
     await skep("secret create key -", [], "PLANTED-secret");
     await skep("config create conf -", [], "PLANTED-config");
     await docker("volume create --opt type=tmpfs --opt device=PLANTED-device data");
@@ -64,7 +63,6 @@ onRealHosts("a viewer", () => {
     container = (await docker("ps -q --filter name=web")).trim();
     viewer = await createCredential(hosts.host(1), "guest", ["--role", "viewer"]);
   });
-  afterAll(() => hosts?.end());
 
   test("an admin sees planted values in the engine's containers, volumes and events", async () => {
     for (const line of ["ps --no-trunc", `inspect ${container}`, "volume inspect data"])

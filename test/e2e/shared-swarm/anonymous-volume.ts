@@ -1,20 +1,14 @@
-// An image's VOLUME that the Compose file does not name. unnamed.long.test.ts has the other cases.
+// An image's VOLUME that the Compose file does not name. volumes/unnamed.long.test.ts has the other cases.
 
-import { afterAll, expect, test } from "vitest";
-import { asRoot, busybox, type Hosts, startHosts } from "../support/index.js";
+import { expect, test } from "vitest";
+import { asRoot, busybox } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { startSwarm } from "../support/swarm.js";
-
-let hosts: Hosts | undefined;
+import { sharedSwarm } from "./swarm.js";
 
 onRealHosts("a volume without a name", () => {
-  afterAll(() => hosts?.end());
-
   test("keeps an upload through a deploy and a later name, and goes with its stack", { timeout: 240_000 }, async () => {
     const image = { ...asRoot(busybox), name: "blog:1", changes: ["VOLUME /www", 'CMD ["sleep", "9999"]'] };
-    hosts = await startHosts(1, { images: [image] });
-    await startSwarm(hosts);
-    const host = hosts.host(1);
+    const host = (await sharedSwarm([image])).host(1);
     const inTask = async (script: string) =>
       (await host.skep(["service", "exec", "blog_app", "sh", "-c", script])).stdout;
     const deploy = (more: object) => {

@@ -1,9 +1,10 @@
 // Host access as a container sees it, and ports on one address as other hosts see them.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { asRoot, busybox, type Host, type Hosts, startHosts, web } from "../support/index.js";
+import { asRoot, busybox, type Host, type Hosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { setHeartbeat, startSwarm, untilRunning } from "../support/swarm.js";
+import { untilRunning } from "../support/swarm.js";
+import { sharedSwarm } from "./swarm.js";
 
 const patience = { timeout: 90_000, interval: 200 };
 let hosts: Hosts;
@@ -12,12 +13,10 @@ let h2: Host;
 
 onRealHosts("host access", () => {
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [asRoot(busybox), asRoot(web("1"))] });
+    hosts = await sharedSwarm([asRoot(busybox), asRoot(web("1"))]);
     [h1, h2] = [hosts.host(1), hosts.host(2)];
-    await startSwarm(hosts);
-    await setHeartbeat(h1, "4s");
   });
-  afterAll(() => hosts[Symbol.asyncDispose]());
+  afterAll(() => skep("node update --disallow all h2"));
 
   test("a task waits for its allowances, keeps its access in stock updates, and stops when one is withdrawn", async () => {
     const options = "--security-opt no-new-privileges:true --security-opt systempaths=unconfined";

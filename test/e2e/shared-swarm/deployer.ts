@@ -1,11 +1,12 @@
 // The stock CLI as a deployer of one stack, on two real hosts.
 
 import { mkdirSync, writeFileSync } from "node:fs";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { type CredentialUser, createCredential } from "../support/credentials.js";
-import { busybox, dockerClis, type Hosts, startHosts } from "../support/index.js";
+import { busybox, dockerClis, type Hosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { setHeartbeat, startSwarm, untilRunning } from "../support/swarm.js";
+import { untilRunning } from "../support/swarm.js";
+import { sharedSwarm } from "./swarm.js";
 
 const clis = await dockerClis();
 const patient = { timeout: 60_000, interval: 200 };
@@ -39,11 +40,9 @@ const create = (flags: string) => `service create -d --no-resolve-image --name s
 
 onRealHosts("a deployer of one stack", () => {
   beforeAll(async () => {
-    hosts = await startHosts(2, { images: [busybox] });
-    await startSwarm(hosts);
+    hosts = await sharedSwarm([busybox]);
     const h1 = hosts.host(1);
     const h2 = hosts.host(2);
-    await setHeartbeat(h1, "4s");
     ci = await createCredential(h1, "ci", ["--role", "deployer", "--stack", "shop"], h2);
     values.set("FOLDER", `${h2.folder}/files`);
     mkdirSync(`${h2.folder}/files`);
@@ -57,7 +56,6 @@ onRealHosts("a deployer of one stack", () => {
     await admin(`${idle} --label com.docker.stack.namespace=tools --name tools_agent --privileged busybox`);
     await h2.docker(words("volume create -o type=none -o o=bind -o device=$FOLDER shop_host"), { to: "engine" });
   });
-  afterAll(() => hosts[Symbol.asyncDispose]());
 
   test.each(clis)("docker $version deploys, uses and removes the stack", async ({ path: cli }) => {
     const docker = async (line: string) => (await ci.docker(words(line), { cli })).stdout;

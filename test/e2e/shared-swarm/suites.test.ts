@@ -1,0 +1,10 @@
+// These suites damage no host, so they take turns on one swarm. Select one with `vitest -t NAME`.
+
+import { afterAll } from "vitest";
+import "./anonymous-volume.js";
+import "./deployer.js";
+import "./host-access.js";
+import { endSharedSwarm } from "./swarm.js";
+import "./viewer.js";
+
+afterAll(endSharedSwarm);
