@@ -3,13 +3,14 @@
 
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { createServer } from "node:net";
 import { cpus } from "node:os";
-import { relative, resolve } from "node:path";
+import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { type Job, releaseJobs, shardOf, soakJobs, type TestFile } from "./test-run/jobs.js";
+import { testFiles } from "./test-run/files.js";
+import { type Job, releaseJobs, shardOf, soakJobs } from "./test-run/jobs.js";
 import { type Result, runJobs } from "./test-run/runner.js";
 
 const lanes = { min: 2, max: 4 };
@@ -69,15 +70,6 @@ async function hasSpareCpu(): Promise<boolean> {
   const before = idleMs();
   await sleep(cpuSampleMs);
   return (idleMs() - before) / cpuSampleMs >= spareCoresMin;
-}
-
-function testFiles(): readonly TestFile[] {
-  const listed: readonly TestFile[] = JSON.parse(outputOf("node_modules/.bin/vitest", "list", "--filesOnly", "--json"));
-  return listed.map(({ file, projectName }) => ({
-    file: relative(".", file),
-    projectName,
-    isScaled: readFileSync(file, "utf8").includes("/support/scale.js"),
-  }));
 }
 
 function cleanCommit(): string | undefined {

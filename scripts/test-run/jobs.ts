@@ -1,5 +1,7 @@
 // The jobs of a release run and of a soak run.
 
+import type { TestFile } from "./files.js";
+
 export interface Job {
   readonly name: string;
   readonly command: readonly string[];
@@ -8,18 +10,12 @@ export interface Job {
   readonly isExclusive?: boolean;
 }
 
-/** A test file, relative to the checkout, with its project in vitest.config.ts. */
-export interface TestFile {
-  readonly file: string;
-  readonly projectName: string;
-  /** It has larger sizes for SKEP_SCALE=soak. */
-  readonly isScaled?: boolean;
-}
-
 type Variant = readonly [file: string, env: Readonly<Record<string, string>>];
 
-/** The files in test/e2e that a release run repeats on another kind of host. */
+/** The files in test/e2e that a release run repeats on another kind of host, or with other clients. */
 const hostVariants: readonly Variant[] = [
+  ["clients/docker-cli", { SKEP_DOCKER_CLIS: "all" }],
+  ["services/main-job", { SKEP_ENGINE: "installed" }],
   ["services/main-job", { SKEP_ENGINE: "26" }],
   ["nodes/engine", { SKEP_ENGINE: "26" }],
   ["networks/networks", { SKEP_ENGINE: "26" }],
@@ -50,7 +46,7 @@ export function releaseJobs(files: readonly TestFile[]): readonly Job[] {
   return [
     { name: ".ci/run", command: [".ci/run"], isExclusive: true },
     { name: ".ci/packages", command: ["sh", "-c", packagesScript], isExclusive: true },
-    jobOf({ file: "test/seeds", projectName: "fast" }, { SIM_SEEDS: "100" }),
+    jobOf({ file: "test/seeds", projectName: "simulation" }, { SIM_SEEDS: "100" }),
     ...["cut-links", "clones"].map((name) =>
       jobOf({ file: `test/sim/${name}.test.ts`, projectName: "simulation" }, { SIM_SEEDS: "25" }),
     ),

@@ -1,23 +1,17 @@
 // Installs Skep as the manual says, outside of the checkout. Checks the package's contents, and runs a service with it.
 
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { freePort } from "../../../scripts/free-ports.js";
-import { needs } from "../../support/programs.js";
-import { Installation, InstalledDaemon, installMs } from "../support/installed.js";
+import { Installation, installMs } from "../support/installed.js";
+import { mainJob, version } from "../support/installed-main-job.js";
 import { run } from "../support/process.js";
 
-const { version } = JSON.parse(readFileSync("package.json", "utf8")) as { readonly version: string };
 const folder = mkdtempSync(join(tmpdir(), "skep-pack-"));
 const notLinux = { NODE_OPTIONS: `--require ${resolve("test/e2e/support/not-linux.cjs")}` };
-const daemons: InstalledDaemon[] = [];
 
-afterAll(async () => {
-  await Promise.all(daemons.map((daemon) => daemon.end()));
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => rmSync(folder, { recursive: true }));
 
 describe("the package that npm pack makes", () => {
   const installation = new Installation(join(folder, "packed"));
@@ -91,66 +85,6 @@ describe("the package that npm pack makes", () => {
     await expect(load("dist/daemon.js")).rejects.toThrow("this needs Linux");
   });
 });
-
-describe(...needs(["git"], "npm install --global of a git repository"), () => {
-  const installation = new Installation(join(folder, "cloned"));
-
-  beforeAll(async () => {
-    const repository = join(folder, "repository");
-    await run(["sh", "-ec", copyAsRepository, "sh", repository]);
-    await installation.install("--allow-git=all", `git+file://${repository}`);
-  }, installMs);
-
-  test("has each file that goes into a host's package", () => {
-    const { programs, files, topLevelFiles, architectures } = JSON.parse(
-      readFileSync(installation.file("packaging/contents.json"), "utf8"),
-    );
-    const paths = [...programs, ...files, ...topLevelFiles, architectures.amd64.addon, architectures.arm64.addon];
-    expect(paths.filter((path) => !existsSync(installation.file(path)))).toEqual([]);
-  });
-
-  test("installs a folder of its own that does the main job", async () => {
-    expect(statSync(installation.file("dist/daemon.js")).isFile()).toBe(true);
-    await mainJob(installation);
-  });
-});
-
-/** Copies the checkout, including changes that are not committed. */
-const copyAsRepository = `
-  mkdir "$1"
-  git ls-files --cached --others --exclude-standard -z | xargs -0 sh -c 'for path; do [ ! -e "$path" ] || printf "%s\\0" "$path"; done' sh |
-    tar --null -T - -cf - | tar -xf - -C "$1"
-  cd "$1"
-  git init -q
-  git add -A
-  git -c user.name=test -c user.email=test@localhost commit -qm all
-`;
-
-async function mainJob(installation: Installation, env = {}): Promise<void> {
-  const daemon = new InstalledDaemon(installation, "packed");
-  daemons.push(daemon);
-  const skep = async (...args: readonly string[]): Promise<string> => {
-    const { stdout } = await installation.skep(args, { env: { ...env, SKEP_HOST: daemon.host } });
-    return stdout.trim();
-  };
-  expect(await skep("--version")).toBe(`Skep version ${version}`);
-  await daemon.answers();
-  const address = `127.0.0.1:${await freePort()}`;
-  await skep("swarm", "init", "--advertise-addr", address, "--listen-addr", address);
-  expect(await skep("node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")).toBe(
-    "packed Ready Leader",
-  );
-  await skep("service", "create", "--name", "web", "--replicas", "2", "busybox", "sleep", "1000");
-  expect(await skep("service", "ls", "--format", "{{.Name}} {{.Replicas}}")).toBe("web 2/2");
-  const file = join(installation.prefix, "compose.yaml");
-  writeFileSync(file, "services: { web: { image: busybox } }");
-  expect(await skep("stack", "deploy", "-d", "--resolve-image=never", "-c", file, "shop")).toContain(
-    "Creating service shop_web",
-  );
-  const from = performance.now();
-  expect(await daemon.end()).toBe(0);
-  expect(performance.now() - from).toBeLessThan(5_000);
-}
 
 function filesBelow(root: string): readonly string[] {
   const entries = readdirSync(root, { recursive: true, withFileTypes: true });

@@ -1,4 +1,4 @@
-// Starts a host with a container, then waits to be killed. hosts.test.ts tests the clean-up with it.
+// Starts a host with a container, then waits to be killed. hosts.long.test.ts tests the clean-up with it.
 
 import { startHosts } from "./hosts.js";
 
