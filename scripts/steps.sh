@@ -8,7 +8,12 @@ trap 'jobs -p | xargs -r kill; wait' EXIT
 # step NAME SECONDS COMMAND…
 step() {
   run_step "$@" &
-  wait $! || red=$((red + 1)) red_steps+="FAILED: $1"$'\n'
+  await_step "$1" $!
+}
+
+# await_step NAME PID, for a step that `run_step NAME SECONDS COMMAND… &` has started beside others
+await_step() {
+  wait "$2" || red=$((red + 1)) red_steps+="FAILED: $1"$'\n'
 }
 
 run_step() {

@@ -14,6 +14,13 @@ describe.runIf(process.platform === "linux")("the steps of CI", () => {
     expect(status).toBe(2);
   });
 
+  test("count the failure of a step that ended while another ran", () => {
+    const script = `run_step early 99 false & early=$!
+      step fine 99 sleep 0.2; await_step early $early; printf %s "$red_steps"; exit $red`;
+    const { stdout, status } = spawnSync("bash", withSteps(script), { encoding: "utf8" });
+    expect([stdout.split("\n").at(-2), status]).toEqual(["FAILED: early", 1]);
+  });
+
   test("end with the script", async () => {
     const shell = spawn("bash", withSteps("step long 999 sh -c 'echo $$ >&2; exec sleep 999'"));
     const pid = Number(String(await once(shell.stderr, "data")));
