@@ -16,7 +16,10 @@ export const operations: Readonly<Record<string, (shop: Shop) => Promise<unknown
   async "failed deploy"(shop) {
     const before = await shop.containersOf("pinned");
     const healthcheck = { test: "false", interval: "300ms", retries: 1 };
-    await shop.push({ flags: "--rollback-on-failure", keys: { healthcheck }, fails: true });
+    // Otherwise its new task may start before `pinned` fails, and an automatic rollback spares a task that has had its data.
+    const portable = { depends_on: { [`pinned${shop.suffix}`]: { condition: "service_healthy" } } };
+    const text = await shop.push({ flags: "--rollback-on-failure", keys: { healthcheck }, portable, fails: true });
+    expect(text).toContain("Stack shop converged");
     expect(await shop.containersOf("pinned")).toEqual(before);
   },
 

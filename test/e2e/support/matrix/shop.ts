@@ -16,6 +16,8 @@ interface Push {
   readonly flags?: string;
   /** Further keys for each service. */
   readonly keys?: object;
+  /** Further keys for `portable` alone. */
+  readonly portable?: object;
   readonly fails?: boolean;
   readonly isPreview?: boolean;
 }
@@ -65,13 +67,16 @@ export class Shop {
   }
 
   /** Deploys a new version of all files from a fresh checkout that no node has, and returns the output. */
-  async push({ flags = "--prune", keys = {}, fails = false, isPreview = false }: Push = {}): Promise<string> {
+  async push({ flags = "--prune", keys = {}, portable, fails = false, isPreview = false }: Push = {}): Promise<string> {
     const version = ++this.pushed;
     for (const { name } of rows) rmSync(join(this.laptop.folder, name), { recursive: true, force: true });
     const files = rows.flatMap((row) =>
       Object.entries(row.files?.(version) ?? {}).map(([name, text]) => [join(row.name, name), text]),
     );
-    const services = roles.map((role) => [role + this.suffix, { ...this.#serviceOf(role, isPreview), ...keys }]);
+    const services = roles.map((role) => [
+      role + this.suffix,
+      { ...this.#serviceOf(role, isPreview), ...keys, ...(role === "portable" && portable) },
+    ]);
     if (this.hasAddedRows) services.push(["sidecar", this.#sidecar()]);
     const compose = JSON.stringify({ services: Object.fromEntries(services), volumes: { named: {}, sidecar: {} } });
     await this.laptop.add({ ...Object.fromEntries(files), "compose.yaml": compose });
