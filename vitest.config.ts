@@ -1,8 +1,11 @@
+import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { resolve } from "node:path";
+import { relative, resolve } from "node:path";
 import process from "node:process";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { parseTimes, timesPath } from "./scripts/test-times/list.js";
+import { timesReporter } from "./scripts/test-times/reporter.js";
 
 // No daemon of a test has a default ACME authority, so none can reach a public one.
 process.env["SKEP_ACME_DIRECTORY"] = "";
@@ -31,36 +34,40 @@ const integration = [
   "test/worker/{payloads,probe-helper}.test.ts",
 ];
 
+const times = parseTimes(readFileSync(timesPath, "utf8"));
+
+/** An in-process file that takes longer is left out of `npm test`. */
+const fastSecondsMax = 1.5;
+
 /** These tests simulate long stories or large clusters, which takes most of the processor time. */
 const simulation = [
-  "test/{sim,scenarios}/**/*.test.ts",
-  "test/manager/{takeover*,work-per-event*}.test.ts",
-  "test/api/{audit/trail,fuzz/fuzz}.test.ts",
-  "test/cli/{bad-releases,probes,stack,stack-plan,stack-stop,stack-takeover}.test.ts",
-  "test/cli/{images/pulls,migration/start-and-back,progress/{deploy,stall,standstill},volumes/{validation,retained,unnamed}}.test.ts",
-  "test/cli/{releases/*,sites/{protection,rules}}.test.ts",
+  "test/{sim,scenarios,seeds}/**/*.test.ts",
+  ...[...times].filter(([, seconds]) => seconds > fastSecondsMax).map(([file]) => file),
 ];
 
-/** Six daemons on the embedded engine do the main job. The test builds dist/ again. */
+/** Six daemons on the embedded engine do the main job. The test builds dist/ again, which no fast test reads. */
 const mainJob = ["test/e2e/manual/demo-embedded.test.ts"];
 
 /** These tests on real hosts build dist/ again or measure short times, so nothing runs beside them. */
-const alone = ["test/e2e/{manual/demo,managers/failover,harness/hosts,install/pack,install/systemd}.test.ts"];
+const alone = ["test/e2e/{managers/failover,install/pack,install/systemd}.test.ts"];
 
-/** Without recorded durations, vitest starts the smallest files last. These are small but slow, and would leave a core idle. */
-const startsFirst = /e2e\/(week|upgrade|manual)\/|e2e\/.*\/(chaos|compose|matrix|providers)\.test/;
-
+/** Starts the slowest files first, so that no core is idle at the end. A new file counts as slow. */
 class SlowFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => (startsFirst.test(moduleId) ? 0 : 1);
-    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+    const secondsOf = ({ moduleId }: TestSpecification): number => times.get(relative(".", moduleId)) ?? 9_999;
+    const slowFirst = files.toSorted((a, b) => secondsOf(b) - secondsOf(a));
+    // A process is reused only within a project, so a project's files stay together.
+    const projects = [...new Set(slowFirst.map(({ project }) => project))];
+    return projects.flatMap((project) => slowFirst.filter((file) => file.project === project));
   }
 }
 
 /** Only `npm run test:release` runs these tests on real hosts. */
 const long = ["test/e2e/**/*.long.test.ts"];
-/** These build dist/ again, or raise their CPU priority and would starve the hosts of other files. */
-const longAlone = ["test/e2e/{manual/{demo,postgres},daily-work/full-streams,install/machine}.long.test.ts"];
+/** These build dist/ again, look for leftover hosts, or raise their CPU priority and would starve the hosts of other files. */
+const longAlone = [
+  "test/e2e/{manual/{demo,demo-engine,postgres},harness/hosts,daily-work/full-streams,install/machine}.long.test.ts",
+];
 
 const onHosts = { testTimeout: 180_000, hookTimeout: 180_000, expect: { poll: { timeout: 60_000, interval: 250 } } };
 const sideBySide = { ...onHosts, maxWorkers: 2, sequence: { groupOrder: 1 } };
@@ -68,8 +75,11 @@ const oneByOne = { ...onHosts, maxWorkers: 1, sequence: { groupOrder: 2 } };
 /** Long tests import large images and start databases while another file runs. */
 const longLimits = { testTimeout: 600_000, hookTimeout: 600_000 };
 
-/** `npm test` runs these projects, also on a bare machine. They use no installed program, and leave no cache in HOME. */
+/** These projects also run on a bare machine. They use no installed program, and leave no cache in HOME. */
 const bare = { env: { SKEP_BARE_TESTS: "true", XDG_CACHE_HOME: resolve(".cache") } };
+
+/** While a file waits for a socket or a process, another file can use the core. */
+const mostlyWaiting = { maxWorkers: 2 * availableParallelism(), sequence: { groupOrder: 3 } };
 
 const inProcess = {
   // Files share a worker's modules, because loading them for each file takes longer than most tests do.
@@ -84,15 +94,16 @@ const inProcess = {
   expect: { poll: { timeout: 60_000 } },
 };
 
+const report = `.cache/tests/${Date.now()}`;
+
 export default defineConfig({
   test: {
-    // Some files wait for real sockets and processes. Meanwhile another file can use the core.
-    maxWorkers: 2 * availableParallelism(),
+    maxWorkers: availableParallelism(),
     // Caches transformed files for the next project and the next run.
     experimental: { fsModuleCache: true, fsModuleCachePath: ".cache/vitest" },
     // `.ci/run` adds the reports up.
-    reporters: process.env["CI"] ? ["default", "json"] : ["default"],
-    outputFile: `.cache/tests/${Date.now()}.json`,
+    reporters: ["default", ...(process.env["CI"] ? ["json"] : []), timesReporter(`${report}.tsv`)],
+    outputFile: `${report}.json`,
     globalSetup: ["test/support/notice.ts"],
     sequence: { sequencer: SlowFirst },
     projects: [
@@ -105,9 +116,17 @@ export default defineConfig({
           exclude: ["test/e2e/**", ...simulation, ...integration],
         },
       },
-      { test: { ...oneByOne, ...bare, name: "main-job", include: mainJob, testTimeout: 2 * hangsMs } },
-      { test: { ...inProcess, name: "simulation", include: simulation } },
-      { test: { ...inProcess, name: "integration", include: integration } },
+      { test: { ...onHosts, ...bare, name: "main-job", include: mainJob, testTimeout: 2 * hangsMs } },
+      {
+        test: {
+          ...inProcess,
+          ...bare,
+          name: "simulation",
+          include: simulation,
+          exclude: ["test/e2e/**", ...integration],
+        },
+      },
+      { test: { ...inProcess, ...mostlyWaiting, name: "integration", include: integration } },
       {
         test: {
           ...sideBySide,

@@ -3,7 +3,7 @@ import process from "node:process";
 import { createInterface } from "node:readline/promises";
 
 const isRoot = process.getuid?.() === 0;
-console.log(`npm run test:all runs the tests that npm test leaves out. They take about half an hour on two cores.
+console.log(`npm run test:all runs the tests that npm test leaves out. They take about 50 minutes on two cores.
 
 They start daemons and installed programs on loopback addresses, and build earlier releases into .cache.
 ${isRoot ? "As root, they also:" : "The tests on real hosts need root, and are skipped. As root, they would:"}

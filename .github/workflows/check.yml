@@ -15,5 +15,6 @@ jobs:
       - uses: actions/setup-node@v4
         with: { node-version: 20, cache: npm }
       - run: npm ci
+      - run: npm run check
       - run: npm test
       - run: npm run audit

@@ -1,5 +1,5 @@
 // Wrong input gets a useful answer. garbage.md has the expected ones. After a deliberate change write it again and
-// read the difference:  SKEP_WRITE_DOCS=1 npx vitest run --project fast test/api/garbage
+// read the difference:  SKEP_WRITE_DOCS=1 npx vitest run test/api/garbage
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";

@@ -1,5 +1,5 @@
 // Compares Skep's answers with recorded ones of Docker. To record again from a real engine that leads an empty swarm:
-//   SKEP_GOLDEN_SOCKET=/path/docker.sock npx vitest run --project fast test/api/golden
+//   SKEP_GOLDEN_SOCKET=/path/docker.sock npx vitest run test/api/golden
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

@@ -1,0 +1,41 @@
+import { expect, test } from "vitest";
+import { budgetErrors, budgets, spentSeconds } from "../../scripts/test-times/budget.js";
+import { formatTimes, parseTimes } from "../../scripts/test-times/list.js";
+
+const budgetOf = (name: string) => budgets.find(({ command }) => command === name) ?? expect.unreachable();
+const errorsOf = (projectName: string, seconds: number) =>
+  budgetErrors([{ file: "a.test.ts", projectName }], new Map([["a.test.ts", seconds]]));
+
+test("a file counts for its share of the lanes, in each budget that includes its project", () => {
+  const files = ["fast", "integration", "e2e-alone", "long"].map((name) => ({ file: name, projectName: name }));
+  const times = new Map(files.map(({ file }) => [file, 40]));
+  expect(spentSeconds(budgetOf("npm test"), files, times)).toBe(20);
+  expect(spentSeconds(budgetOf(".ci/run"), files, times)).toBe(20 + 10 + 40);
+});
+
+test.each([
+  ["npm test", "fast", 2],
+  [".ci/run", "e2e-alone", 1],
+])("%s fails one second above its budget", (command, project, lanes) => {
+  const { secondsMax } = budgetOf(command);
+  expect(errorsOf(project, lanes * secondsMax)).toEqual([]);
+  expect(errorsOf(project, lanes * (secondsMax + 1))).toEqual([expect.stringContaining(command)]);
+});
+
+test("only the files of the release run need no time", () => {
+  const unmeasured = (projectName: string) => budgetErrors([{ file: "a.test.ts", projectName }], new Map());
+  expect(unmeasured("long-alone")).toEqual([]);
+  expect(unmeasured("e2e")).toEqual([expect.stringContaining("a.test.ts")]);
+});
+
+test("a deleted file and an unknown project are errors", () => {
+  expect(budgetErrors([], new Map([["gone.test.ts", 1]]))).toEqual([expect.stringContaining("gone.test.ts")]);
+  expect(errorsOf("browser", 1)).toEqual([expect.stringContaining("browser")]);
+});
+
+test("the list is sorted and rounded, and a damaged line is an error", () => {
+  const text = formatTimes(new Map(Object.entries({ b: 0.04, a: 12.26 })));
+  expect(text).toBe("a\t12.3\nb\t0.0\n");
+  expect(Object.fromEntries(parseTimes(text))).toEqual({ a: 12.3, b: 0 });
+  expect(() => parseTimes(`${text}<<<<<<< HEAD\n`)).toThrow("<<<<<<< HEAD");
+});
