@@ -14,11 +14,11 @@ type Variant = readonly [file: string, env: Readonly<Record<string, string>>];
 
 /** The files in test/e2e that a release run repeats on another kind of host, or with other clients. */
 const hostVariants: readonly Variant[] = [
-  ["clients/docker-cli", { SKEP_DOCKER_CLIS: "all" }],
   ["services/main-job", { SKEP_ENGINE: "installed" }],
   ["services/main-job", { SKEP_ENGINE: "26" }],
   ["nodes/engine", { SKEP_ENGINE: "26" }],
   ["networks/networks", { SKEP_ENGINE: "26" }],
+  ["clients/docker-cli", { SKEP_DOCKER_CLIS: "all" }],
   ["migration/install.long", { SKEP_ENGINE: "installed" }],
   ...["networks", "names", "ports", "mesh.long", "gateway.long", "fast-path.long", "options.long"].map(
     (name): Variant => [`networks/${name}`, { SKEP_BR_NETFILTER: "0" }],
