@@ -20,7 +20,7 @@ export function containerNameOf(
   return own !== "" && slot <= 1 ? own : `${project}-${service}-${Math.max(1, slot)}`;
 }
 
-/** Whether a container's name lies in the stack's namespace, as `shop-db` and `shop_db` do. */
+/** Whether a container's name is prefixed with the stack's name, as in `shop-db` or `shop_db`. */
 export function startsWithStack(name: string, stack = ""): boolean {
   return stack !== "" && name.startsWith(stack) && /^([-_.]|$)/.test(name.slice(stack.length));
 }

@@ -48,7 +48,7 @@ function deployIntent(situation: Situation): Intent | undefined {
   const lacksOwner = keys.includes("client") && !keys.includes("vpn");
   if (lacksOwner && !isRunning(find("vpn"))) return undefined;
   const isBroken = mistake !== undefined && read.includes("web");
-  // Without tasks to lose, or without a rival for the port, the file is not wrong.
+  // The deploy is refused only if it would stop running tasks, or if another service publishes the port.
   if (isBroken && mistake === "reservation" && !(verb !== "run" && isRunning(find("web")))) return undefined;
   if (isBroken && mistake === "port" && !(verb !== "run" && before.services["blog_web"])) return undefined;
   if (isBroken && mistake === "image" && verb === "run") return undefined;
