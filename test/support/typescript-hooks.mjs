@@ -2,7 +2,7 @@
 import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { transform, version } from "esbuild";
+import { transformSync, version } from "esbuild";
 
 const src = new URL("../../src/", import.meta.url).href;
 const cache = fileURLToPath(new URL("../../.cache/compiled", import.meta.url));
@@ -14,9 +14,9 @@ export function resolve(specifier, context, next) {
   return { url: new URL(specifier.replace(/\.js$/, ".ts"), context.parentURL).href, shortCircuit: true };
 }
 
-export async function load(url, context, next) {
+export function load(url, context, next) {
   if (!isTypeScript(url)) return next(url, context);
-  const code = await compiled(fileURLToPath(url));
+  const code = compiled(fileURLToPath(url));
   const source = url.startsWith(src) ? code.replaceAll(/\bimport\("\.[^"]+"\)/g, "trackImport($&)") : code;
   return { format: "module", source, shortCircuit: true };
 }
@@ -25,14 +25,14 @@ function isTypeScript(url = "") {
   return /\.ts(\?|$)/.test(url);
 }
 
-async function compiled(path) {
+function compiled(path) {
   const source = readFileSync(path, "utf8");
   const options = { loader: "ts", target: "node20", sourcemap: "inline", sourcesContent: false, sourcefile: path };
   const kept = `${cache}/${createHash("sha256")
     .update(JSON.stringify([version, options, source]))
     .digest("hex")}`;
   if (existsSync(kept)) return readFileSync(kept, "utf8");
-  const { code } = await transform(source, options);
+  const { code } = transformSync(source, options);
   // Another process may read the file at any time, so it appears whole.
   const draft = `${cache}/${randomUUID()}`;
   writeFileSync(draft, code);
