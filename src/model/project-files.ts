@@ -37,6 +37,11 @@ export function sentFilesOf(mount: Mount): string | undefined {
   return mountsSentFiles(mount) ? storedImageId(mount.source) : mount.files || undefined;
 }
 
+/** Whether the path names a file that Finder, Explorer or WSL writes beside a user's own. */
+export function isDesktopMetadata(path: string): boolean {
+  return /(^|\/)(\.DS_Store|\._[^/]+|Thumbs\.db)$|:Zone\.Identifier$/.test(path);
+}
+
 /** Tells a directory from any other at its path. A file system may reuse the inode of one that was just removed. */
 export function directoryMark({ birthtimeNs, ino }: { readonly birthtimeNs: bigint; readonly ino: bigint }): string {
   return (birthtimeNs || ino).toString(36);

@@ -3,7 +3,7 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, type Stats, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatBytes } from "../../base/index.js";
-import { folderPlaceholders, sentBytesMax, sentEntriesMax } from "../../model/index.js";
+import { folderPlaceholders, isDesktopMetadata, sentBytesMax, sentEntriesMax } from "../../model/index.js";
 
 export interface Entry {
   readonly type: "file" | "directory" | "symlink";
@@ -23,13 +23,13 @@ export class TooLarge extends Error {}
  * Leaves out `.git`, sockets, pipes and devices. `skipped` names what `includes` has rejected, and a directory ends
  * with a slash. @throws TooLarge before it reads any file
  */
-export function readEntries(root: string, includes: (name: string) => boolean = () => true) {
+export function readEntries(root: string, includes: (name: string, stats: Stats) => boolean = () => true) {
   const found = new Map<string, Stats>();
   const skipped: string[] = [];
   let bytes = 0;
   const visit = (name: string, stats: Stats): void => {
     if (!stats.isFile() && !stats.isDirectory() && !stats.isSymbolicLink()) return;
-    if (!includes(name)) {
+    if (!includes(name, stats)) {
       if (!stats.isDirectory()) skipped.push(name);
       else if (hasFiles(join(root, name))) skipped.push(name && `${name}/`);
       return;
@@ -89,7 +89,7 @@ function read(path: string, stats: Stats): Entry {
 /** A container on this machine may have closed its directory to this user. */
 function hasFiles(directory: string): boolean {
   try {
-    return readdirSync(directory).some((name) => !folderPlaceholders.has(name));
+    return readdirSync(directory).some((name) => !folderPlaceholders.has(name) && !isDesktopMetadata(name));
   } catch {
     return true;
   }

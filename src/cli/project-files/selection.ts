@@ -3,7 +3,7 @@
 import { basename, dirname, join, relative } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { listSome } from "../../base/index.js";
-import { folderPlaceholders, isWithin } from "../../model/index.js";
+import { folderPlaceholders, isDesktopMetadata, isWithin } from "../../model/index.js";
 import type { Contents } from "./archive.js";
 import {
   addEntry,
@@ -37,6 +37,8 @@ export interface SelectionOptions {
 export interface Selected extends Contents, MissingFiles {
   /** The checkout's files that the tasks do not get. */
   readonly leftBehind: readonly string[];
+  /** The files among them of which the tasks keep an earlier version. */
+  readonly outdated: readonly string[];
   /** The entries whose write permissions are sent only with the next change. */
   readonly postponed?: readonly string[];
 }
@@ -53,6 +55,8 @@ export class Selection implements Checkout {
   /** With their directories. */
   readonly #tracked: ReadonlySet<string>;
   readonly #skipped: readonly string[];
+  /** The desktop metadata that this checkout has, and does not send. */
+  readonly #metadata = new Set<string>();
   readonly #umask: number;
 
   /** @throws TooLarge */
@@ -67,13 +71,17 @@ export class Selection implements Checkout {
     const isData = files.every((name) => folderPlaceholders.has(name)) && !this.sendsUntracked("");
     this.#tracked = new Set(isData ? [] : files.flatMap((name) => [...parentsOf(name), name]));
     const leadsToUntracked = (name: string) => untrackedPaths.some((each) => isWithin(each, join(path, name)));
-    const found = readEntries(
-      path,
-      (name) =>
-        this.#tracked.has(name) || ((this.sendsUntracked(name) || leadsToUntracked(name)) && !this.#isCache(name)),
-    );
+    const found = readEntries(path, (name, stats) => {
+      if (this.#tracked.has(name)) return true;
+      if (this.#isCache(name)) return false;
+      if (leadsToUntracked(name)) return true;
+      if (stats.isFile() && isDesktopMetadata(name)) this.#metadata.add(name);
+      return this.sendsUntracked(name) && !this.#metadata.has(name);
+    });
     this.entries = this.#withoutCache(found.entries);
-    this.#skipped = found.skipped.filter((name) => !folderPlaceholders.has(basename(name)) && !this.#isCache(name));
+    this.#skipped = found.skipped.filter(
+      (name) => !folderPlaceholders.has(basename(name)) && !this.#isCache(name) && !this.#metadata.has(name),
+    );
     this.#umask = git?.umask ?? ~(tryStat(dirname(path))?.mode ?? 0) & 0o022;
   }
 
@@ -83,7 +91,7 @@ export class Selection implements Checkout {
 
   /** `given`: what the tasks have now. Files that differ only by the version that sent them stay as they are. */
   async mergedWith(given: Contents | undefined): Promise<Selected> {
-    const previous = given && { ...given, entries: this.#withoutCache(given.entries) };
+    const previous = given && { ...given, entries: this.#withoutCache(this.#withoutMetadata(given.entries)) };
     const shared = this.#sharedNames(previous);
     const merged = await this.#merge(previous, shared);
     if (given === undefined) return merged;
@@ -119,13 +127,15 @@ export class Selection implements Checkout {
       addEntry(entries, name, (each) => previous?.entries.get(each));
       senders.set(name, previous?.senders?.get(name) ?? "");
     }
+    const skipped = this.#skipped.map((name) => ({ name, ...this.#compareSkipped(entries, name) }));
     return {
       entries,
       senders: this.git || senders.size > 0 ? senders : undefined,
       ...(this.#mayHideModes && { hasSetModes: true }),
       kept: missing.kept.filter((name) => entries.has(name)),
       dropped: missing.dropped,
-      leftBehind: this.#skipped.filter((name) => !this.#isAlreadyIn(entries, name)),
+      leftBehind: skipped.flatMap(({ name, hasNew, changed }) => (hasNew || changed.length > 0 ? name : [])),
+      outdated: skipped.flatMap(({ changed }) => changed),
     };
   }
 
@@ -227,17 +237,24 @@ export class Selection implements Checkout {
     return rest;
   }
 
-  /** Whether an earlier deploy has sent this skipped file or directory as it is now. */
-  #isAlreadyIn(entries: Entries, skipped: string): boolean {
+  #withoutMetadata(entries: Entries): Entries {
+    return new Map([...entries].filter(([name]) => !this.#metadata.has(name)));
+  }
+
+  /** Compares a skipped file or directory with what earlier deploys have sent of it. */
+  #compareSkipped(entries: Entries, skipped: string): { hasNew: boolean; changed: readonly string[] } {
     const name = skipped.replace(/\/$/, "");
     try {
-      const found = readEntries(join(this.#options.path, name), (each) => entries.has(childOf(name, each)));
-      return (
-        found.skipped.length === 0 &&
-        [...found.entries].every(([each, { content }]) => entries.get(childOf(name, each))?.content.equals(content))
+      const found = readEntries(
+        join(this.#options.path, name),
+        (each) => entries.has(childOf(name, each)) && !isDesktopMetadata(each),
       );
+      const changed = [...found.entries].flatMap(([each, { content }]) =>
+        entries.get(childOf(name, each))?.content.equals(content) ? [] : childOf(name, each),
+      );
+      return { hasNew: !found.skipped.every(isDesktopMetadata), changed };
     } catch {
-      return false;
+      return { hasNew: true, changed: [] };
     }
   }
 }

@@ -385,6 +385,56 @@ describe(...needs(["git"], "a deploy"), () => {
     });
   });
 
+  describe("of a checkout with desktop metadata", () => {
+    const metadata = [".DS_Store", "._a", "Thumbs.db", "a:Zone.Identifier", "sub/.DS_Store"];
+    const browse = (checkout: string, text: string) =>
+      writeTree(checkout, Object.fromEntries(metadata.map((name) => [`www/${name}`, text])));
+
+    test.each([":ro", ""])("sends and reports only what Git tracks of it, in ./www:/www%s", async (mode) => {
+      const { ok, sentAt } = await start(`./www:/www${mode}`);
+      const checkout = browse(repository({ "www/a": "1", "www/._tracked": "t" }), "1");
+      expect(await ok(checkout)).not.toMatch(/DS_Store|Thumbs|Zone|\._a|www\/sub/);
+      expect(await sentAt("/www")).toBe("._tracked:t a:1");
+      expect(await ok(browse(checkout, "2"))).toContain("is up to date");
+    });
+
+    test.each([
+      ["echo -n 2 > www/a", "a:2"],
+      ["rm www/.DS_Store", "a:1"],
+    ])("replaces no task for a file that was sent before, and drops it after '%s'", async (edit, left) => {
+      const { ok, sentAt } = await start("./www:/www:ro");
+      const checkout = browse(repository({ "www/a": "1" }), "1");
+      await ok(checkout, "deploy --send-untracked ./www/.DS_Store");
+      expect(await sentAt("/www")).toBe(".DS_Store:1 a:1");
+      expect(await ok(browse(checkout, "2"))).toContain("is up to date");
+      sh(checkout, edit);
+      await ok(checkout);
+      expect(await sentAt("/www")).toBe(left);
+    });
+  });
+
+  test("by compose up sends a changed untracked file only if a person agrees", async () => {
+    const { skep, sentAt } = await start("");
+    const checkout = writeTree(repository({ "conf/a": "1" }), { "conf/own/b": "1" });
+    const file = join(checkout, "compose.yaml");
+    const files = { [file]: "services: {web: {image: 'app:1', volumes: [{type: tmpfs, target: /t}, ./conf:/conf]}}" };
+    const up = async (flags: string, stdin?: string) => {
+      const terminal = stdin !== undefined && { stdin, isInteractive: true };
+      const line = `compose -p shop -f ${file} up ${flags}`;
+      const { exit, err } = await skep(line, { files, runProgram, ...terminal });
+      expect(exit, err).toBe(0);
+      return { asks: err.includes("[y/N]"), warns: /WARNING.*conf\/own/.test(err), sent: await sentAt("/conf") };
+    };
+    const sent = "a:1 own/b:1";
+    await up("-d --send-untracked ./conf");
+    expect(await up("-d", "y")).toEqual({ asks: false, warns: false, sent });
+    writeTree(checkout, { "conf/own/b": "2", "conf/own/new": "1" });
+    expect(await up("-d")).toEqual({ asks: false, warns: true, sent });
+    expect(await up("-d --yes", "y")).toEqual({ asks: false, warns: true, sent });
+    expect(await up("-d", "n")).toEqual({ asks: true, warns: true, sent });
+    expect(await up("-d", "y")).toMatchObject({ asks: true, sent: "a:1 own/b:2" });
+  });
+
   test("leaves out the CLI's cache if HOME is the mounted checkout", async () => {
     const { run, sentAt } = await start("");
     const HOME = writeTree(repository({ main: "1" }), { ".cache/skep/bytecode/a": "1" });

@@ -2,7 +2,7 @@
 // runs its init scripts only once, so a warning would come too late. The answers are recorded, so that `down` followed
 // by `up` does not ask again.
 
-import { resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { escapeControls, listSome, shellQuote } from "../../../base/index.js";
 import type { Stack } from "../../../compose/index.js";
 import { mountsOf } from "../../../docker/index.js";
@@ -70,7 +70,8 @@ export class Questions {
   async confirmFiles(prepare: (request: DeployRequest, io: Io) => Promise<Prepared>): Promise<Prepared> {
     const request = this.#request;
     const { flags } = request;
-    if (this.#created.length === 0) return prepare(request, this.#io);
+    const offersChanges = this.#offersChanges;
+    if (this.#created.length === 0 && !offersChanges) return prepare(request, this.#io);
     const given = flags["send-untracked"] ?? [];
     const mounted = this.#created
       .flatMap(({ spec }) => mountsOf(spec))
@@ -89,9 +90,25 @@ export class Questions {
       io.stderr.write(`Sending ${namesOf(sendable)} too\n`);
       prepared = await sending(this.answers.sent, true);
     }
-    this.answers.sent.push(...given.map((path) => resolve(path)));
+    const changed = offersChanges ? await this.#confirmChanged(prepared) : [];
+    if (changed.length > 0) prepared = await sending([...this.answers.sent, ...changed], true);
+    if (this.#created.length > 0) this.answers.sent.push(...given.map((path) => resolve(path)));
     await this.#confirmUnsent(this.#unsent(prepared));
     return prepared;
+  }
+
+  /** A script with `--yes` must not start to send a laptop's files, so only a person can accept the offer. */
+  get #offersChanges(): boolean {
+    const { command, flags } = this.#request;
+    return command === "up" && !flags.yes && !flags["skip-unsent"] && isInteractive(this.#request, this.#io);
+  }
+
+  /** Offers the untracked files that have changed since they were sent, and resolves with the accepted paths. */
+  async #confirmChanged({ leftBehind }: Prepared): Promise<readonly string[]> {
+    const names = leftBehind.flatMap(({ shown, outdated }) => outdated.map((name) => `${shown}/${name}`));
+    const question = `Send the changes in ${escapeControls(listSome(names, 10))} to the swarm?`;
+    if (names.length === 0 || !(await this.#ask(question))) return [];
+    return leftBehind.flatMap(({ path, outdated }) => outdated.map((name) => join(path, name)));
   }
 
   #unsent({ leftBehind }: Prepared): Unsent {
@@ -143,10 +160,13 @@ export async function confirmNewDefaults(plan: ProjectPlan, request: DeployReque
 }
 
 /** Resolves with undefined if there is nobody to ask. */
-async function ask(question: string, { flags, isDryRun }: DeployRequest, io: Io): Promise<boolean | undefined> {
-  if (flags.yes) return true;
-  const isInteractive = io.stdin.isTerminal && io.stderr.isTerminal && !isDryRun;
-  return isInteractive ? confirm(question, { ...io, stdout: io.stderr }) : undefined;
+async function ask(question: string, request: DeployRequest, io: Io): Promise<boolean | undefined> {
+  if (request.flags.yes) return true;
+  return isInteractive(request, io) ? confirm(question, { ...io, stdout: io.stderr }) : undefined;
+}
+
+function isInteractive({ isDryRun }: DeployRequest, { stdin, stderr }: Io): boolean {
+  return stdin.isTerminal && stderr.isTerminal && !isDryRun;
 }
 
 /** The preparation that follows an answer finds most warnings again. */

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { escapeControls, listSome, messageOf, shellQuote, storedRepository } from "../../../../base/index.js";
 import type { StoredImage } from "../../../../docker/index.js";
+import { isDesktopMetadata } from "../../../../model/index.js";
 import type { CommandContext } from "../../../command.js";
 import { CliError } from "../../../errors.js";
 import {
@@ -28,6 +29,8 @@ export interface PathContents {
   readonly failure?: string;
   /** Names such as `./data/rows`. */
   readonly leftBehind?: readonly string[];
+  /** The untracked files that have changed since a deploy sent them, relative to the path. */
+  readonly outdated?: readonly string[];
   readonly notes?: readonly string[];
   readonly warnings?: readonly string[];
 }
@@ -95,6 +98,7 @@ export class ContentsReader {
     return {
       ...(isDeepStrictEqual(merged.entries, previous?.entries) ? { image: present } : { upload: await pack(merged) }),
       leftBehind: shownNames(path, merged.leftBehind),
+      outdated: merged.outdated,
       notes: [
         ...note("keeping untracked files from an earlier deploy", merged.kept),
         ...note("removing files that this checkout no longer has", merged.dropped),
@@ -129,7 +133,7 @@ export class ContentsReader {
         isRequested,
         isCi: isAuto || Boolean(this.#context.io.env["CI"]),
         cachePath: cacheDirectoryOf(this.#context.io),
-        untrackedPaths: sendsAll ? [path.path] : this.#untrackedPaths,
+        untrackedPaths: sendsAll ? [path.path, ...this.#untrackedPaths] : this.#untrackedPaths,
         mountPoints: new Map(
           inner.map(([name, { Type, Source = "" }]) => [name, (Type === "bind" && localKindOf(Source)) || "directory"]),
         ),
@@ -156,7 +160,7 @@ export class ContentsReader {
       return [
         `${shown} replaces ${boundCheckout}, which its node did not list. The tasks no longer see any untracked files there`,
       ];
-    const lacking = listed.filter((name) => !selection.entries.has(name));
+    const lacking = listed.filter((name) => !selection.entries.has(name) && !isDesktopMetadata(name));
     const { kept, dropped } = selection.git
       ? await sortMissing(lacking, undefined, selection)
       : { kept: [], dropped: lacking };

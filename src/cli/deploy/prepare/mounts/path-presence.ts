@@ -2,7 +2,7 @@
 
 import { readdirSync, statSync } from "node:fs";
 import type { PathPresence } from "../../../../docker/index.js";
-import { directoryMark, folderPlaceholders } from "../../../../model/index.js";
+import { directoryMark, folderPlaceholders, isDesktopMetadata } from "../../../../model/index.js";
 import type { Client } from "../../../client.js";
 import { needsNewerManagers } from "../../../errors.js";
 import type { ProjectPath } from "./project-paths.js";
@@ -47,7 +47,8 @@ export function isNodeDirectory(path: string, found: readonly PathPresence[]): b
 export function localContentOf(path: string): "file" | "directory" | "nothing" {
   try {
     const kind = localKindOf(path) ?? "nothing";
-    return kind === "directory" && readdirSync(path).every((name) => folderPlaceholders.has(name)) ? "nothing" : kind;
+    const isContent = (name: string) => !folderPlaceholders.has(name) && !isDesktopMetadata(name);
+    return kind === "directory" && !readdirSync(path).some(isContent) ? "nothing" : kind;
   } catch {
     return "directory";
   }

@@ -96,9 +96,10 @@ export class ProjectFiles {
     return this.#all.flatMap(({ plan, contents, state }) => {
       const { path, shown, services } = state.path;
       const names = plan.isLeftBehind ? [shown] : (contents?.leftBehind ?? []);
+      const outdated = contents?.outdated ?? [];
       return names.length === 0
         ? []
-        : { path, shown, names, isUntracked: !plan.isLeftBehind, services: services.map(({ name }) => name) };
+        : { path, shown, names, outdated, isUntracked: !plan.isLeftBehind, services: services.map(({ name }) => name) };
     });
   }
 
