@@ -156,6 +156,8 @@ export const additions = {
   "service.isPlaceholder": 8,
   "secret.isKeptForReleases": 8,
   "config.isKeptForReleases": 8,
+  "node.spec.movesDirectories": 8,
+  "volume.oldCopies": 8,
   outbox: 4,
   acmeAccount: 4,
   "acmeAccount.settings.eabSecret": 5,

@@ -24,7 +24,11 @@ export interface CopiesRequest {
   /** Also say whether the node can copy volumes, and how much space it has for them. */
   readonly asksRoom: boolean;
   /** Also list the files in each bind directory. */
-  readonly listsFiles?: boolean | undefined;
+  readonly listsFiles?:
+    | boolean
+    | undefined;
+  /** Also search the anonymous volumes among `names` for a task's first write, without waiting for the next scan. */
+  readonly searchesWrites?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -43,6 +47,8 @@ export interface CopiesAnswer {
     | undefined;
   /** Not empty: the node cannot copy volumes. */
   readonly copyObstacle: string;
+  /** For `asks_room`: the IDs to which the engine maps root, as `UID.GID`. Empty: it maps none. */
+  readonly idMapping?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -88,7 +94,15 @@ export interface VolumeCopy {
     | LaidFiles
     | undefined;
   /** Absent: it was not requested, or the node runs 0.6 or older. */
-  readonly listing?: FileListing | undefined;
+  readonly listing?:
+    | FileListing
+    | undefined;
+  /** For `asks_room`: a mount point at or below the directory. */
+  readonly submount?:
+    | string
+    | undefined;
+  /** For `searches_writes`: a task has written to the volume, and its status will say so. */
+  readonly isWritten?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -161,6 +175,7 @@ function createBaseCopiesRequest(): CopiesRequest {
     marks: [],
     asksRoom: false,
     listsFiles: undefined,
+    searchesWrites: undefined,
   };
 }
 
@@ -186,6 +201,9 @@ export const CopiesRequest = {
     }
     if (message.listsFiles !== undefined) {
       writer.uint32(824).bool(message.listsFiles);
+    }
+    if (message.searchesWrites !== undefined) {
+      writer.uint32(880).bool(message.searchesWrites);
     }
     writeUnknown(message, writer);
     return writer;
@@ -247,6 +265,13 @@ export const CopiesRequest = {
 
           message.listsFiles = reader.bool();
           continue;
+        case 110:
+          if (tag !== 880) {
+            break;
+          }
+
+          message.searchesWrites = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -269,6 +294,7 @@ export const CopiesRequest = {
     message.marks = object.marks?.map((e) => e) || [];
     message.asksRoom = object.asksRoom ?? false;
     message.listsFiles = object.listsFiles ?? undefined;
+    message.searchesWrites = object.searchesWrites ?? undefined;
     return message;
   },
 };
@@ -282,6 +308,7 @@ function createBaseCopiesAnswer(): CopiesAnswer {
     keepsData: false,
     freeBytes: undefined,
     copyObstacle: "",
+    idMapping: undefined,
   };
 }
 
@@ -307,6 +334,9 @@ export const CopiesAnswer = {
     }
     if (message.copyObstacle !== "") {
       writer.uint32(826).string(message.copyObstacle);
+    }
+    if (message.idMapping !== undefined) {
+      writer.uint32(882).string(message.idMapping);
     }
     writeUnknown(message, writer);
     return writer;
@@ -368,6 +398,13 @@ export const CopiesAnswer = {
 
           message.copyObstacle = reader.string();
           continue;
+        case 110:
+          if (tag !== 882) {
+            break;
+          }
+
+          message.idMapping = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -390,6 +427,7 @@ export const CopiesAnswer = {
     message.keepsData = object.keepsData ?? false;
     message.freeBytes = object.freeBytes ?? undefined;
     message.copyObstacle = object.copyObstacle ?? "";
+    message.idMapping = object.idMapping ?? undefined;
     return message;
   },
 };
@@ -412,6 +450,8 @@ function createBaseVolumeCopy(): VolumeCopy {
     realPath: undefined,
     laid: undefined,
     listing: undefined,
+    submount: undefined,
+    isWritten: undefined,
   };
 }
 
@@ -464,6 +504,12 @@ export const VolumeCopy = {
     }
     if (message.listing !== undefined) {
       FileListing.encode(message.listing, writer.uint32(5130).fork()).ldelim();
+    }
+    if (message.submount !== undefined) {
+      writer.uint32(6562).string(message.submount);
+    }
+    if (message.isWritten !== undefined) {
+      writer.uint32(6568).bool(message.isWritten);
     }
     writeUnknown(message, writer);
     return writer;
@@ -594,6 +640,20 @@ export const VolumeCopy = {
 
           message.listing = FileListing.decode(reader, reader.uint32());
           continue;
+        case 820:
+          if (tag !== 6562) {
+            break;
+          }
+
+          message.submount = reader.string();
+          continue;
+        case 821:
+          if (tag !== 6568) {
+            break;
+          }
+
+          message.isWritten = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -639,6 +699,8 @@ export const VolumeCopy = {
     message.listing = (object.listing !== undefined && object.listing !== null)
       ? FileListing.fromPartial(object.listing)
       : undefined;
+    message.submount = object.submount ?? undefined;
+    message.isWritten = object.isWritten ?? undefined;
     return message;
   },
 };

@@ -140,7 +140,11 @@ export interface NodeSpec {
     | Duration
     | undefined;
   /** Absent: the node allows no host access. */
-  readonly allow?: Allowances | undefined;
+  readonly allow?:
+    | Allowances
+    | undefined;
+  /** The drain also moves the directories of bind mounts. It ends with the drain. */
+  readonly movesDirectories?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -907,6 +911,7 @@ function createBaseNodeSpec(): NodeSpec {
     availability: 0,
     drainTimeout: undefined,
     allow: undefined,
+    movesDirectories: undefined,
   };
 }
 
@@ -926,6 +931,9 @@ export const NodeSpec = {
     }
     if (message.allow !== undefined) {
       Allowances.encode(message.allow, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.movesDirectories !== undefined) {
+      writer.uint32(48).bool(message.movesDirectories);
     }
     writeUnknown(message, writer);
     return writer;
@@ -973,6 +981,13 @@ export const NodeSpec = {
 
           message.allow = Allowances.decode(reader, reader.uint32());
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.movesDirectories = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -999,6 +1014,7 @@ export const NodeSpec = {
     message.allow = (object.allow !== undefined && object.allow !== null)
       ? Allowances.fromPartial(object.allow)
       : undefined;
+    message.movesDirectories = object.movesDirectories ?? undefined;
     return message;
   },
 };

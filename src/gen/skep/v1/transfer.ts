@@ -68,6 +68,8 @@ export const TransferStep = {
   LOAD: 25,
   /** ERASE - Deletes the volume's files, so that the staging copy of a restore gets their room. */
   ERASE: 26,
+  /** SET_ASIDE - Renames a directory to PATH.skep-aside-MOVE_ID, unless it is gone. */
+  SET_ASIDE: 30,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -95,6 +97,7 @@ export namespace TransferStep {
   export type TEST_RESTORE = typeof TransferStep.TEST_RESTORE;
   export type LOAD = typeof TransferStep.LOAD;
   export type ERASE = typeof TransferStep.ERASE;
+  export type SET_ASIDE = typeof TransferStep.SET_ASIDE;
 }
 
 export const SendScope = {

@@ -103,7 +103,21 @@ export interface Volume {
     | KeptAt
     | undefined;
   /** The stack whose removed service had this volume as its own, and not as an external volume. */
-  readonly stack?: string | undefined;
+  readonly stack?:
+    | string
+    | undefined;
+  /** The copies of a directory that moves have left on other nodes, the oldest first. */
+  readonly oldCopies: readonly OldCopy[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Programs on a host find a directory by its path, so a copy that is not the home's gets another name. */
+export interface OldCopy {
+  readonly nodeId: string;
+  /** Its new name is PATH.skep-aside-SUFFIX. */
+  readonly suffix: string;
+  /** False: the node has yet to rename it. */
+  readonly isSetAside: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -270,6 +284,7 @@ function createBaseVolume(): Volume {
     convertedTo: undefined,
     keptAt: undefined,
     stack: undefined,
+    oldCopies: [],
   };
 }
 
@@ -340,6 +355,9 @@ export const Volume = {
     }
     if (message.stack !== undefined) {
       writer.uint32(5370).string(message.stack);
+    }
+    for (const v of message.oldCopies) {
+      OldCopy.encode(v!, writer.uint32(6562).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -506,6 +524,13 @@ export const Volume = {
 
           message.stack = reader.string();
           continue;
+        case 820:
+          if (tag !== 6562) {
+            break;
+          }
+
+          message.oldCopies.push(OldCopy.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -553,6 +578,76 @@ export const Volume = {
       ? KeptAt.fromPartial(object.keptAt)
       : undefined;
     message.stack = object.stack ?? undefined;
+    message.oldCopies = object.oldCopies?.map((e) => OldCopy.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseOldCopy(): OldCopy {
+  return { nodeId: "", suffix: "", isSetAside: false };
+}
+
+export const OldCopy = {
+  encode(message: OldCopy, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.suffix !== "") {
+      writer.uint32(18).string(message.suffix);
+    }
+    if (message.isSetAside !== false) {
+      writer.uint32(24).bool(message.isSetAside);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): OldCopy {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseOldCopy() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.nodeId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.suffix = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isSetAside = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<OldCopy>): OldCopy {
+    return OldCopy.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OldCopy>): OldCopy {
+    const message = createBaseOldCopy() as any;
+    copyUnknown(object, message);
+    message.nodeId = object.nodeId ?? "";
+    message.suffix = object.suffix ?? "";
+    message.isSetAside = object.isSetAside ?? false;
     return message;
   },
 };

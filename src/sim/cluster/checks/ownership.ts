@@ -252,6 +252,7 @@ const owners: Readonly<
       copy: ["scheduler", "mover", "control", "dispatcher"],
       abandoned: ["scheduler", "mover", "control"],
       arrival: ["mover"],
+      oldCopies: ["mover"],
       anonymous: ["dispatcher", "control"],
       split: ["scheduler", "control"],
       convertedTo: ["control"],
