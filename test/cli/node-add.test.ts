@@ -1,4 +1,4 @@
-// The version that `node add` would install, on a scripted host.
+// What `node add` checks before it installs anything, on scripted hosts.
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { runCli } from "../../src/cli/index.js";
@@ -14,6 +14,24 @@ test.each([
   ["0.5.0", true, /^WARNING: The package .* the manager runs 0.5.0/],
   ["0.7.0", true, /^(?!WARNING)/],
 ])("with a manager of %s, node add installs 0.7.0: %s", async (Version, installs, printed) => {
+  const io = await add(Version, ["new"]);
+  expect([io.out().includes("installing"), io.err()]).toEqual([installs, expect.stringMatching(printed)]);
+});
+
+test.each([
+  [["new"], []],
+  [["down"], []],
+  [["ready", "new"], ["ready"]],
+  [["new.a", "new.b"], ["new.b"]],
+])("node add of %j warns about the hostname of %j, and continues", async (hosts, warned) => {
+  const io = await add("0.7.0", hosts);
+  expect([...io.err().matchAll(/^WARNING: ssh:\/\/(\S+) .*hostnamectl/gm)].map(([, host]) => host)).toEqual(warned);
+  expect(io.out()).toContain("installing");
+});
+
+/** A host's name is the first label of its address. Each of the swarm's nodes is named after its state. */
+async function add(Version: string, hosts: readonly string[]) {
+  const nodes = ["ready", "down"].map((State) => ({ ID: State, Description: { Hostname: State }, Status: { State } }));
   const manager = {
     Node: { Version },
     Swarm: { NodeID: "m" },
@@ -22,17 +40,26 @@ test.each([
   };
   const io = fakeIo({
     files,
-    transport: async (address) => {
+    transport: async (address, { path }) => {
+      if (path.endsWith("/nodes")) return answer(200, nodes);
       if ("target" in address && address.target.host === "m") return answer(200, manager);
       throw Object.assign(new Error("absent"), { code: "ENOENT" });
     },
-    runProgram: async (_target, _command, options) => ({
+    runProgram: async (target, _command, options) => ({
       // The command ends at its first change.
       code: options?.name?.startsWith("installing") ? 1 : 0,
-      stdout: options?.name?.startsWith("unpacking") ? build : "system=Linux\nmachine=x86_64\npid=0\n",
+      stdout:
+        options?.name === "uname"
+          ? `${target?.host.split(".")[0]}\n`
+          : options?.name?.startsWith("unpacking")
+            ? build
+            : "system=Linux\nmachine=x86_64\npid=0\n",
       stderr: "",
     }),
   });
-  await runCli("-H ssh://m node add --skip-checks --release r ssh://new".split(" "), io);
-  expect([io.out().includes("installing"), io.err()]).toEqual([installs, expect.stringMatching(printed)]);
-});
+  await runCli(
+    [..."-H ssh://m node add --skip-checks --release r".split(" "), ...hosts.map((host) => `ssh://${host}`)],
+    io,
+  );
+  return io;
+}

@@ -16,6 +16,7 @@ import { Releases } from "../../machines/releases.js";
 import { readyMs, settledMembership, waitUntilClear } from "../../machines/wait.js";
 import { swarmWithTokens } from "../swarm/words.js";
 import type { AddFlags } from "./add-flags.js";
+import { checkHostnames } from "./add-hostnames.js";
 import { checkVersions } from "./add-versions.js";
 
 interface Candidate extends HostPlan {
@@ -35,7 +36,9 @@ export async function addNodes(urls: readonly string[], flags: AddFlags, context
   });
   await checkVersions(candidates, context);
   const managerAddress = await addressOf(client);
-  const fresh = candidates.filter(({ node }) => node === undefined).map(({ machine }) => machine);
+  const joining = candidates.filter(({ node }) => node === undefined);
+  await checkHostnames(joining, context);
+  const fresh = joining.map(({ machine }) => machine);
   const isChecked = fresh.length > 0 && flags["skip-checks"] !== true;
   await provision(
     candidates,
