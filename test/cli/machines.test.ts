@@ -161,6 +161,11 @@ describe("a host without a daemon", () => {
     ["system=Linux\n", {}, "has no systemd to start Skep. Install Skep there, start 'skep daemon'"],
     ["system=Linux\ncommand=yes\n", {}, "has no systemd to start Skep. Start 'skep daemon'"],
     ["system=Linux\npid=0\n", { "no-install": true }, "Skep is not installed on ssh://h"],
+    [
+      "system=Linux\ncommand=yes\nLoadState=not-found\npid=0\n",
+      { "no-install": true },
+      "Skep is not installed on ssh://h",
+    ],
     ["system=Darwin\n", {}, "runs Darwin, but Skep's daemon needs Linux"],
   ])("that says %j is refused", async (stdout, flags, message) => {
     const io = fakeIo({ transport: noDaemon, runProgram: async () => ({ code: 0, stdout, stderr: "" }) });

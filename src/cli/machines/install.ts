@@ -61,7 +61,7 @@ export async function planDaemon(machine: Machine, flags: InstallFlags, releases
       `${machine.name} has no systemd to start Skep. ${installation.hasCommand ? "Start" : "Install Skep there, start"} ` +
         "'skep daemon' with its init system, and run this command again.",
     );
-  if (installation.hasCommand) return { step: "start" };
+  if (installation.hasCommand && installation.hasUnit) return { step: "start" };
   if (flags["no-install"] === true)
     throw new CliError(`Skep is not installed on ${machine.name}: install it, or omit --no-install`);
   return { step: "install", found: await releases.packageFor(machine.name, installation) };

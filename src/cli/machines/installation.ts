@@ -20,6 +20,8 @@ export interface Installation {
   readonly hasSystemd: boolean;
   /** A command `skep` exists, from a release or from npm. */
   readonly hasCommand: boolean;
+  /** systemd knows skep.service. npm installs only the command. */
+  readonly hasUnit: boolean;
   /** Undefined without a tarball or a .deb. Skep's own Node is `bin/node` in the folder. */
   readonly release: { readonly kind: PackageKind; readonly folder: string; readonly build: Build } | undefined;
   /** The process of skep.service, or 0. */
@@ -36,6 +38,7 @@ echo "system=$(uname -s)"; echo "machine=$(uname -m)"
 command -v skep >/dev/null && echo command=yes
 for folder in "$@"; do [ -e "$folder/release.json" ] && echo "$folder=$(cat "$folder/release.json")"; done
 [ -d /run/systemd/system ] || exit 0
+systemctl show --property LoadState skep.service
 pid=$(systemctl show --property MainPID skep.service); pid=\${pid#*=}
 echo "pid=$pid"; echo "program=$(readlink "/proc/$pid/exe")"`;
 
@@ -54,6 +57,7 @@ export async function readInstallation(machine: Machine): Promise<Installation> 
     arch: architectures[processor] ?? processor,
     hasSystemd: facts.has("pid"),
     hasCommand: facts.has("command"),
+    hasUnit: facts.get("LoadState") !== "not-found",
     release,
     pid: Number(facts.get("pid")) || 0,
     // The kernel adds " (deleted)" to the path of a program that was replaced.

@@ -22,6 +22,8 @@ onRealHosts(...needs(rentalPrograms, "the README's quick start"), () => {
     await rental.pebble.point("shop.example.com", [hosts.host(1)]);
     for (const name of ["nginx:latest", "nginx:alpine"]) await rental.mirror.publish(standIn(name));
     writeFileSync(join(rental.project, "compose.yaml"), blocksOf(text, "yaml").join(""));
+    // A CLI that npm has installed on the server is not a daemon.
+    await rental.on(hosts.host(1), "ln -s /bin/true /usr/local/bin/skep");
 
     expect(await rental.type(init)).toMatch(/installing docker\.io.*80 and 443 are reachable.* A {2}10\.30\.0\.1\n/s);
     expect(await rental.type(up)).toContain("Using ssh://root@10.30.0.1\n");
