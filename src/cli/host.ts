@@ -9,6 +9,7 @@ export const skepSocket = "/run/skep/skep.sock";
 export const defaultHost = `unix://${skepSocket}`;
 const defaultPort = 2375;
 const defaultTlsPort = 2376;
+const noSwarmHint = "To set up a server, or to use one that already runs Skep, run 'skep swarm init ssh://USER@HOST'.";
 
 /** The host that the user named. The order of precedence is `-H`, SKEP_HOST, DOCKER_HOST. */
 export function namedHost(
@@ -64,8 +65,9 @@ export function cannotConnect(host: string, error: unknown, daemon = "Skep"): Cl
     );
   }
   if (code === "ENOENT" || code === "ECONNREFUSED") {
+    const hint = code === "ENOENT" && host === defaultHost ? `\n${noSwarmHint}` : "";
     return new ConnectionError(
-      `Cannot connect to the ${daemon} daemon at ${host}. Is the ${daemon.toLowerCase()} daemon running?`,
+      `Cannot connect to the ${daemon} daemon at ${host}. Is the ${daemon.toLowerCase()} daemon running?${hint}`,
       1,
       error,
     );

@@ -97,6 +97,15 @@ describe("no daemon listens", () => {
     expect(await runCli(["-H", "unix:///x.sock", "service", "ls"], io)).toBe(1);
     expect(io.err()).toBe(text);
   });
+
+  it("on a laptop without a swarm, compose up points to swarm init", async () => {
+    const io = fakeIo({
+      files: { "/shop/compose.yaml": "services: {web: {image: web}}" },
+      transport: () => Promise.reject(Object.assign(new Error("absent"), { code: "ENOENT" })),
+    });
+    expect(await runCli(["compose", "-f", "/shop/compose.yaml", "up", "-d"], io)).toBe(1);
+    expect(io.err()).toMatch(/^Cannot connect .*\n.*skep swarm init ssh:/);
+  });
 });
 
 describe("an invalid answer", () => {
