@@ -2,8 +2,9 @@
 // releases/ has the data and the scripts.
 
 import { readdirSync } from "node:fs";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { needs } from "../../support/programs.js";
+import { realHosts } from "../support/detect.js";
 import { run } from "../support/process.js";
 
 const folder = "test/e2e/upgrade/releases";
@@ -15,7 +16,10 @@ const releasesWith = (script: string): readonly string[] =>
     .filter((path) => path.endsWith(`/${script}`) && !path.startsWith("lib/"))
     .map((path) => path.slice(0, -script.length - 1));
 
-describe(...needs(programs, "a release", { timeout: timeoutMs }), () => {
+// A script waits for half of its time. Without namespaces, all scripts would use the same loopback addresses.
+vi.setConfig({ maxConcurrency: realHosts().ok ? 2 : 1 });
+
+describe.concurrent(...needs(programs, "a release", { timeout: timeoutMs }), () => {
   test.each(releasesWith("check.mjs"))("%s: its data opens whole, and the swarm goes on", async (release) => {
     expect(await runScript(`${release}/check.mjs`)).toContain("the fixture is readable");
   });
