@@ -107,9 +107,11 @@ function checkUrl(url: string, kind: BackupTargetKind): void {
 function checkedValue(name: string, value: string): string {
   switch (name) {
     case "SFTP_PRIVATE_KEY":
-      return pemOf(value, "PRIVATE KEY") ?? refuse(`${name} must be the output of: base64 -w0 KEY_FILE`);
+      return pemOf(value, "PRIVATE KEY") ?? refuse(`${name} must be the output of: base64 <KEY_FILE | tr -d '\\n'`);
     case "TLS_CA_CERT":
-      return pemOf(value, "CERTIFICATE") ?? refuse(`${name} must be the output of: base64 -w0 CERTIFICATE.pem`);
+      return (
+        pemOf(value, "CERTIFICATE") ?? refuse(`${name} must be the output of: base64 <CERTIFICATE.pem | tr -d '\\n'`)
+      );
     case "SFTP_HOST_KEY":
       return (
         value.match(/\b(?:ssh-ed25519|ssh-rsa|ecdsa-sha2-nistp\d+) AAAA[A-Za-z0-9+/]+=*/g)?.join("\n") ??

@@ -45,7 +45,7 @@ test.each<[string, Record<string, string>, string]>([
   ["rest:https://me:hunter2@nas/", {}, "put RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD"],
   ["sftp:backup@nas:/srv", {}, "needs SFTP_PRIVATE_KEY and SFTP_HOST_KEY"],
   ["sftp:-oX=y@nas:/srv", sftp, "must look like sftp:"],
-  ["sftp:backup@nas:/srv", { ...sftp, SFTP_PRIVATE_KEY: "/root/hunter2" }, "base64 -w0"],
+  ["sftp:backup@nas:/srv", { ...sftp, SFTP_PRIVATE_KEY: "/root/hunter2" }, "base64 <KEY_FILE"],
   ["sftp:backup@nas:/srv", { ...sftp, SFTP_HOST_KEY: "SHA256:hunter2" }, "ssh-keyscan"],
   ["rclone:remote:x", {}, "must start with s3:"],
   ["backups", {}, "absolute path"],
