@@ -114,10 +114,19 @@ export class Gallery {
 
   /** Deploys the project, and waits until it serves. */
   async up(): Promise<void> {
+    await Promise.all(this.#hosts.all.map(mountOwnSrv));
     writeTree(this.#folder, { "compose.yaml": composeFile, "uploads/.gitkeep": "" });
     await this.manager.exec(["sh", "-ec", 'cd "$0"; git init -q; git add -A', this.#folder]);
     await this.skep(["compose", "up", "-d", "--pull", "never"]);
     await this.untilServing();
+  }
+
+  /** Boots a host that was shut down, with the /srv that it had. */
+  async boot(host: Host): Promise<void> {
+    await host.powerOn();
+    await mountOwnSrv(host);
+    await host.startEngine();
+    await host.startDaemon();
   }
 
   /** Runs the CLI in /srv/gallery, a checkout that no host can see. */
@@ -177,4 +186,9 @@ export class Gallery {
     if (host === undefined) throw new Error(`the project runs on ${names.join(" and ")}`);
     return host;
   }
+}
+
+/** Otherwise all hosts would share the machine's /srv. */
+async function mountOwnSrv(host: Host): Promise<void> {
+  await host.exec(["sh", "-ec", 'mkdir -p "$0"; mount --bind "$0" /srv', join(host.folder, "srv")]);
 }
