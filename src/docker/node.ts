@@ -7,7 +7,7 @@ import type { Allowances, NodeSpec as NodeSpecModel } from "../gen/skep/v1/specs
 import { allowances, zoneOf } from "../model/index.js";
 import { nodeAnnotations } from "./annotations.js";
 import { availabilityNames, enumName, nodeStateNames, parseEnum, roleNames } from "./enum-names.js";
-import { computed, custom, enumField, map, nested, objects, skepOnly, struct, text } from "./fields.js";
+import { computed, custom, enumField, map, nested, objects, optionalFlag, skepOnly, struct, text } from "./fields.js";
 import type { Reader } from "./json/reader.js";
 import { type Nanoseconds, nanoseconds } from "./json/write.js";
 import { meta, tlsInfo } from "./meta.js";
@@ -33,6 +33,8 @@ export const nodeSpec = table("swarm.NodeSpec", {
   ),
   /** Only Skep has this field: the kinds of host access that tasks may have. An update without it keeps the value. */
   Allow: custom("allow", "[]string", decodeAllow, (allow) => allow?.kinds),
+  /** Only Skep has this field: the drain also moves the directories of bind mounts. It is kept until the drain ends. */
+  MoveDirectories: optionalFlag("movesDirectories"),
 });
 export type NodeSpec = JsonOf<typeof nodeSpec>;
 export type NodeRole = NodeSpec["Role"];

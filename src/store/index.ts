@@ -125,6 +125,7 @@ export {
 } from "./volumes/homes.js";
 export { recordUnnamedVolumes, rowsForChange, startedTasksOf, unnamedVolumesOf } from "./volumes/keeping.js";
 export { type KeptVolume, keptVolumesOf, withKeptVolumes } from "./volumes/kept.js";
-export { groupVolumesOf, switchingVolumeOf, volumesToMove } from "./volumes/moves.js";
+export { groupVolumesOf, switchingTreeOf, switchingVolumeOf, volumesToMove } from "./volumes/moves.js";
+export * from "./volumes/trees.js";
 export * from "./volumes/write-conflicts.js";
 export type { Batch, Reader, RowChange } from "./watch.js";

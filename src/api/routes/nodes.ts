@@ -3,8 +3,8 @@
 import { SwarmError } from "../../base/index.js";
 import { decodeNodeSpec, roleNames } from "../../docker/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
-import { NodeRole } from "../../gen/skep/v1/specs.js";
-import { findNode } from "../../manager/control/index.js";
+import { NodeAvailability, NodeRole } from "../../gen/skep/v1/specs.js";
+import { findNode, findUnhomedDirectories } from "../../manager/control/index.js";
 import { type LeaderCall } from "../call.js";
 import { printable, readBody } from "../decode/body.js";
 import { Filters } from "../filters.js";
@@ -42,9 +42,14 @@ async function paths(call: LeaderCall): Promise<ApiResponse> {
   );
 }
 
-async function update({ control, id, query, request }: LeaderCall): Promise<ApiResponse> {
+async function update({ control, id, query, request, shared }: LeaderCall): Promise<ApiResponse> {
   const version = query.version("node");
-  await control.nodes.update(request.id, id, version, decodeNodeSpec(readBody(request, "NodeSpec")));
+  const spec = decodeNodeSpec(readBody(request, "NodeSpec"));
+  const { view } = control;
+  const movesDirectories = spec.movesDirectories && spec.availability === NodeAvailability.DRAIN;
+  const tasks = movesDirectories ? view.table("task").by("node", findNode(view, id).id) : [];
+  const adopted = await findUnhomedDirectories(view, shared.modules.node.leading()?.volumes, tasks);
+  await control.nodes.update(request.id, id, version, spec, adopted);
   return done();
 }
 

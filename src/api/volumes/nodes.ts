@@ -2,7 +2,7 @@
 
 import type { SwarmVolumeCopy, SwarmVolumeList, VolumeRemoval } from "../../docker/index.js";
 import type { RemovedCopy } from "../../manager/control/index.js";
-import { isBindFolder, type NodeCopies, type NodeVolumes, redactOptions } from "../../model/index.js";
+import { copyName, isBindFolder, type NodeCopies, type NodeVolumes, redactOptions } from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 import { seesLabelled } from "../redact/sight.js";
 import { leaderPart } from "../to-leader.js";
@@ -43,8 +43,15 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
   const [named, bound] = await Promise.all([
     volumes.list({ names: names?.filter((name) => !isBindFolder(name)), measure, withinMs }),
     volumes.list({
-      names: folders.map(({ id }) => id),
-      nodeIds: folders.flatMap(({ home, stale }) => [home, ...stale]),
+      names: folders.flatMap(({ id, oldCopies }) => [
+        id,
+        ...oldCopies.map(({ suffix }) => copyName(id, "aside", suffix)),
+      ]),
+      nodeIds: folders.flatMap(({ home, stale, oldCopies }) => [
+        home,
+        ...stale,
+        ...oldCopies.map(({ nodeId }) => nodeId),
+      ]),
       measure,
       withinMs,
     }),

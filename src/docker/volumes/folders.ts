@@ -14,6 +14,8 @@ export interface DataPlan {
     /** The warning advises a volume in place of this new directory. That does not suit a directory that gets project files. */
     readonly NewFolder?: string;
   }[];
+  /** The node that has the data of each new service, or the rest of its directory trees. */
+  readonly Nodes?: readonly { readonly Service: string; readonly NodeID: string }[];
 }
 
 export function encodeFinding(finding: DataFinding): DataPlan["Findings"][number] {

@@ -21,6 +21,10 @@ export interface MoveStatus {
     readonly TotalBytes: number;
   };
   readonly Failure?: { readonly ID: string; readonly Message: string };
+  /** The move is over, and the old copy of a directory is about to be renamed. */
+  readonly SettingAside?: boolean;
+  /** The copy that the last move left of each directory in the volume's group. */
+  readonly OldCopies?: readonly { readonly Hostname: string; readonly Path: string }[];
   /** The services whose tasks should run on the volume, without jobs. */
   readonly Services: readonly { readonly ID: string; readonly Name: string }[];
 }

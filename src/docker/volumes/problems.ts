@@ -1,14 +1,7 @@
 // Says what is wrong with a volume, and what would help.
 
 import { humanDuration, shellQuote } from "../../base/index.js";
-import {
-  convertCommand,
-  dataName,
-  isBindFolder,
-  type NestedVolume,
-  nestedRemedy,
-  nestedText,
-} from "../../model/index.js";
+import { dataName, isBindFolder, type NestedVolume, nestedRemedy, nestedText } from "../../model/index.js";
 import type { VolumeNode, VolumeProblem, VolumeRecord } from "./volume.js";
 
 type Facts = Omit<VolumeRecord, "Problems">;
@@ -101,11 +94,6 @@ const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
           `'skep volume move ${shellQuote(Name)} NODE' to try again`,
           `'skep volume dismiss ${shellQuote(Name)}' to dismiss this problem`,
         ]
-      : [
-          isBindFolder(Name)
-            ? `${convertCommand(Name)} to convert it to a named volume, which Skep can move`
-            : "fix the cause, and Skep retries automatically",
-          "undo the drain or the constraint",
-        ],
+      : ["fix the cause, and Skep retries automatically", "undo the drain or the constraint"],
   };
 };

@@ -84,11 +84,13 @@ export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./sta
 export { hasOlderManagers, requireStorableSpec } from "./storable.js";
 export { unpairedWarning } from "./unpairing.js";
 export type { UpdateOptions } from "./update.js";
+export { adoptDirectories, findUnhomedDirectories } from "./volumes/adoption.js";
 export { planConversion } from "./volumes/conversion.js";
 export { NodeFacts } from "./volumes/facts.js";
 export { awaitsFirstStart } from "./volumes/first-start.js";
 export { formerFolderOf } from "./volumes/mounts.js";
 export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
+export { directoryNodeOf } from "./volumes/trees.js";
 export { unnamedLosses } from "./volumes/unnamed.js";
 export { nodesWriting, type VolumeUser, volumeUsers } from "./volumes/users.js";
 export {

@@ -3,6 +3,7 @@
 import { rpcError, SwarmError, wallTime } from "../../base/index.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole, type NodeSpec } from "../../gen/skep/v1/specs.js";
+import { type Volume } from "../../gen/skep/v1/volume.js";
 import {
   isOnNode,
   nodeName,
@@ -11,12 +12,13 @@ import {
   withRemovedNode,
   zoneLabel,
 } from "../../model/index.js";
-import { levelTooLowError, nodeLevel, onlyCopiesOn, type Transaction } from "../../store/index.js";
+import { levelTooLowError, nodeLevel, onlyCopiesOn, requireWritable, type Transaction } from "../../store/index.js";
 import { demotionError } from "./demotion.js";
 import { findNode } from "./find.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
 import { checkProxyLabel } from "./sites/sites.js";
 import { checkVersion } from "./version.js";
+import { adoptDirectories } from "./volumes/adoption.js";
 import type { PartModules } from "./write.js";
 
 /** The maximum number of tasks orphaned in one transaction: far fewer than an entry holds. */
@@ -33,9 +35,15 @@ export class Nodes {
 
   /**
    * Changes name, labels, availability or role; `node promote` and `node demote` change the role. `version`: the one
-   * the caller saw.
+   * the caller saw. `adopted`: the directories that get a home, so that the drain moves them.
    */
-  async update(requestId: string, input: string, version: number, spec: NodeSpec): Promise<void> {
+  async update(
+    requestId: string,
+    input: string,
+    version: number,
+    spec: NodeSpec,
+    adopted: readonly Volume[] = [],
+  ): Promise<void> {
     const { id } = findNode(this.#modules.store, input);
     await this.#modules.writes.once(requestId, (tx) => {
       const node = tx.table("node").get(id);
@@ -45,6 +53,7 @@ export class Nodes {
       checkProxyLabel(spec, node.spec);
       checkZoneLabel(spec, node.spec);
       tx.put("node", this.#withSpec(node, spec, tx.version + 1));
+      adoptDirectories(tx, adopted);
       return "";
     });
   }
@@ -84,14 +93,17 @@ export class Nodes {
     });
   }
 
-  /** Docker's clients send no drain timeout and no allowances. Then the stored values are kept. */
+  /** Docker's clients send none of Skep's own fields. Then the stored values are kept. */
   #withSpec(node: Node, asked: NodeSpec, specVersion: number): Node {
     const drainTimeout = asked.drainTimeout ?? node.spec?.drainTimeout;
     const allow = asked.allow ?? node.spec?.allow;
-    const spec = { ...asked, drainTimeout, allow: allow?.kinds.length ? allow : undefined };
+    if (asked.movesDirectories) requireWritable(this.#modules.store, "node.spec.movesDirectories", "MoveDirectories");
+    const isDrained = asked.availability === NodeAvailability.DRAIN;
+    const movesDirectories = (isDrained && (asked.movesDirectories ?? node.spec?.movesDirectories)) || undefined;
+    const spec = { ...asked, drainTimeout, movesDirectories, allow: allow?.kinds.length ? allow : undefined };
     const { drainingSince: before, ...rest } = node;
     const changed = { ...rest, spec, specVersion };
-    if (spec.availability !== NodeAvailability.DRAIN) return changed;
+    if (!isDrained) return changed;
     return { ...changed, drainingSince: before ?? wallTime(this.#modules.clock.now()) };
   }
 

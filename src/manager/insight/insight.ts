@@ -45,12 +45,7 @@ export function createInsight(turn: Turn) {
         (all) => ({ Data: all.flatMap((each) => each.plan.Data ?? []) }),
       ),
     planNode: (control: Control, request: NodeRequest, nowMs: number, nodes?: AskedNodes) =>
-      withMoveFacts(
-        control.view,
-        nodes,
-        (facts) => planNode(control, request, nowMs, turn, facts),
-        (planned) => planned,
-      ),
+      planNode(control, request, nowMs, turn, nodes),
     planRebalance: (view: View, ids: readonly string[], nowMs: number) => rebalancePlan(view, ids, nowMs, turn),
     problems: (source: ProblemSource, visible: View, filter: ProblemFilter, nowMs: number) =>
       selectProblems(visible, trackerOf(source).list(nowMs, visible), filter, nowMs),

@@ -22,6 +22,8 @@ export interface VolumeCopier {
   ): Promise<void>;
   /** Whether both nodes have the volume, no container runs on it, and the copies are alike. Never rejects. */
   isSame(order: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<boolean>;
+  /** Renames a directory to PATH.skep-aside-SUFFIX, unless it is gone. */
+  setAside(nodeId: string, path: string, suffix: string, signal: AbortSignal): Promise<void>;
   /** Removes the staging copy of a move that failed. Never rejects. */
   discard(order: Omit<CopyOrder, "isFinal">, signal: AbortSignal): Promise<void>;
 }

@@ -161,7 +161,7 @@ export function dataName(id: string): string {
   return `${isBindFolder(id) ? "directory" : "volume"} ${id}`;
 }
 
-/** Whether the id is a folder's path. A bind folder never moves to another node. */
+/** Whether the id is a folder's path. */
 export function isBindFolder(id: string): boolean {
   return id.startsWith("/");
 }

@@ -22,6 +22,11 @@ export function isWithin(path: string, folder: string): boolean {
   return `${withPlainSlashes(path)}/`.startsWith(`${withPlainSlashes(folder)}/`);
 }
 
+/** Whether two paths share files: they are equal, or one lies inside the other. The root overlaps nothing. */
+export function pathsOverlap(a: string, b: string): boolean {
+  return isWithin(a, b) || isWithin(b, a);
+}
+
 export function lastNameOf(path: string): string {
   return withPlainSlashes(path).split("/").at(-1) ?? "";
 }

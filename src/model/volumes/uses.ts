@@ -106,6 +106,11 @@ export function isDataMount(mount: Mount): boolean {
   return isNamed(mount) && !mount.readOnly && holdsData(mount.source);
 }
 
+/** Whether the node fills this path with project files before a task starts. */
+export function syncsFilesTo(spec: ServiceSpec, path: string): boolean {
+  return allMountsOf(spec).some(({ source, files }) => files && source === path);
+}
+
 function isNamed({ type, source }: Mount): boolean {
   return type === MountType.BIND || (type === MountType.VOLUME && source !== "");
 }

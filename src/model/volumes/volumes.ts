@@ -37,7 +37,9 @@ export type NodeCopies =
   | ({ readonly node: Node; readonly copies: readonly VolumeCopy[]; readonly unanswered?: undefined } & NodeDataFacts)
   | { readonly node: Node; readonly copies?: undefined; readonly unanswered: Unanswered };
 
-export type NodeDataFacts = Partial<Pick<CopiesAnswer, "removedMarks" | "keepsData" | "freeBytes" | "copyObstacle">>;
+export type NodeDataFacts = Partial<
+  Pick<CopiesAnswer, "removedMarks" | "keepsData" | "freeBytes" | "copyObstacle" | "idMapping">
+>;
 
 export interface Unanswered {
   /** `away`: no session. `old`: its Skep ignores the request. `silent`: no answer in time. `failed`: it cannot tell. */

@@ -9,14 +9,23 @@ import {
   holdsData,
   isBindFolder,
   isBlankFolder,
+  isOnNode,
   isResponsive,
   isWithin,
   type LocalData,
   lastNameOf,
   placementConstraints,
   satisfiesAll,
+  syncsFilesTo,
 } from "../../model/index.js";
-import { type DataUser, dataUserOf, nodeNameById, type View } from "../../store/index.js";
+import {
+  type DataUser,
+  dataUserOf,
+  groupVolumesOf,
+  homedVolumesOf,
+  nodeNameById,
+  type View,
+} from "../../store/index.js";
 import { filledFolderText, sharedFolderText } from "./waits.js";
 
 /** By the id of each node that answered. Undefined: the node has no such folder. */
@@ -71,11 +80,18 @@ function holderOf(view: View, query: FolderQuery): string | undefined {
     const isKnown = answers.has(last.nodeId);
     // A program may empty its folder, and so may a user who wants a new start.
     if (answers.get(last.nodeId)?.isEmpty) return undefined;
+    if (isResent(view, query, last)) return undefined;
     const hadContent = isFilled(last.nodeId) || last.filledFolders.includes(path) || (!isKnown && data.isOnlyCopy);
     return hadContent ? last.nodeId : undefined;
   }
   const needsContent = data.isOnlyCopy || query.user.spec.task?.isOneOff;
   return needsContent ? [...answers.keys()].find((id) => isFilled(id) && isEligible(view, query, id)) : undefined;
+}
+
+/** Whether the slot's data has moved away from unmodified project files, which its new home gets from the managers. */
+function isResent(view: View, { user, path, answers }: FolderQuery, last: Task): boolean {
+  if (isOnNode(last) || !answers.get(last.nodeId)?.laid?.isUnchanged || !syncsFilesTo(user.spec, path)) return false;
+  return [...homedVolumesOf(view, user), ...groupVolumesOf(view, user)].some(({ home }) => home !== last.nodeId);
 }
 
 /** Whether a node's folder counts. On a node that the constraints exclude, it does only if the slot ran there. */

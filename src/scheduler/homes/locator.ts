@@ -69,6 +69,8 @@ export class Locator {
   note(change: RowChange): void {
     if (change.table === "volume") {
       if (change.row === undefined || change.row.home !== change.previous?.home) this.#survey.forget(change.id);
+      if (isBindFolder(change.id) && change.previous && change.row?.home !== change.previous.home)
+        this.#survey.forgetTree(change.id);
       if (change.row !== undefined && needsVerification(this.#modules.store, change.row)) this.#reopen(change.id, "");
     } else if (change.table === "node") {
       if (nodeFingerprint(change.row) !== nodeFingerprint(change.previous)) this.#mustScan = true;

@@ -27,10 +27,13 @@ import {
 import {
   type DataUser,
   dataUserOf,
+  groupVolumesOf,
   isBoundToHome,
+  nestedHomesOf,
   nodeNameById,
   ownerTaskOf,
   predecessorOf,
+  switchingTreeOf,
   taskSpecOf,
   type View,
   volumesToMove,
@@ -43,6 +46,7 @@ import { comparator } from "../decide/scorers.js";
 import { type FolderAnswers, type FolderNeed, folderNeedOf, writtenFolderOf } from "./folders.js";
 import { lastPlacedTask, successorNode } from "./history.js";
 import { rejoinedNodes } from "./rejoin.js";
+import { hasBeenOn, treeNeedOf, treeNodeIds, treesOf } from "./trees.js";
 import {
   type Blocker,
   blockerAt,
@@ -151,14 +155,16 @@ function signatureOf(view: View, user: DataUser): string {
         ]
       : data.isOnlyCopy;
   });
+  const trees = treesOf(view, user).map((tree) => [treeNodeIds(tree).toSorted(), tree.homes.some(isSwitching)]);
   const isLeaving = volumesToMove(view, user.spec, user).length > 0;
-  return JSON.stringify([user.policy, isLeaving, rows]);
+  return JSON.stringify([user.policy, isLeaving, rows, trees]);
 }
 
 function isSwitching({ move }: Volume): boolean {
   return move?.phase === MovePhase.SWITCHING;
 }
 
+const hadContainer = ({ status }: Task): boolean => !!status?.container?.containerId;
 const anywhere: Choice = { kind: "anywhere" };
 const waiting = (...wait: Parameters<typeof dataWait>): Choice => ({ kind: "wait", wait: dataWait(...wait) });
 
@@ -186,7 +192,10 @@ class Decision {
   choose(): Choice {
     const { view } = this.#context;
     const named = this.#user.data.map((data) => ({ data, row: view.table("volume").get(data.id) }));
-    const moving = named.find(({ row }) => row !== undefined && this.#waitsForMove(row))?.row;
+    this.watched.push(...nestedHomesOf(view, this.#user).map(({ id }) => id));
+    const moving = [...named.flatMap(({ row }) => row ?? []), ...switchingTreeOf(view, this.#user)].find((row) =>
+      this.#waitsForMove(row),
+    );
     if (moving?.move)
       return waiting("moving", moving.id, `${dataName(moving.id)} is moving to ${nodeNameById(view, moving.move.to)}`);
     const old = named.find(({ row }) => row?.convertedTo !== undefined)?.row;
@@ -209,6 +218,7 @@ class Decision {
     const forgotten = rows.filter(({ home }) => home === "");
     const choice =
       this.#refuseOtherHome(homed) ??
+      (homed.length === 0 ? this.#lookInTrees() : undefined) ??
       this.#awaitHomes(homed) ??
       this.#chooseHome(homed, forgotten) ??
       this.#chooseRequiredNode() ??
@@ -238,9 +248,34 @@ class Decision {
     const answers = locations.inFolder(path, data.id);
     if (answers === undefined) return waiting("asking", data.id, checkingText("the nodes", path));
     if (path === data.id && user === this.#user) this.inputs.folders.set(path, answers);
-    const last = lastPlacedTask(view, { ...user, id: task.id }, ({ status }) => !!status?.container?.containerId);
+    const last = lastPlacedTask(view, { ...user, id: task.id }, hadContainer);
     const need = data.folder && folderNeedOf(view, { user, data, path, answers, last });
     if (need) this.#folderNeeds.push(need);
+    return undefined;
+  }
+
+  /** Notes what the rest of each mount's tree asks of a node. The directory's own needs come first. */
+  #lookInTrees(): Choice | undefined {
+    const { view, nodes, locations, task, companions = [] } = this.#context;
+    if (this.#required) return undefined;
+    const fits = (nodeId: string): boolean => {
+      const info = nodes.get(nodeId);
+      const isWithGroup = groupVolumesOf(view, this.#user).every(({ home }) => home === nodeId);
+      return info !== undefined && isWithGroup && this.#failedFilter(info, ["group"]) === undefined;
+    };
+    for (const user of [this.#user, ...companions]) {
+      for (const tree of treesOf(view, user)) {
+        const { id } = tree.mount;
+        this.watched.push(...tree.homes.map((row) => row.id));
+        const answers = locations.inFolder(id, id);
+        if (answers === undefined) return waiting("asking", id, checkingText("the nodes", id));
+        const last = lastPlacedTask(view, { ...user, id: task?.id ?? "" }, hadContainer);
+        const need = treeNeedOf(view, tree, { answers, last, fits });
+        const agrees = ({ node }: NodeInfo): boolean =>
+          !!need?.isMetBy(node) && (!isResponsive(node) || this.#folderNeeds.every((other) => other.isMetBy(node)));
+        if (need && [...nodes.all()].some(agrees)) this.#folderNeeds.push(need);
+      }
+    }
     return undefined;
   }
 
@@ -406,8 +441,9 @@ class Decision {
   }
 
   /** Whether a move failed, or took the data from the slot's last node and found no further node. */
-  #hasArrived({ failure, stale }: Volume): boolean {
-    return failure !== undefined && (failure.to !== "" || stale.includes(this.#last?.nodeId ?? ""));
+  #hasArrived(row: Volume): boolean {
+    const lastId = this.#last?.nodeId ?? "";
+    return row.failure !== undefined && (row.failure.to !== "" || (lastId !== row.home && hasBeenOn(row, lastId)));
   }
 
   #isStoppingOn(nodeId: string): boolean {

@@ -2,7 +2,7 @@
 
 import type { Clock, Timer } from "../../base/index.js";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
-import { isBindFolder, isResponsive, type NodeVolumes } from "../../model/index.js";
+import { isBindFolder, isResponsive, type NodeVolumes, pathsOverlap } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 
 /** Nodes without an answer are asked again this often. */
@@ -108,6 +108,14 @@ export class Survey {
   /** Drops a lookup. The answers are out of date. */
   forget(id: string): void {
     this.#lookups.delete(id);
+  }
+
+  /** Drops the lookups above and below a directory that has changed its node. */
+  forgetTree(path: string): void {
+    for (const id of [...this.#lookups.keys()].filter((each) => pathsOverlap(each, path))) {
+      this.forget(id);
+      this.#modules.onUpdate(id);
+    }
   }
 
   send(): void {

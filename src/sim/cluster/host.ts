@@ -17,6 +17,7 @@ import {
   type SendProbes,
   timerPauseGuard,
   type VolumeFiles,
+  type VolumeMarks,
   Worker,
   type WorkerHost,
 } from "../../worker/index.js";
@@ -117,6 +118,8 @@ export class SimHost {
   files: HostFiles | undefined;
   /** Replaces some of the ways in which the next daemon changes volumes. */
   volumeFiles: Partial<VolumeFiles> = {};
+  /** Present: the host reports missing data as a loss, even without a simulated volume disk. */
+  marks: VolumeMarks | undefined;
   /** Containers get sent files only if this is set when the daemon starts. */
   projectFiles: Pick<WorkerHost, "sentCopies" | "syncedDirectories"> | undefined;
   /** A daemon keeps the lines of failed tasks only if this is set when it starts. */
@@ -469,6 +472,7 @@ export class SimHost {
         ...(this.#modules.backupTarget && { restic: this.#modules.backupTarget.resticOf(program, disk) }),
         ...(disk && { marks: disk.marks, files: disk.files }),
         ...(this.files && { files: this.files }),
+        ...(this.marks && { marks: this.marks }),
         ...this.projectFiles,
         ...(this.logDisk && { logFolder: { disk: this.logDisk, path: "logs" } }),
         pauseGuard: timerPauseGuard(this.engine, this.clock),

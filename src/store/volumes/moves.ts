@@ -10,6 +10,7 @@ import {
   isBindFolder,
   isCopyLost,
   isJob,
+  isWithin,
   localDataOf,
   placementConstraints,
   satisfiesAll,
@@ -20,12 +21,13 @@ import { groupNodeOf, memberVolumesOf } from "../groups/node.js";
 import { specOf, taskSpecOf } from "../joins.js";
 import { nameKey, slotKey } from "../schema.js";
 import type { View } from "../view.js";
-import { type DataUser, dataUserForSpec, homedVolumesOf } from "./homes.js";
+import { type DataUser, dataUserForSpec, dataUserOf, homedVolumesOf } from "./homes.js";
+import { nestedHomesOf } from "./trees.js";
 
 /**
  * The volumes that must leave their home before the slot can run as `spec` asks. Empty: the slot may stay, or its data
  * does not follow it. Until they have moved, the slot's task keeps running at home. A drain takes the data along
- * unless somebody has chosen otherwise. A bind folder never moves, so its task stays on a drained node.
+ * unless somebody has chosen otherwise. A constraint never moves a directory.
  */
 export function volumesToMove(
   view: View,
@@ -107,11 +109,26 @@ export function switchingVolumeOf(view: View, task: Task): Volume | undefined {
   const own = localDataOf(taskSpecOf(view, task), task.serviceId, task.slot).map(({ id }) =>
     view.table("volume").get(id),
   );
+  const mayOverlap = own.length > 0 && [...view.table("volume").by("home", task.nodeId)].some(isSwitching);
+  const inTree = mayOverlap ? switchingTreeOf(view, dataUserOf(view, task)) : [];
   return (
     own.find(isSwitching) ??
+    inTree.find(isSwitching) ??
     groupVolumesOf(view, task).find(
       (each) => isSwitching(each) && (each.move?.to !== each.home || (borrows && each.keptAt)),
     )
+  );
+}
+
+/**
+ * The directories above or below the slot's mounts for which it must not run now. A restore renames a directory too, so
+ * a reader of its child would keep the old files.
+ */
+export function switchingTreeOf(view: View, user: DataUser): readonly Volume[] {
+  return nestedHomesOf(view, user).filter(
+    ({ id, home, move }) =>
+      move?.phase === MovePhase.SWITCHING &&
+      (move.to !== home || user.data.some((data) => !data.isWritten && isWithin(data.id, id))),
   );
 }
 

@@ -9,7 +9,7 @@ import {
   type CopyUser,
   VolumeCopy,
 } from "../../gen/skep/v1/copies.js";
-import { boundFolderOf, isBindFolder, isLocalVolume, parseCopyName } from "../../model/index.js";
+import { boundFolderOf, isBindFolder, isLocalVolume, isWithin, parseCopyName } from "../../model/index.js";
 import { taskLabel } from "../container/names.js";
 import type { HostMount } from "./file-systems.js";
 import type { VolumeMarks } from "./marks.js";
@@ -82,10 +82,12 @@ export async function listCopies(request: CopiesRequest, modules: Modules, signa
 async function roomFor(
   { engine, volumeFiles }: Modules,
   signal: AbortSignal,
-): Promise<Pick<CopiesAnswer, "freeBytes" | "copyObstacle">> {
+): Promise<Pick<CopiesAnswer, "freeBytes" | "copyObstacle" | "idMapping">> {
   if (volumeFiles === undefined) return { copyObstacle: "its engine is remote, so it cannot access volumes" };
   const copyObstacle = await volumeFiles.check(undefined).then(() => "", messageOf);
-  return { copyObstacle, freeBytes: await volumeFiles.freeBytes((await engine.info(signal)).dataRoot ?? "") };
+  const { dataRoot = "" } = await engine.info(signal);
+  const idMapping = /\/(\d+\.\d+)$/.exec(dataRoot)?.[1] ?? "";
+  return { copyObstacle, idMapping, freeBytes: await volumeFiles.freeBytes(dataRoot) };
 }
 
 async function findVolumes(
@@ -116,13 +118,20 @@ export function toCopyUser({ name, state, labels }: EngineVolume["containers"][n
   };
 }
 
-async function findBindFolders({ names, listsFiles }: CopiesRequest, { files }: Modules): Promise<VolumeCopy[]> {
+async function findBindFolders(
+  { names, listsFiles, asksRoom }: CopiesRequest,
+  { files }: Modules,
+): Promise<VolumeCopy[]> {
+  const mounts = asksRoom && names.some(isBindFolder) ? await files?.submounts?.("/") : undefined;
   const found: VolumeCopy[] = [];
   for (const name of new Set(names.filter(isBindFolder))) {
     const facts = await files?.look(name);
     if (facts === undefined) continue;
     const listed = listsFiles && !facts.isFile ? await files?.list?.(name) : undefined;
-    found.push(VolumeCopy.fromPartial({ name, mountpoint: name, ...facts, listing: listed && { names: listed } }));
+    const submount = mounts?.find(({ point }) => isWithin(point, facts.realPath ?? name))?.point;
+    found.push(
+      VolumeCopy.fromPartial({ name, mountpoint: name, ...facts, submount, listing: listed && { names: listed } }),
+    );
   }
   return found;
 }

@@ -239,7 +239,7 @@ describe("findings", () => {
       service("db", "a", "./postgres:/d"),
       service("web", "a", "./repos:/r, ./log:/l"),
     ]);
-    expect(err).toContain("the directories /git/postgres, /git/repos, /git/log cannot move");
+    expect(err).toContain("the directories /git/postgres, /git/repos, /git/log stay");
   });
 
   test("a plan and a deploy print all of them, and the same", async () => {

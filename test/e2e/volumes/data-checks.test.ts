@@ -118,9 +118,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     await s.h(1).skep("stack deploy -c - made".split(" "), { input });
     const home = await s.hostOf("made_app");
     const old = await idsOf("made_app");
-    expect((await drain(home)).text).toContain(
-      `The directory /srv/made cannot be moved off ${home.name}: bind mounts are never copied`,
-    );
+    expect((await drain(home)).text).toContain(`--move-directories ${home.name}`);
     await s.until("the drain is a problem", async () => (await s.record("/srv/made"))?.Problems.length === 1);
     expect(await idsOf("made_app")).toEqual(old);
   });

@@ -128,7 +128,7 @@ onRealHosts(
     test("the first deploy names each folder, and a drain names the way out for each", async () => {
       const project = await checkout("mqtt", [service("broker", "./log:/log, ./data:/data")]);
       const named = await project.run(`${deploy} mqtt`);
-      expect(named).toContain("the directories /srv/mqtt/log, /srv/mqtt/data cannot move");
+      expect(named).toContain("the directories /srv/mqtt/log, /srv/mqtt/data stay");
       await project.run("skep node update --availability active h2");
       const { text } = await project.attempt("skep node update --availability drain h1");
       const status = await swarm.until("the folders are problems", async () => {

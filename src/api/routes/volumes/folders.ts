@@ -10,7 +10,14 @@ import {
   stackLabel,
 } from "../../../docker/index.js";
 import { type Mount, ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { type NodeFacts, planConversion, Stack, specOf, validateDataChange } from "../../../manager/control/index.js";
+import {
+  directoryNodeOf,
+  type NodeFacts,
+  planConversion,
+  Stack,
+  specOf,
+  validateDataChange,
+} from "../../../manager/control/index.js";
 import {
   isBindFolder,
   isFolderPath,
@@ -91,8 +98,14 @@ async function planData(call: LeaderCall): Promise<ApiResponse> {
     orphans: { names: body.texts("Orphans"), pruneFlag, oneOff: body.text("OneOff") },
   };
   const change = { cause: "deploy", before, after, staying: body.flag("Prune") ? [] : others, ends, ...named } as const;
-  const findings = await withNodeFacts(call, (facts) => validateDataChange(view, change, facts));
-  const answer: DataPlan = { Findings: findings.map(encodeFinding) };
+  const answer = await withNodeFacts(call, (facts): DataPlan => {
+    const Nodes = after.flatMap((spec) => {
+      const Service = spec.annotations?.name ?? "";
+      const NodeID = stack.allServices.has(Service) ? undefined : directoryNodeOf(view, spec, facts);
+      return NodeID ? { Service, NodeID } : [];
+    });
+    return { Findings: validateDataChange(view, change, facts).map(encodeFinding), ...(Nodes.length > 0 && { Nodes }) };
+  });
   return jsonText(JSON.stringify(answer));
 }
 

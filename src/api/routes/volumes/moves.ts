@@ -1,9 +1,9 @@
 // /skep/v1/volumes/{name}/move: moves a volume to another node. Docker has no such calls.
 
-import { type MoveStarted, type MoveStatus, toJson } from "../../../docker/index.js";
+import { encodeVolumeNode, type MoveStarted, type MoveStatus, toJson } from "../../../docker/index.js";
 import { MovePhase, type VolumeMove } from "../../../gen/skep/v1/volume.js";
 import { findNode } from "../../../manager/control/index.js";
-import { nodeName } from "../../../model/index.js";
+import { copyName, hasPermission, nodeName } from "../../../model/index.js";
 import { movesVolume } from "../../access/deployer-rules.js";
 import type { LeaderCall } from "../../call.js";
 import { type ApiResponse, jsonText } from "../../http.js";
@@ -21,7 +21,7 @@ async function begin(call: LeaderCall): Promise<ApiResponse> {
   const { control, id, query, request } = call;
   if (query.get("node") === "") throw invalid("node is required: specify the node to move the volume to");
   const node = findNode(control.view, query.get("node"));
-  const moveId = await leaderPart(call, "mover").begin(request.id, id, node.id);
+  const moveId = await leaderPart(call, "mover").begin(request.id, id, node.id, hasPermission(call.rights, "admin"));
   const together = moveId === "" ? [] : [...control.view.table("volume").by("move", moveId)].map((row) => row.id);
   const begun: MoveStarted = {
     ID: moveId,
@@ -34,14 +34,22 @@ async function begin(call: LeaderCall): Promise<ApiResponse> {
 
 function status(call: LeaderCall): ApiResponse {
   const moves = leaderPart(call, "mover");
-  const { volume, services } = moves.describe(call.id);
+  const { volume, volumes, isSettingAside, services } = moves.describe(call.id);
   const { home, move, arrival, failure } = volume;
   const { doneBytes = 0, totalBytes = 0 } = (move && moves.progressOf(move.id)) ?? {};
   const ID = move?.undoes?.id ?? move?.id ?? arrival?.move?.id;
+  const OldCopies = volumes.flatMap(({ id, oldCopies }) =>
+    oldCopies.slice(-1).map(({ nodeId, suffix, isSetAside }) => ({
+      Hostname: encodeVolumeNode(nodeId, call.control.view.table("node"), "").Hostname,
+      Path: isSetAside ? copyName(id, "aside", suffix) : id,
+    })),
+  );
   const answer: MoveStatus = {
     NodeID: home,
     ...(ID !== undefined && { Move: { ID, Phase: phaseOf(move), DoneBytes: doneBytes, TotalBytes: totalBytes } }),
     ...(failure && { Failure: { ID: failure.id, Message: failure.message } }),
+    ...(isSettingAside && { SettingAside: true }),
+    ...(OldCopies.length > 0 && { OldCopies }),
     Services: services.map(({ id, name }) => ({ ID: id, Name: name })),
   };
   return jsonText(toJson(answer));

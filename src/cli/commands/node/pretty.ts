@@ -38,6 +38,7 @@ function statusLines({ Status, Spec }: Node): string[] {
     ...(Status.Message ? [` Message:\t\t${escapeControls(capitalize(Status.Message))}`] : []),
     ` Availability:         \t${capitalize(Spec.Availability)}`,
     ...(Spec.DrainTimeout === undefined ? [] : [` Drain Timeout:\t\t${showDuration(Spec.DrainTimeout)}`]),
+    ...(Spec.MoveDirectories ? [" Moves Directories:\tYes"] : []),
     ...(Spec.Allow === undefined ? [] : [` Allows:\t\t${Spec.Allow.join(", ")}`]),
     ...(Status.Addr ? [` Address:\t\t${Status.Addr}`] : []),
   ];

@@ -30,6 +30,7 @@ const flags = {
   ),
   "label-add": list('Add or update a node label ("key=value")'),
   "label-rm": list("Remove a node label if exists"),
+  "move-directories": toggle("Let the drain also move the directories of bind mounts, and rename their old copies"),
   plan: toggle("Show what would happen to tasks and data, without doing it"),
   role: oneOf(["worker", "manager"], 'Role of the node ("worker", "manager")'),
 };
@@ -40,6 +41,10 @@ export const update = verb({
   about: "Update a node",
   examples: [
     { about: "Move all tasks off a node before maintenance", command: "skep node update --availability drain node2" },
+    {
+      about: "Replace a host: also move directories such as ./data",
+      command: "skep node update --availability drain --move-directories node2",
+    },
     { about: "Let the node accept tasks again", command: "skep node update --availability active node2" },
     { about: "Add a label for placement constraints", command: "skep node update --label-add disk=ssd node2" },
   ],
@@ -49,6 +54,8 @@ export const update = verb({
   async run({ flags: given, args: [name = ""], client, io }) {
     const node = await client.get<Node>(`/nodes/${segment(name)}`);
     const spec = changedSpec(node.Spec, given);
+    if (given["move-directories"] && spec.Availability !== "drain")
+      throw new CliError("--move-directories needs --availability drain");
     if (given.plan === true) {
       const plan = await fetchNodePlan(client, node, spec).catch(needsNewerManagers("node update --plan"));
       io.stdout.write(planText(node, spec, plan));
@@ -56,6 +63,11 @@ export const update = verb({
     }
     const notes = await dataNotes(client, node, spec);
     await client.post(`/nodes/${node.ID}/update`, { query: { version: node.Version.Index }, body: spec });
+    // An older leader ignores the field. @compat 0.7
+    if (given["move-directories"] && !(await client.get<Node>(`/nodes/${node.ID}`)).Spec.MoveDirectories)
+      throw new CliError(
+        `${name} is drained, but its directories stay: --move-directories needs Skep 0.8 on every manager`,
+      );
     for (const note of notes) io.stderr.write(`${note}\n`);
     io.stdout.write(`${name}\n`);
   },
@@ -67,6 +79,7 @@ function changedSpec(spec: NodeSpec, given: FlagValues<typeof flags>): NodeSpec 
     Labels: changedLabels(spec, given["label-add"] ?? [], given["label-rm"] ?? []),
     ...(given["drain-timeout"] === undefined ? {} : { DrainTimeout: given["drain-timeout"] }),
     ...((given.allow ?? given.disallow) && { Allow: changedAllow(spec, given.allow ?? [], given.disallow ?? []) }),
+    ...(given["move-directories"] === undefined ? {} : { MoveDirectories: given["move-directories"] }),
     ...(given.role === undefined ? {} : { Role: given.role as NodeRole }),
     ...(given.availability === undefined ? {} : { Availability: given.availability as NodeAvailability }),
   };

@@ -1,5 +1,6 @@
 // `volume move`: carries a volume to another node, and waits until its tasks run there.
 
+import { escapeControls } from "../../../base/index.js";
 import type { MoveStarted, MoveStatus } from "../../../docker/index.js";
 import { segment } from "../../client.js";
 import { type Invocation, verb } from "../../command.js";
@@ -8,6 +9,7 @@ import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
 import { untilInterrupted } from "../../interrupt.js";
 import { pollMs, retryDuringOutage, waitOnService } from "../../progress/wait.js";
+import { dataIdOf } from "./data-id.js";
 import { ByteProgress } from "./progress.js";
 
 const flags = {
@@ -20,10 +22,11 @@ type MoveInvocation = Invocation<typeof flags>;
 
 export const move = verb({
   name: "move",
-  use: "[OPTIONS] VOLUME NODE",
-  about: "Move a volume and its tasks to another node",
+  use: "[OPTIONS] VOLUME|DIRECTORY NODE",
+  about: "Move a volume or a directory, and its tasks, to another node",
   examples: [
     { about: "Move a volume, and the tasks that use it, to node2", command: "skep volume move shop_data node2" },
+    { about: "Move a bind mount's directory to the same path on node2", command: "skep volume move ./data node2" },
   ],
   args: { min: 1, max: 2 },
   offers: { names: ["volume"] },
@@ -32,7 +35,7 @@ export const move = verb({
   async run(invocation) {
     const { args, client, io } = invocation;
     const [name = "", node] = args;
-    const path = `/skep/v1/volumes/${segment(name)}/move`;
+    const path = `/skep/v1/volumes/${segment(dataIdOf(name))}/move`;
     if (invocation.flags.cancel) {
       await client.post(`${path}/cancel`);
       io.stdout.write(`${name}\n`);
@@ -64,6 +67,8 @@ async function follow(path: string, begun: MoveStarted, parts: MoveInvocation): 
   if (ended.Failure?.ID === begun.ID)
     throw new CliError(`volume ${args[0]} is on ${begun.Hostname}, but ${ended.Failure.Message}`);
   if (!quiet) io.stdout.write(`moved to ${begun.Hostname}\n`);
+  for (const { Hostname, Path } of quiet ? [] : (ended.OldCopies ?? []))
+    io.stderr.write(`${escapeControls(`The old copy remains in ${Path} on ${Hostname}`)}\n`);
   for (const { ID, Name } of ended.Services) await waitOnService({ id: ID, name: Name, quiet }, parts);
 }
 
@@ -75,17 +80,17 @@ async function untilEnded(
 ): Promise<MoveStatus> {
   const { client, io } = parts;
   const bar = parts.flags.quiet ? undefined : new ByteProgress(io.stdout);
+  const steps = {
+    copying: `copying to ${begun.Hostname}`,
+    switching: "stopping the tasks and copying the rest",
+    starting: `starting the tasks on ${begun.Hostname}`,
+    returning: "moving the data back to the original node",
+  };
   for (;;) {
     const status = await retryDuringOutage(() => client.get<MoveStatus>(path, { signal }), io, signal);
     const { Move } = status;
-    if (Move?.ID !== begun.ID) return status;
-    const step = {
-      copying: `copying to ${begun.Hostname}`,
-      switching: "stopping the tasks and copying the rest",
-      starting: `starting the tasks on ${begun.Hostname}`,
-      returning: "moving the data back to the original node",
-    }[Move.Phase];
-    bar?.show(step, Move.DoneBytes, Move.TotalBytes);
+    if (Move?.ID === begun.ID) bar?.show(steps[Move.Phase], Move.DoneBytes, Move.TotalBytes);
+    else if (!status.SettingAside) return status;
     await io.sleep(pollMs, signal);
   }
 }

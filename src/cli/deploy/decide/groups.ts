@@ -41,14 +41,19 @@ export function withDataNodes(
   services: readonly StackService[],
   selection: Selection,
   request: DeployRequest,
-  { members, volumes }: Snapshot,
+  { members, volumes, isLevel7 }: Snapshot,
+  directoryNodes: ReadonlyMap<string, string> = new Map(),
 ): readonly StackService[] {
-  if (!followsData(selection, request)) return services;
+  if (!isLevel7 || !followsData(selection, request)) return services;
   const present = new Map(members.map(({ Spec }) => [Spec.Name, Spec]));
   const nodes = new Map(volumes.Volumes.map((volume) => [volume.Name, nodeOf(volume)]));
   const holders = new Map<string | undefined, ExpectedMember>();
-  for (const { name, group, spec } of selection.file.services) {
-    const [dataNode] = writtenDataOf(modelOf(spec)).flatMap(({ id }) => nodes.get(id) ?? []);
+  const all = selection.file.services;
+  const candidates = [
+    ...all.flatMap((each) => writtenDataOf(modelOf(each.spec)).map(({ id }) => [each, nodes.get(id)] as const)),
+    ...all.map((each) => [each, directoryNodes.get(each.name)] as const),
+  ];
+  for (const [{ name, group }, dataNode] of candidates) {
     if (dataNode && group !== undefined && !holders.has(group)) holders.set(group, { name, dataNode, ...noNeeds });
   }
   return services.map((service) => {

@@ -24,6 +24,8 @@ export interface ValidatedStack<S> {
   readonly newFolders?: ReadonlyMap<string, string | undefined>;
   /** The directories of an earlier checkout that its services mount in place of their own. */
   readonly inherited?: readonly string[];
+  /** By the name of a new service: the node that it needs for its mounts. */
+  readonly dataNodes?: ReadonlyMap<string, string>;
   /** The leader did not answer a deployer. The plan of each service comes first, because it names the line. */
   readonly denial?: DaemonError;
 }
@@ -48,7 +50,7 @@ export async function validateData<S extends Stack>(
   if (first instanceof DaemonError) return { stack, warnings: [], denial: first };
   // A service comes after its pre_start steps, and should give its name to the message.
   const keeping = [
-    ...new Map(first.flatMap((each) => (each.Keeps ? [[toJson(each.Keeps), each] as const] : []))).values(),
+    ...new Map(first.Findings.flatMap((each) => (each.Keeps ? [[toJson(each.Keeps), each] as const] : []))).values(),
   ];
   const kept = keeping.flatMap(({ Keeps }) => Keeps ?? []);
   const validated = {
@@ -60,19 +62,17 @@ export async function validateData<S extends Stack>(
     const Message = `the data of ${Keeps?.To} may be in ${Keeps?.From} or in ${other}. Set the correct path in the Compose file.`;
     return other === Keeps?.From ? [] : { Service, Message, Refuses: true };
   });
-  const findings =
-    torn.length > 0
-      ? torn
-      : kept.length > 0
-        ? [...keeping, ...(await requestValidation(validated, scope, client))]
-        : first;
+  const last = torn.length === 0 && kept.length > 0 ? await requestValidation(validated, scope, client) : first;
+  const findings = torn.length > 0 ? torn : [...keeping, ...last.Findings];
+  const dataNodes = new Map(last.Nodes?.map(({ Service, NodeID }) => [Service, NodeID]));
   const warnings = [...new Set(findings.filter(({ Refuses }) => !Refuses).map(({ Message }) => Message))];
   const originOf = (name: string) => stack.services.find((each) => each.name === name)?.origin ?? name;
   const refusals = findings
     .filter(({ Refuses }) => Refuses)
     .map((each) => `${originOf(each.Service)}: ${each.Message}`);
   const newFolders = new Map(findings.map((each: DataPlanFinding) => [each.Message, each.NewFolder]));
-  if (refusals.length === 0) return { stack: validated, warnings, newFolders, inherited: kept.map(({ From }) => From) };
+  if (refusals.length === 0)
+    return { stack: validated, warnings, newFolders, dataNodes, inherited: kept.map(({ From }) => From) };
   warn(warnings, io);
   throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
 }
@@ -90,7 +90,7 @@ export function withFoldersJoined(
   if (paths.length > 0 && stack.defaults === "compose")
     return { warnings: others, note: `Bind-mounted data is stored on the server, in ${listSome(paths, 3)}` };
   if (paths.length < 2) return { warnings };
-  const joined = `the directories ${listSome(paths, 3)} cannot move to another node, so their data stays on the node that first mounts them. 'skep volume convert PATH' turns one into a named volume`;
+  const joined = `the directories ${listSome(paths, 3)} stay on the node that first mounts them, and a drain moves them only with --move-directories. 'skep volume convert PATH' turns one into a named volume`;
   return { warnings: [joined, ...others] };
 }
 
@@ -108,20 +108,15 @@ function scopeOf({ file, stack, roles, orphans }: Selection, request: DeployRequ
   };
 }
 
-async function requestValidation(
-  stack: Stack,
-  scope: ReturnType<typeof scopeOf>,
-  client: Client,
-): Promise<readonly DataPlanFinding[]> {
+function requestValidation(stack: Stack, scope: ReturnType<typeof scopeOf>, client: Client): Promise<DataPlan> {
   const body = {
     Services: stack.services.map(({ spec }) => spec),
     ...scope,
     Folders: Object.fromEntries(stack.folders),
   };
-  const { Findings } = await client
+  return client
     .post<DataPlan>(stackPath(stack.name, "data-plan"), { body })
     .catch(needsNewerManagers("a stack with mounts"));
-  return Findings;
 }
 
 /** Readers follow the writer, also those that mount only a part of its folder. */

@@ -83,8 +83,7 @@ export async function prepareServices(
   const { members } = snapshot;
   const resources = await compareResources(selection, snapshot, client);
   const overwritten = checkRotations(built.name, resources.payloads, request.flags.auto !== undefined);
-  const placed = withDataNodes(built.services, selection, request, snapshot);
-  const grouped = snapshot.isLevel7 ? { services: placed, warnings: [] } : withoutGroups(placed);
+  const grouped = snapshot.isLevel7 ? { services: built.services, warnings: [] } : withoutGroups(built.services);
   warn(grouped.warnings, io);
   const addressed = await withUsableAddresses({ ...built, services: grouped.services }, members, context);
   const { stack, files, denial, warnings } = await resolveMounts(addressed, selection, request, snapshot, context);
@@ -154,7 +153,11 @@ async function resolveMounts(
   const { denial, ...validated } = await whenUnlocked(read.name, validate, timeoutMs, io, "another stack");
   const refusal = identityRefusal(selection.file, snapshot, validated.inherited ?? []);
   if (refusal !== undefined) throw new CliError(refusal);
-  const stack = await files.withSyncedFiles(validated.stack);
+  const synced = await files.withSyncedFiles(validated.stack);
+  const stack = {
+    ...synced,
+    services: withDataNodes(synced.services, selection, request, snapshot, validated.dataNodes),
+  };
   const { warnings, note } = withFoldersJoined(
     validated.warnings.filter((text) => !files.isSynced(validated.newFolders?.get(text))),
     validated,

@@ -78,6 +78,12 @@ export class NodeFacts implements DataFacts {
     return answers.flatMap(({ copies = [] }) => (copies.some(({ realPath }) => realPath) ? realPathsIn(copies) : []));
   }
 
+  /** The node with files in this directory, if there is exactly one. */
+  onlyNodeWith(id: string): string | undefined {
+    const having = this.#answersOn(id)?.filter((answer) => copiesIn([answer], id).some(({ isEmpty }) => !isEmpty));
+    return having?.length === 1 ? having[0]?.node.id : undefined;
+  }
+
   isFile(id: string): boolean {
     return copiesIn(this.#answersOn(id), id).some(({ isFile }) => isFile);
   }

@@ -37,6 +37,7 @@ import { hiddenFiles, takeoverConflicts } from "./hidden-files.js";
 import { leftFoldersOf, mountedSinceMs } from "./mounted-folders.js";
 import { composeLinesFor } from "./mounts.js";
 import { secondWriters } from "./second-writers.js";
+import { splitTrees } from "./trees.js";
 import { unnamedLosses } from "./unnamed.js";
 import { volumeUsers } from "./users.js";
 
@@ -72,6 +73,7 @@ export function validateDataChange(view: View, change: DataChange, facts: NodeFa
     ),
     ...after.flatMap((spec) => takeoverConflicts(view, spec, facts)),
     ...secondWriters(view, change, facts),
+    ...splitTrees(view, change, facts),
     ...(cause === "rollback" || cause === "return" ? olderImages(kept, facts) : []),
     ...(cause === "deploy" ? newFolders(view, change, facts) : []),
   ];
@@ -252,7 +254,7 @@ function newFolders(view: View, { before, after, ends }: DataChange, facts: Node
         (mountedSinceMs(view, id) !== undefined && facts.isOnlyRead(id))
       )
         return [];
-      const text = `the directory ${id} cannot move to another node, so its data stays on the node that first mounts it. ${convertCommand(id)} turns it into a named volume`;
+      const text = `the directory ${id} stays on the node that first mounts it, and a drain moves it only with --move-directories. ${convertCommand(id)} turns it into a named volume`;
       return { service: nameOf(spec), text, newFolder: id };
     }),
   );

@@ -3,14 +3,16 @@
 import type { DrainedService, DrainPlan } from "../../../docker/index.js";
 import type { Node, Service, Task } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, type NodeSpec } from "../../../gen/skep/v1/specs.js";
+import { type Volume } from "../../../gen/skep/v1/volume.js";
 import { isOnlyAttempt, isOnNode, isWanted } from "../../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet, planPlacement } from "../../../scheduler/index.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
-import type { Control } from "../../control/index.js";
+import { adoptDirectories, type Control, findNode, findUnhomedDirectories } from "../../control/index.js";
 import { rejections } from "../../orchestrator/index.js";
-import { noFacts } from "../../volumes/mover/index.js";
+import { type MoveFacts } from "../../volumes/mover/index.js";
 import { compareNatural } from "../names.js";
 import { isUnplaced, placedMax, tasksToPlace } from "../trial.js";
+import { type AskedNodes, withMoveFacts } from "../volumes/move-facts.js";
 import { DataPlanner } from "../volumes/plan-steps.js";
 import { countByNode } from "./placing.js";
 import { inTurns, type Turn } from "./plan.js";
@@ -27,10 +29,34 @@ export async function planNode(
   request: NodeRequest,
   nowMs: number,
   turn: Turn,
-  facts = noFacts,
+  volumes?: AskedNodes,
+): Promise<DrainPlan> {
+  const { view } = control;
+  const { id } = findNode(view, request.node);
+  // A task stays with a directory that only its node has, as it would with a home.
+  const tasks = request.spec.availability === NodeAvailability.DRAIN ? view.table("task").by("node", id) : [];
+  const adopted = await findUnhomedDirectories(view, volumes, tasks);
+  const { draft } = control.nodes.dryRun(request.node, request.spec);
+  adoptDirectories(draft, adopted);
+  const plan = (facts: MoveFacts) => planWith(control, request, { nowMs, turn, facts, adopted });
+  return withMoveFacts(draft, volumes, plan, (planned) => planned);
+}
+
+interface PlanInputs {
+  readonly nowMs: number;
+  readonly turn: Turn;
+  readonly facts: MoveFacts;
+  readonly adopted: readonly Volume[];
+}
+
+async function planWith(
+  control: Control,
+  request: NodeRequest,
+  { nowMs, turn, facts, adopted }: PlanInputs,
 ): Promise<DrainPlan> {
   const nodes = await inTurns(buildNodeSetInSteps(control.view, nowMs), turn);
   const { draft, node } = control.nodes.dryRun(request.node, request.spec);
+  adoptDirectories(draft, adopted);
   // The role follows a moment later, and constraints can name it.
   const changed = { ...node, role: request.spec.desiredRole };
   draft.put("node", changed);

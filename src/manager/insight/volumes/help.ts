@@ -3,7 +3,7 @@
 import { shellQuote } from "../../../base/index.js";
 import { encodeVolumeRecord } from "../../../docker/index.js";
 import type { Task } from "../../../gen/skep/v1/objects.js";
-import { dataLabel, hasLocalMounts, isBindFolder } from "../../../model/index.js";
+import { dataLabel, hasLocalMounts } from "../../../model/index.js";
 import { type DataWait, dataWaitOf, type NodeSet, nodeSetOf, storedDataWait } from "../../../scheduler/index.js";
 import { groupVolumesOf, taskSpecOf, type View } from "../../../store/index.js";
 
@@ -26,7 +26,7 @@ export function isUnfit({ cause }: DataWait): boolean {
 export function dataHelp(view: View, { cause, volume }: DataWait, nowMs: number): readonly string[] {
   const row = view.table("volume").get(volume);
   const home = view.table("node").get(row?.home ?? "")?.description?.hostname || row?.hostname;
-  const move = isBindFolder(volume) ? [] : [`'skep volume move ${shellQuote(volume)} NODE'`];
+  const move = [`'skep volume move ${shellQuote(volume)} NODE'`];
   switch (cause) {
     case "down":
     case "removed":

@@ -3,7 +3,7 @@
 import type { PlannedData } from "../../../docker/index.js";
 import type { NodeVolumes } from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
-import { askForMoves, type MoveFacts, moveGroupOf, noFacts } from "../../volumes/mover/index.js";
+import { askForMoves, groupToMove, type MoveFacts, noFacts } from "../../volumes/mover/index.js";
 
 export type AskedNodes = Pick<NodeVolumes, "list"> | undefined;
 
@@ -17,6 +17,6 @@ export async function withMoveFacts<T>(
   const copied = (dataOf(first).Data ?? []).filter(({ Effect }) => Effect === "copied");
   const groups = copied
     .flatMap(({ Volume }) => view.table("volume").get(Volume) ?? [])
-    .map((row) => moveGroupOf(view, row));
+    .map((row) => groupToMove(view, row));
   return nodes === undefined || groups.length === 0 ? first : plan(await askForMoves(nodes, groups));
 }

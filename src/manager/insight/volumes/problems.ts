@@ -10,6 +10,8 @@ import {
   dataName,
   hasChosenPrefer,
   isBindFolder,
+  isLive,
+  isOnNode,
   isWanted,
   keepsReplicasTogether,
   type LocalData,
@@ -19,11 +21,17 @@ import {
   statusAtMs,
 } from "../../../model/index.js";
 import {
+  allowsNode,
   conflictRemedies,
+  dataUserForSpec,
   isContested,
   nameKey,
   nodeNameById,
   specOf,
+  splitTreeRemedies,
+  treeMountsOf,
+  treePartsOf,
+  treePartsText,
   type View,
   writeConflictsOf,
 } from "../../../store/index.js";
@@ -43,10 +51,12 @@ type Rows = Pick<SwarmFacts, "view">;
 
 export const serviceDataKinds = {
   "data-split": {
-    about: "Replicas on several nodes write to a volume or bind mount, so each node has different files.",
+    about:
+      "Replicas on several nodes write to a volume or bind mount, so each node has different files. Or a part of a mounted directory is on another node.",
     find({ service, spec }: Subject, { view }: Rows) {
       const shared = sharedDataOf(spec, service.id);
-      if (shared.length === 0 || hasChosenPrefer(spec, view.cluster)) return undefined;
+      if (hasChosenPrefer(spec, view.cluster)) return undefined;
+      if (shared.length === 0) return splitTreeReports(view, { service, spec });
       return shared.flatMap((data): ProblemReport | readonly [] => {
         const names = nodesWithCopies(view, service, data).map((id) => nodeNameById(view, id));
         if (names.length < 2) return [];
@@ -129,6 +139,21 @@ export function countWriterProblems(view: View, records: readonly VolumeRecord[]
     ),
   );
   return ofServices.length + records.filter((record) => splitVolumeKinds["volume-split"].find(record, { view })).length;
+}
+
+function splitTreeReports(view: View, { service, spec }: Subject): readonly ProblemReport[] {
+  const user = dataUserForSpec(view, { serviceId: service.id, slot: 1 }, spec);
+  return treeMountsOf(view, user).flatMap((mount): ProblemReport | readonly [] => {
+    const parts = treePartsOf(view, user, mount).filter(({ nodeId }) => allowsNode(view, spec, nodeId));
+    if (parts.length === 0) return [];
+    const tasks = [...view.table("task").by("service", service.id)].filter((task) => isLive(task) && isOnNode(task));
+    // A scheduled job has no task between its runs, and its next one gets at most one of the nodes.
+    const seen = tasks.length === 0 && service.schedule ? parts.slice(0, 1) : tasks;
+    const unseen = parts.filter(({ nodeId }) => seen.some((each) => each.nodeId !== nodeId));
+    if (unseen.length === 0) return [];
+    const message = `${service.name} does not see all files in ${mount.id}: ${treePartsText(view, unseen)}.`;
+    return { severity: "warning", message, remedies: splitTreeRemedies, key: mount.id };
+  });
 }
 
 /** The nodes that have a copy of the data. */

@@ -4,15 +4,19 @@ import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
 import { HomeCopyState } from "../../../gen/skep/v1/volume.js";
 import {
   copyReserveBytes,
+  dataName,
   holdsData,
   isBindFolder,
+  isWithin,
   type LocalData,
   localDataOf,
   megabytes,
   type NodeCopies,
   type NodeVolumes,
+  syncsFilesTo,
 } from "../../../model/index.js";
 import { nodeNameById, type View } from "../../../store/index.js";
+import { directoriesOf, outermost, sourceDirectoryBlocker, targetDirectoryBlocker } from "./directories.js";
 import type { Group } from "./group.js";
 
 /** @limit Volumes: timeout for a node to report whether it can take part in a move */
@@ -31,10 +35,9 @@ export async function askForMoves(
   groups: readonly Group[],
   nodeIds?: readonly string[],
 ): Promise<MoveFacts> {
-  const moved = [...new Set(groups.flatMap((group) => group.volumes.map(({ id }) => id)))].filter(
-    (id) => !isBindFolder(id),
-  );
-  const names = [...new Set([...moved, ...groups.flatMap((group) => foldersOf(group).map(({ id }) => id))])];
+  const names = [...new Set(groups.flatMap((group) => [...group.volumes, ...foldersOf(group)].map(({ id }) => id)))];
+  // A directory may be on another disk than the volumes, so its first pass checks the free space.
+  const moved = names.filter((id) => !isBindFolder(id));
   const homes = groups.map(({ home }) => home);
   const [all, measured] = await Promise.all([
     volumes.list({ names, nodeIds: nodeIds && [...homes, ...nodeIds], asksRoom: true, withinMs: answerMs }),
@@ -50,18 +53,22 @@ export async function askForMoves(
 }
 
 /** Why the home cannot send the group; undefined: nothing is known against it. */
-export function sourceBlocker(view: View, { home, volumes }: Group, facts: MoveFacts): string | undefined {
+export function sourceBlocker(view: View, group: Group, facts: MoveFacts): string | undefined {
+  const { home, volumes } = group;
   const answer = facts.get(home);
   if (answer?.copies === undefined) return undefined;
   const name = nodeNameById(view, home);
   if (answer.copyObstacle) return `node ${name}: ${answer.copyObstacle}`;
-  for (const { id, copy: known } of volumes) {
+  const mounted = [...directoriesOf(group), ...foldersOf(group)].flatMap(({ id }) => copyOn(answer, id) ?? []);
+  for (const { id, copy: known } of outermost(volumes)) {
     const copy = copyOn(answer, id);
-    if (copy === undefined && answer.keepsData) return `node ${name} has no volume ${id}`;
+    if (copy === undefined && answer.keepsData) return `node ${name} has no ${dataName(id)}`;
+    const reason = copy && isBindFolder(id) && sourceDirectoryBlocker(copy, mounted);
+    if (reason) return reason;
     if (copy && Object.keys(copy.options).length > 0)
       return `volume ${id} has driver options, and Skep copies only plain local volumes`;
     if (known?.state === HomeCopyState.PRESENT && known.mark && copy?.mark !== undefined && copy.mark !== known.mark)
-      return `volume ${id} was replaced on ${name} by a different one with the same name`;
+      return `${dataName(id)} was replaced on ${name} by a different one with the same name`;
   }
   return undefined;
 }
@@ -72,10 +79,19 @@ export function targetBlocker(group: Group, nodeId: string, facts: MoveFacts): s
   const target = facts.get(nodeId);
   if (target?.copies === undefined) return undefined;
   if (target.copyObstacle) return target.copyObstacle;
+  const directories = outermost(directoriesOf(group));
+  for (const row of directories) {
+    if (source?.copies && source.idMapping !== target.idMapping)
+      return "its engine maps user ids differently (userns-remap)";
+    const reason = targetDirectoryBlocker(row, nodeId, copyOn(target, row.id));
+    if (reason) return reason;
+  }
   for (const { id, isOwn, isWritten } of foldersOf(group)) {
     const own = copyOn(source, id);
     const theirs = copyOn(target, id);
-    if (own === undefined) continue;
+    if (own === undefined || directories.some((row) => isWithin(id, row.id))) continue;
+    // The target gets unmodified project files from the managers.
+    if (own.laid?.isUnchanged && group.users.some(({ spec }) => syncsFilesTo(spec, id))) continue;
     const isCreated = foldersOf(group).every((each) => each.id !== id || each.folder !== undefined);
     if (theirs === undefined && !(isCreated && own.isEmpty)) return `it does not have the bind mount source ${id}`;
     if (theirs?.isEmpty && !own.isEmpty && isOwn && isWritten) return `its bind mount source ${id} is empty`;

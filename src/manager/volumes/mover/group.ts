@@ -4,12 +4,22 @@ import { append } from "../../../base/index.js";
 import type { Service, Task } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
-import { hasLocalMounts, isGlobal, isOnNode, isTerminal, isWanted, stateOf } from "../../../model/index.js";
+import {
+  hasLocalMounts,
+  isBindFolder,
+  isGlobal,
+  isOnNode,
+  isTerminal,
+  isWanted,
+  stateOf,
+} from "../../../model/index.js";
 import {
   dataUserForSpec,
   groupVolumesOf,
   homedVolumesOf,
+  homesInTree,
   isGrouped,
+  nestedHomesOf,
   slotsWithData,
   specOf,
   taskSpecOf,
@@ -37,15 +47,32 @@ export interface Group {
 
 /** The volume, and all data on its home that is tied to it through a chain of slots. It reads every service. */
 export function moveGroupOf(view: View, first: Volume): Group {
+  return groupOf(view, first, (user) => user.ids);
+}
+
+/** The same with the slots that mount a parent or a child of its directories, which would be left without the files. */
+export function groupToMove(view: View, first: Volume): Group {
+  return groupOf(view, first, ({ service, spec, slot, task, ids }) => {
+    const user = dataUserForSpec(view, { serviceId: service.id, slot }, spec);
+    const nodeId = task?.nodeId || homedVolumesOf(view, user)[0]?.home || first.home;
+    const nested = nodeId === first.home ? nestedHomesOf(view, user) : [];
+    return [...ids, ...nested.map(({ id }) => id)];
+  });
+}
+
+function groupOf(view: View, first: Volume, idsOf: (user: VolumeConsumer) => Iterable<string>): Group {
   const usersById = new Map<string, VolumeConsumer[]>();
   for (const service of view.table("service").all()) {
-    for (const user of consumersOf(view, service)) {
+    for (const consumer of consumersOf(view, service)) {
+      const user = { ...consumer, ids: new Set(idsOf(consumer)) };
       for (const id of user.ids) append(usersById, id, user);
     }
   }
   const volumes = new Map([[first.id, first]]);
   const users = new Set<VolumeConsumer>();
   for (const id of volumes.keys()) {
+    for (const row of isBindFolder(id) ? homesInTree(view, id) : [])
+      if (row.home === first.home) volumes.set(row.id, row);
     for (const user of usersById.get(id) ?? []) {
       users.add(user);
       if (user.slot === 0) continue;
@@ -58,7 +85,7 @@ export function moveGroupOf(view: View, first: Volume): Group {
 
 /** Whether a drain or a constraint calls for a move of the volume's group. */
 export function mustLeave(view: View, volume: Volume): boolean {
-  return moveGroupOf(view, volume).users.some(
+  return groupToMove(view, volume).users.some(
     ({ service, spec, slot }) => volumesToMove(view, spec, { serviceId: service.id, slot }).length > 0,
   );
 }

@@ -5,6 +5,7 @@ import { NodeState } from "../../../gen/skep/v1/objects.js";
 import { MovePhase, type VolumeMove } from "../../../gen/skep/v1/volume.js";
 import {
   type CopyProgress,
+  isBindFolder,
   loginAuthFor,
   mayStartEmpty,
   type NodeVolumes,
@@ -12,8 +13,9 @@ import {
 } from "../../../model/index.js";
 import { type LoopModules, nodeNameById, type Transaction, type View } from "../../../store/index.js";
 import { mayHaveRun, runningSlots } from "./arrival.js";
+import { consentBlocker, outermost } from "./directories.js";
 import { askForMoves } from "./facts.js";
-import { moveGroupOf, mustLeave } from "./group.js";
+import { groupToMove, mustLeave } from "./group.js";
 import { beginSwitch, dropMove, failMove, finishMove, volumesOfMove } from "./rows.js";
 import { waitForTasksStopped } from "./stopped.js";
 import { blockerTo, needingRoom, pathBlocker } from "./target.js";
@@ -47,6 +49,8 @@ export class Move {
   readonly from: string;
   readonly #move: VolumeMove;
   readonly #names: readonly string[];
+  /** Without the directories inside another one. */
+  readonly #copied: readonly string[];
   readonly #modules: MoveModules;
   readonly #signal: AbortSignal;
   /** Ends the copying, but not the writes and the cleaning up that follow. */
@@ -64,6 +68,7 @@ export class Move {
     this.id = move.id;
     this.from = volumes[0]?.home ?? "";
     this.#names = volumes.map(({ id }) => id);
+    this.#copied = outermost(volumes).map(({ id }) => id);
     this.#move = move;
     this.#modules = modules;
     this.#signal = signal;
@@ -99,7 +104,7 @@ export class Move {
     // @log The data is unchanged on its old node. `error` gives the cause.
     if (result === "failed") log.warn("volume move failed", { ...facts, error: messageOf(error?.cause) });
     else log.info("volume move abandoned", facts);
-    for (const volume of this.#names) await this.#modules.copier.discard(this.#order(volume), this.#signal);
+    for (const volume of this.#copied) await this.#modules.copier.discard(this.#order(volume), this.#signal);
     return result;
   }
 
@@ -142,8 +147,8 @@ export class Move {
         await this.#pass(false);
         if (clock.monotonic() - startMs < shortPassMs) break;
       }
-      // A prune may have taken the image during a long copy.
-      if (clock.monotonic() - preparedMs >= shortPassMs) await this.#prepareTarget();
+      // A prune may have taken the image during a long copy, and a user may have put files at a directory's path.
+      if (clock.monotonic() - preparedMs >= shortPassMs || this.#names.some(isBindFolder)) await this.#prepareTarget();
       await this.#nodesUp();
       await writer.update((tx) => this.#switch(tx));
     }
@@ -159,8 +164,15 @@ export class Move {
     const [first] = volumesOfMove(store, this.#move.id);
     const target = store.table("node").get(this.#move.to);
     if (first === undefined || target === undefined) return;
-    const group = moveGroupOf(store, first);
-    const facts = new Map(await askForMoves(volumes, [group], [target.id]));
+    const group = groupToMove(store, first);
+    const facts = await this.#retrying(async () => {
+      const answers = new Map(await askForMoves(volumes, [group], [target.id]));
+      // No later step checks what a directory would replace.
+      const silent = this.#names.some(isBindFolder) && [this.from, target.id].find((id) => !answers.get(id)?.copies);
+      if (silent)
+        throw new SwarmError("Unavailable", `node ${nodeNameById(store, silent)} did not list its directories`);
+      return answers;
+    });
     // The staging copy already takes some of the space, so each pass checks that itself.
     const answer = facts.get(target.id);
     if (answer?.copies) facts.set(target.id, { ...answer, freeBytes: undefined });
@@ -193,8 +205,8 @@ export class Move {
   async #isUnchangedReturn(): Promise<boolean> {
     const { store, copier } = this.#modules;
     const [first] = volumesOfMove(store, this.#move.id);
-    if (!this.#move.undoes || first === undefined || mayHaveRun(store, moveGroupOf(store, first))) return false;
-    for (const volume of this.#names)
+    if (!this.#move.undoes || first === undefined || mayHaveRun(store, groupToMove(store, first))) return false;
+    for (const volume of this.#copied)
       if (!(await copier.isSame(this.#order(volume), this.#copying.signal))) return false;
     return true;
   }
@@ -204,7 +216,7 @@ export class Move {
     const [first] = volumesOfMove(tx, this.#move.id);
     const target = tx.table("node").get(this.#move.to);
     if (first === undefined || target === undefined || !this.#isNeeded(tx)) throw aborted("the target was removed");
-    const group = moveGroupOf(tx, first);
+    const group = groupToMove(tx, first);
     const added = group.volumes.find(({ id }) => !this.#names.includes(id));
     const blocker = blockerTo(tx, group, target) ?? (added && `a task now uses it together with ${added.id}`);
     if (blocker !== undefined) throw aborted(blocker);
@@ -214,7 +226,7 @@ export class Move {
   }
 
   async #pass(isFinal: boolean): Promise<void> {
-    for (const volume of this.#names) {
+    for (const volume of this.#copied) {
       await this.#copy(volume, isFinal);
       if (isFinal) this.#installed.add(volume);
     }
@@ -225,7 +237,7 @@ export class Move {
     return this.#retrying((signal) => this.#modules.copier.copy({ ...this.#order(volume), isFinal }, note, signal));
   }
 
-  async #retrying(step: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  async #retrying<T>(step: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock } = this.#modules;
     const { signal } = this.#copying;
     let outages = this.#outages;
@@ -279,7 +291,7 @@ export class Move {
     if (volumes.some(({ home }) => home !== this.from)) return false;
     if (this.#move.isRequested || first.move?.phase === MovePhase.SWITCHING) return true;
     if (this.#lostNode(view, [this.from]) !== undefined) return true;
-    return mustLeave(view, first);
+    return mustLeave(view, first) && consentBlocker(view, { home: this.from, volumes }) === undefined;
   }
 
   #lostNode(view: View, ids = [this.from, this.#move.to]): string | undefined {

@@ -1,19 +1,20 @@
 // The loop that begins the moves which drains and constraints call for, and runs every move that is in the rows.
 
-import { type Metrics, messageOf, millis, newId, type Random, sleep, wallTime } from "../../../base/index.js";
+import { isKind, type Metrics, messageOf, millis, newId, type Random, sleep, wallTime } from "../../../base/index.js";
 import { NodeState, type Task } from "../../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume, type VolumeMove } from "../../../gen/skep/v1/volume.js";
-import { type CopyProgress, hasLocalMounts, isJob, type VolumeMoves } from "../../../model/index.js";
+import { type CopyProgress, hasLocalMounts, isBindFolder, isJob, type VolumeMoves } from "../../../model/index.js";
 import { isGrouped, LeaderLoop, type RowChange, specOf, type Transaction, type View } from "../../../store/index.js";
-import { type RequestHooks, Writes } from "../../control/index.js";
+import { adoptDirectories, findUnhomedDirectories, type RequestHooks, Writes } from "../../control/index.js";
 import { evaluateArrival } from "./arrival.js";
 import { dueMoves, isBeforeUpdate } from "./due.js";
 import { askForMoves, type MoveFacts } from "./facts.js";
-import { moveGroupOf, mustLeave } from "./group.js";
+import { groupToMove, mustLeave } from "./group.js";
 import { Move, type MoveModules } from "./move.js";
+import { dropVoidCopies, dueOldCopy, hasPendingCopy, isVoid, recordNotSetAside, recordSetAside } from "./old-copies.js";
 import { Quiesces } from "./quiesces.js";
 import { cancelMove, homedVolume, requestMove } from "./requests.js";
-import { beginMove, beginReturn, dropMove, endArrival, failMove, plainMove } from "./rows.js";
+import { beginMove, beginReturn, dropMove, endArrival, failMove, plainMove, volumesOfMove } from "./rows.js";
 import { plannedMove } from "./target.js";
 
 /** Time between two checks of volumes that wait for their turn, for a node or for the next try. */
@@ -27,6 +28,9 @@ const stepsPerService = 16;
 const askedGroupsMax = 8;
 /** How long the failure of a move that a user asked for stays visible. */
 const failureShownMs = 10 * 60_000;
+
+/** @limit Volumes: interval between attempts to set aside the old copy of a moved directory */
+const renameRetryMs = 10_000;
 
 interface MoverModules extends MoveModules {
   readonly random: Random;
@@ -50,19 +54,23 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   readonly #withVolumes = new Set<string>();
   /** The services to check. A service stays here while one of its volumes must leave. */
   readonly #due = new Set<string>();
-  /** The volumes with a move, an arrival or a failure. */
+  /** The volumes with a move, an arrival, a failure or a copy to set aside. */
   readonly #withMoveOrFailure = new Set<string>();
   readonly #moves = this.newJobs<Move>(jobsMax);
   readonly #questions = this.newJobs(jobsMax);
+  /** By the path of each directory whose old copy is being renamed. */
+  readonly #renames = this.newJobs(jobsMax);
+  readonly #renameFailedAtMs = new Map<string, number>();
   /** When no node could take a volume. The search reads all tasks, so it is not repeated at each check. */
   readonly #noTargetAtMs = new Map<string, number>();
   readonly #facts = new Map<string, AskedFacts>();
   #isScanDue = false;
   #nextScanMs = Number.NEGATIVE_INFINITY;
 
-  begin(requestId: string, volume: string, node: string): Promise<string> {
+  async begin(requestId: string, volume: string, node: string, mayMoveDirectories = true): Promise<string> {
     const { random, clock } = this.modules;
-    const request = { id: newId(random), volume, node, now: wallTime(clock.now()) };
+    const adopted = isBindFolder(volume) ? await this.#unhomedInGroupOf(volume) : [];
+    const request = { id: newId(random), volume, node, now: wallTime(clock.now()), adopted, mayMoveDirectories };
     return this.#writes.once(requestId, (tx) => requestMove(tx, request));
   }
 
@@ -80,8 +88,10 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   describe(name: string): ReturnType<VolumeMoves["describe"]> {
     const { store } = this.modules;
     const volume = homedVolume(store, name);
-    const users = moveGroupOf(store, volume).users.filter(({ spec, task }) => task !== undefined && !isJob(spec));
-    return { volume, services: [...new Set(users.map(({ service }) => service))] };
+    const { volumes, users: all } = groupToMove(store, volume);
+    const users = all.filter(({ spec, task }) => task !== undefined && !isJob(spec));
+    const isSettingAside = volumes.some((each) => dueOldCopy(store, each) && !this.#renameFailedAtMs.has(each.id));
+    return { volume, volumes, isSettingAside, services: [...new Set(users.map(({ service }) => service))] };
   }
 
   progressOf(moveId: string): CopyProgress | undefined {
@@ -125,6 +135,16 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     if (this.#hasWork) return recheckMs;
   }
 
+  async #unhomedInGroupOf(path: string): Promise<readonly Volume[]> {
+    const { store, volumes } = this.modules;
+    const rows = await findUnhomedDirectories(store, volumes, store.table("task").all(), path);
+    return store.dryRun((draft) => {
+      adoptDirectories(draft, rows);
+      const group = groupToMove(draft, homedVolume(draft, path));
+      return rows.filter(({ id }) => group.volumes.some((each) => each.id === id));
+    });
+  }
+
   get #hasWork(): boolean {
     if (this.#moves.running.length > 0) return true;
     return (this.#isScanDue && this.#withVolumes.size > 0) || this.#due.size > 0 || this.#withMoveOrFailure.size > 0;
@@ -153,8 +173,8 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     if (this.#withVolumes.has(serviceId)) this.#due.add(serviceId);
   }
 
-  #noteVolume({ id, move, failure, arrival }: Volume): void {
-    if (move || failure || arrival) this.#withMoveOrFailure.add(id);
+  #noteVolume(volume: Volume): void {
+    if (isUnsettled(volume)) this.#withMoveOrFailure.add(volume.id);
   }
 
   async #reconcileService(serviceId: string): Promise<void> {
@@ -169,7 +189,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     if (ready.length === 0) return;
     if (asked !== undefined) return writer.update((tx) => this.#begin(tx, serviceId, asked));
     // The loop goes on meanwhile, because a node may take seconds to answer.
-    const groups = ready.slice(0, askedGroupsMax).map((volume) => moveGroupOf(store, volume));
+    const groups = ready.slice(0, askedGroupsMax).map((volume) => groupToMove(store, volume));
     this.#questions.start(serviceId, async () => {
       const facts = await askForMoves(this.modules.volumes, groups);
       this.#facts.set(serviceId, { facts, ids: groups.flatMap((group) => group.volumes.map(({ id }) => id)) });
@@ -205,12 +225,37 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     const { store, writer } = this.modules;
     const volume = store.table("volume").get(id);
     const move = volume?.move;
-    if (volume === undefined || (!move && !volume.failure && !volume.arrival)) this.#withMoveOrFailure.delete(id);
+    if (volume && !move && hasPendingCopy(volume)) await this.#setOldCopyAside(volume, signal);
+    if (volume === undefined || !isUnsettled(volume)) this.#withMoveOrFailure.delete(id);
     else if (move === undefined && volume.arrival) await this.#followArrival(volume);
     else if (move === undefined) await this.#forgetFailure(volume);
     else if (move.to !== volume.home) this.#run(move, signal);
     // The request that quiesced the volume has ended, or went to an earlier leader.
     else if (!this.#quiesces.has(move.id)) await writer.update((tx) => dropMove(tx, move.id));
+  }
+
+  async #setOldCopyAside(volume: Volume, signal: AbortSignal): Promise<void> {
+    const { store, writer, clock, copier } = this.modules;
+    const { id } = volume;
+    if (volume.oldCopies.some((each) => isVoid(store, volume, each)))
+      return writer.update((tx) => dropVoidCopies(tx, id));
+    const copy = dueOldCopy(store, volume);
+    const isEarly = clock.monotonic() - (this.#renameFailedAtMs.get(id) ?? Number.NEGATIVE_INFINITY) < renameRetryMs;
+    if (copy === undefined || isEarly || this.#renames.has(id)) return;
+    this.#renameFailedAtMs.delete(id);
+    this.#renames.start(id, async () => {
+      try {
+        await copier.setAside(copy.nodeId, id, copy.suffix, signal);
+        await writer.update((tx) => recordSetAside(tx, id, copy));
+      } catch (error) {
+        this.#renameFailedAtMs.set(id, clock.monotonic());
+        if (signal.aborted || isKind(error, "Unavailable")) return;
+        // If this write fails too, the next attempt repeats it.
+        await Promise.allSettled([
+          writer.update((tx) => recordNotSetAside(tx, id, messageOf(error), wallTime(clock.now()))),
+        ]);
+      }
+    });
   }
 
   async #followArrival(volume: Volume): Promise<void> {
@@ -232,6 +277,8 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
 
   #run(stored: VolumeMove, signal: AbortSignal): void {
     if (this.#moves.has(stored.id) || this.#moves.running.length >= jobsMax) return;
+    // A late rename would hit the directory that this move installs.
+    if (volumesOfMove(this.modules.store, stored.id).some(({ id }) => this.#renames.has(id))) return;
     const move = new Move(stored, this.modules, signal);
     const run = async (): Promise<void> => {
       try {
@@ -249,7 +296,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   async #forgetFailure({ id, home, failure }: Volume): Promise<void> {
     const { store, writer, clock } = this.modules;
     const ageMs = Math.abs(clock.now() - millis(failure?.at));
-    if (ageMs < (failure?.isRequested ? failureShownMs : recheckMs)) return;
+    if (failure === undefined || ageMs < (failure.isRequested ? failureShownMs : recheckMs)) return;
     if (store.table("node").get(home)?.status?.state === NodeState.DOWN) return;
     const isOver = (view: View): boolean => {
       const volume = view.table("volume").get(id);
@@ -261,4 +308,8 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
       if (volume && isOver(tx)) tx.put("volume", { ...volume, failure: undefined });
     });
   }
+}
+
+function isUnsettled(volume: Volume): boolean {
+  return !!(volume.move ?? volume.failure ?? volume.arrival) || hasPendingCopy(volume);
 }

@@ -1,11 +1,12 @@
 // Checks and stores a user's request to move a volume, or to cancel its move.
 
-import { SwarmError, shellQuote, type WallTime } from "../../../base/index.js";
+import { listSome, SwarmError, type WallTime } from "../../../base/index.js";
 import { MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
-import { isBindFolder, nodeName } from "../../../model/index.js";
+import { dataName, isBindFolder, lastNameOf, nodeName, pathsOverlap, permissionDenied } from "../../../model/index.js";
 import { type Transaction, type View } from "../../../store/index.js";
-import { findNode } from "../../control/index.js";
-import { moveGroupOf } from "./group.js";
+import { adoptDirectories, findNode } from "../../control/index.js";
+import { directoriesOf } from "./directories.js";
+import { groupToMove } from "./group.js";
 import { beginMove, dropMove, plainMove } from "./rows.js";
 import { blockerTo } from "./target.js";
 
@@ -14,20 +15,23 @@ interface MoveRequest {
   readonly volume: string;
   readonly node: string;
   readonly now: WallTime;
+  /** Rows for the directories of its group that have no home yet. */
+  readonly adopted: readonly Volume[];
+  readonly mayMoveDirectories: boolean;
 }
 
 /** Returns the id of the move, or "" if the volume is on that node. The same request again joins the first. */
 export function requestMove(tx: Transaction, request: MoveRequest): string {
+  adoptDirectories(tx, request.adopted);
   const volume = homedVolume(tx, request.volume);
   const node = findNode(tx, request.node);
-  if (isBindFolder(volume.id))
-    throw cannotMoveError(
-      volume,
-      `it is a bind mount, and bind mounts are never copied to other nodes: 'skep volume convert ${shellQuote(volume.id)}' converts it to a volume`,
-    );
   if (volume.move === undefined && volume.home === node.id) return "";
   if (volume.move?.to === node.id && volume.home !== node.id) return volume.move.id;
-  const group = moveGroupOf(tx, volume);
+  const group = groupToMove(tx, volume);
+  const [directory] = directoriesOf(group);
+  // A task controls the symlinks in its directory, and the nodes rename the directory as root.
+  if (directory && !request.mayMoveDirectories)
+    throw permissionDenied(`moving the directory ${directory.id} needs the role admin`, "needs-role-admin");
   const busy = group.volumes.find(({ move }) => move !== undefined);
   const blocker = (busy && busyText(tx, busy)) ?? blockerTo(tx, group, node);
   if (blocker !== undefined) throw cannotMoveError(volume, blocker);
@@ -56,7 +60,19 @@ export function cancelMove(tx: Transaction, name: string): void {
 export function homedVolume(view: View, name: string): Volume {
   const volume = view.table("volume").get(name);
   if (volume?.home) return volume;
+  if (isBindFolder(name))
+    throw new SwarmError("NotFound", `directory ${name} has no home: ${directoryHint(view, name)}`);
   throw new SwarmError("NotFound", `volume ${name} has no home: only a volume that is a task's only copy has one`);
+}
+
+/** A project keeps the path of the checkout that first deployed it. */
+function directoryHint(view: View, path: string): string {
+  const alike = [...view.table("volume").all()].flatMap(({ id, home }) =>
+    home && isBindFolder(id) && (lastNameOf(id) === lastNameOf(path) || pathsOverlap(id, path)) ? id : [],
+  );
+  return alike.length > 0
+    ? `use a path from 'skep volume ls', such as ${listSome(alike, 3)}`
+    : "no running service with one replica writes it on a node's own disk";
 }
 
 function busyText(view: View, { id, home, move }: Volume): string {
@@ -66,5 +82,5 @@ function busyText(view: View, { id, home, move }: Volume): string {
 }
 
 function cannotMoveError({ id }: Volume, why: string): SwarmError {
-  return new SwarmError("FailedPrecondition", `volume ${id} cannot move: ${why}`);
+  return new SwarmError("FailedPrecondition", `${dataName(id)} cannot move: ${why}`);
 }

@@ -10,6 +10,8 @@ import {
   type VolumeMove,
 } from "../../../gen/skep/v1/volume.js";
 import { passSourceOn, type Transaction, type View } from "../../../store/index.js";
+import { directoriesOf, outermost } from "./directories.js";
+import { withOldCopy } from "./old-copies.js";
 
 /** Bounds the size of a row, because the message may come from a program on a node. */
 const messageMax = 1_000;
@@ -27,15 +29,24 @@ export function beginMove(tx: Transaction, volumes: readonly Volume[], move: Vol
 }
 
 export function beginSwitch(tx: Transaction, moveId: string, running: readonly MovedSlot[]): void {
-  for (const volume of volumesOfMove(tx, moveId)) {
-    tx.put("volume", { ...volume, move: volume.move && { ...volume.move, phase: MovePhase.SWITCHING, running } });
+  const volumes = volumesOfMove(tx, moveId);
+  const directories = outermost(directoriesOf({ volumes }));
+  for (const volume of volumes) {
+    const move = volume.move && { ...volume.move, phase: MovePhase.SWITCHING, running };
+    // The last pass puts the directory at its path on the target, and the move may still fail after that.
+    const oldCopies =
+      move && directories.includes(volume) ? withOldCopy(volume, move.to, move.startedAt) : volume.oldCopies;
+    tx.put("volume", { ...volume, move, oldCopies });
   }
 }
 
 /** Changes the homes. Earlier failures stay until the tasks have started, so that a return goes on counting them. */
 export function finishMove(tx: Transaction, moveId: string, to: string, at: WallTime): void {
-  for (const volume of volumesOfMove(tx, moveId)) {
+  const volumes = volumesOfMove(tx, moveId);
+  const directories = outermost(directoriesOf({ volumes }));
+  for (const volume of volumes) {
     const { move, home: from } = volume;
+    const left = directories.includes(volume) ? withOldCopy(volume, from, at) : volume.oldCopies;
     const arrival = move?.running.length ? { move, from, at } : undefined;
     const failure = move?.undoes ?? (arrival && volume.failure);
     const copy = { state: HomeCopyState.PRESENT, mark: "" };
@@ -52,6 +63,7 @@ export function finishMove(tx: Transaction, moveId: string, to: string, at: Wall
       failure,
       arrival,
       copy,
+      oldCopies: left.filter(({ nodeId, isSetAside }) => isSetAside || nodeId !== to),
     });
   }
 }

@@ -5,10 +5,9 @@ import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
 import {
-  convertCommand,
   dataLabel,
+  dataName,
   dataPolicyOf,
-  isBindFolder,
   isCopyLost,
   lossText,
   nestedText,
@@ -17,8 +16,9 @@ import {
 } from "../../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../../scheduler/index.js";
 import { anonymousVolumesOf, networkIdsOf, type View, visitorsCutOffFrom } from "../../../store/index.js";
+import { consentBlocker, supportBlocker } from "./directories.js";
 import { type MoveFacts, noFacts, sourceBlocker, targetBlocker } from "./facts.js";
-import { type Group, isLive, moveGroupOf, type VolumeConsumer } from "./group.js";
+import { type Group, groupToMove, isLive, type VolumeConsumer } from "./group.js";
 
 /** The most nodes whose reasons a refusal lists. */
 const reasonsMax = 3;
@@ -29,13 +29,20 @@ export type PlannedMove =
 
 /** The move that a drain or a constraint would cause for the volume. */
 export function plannedMove(view: View, volume: Volume, facts: MoveFacts): PlannedMove {
-  const group = moveGroupOf(view, volume);
-  const blocker = groupBlocker(view, group) ?? pinBlocker(view, group) ?? sourceBlocker(view, group, facts);
+  const group = groupToMove(view, volume);
+  const blocker =
+    groupBlocker(view, group) ??
+    pinBlocker(view, group) ??
+    consentBlocker(view, group) ??
+    sourceBlocker(view, group, facts);
   if (blocker !== undefined) return { group, blocker };
   const reasons: string[] = [];
   for (const node of rankedNodes(view, group)) {
     const reason =
-      nodeBlocker(view, group, node) ?? targetBlocker(group, node.id, facts) ?? pathBlocker(view, group, node);
+      nodeBlocker(view, group, node) ??
+      supportBlocker(view, group, node) ??
+      targetBlocker(group, node.id, facts) ??
+      pathBlocker(view, group, node);
     if (reason === undefined) return { group, to: node };
     reasons.push(`${nodeName(node)}: ${reason}`);
   }
@@ -46,7 +53,8 @@ export function plannedMove(view: View, volume: Volume, facts: MoveFacts): Plann
 
 /** Why the group cannot move to this node; undefined: it can. */
 export function blockerTo(view: View, group: Group, node: Node, facts = noFacts): string | undefined {
-  const reason = nodeBlocker(view, group, node) ?? targetBlocker(group, node.id, facts);
+  const reason =
+    nodeBlocker(view, group, node) ?? supportBlocker(view, group, node) ?? targetBlocker(group, node.id, facts);
   return (
     groupBlocker(view, group) ??
     sourceBlocker(view, group, facts) ??
@@ -63,8 +71,6 @@ export function pathBlocker(view: View, { users, home }: Group, node: Node): str
     : undefined;
 }
 
-const foldersNamedMax = 5;
-
 function groupBlocker(view: View, { home, volumes, users }: Group): string | undefined {
   const node = view.table("node").get(home);
   if (node === undefined) return `its node ${home} was removed`;
@@ -72,9 +78,9 @@ function groupBlocker(view: View, { home, volumes, users }: Group): string | und
   if (volumes.some(({ isUnverified }) => isUnverified))
     return "the nodes have not yet reported which copy is the newest";
   const lost = volumes.find(isCopyLost);
-  if (lost) return `volume ${lost.id} ${lossText(lost, nodeName(node))}`;
-  const commands = volumes.flatMap(({ id }) => (isBindFolder(id) ? convertCommand(id) : []));
-  if (commands.length > 0) return `bind mounts are never copied, so first run ${listSome(commands, foldersNamedMax)}`;
+  if (lost) return `${dataName(lost.id)} ${lossText(lost, nodeName(node))}`;
+  const unsupported = supportBlocker(view, { home, volumes, users }, node);
+  if (unsupported) return unsupported;
   const { service, path } = volumes.find(({ keptAt }) => keptAt?.from.length)?.keptAt ?? {};
   if (service)
     return `the files of ${service} at ${path} are only moved into it when a new task starts: 'skep service update --force ${service}' starts one`;
@@ -123,7 +129,7 @@ function arrivingAt(view: View, nodeId: string, { volumes: own }: Group): readon
     const isOther = volume.home !== nodeId && !own.some(({ id }) => id === volume.id);
     if (volume.move?.to === nodeId && isOther) firsts.set(volume.move.id, volume);
   }
-  return [...firsts.values()].map((volume) => moveGroupOf(view, volume));
+  return [...firsts.values()].map((volume) => groupToMove(view, volume));
 }
 
 /**

@@ -87,6 +87,11 @@ export class Copier implements VolumeCopier {
     await discardOn(to);
   }
 
+  async setAside(nodeId: string, path: string, suffix: string, signal: AbortSignal): Promise<void> {
+    await this.#modules.readIndex();
+    await this.#modules.jobs.run(nodeId, { step: TransferStep.SET_ASIDE, volume: path, moveId: suffix }, signal);
+  }
+
   /** Gives a flushed staging copy the volume's name (T2). Returns the new name of an older copy, or "". */
   async install(
     nodeId: string,

@@ -18,6 +18,7 @@ export type StepOrder =
   | Step<TransferStep.INSTALL, "labels", "isRestore">
   | Step<TransferStep.DISCARD>
   | Step<TransferStep.ERASE>
+  | Step<TransferStep.SET_ASIDE>
   | Step<TransferStep.PACK, never, "isFinal" | "isSnapshot" | "quiesce">
   | Step<TransferStep.UNPACK>
   | Step<TransferStep.PULL, "image" | "registryAuth">

@@ -1,6 +1,6 @@
 // Lets the steps of a transfer treat a bind folder as a volume whose name is its path.
 //
-// A folder's staging copy is a volume of the engine, so sweeps find it. The files of a restore lie beside the folder
+// A folder's staging copy is a volume of the engine, so sweeps find it. The files of a move or restore lie beside the folder
 // instead, because only a rename replaces the folder at once. A label of the staging volume then names the folder.
 
 import { SwarmError } from "../../../base/index.js";
@@ -17,6 +17,8 @@ export interface HostFolders {
   requireReplaceable(path: string): Promise<void>;
   /** Also makes the parents. Only root can enter a private folder. */
   make(path: string, isPrivate?: boolean): Promise<void>;
+  /** Renames a directory within its parent, and flushes the change. */
+  rename(from: string, to: string): Promise<void>;
   /** Removes the folder of a staging copy whose files are gone. */
   removeStaging(path: string): Promise<void>;
 }

@@ -49,6 +49,12 @@ const sourceSteps: ReadonlySet<TransferStep> = new Set([
   TransferStep.DIGEST,
 ]);
 
+const replacingSteps: ReadonlySet<TransferStep> = new Set([
+  TransferStep.INSTALL,
+  TransferStep.ERASE,
+  TransferStep.SET_ASIDE,
+]);
+
 export class TransferJobs {
   readonly #modules: TransferJobsModules;
   readonly #steps: TransferSteps | undefined;
@@ -103,7 +109,7 @@ export class TransferJobs {
   sessionEnded(): void {
     this.#steps?.scratch.sessionEnded();
     for (const { order, life } of this.#running.keys()) {
-      if (order.step === TransferStep.INSTALL || order.step === TransferStep.ERASE)
+      if (replacingSteps.has(order.step))
         life.abort(new SwarmError("Unavailable", "it lost its connection to the leader"));
     }
   }

@@ -161,6 +161,8 @@ export class TransferSteps {
         return this.#backups.download(await this.#staging(step), step);
       case TransferStep.ERASE:
         return this.#erase(step);
+      case TransferStep.SET_ASIDE:
+        return this.#setAside(step);
       case TransferStep.DRAFT:
         return this.#backups.draft(await Promise.all(stepsOfVolumes(step).map((own) => this.#source(own))), step);
       case TransferStep.PUBLISH:
@@ -236,6 +238,17 @@ export class TransferSteps {
     await files.erase(volume, await this.#staging(step), step.signal);
     log.info("volume erased for a restore", { name: volume.name });
     return {};
+  }
+
+  async #setAside({ order, signal }: Step): Promise<StepResult> {
+    const directory = isFolderPath(order.volume) ? await this.#find(order.volume, signal) : undefined;
+    if (directory === undefined) return {};
+    refuseRunning(directory);
+    signal.throwIfAborted();
+    const aside = copyName(directory.mountpoint, "aside", order.moveId);
+    await this.#modules.files.folders?.rename(directory.mountpoint, aside);
+    this.#modules.log.info("directory set aside", { path: order.volume, aside });
+    return { aside };
   }
 
   /** Leaves the volume's other staging copies alone, so it needs no lock and delays no restore or move. */

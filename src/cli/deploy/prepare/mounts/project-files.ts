@@ -209,7 +209,7 @@ function pinnedWarning(all: readonly Resolved[]): readonly string[] {
   );
   if (paths.length === 0) return [];
   return [
-    `tasks may write ${listSome(paths, 5)}, and a writable bind mount cannot move to another node. Add :ro wherever no task writes`,
+    `tasks may write ${listSome(paths, 5)}, and a writable bind mount keeps its tasks on one node. Add :ro wherever no task writes`,
   ];
 }
 

@@ -1,16 +1,26 @@
-// The bind folders of this host, for backups and restores.
+// The bind folders of this host, for moves, backups and restores.
 
-import { chmod, mkdir, readFile, realpath, rm, rmdir, stat } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { chmod, mkdir, readFile, readlink, realpath, rename, rm, rmdir, stat } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
 import { SwarmError } from "../../../../base/index.js";
 import { isWithin } from "../../../../model/index.js";
 import { mountsBelow } from "../../file-systems.js";
 import type { HostFolders } from "../folders.js";
-import { absent } from "./notes.js";
+import { absent, flush } from "./notes.js";
 
 export const hostFolders: HostFolders = {
   async resolve(path) {
-    return (await realpath(path).catch(absent)) ?? join(await hostFolders.resolve(dirname(path)), basename(path));
+    const real = await realpath(path).catch(absent);
+    if (real !== undefined) return real;
+    const parent = await hostFolders.resolve(dirname(path));
+    // A symlink dangles once its directory has moved to another node.
+    const target = await readlink(path).catch(() => undefined);
+    if (target === undefined) return join(parent, basename(path));
+    const linked = resolve(parent, target);
+    return (
+      (await realpath(dirname(linked)).then((above) => join(above, basename(linked)), absent)) ??
+      join(parent, basename(path))
+    );
   },
 
   async exists(path) {
@@ -34,6 +44,11 @@ export const hostFolders: HostFolders = {
     await mkdir(path, { mode: 0o700 });
     // The engine gives a missing folder this mode, and the daemon's umask would narrow it.
     if (!isPrivate) await chmod(path, 0o755);
+  },
+
+  async rename(from, to) {
+    await rename(from, to);
+    await flush(dirname(to));
   },
 
   async removeStaging(path) {

@@ -1,0 +1,136 @@
+// Finds new bind mounts that cannot see all files of their directory tree, and the node that a new service needs. Pure.
+
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  type ChangeFinding,
+  type DataChange,
+  dataUsesOf,
+  groupKeyOf,
+  isWithin,
+  type LocalData,
+} from "../../../model/index.js";
+import {
+  allowsNode,
+  type DataUser,
+  dataUserForSpec,
+  homedVolumesOf,
+  nestedHomesOf,
+  nodeNameById,
+  splitTreeRemedies,
+  type TreePart,
+  treeMountsOf,
+  treeNeighboursOf,
+  treePartsOf,
+  treePartsText,
+  type View,
+} from "../../../store/index.js";
+import type { NodeFacts } from "./facts.js";
+
+/** A mount that a service already has is left to the problem `data-split`, so that it blocks no update or rollback. */
+export function splitTrees(view: View, change: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
+  if (change.cause === "rollback" || change.cause === "return") return [];
+  return change.after.flatMap((spec) => {
+    const user = userOf(view, spec);
+    const before = change.before.find(({ annotations }) => annotations?.name === user.serviceName);
+    const known = before ? dataUsesOf(before, "").map(({ id }) => id) : [];
+    const mounts = treeMountsOf(view, user).filter(({ id }) => !known.includes(id));
+    if (mounts.length === 0) return [];
+    const members = [...change.after, ...change.staying].filter(
+      (each) => groupKeyOf(spec) && groupKeyOf(each) === groupKeyOf(spec),
+    );
+    const groupNodeId = members.flatMap((each) => homesOf(view, userOf(view, each)))[0]?.nodeId;
+    return [
+      ...unseenParts(view, user, mounts),
+      ...mounts.flatMap((mount) => unseenWrites(view, user, mount, groupNodeId)),
+      ...apartFromGroup(view, user, groupNodeId, facts),
+    ];
+  });
+}
+
+/** The node that a new service should start on for its bind mounts, so that its group can start there too. */
+export function directoryNodeOf(view: View, spec: ServiceSpec, facts: NodeFacts): string | undefined {
+  const user = userOf(view, spec);
+  const neighbours = treeMountsOf(view, user).flatMap((own) =>
+    treeNeighboursOf(view, user.serviceName, own).filter(
+      ({ mount }) => !isWithin(own.id, mount.id) || facts.contentOf(own.id) !== "files",
+    ),
+  );
+  return (
+    neededNodeOf(view, user, facts) ?? neighbours.find(({ task }) => allowsNode(view, spec, task.nodeId))?.task.nodeId
+  );
+}
+
+function neededNodeOf(view: View, user: DataUser, facts: NodeFacts): string | undefined {
+  const [row] = [...homedVolumesOf(view, user), ...nestedHomesOf(view, user)];
+  if (row) return row.home;
+  return treeMountsOf(view, user)
+    .map(({ id, isOnlyCopy }) => (isOnlyCopy ? facts.onlyNodeWith(id) : undefined))
+    .find((nodeId) => nodeId && allowsNode(view, user.spec, nodeId));
+}
+
+function unseenParts(view: View, user: DataUser, mounts: readonly LocalData[]): readonly ChangeFinding[] {
+  const service = user.serviceName;
+  const trees = mounts
+    .map((mount) => ({ id: mount.id, parts: treePartsOf(view, user, mount) }))
+    .filter(({ parts }) => parts.length > 0);
+  if (trees.length === 0) return [];
+  const parts = trees.flatMap((each) => each.parts);
+  const excluded = parts.filter(({ nodeId }) => !allowsNode(view, user.spec, nodeId));
+  const needed = [...homesOf(view, user), ...parts].filter(({ nodeId }) => allowsNode(view, user.spec, nodeId));
+  const lacks = `${service} cannot see all files in ${trees.map(({ id }) => id).join(", ")}`;
+  if (!isSplit(needed))
+    return excluded.length === 0
+      ? []
+      : [{ service, text: `${lacks}: ${treePartsText(view, excluded)}, which its constraints exclude` }];
+  const text = `${lacks}, because a task runs on one node: ${treePartsText(view, needed)}`;
+  // A directory without a home may be one that each host has.
+  return [
+    isSplit(needed.filter(({ hasHome }) => hasHome))
+      ? { service, text, remedies: splitTreeRemedies }
+      : { service, text },
+  ];
+}
+
+/** Finds the running services that mount a parent of a new writer's directory, on a node that the writer will not get. */
+function unseenWrites(
+  view: View,
+  user: DataUser,
+  own: LocalData,
+  groupNodeId: string | undefined,
+): readonly ChangeFinding[] {
+  if (!own.isWritten) return [];
+  const home = homesOf(view, user)[0]?.nodeId ?? groupNodeId;
+  const nodeIds = home
+    ? [home]
+    : [...view.table("node").all()].flatMap(({ id }) => (allowsNode(view, user.spec, id) ? id : []));
+  return treeNeighboursOf(view, user.serviceName, own)
+    .filter(
+      ({ mount, task, spec }) =>
+        !isWithin(mount.id, own.id) &&
+        !nodeIds.includes(task.nodeId) &&
+        nodeIds.some((id) => allowsNode(view, spec, id)),
+    )
+    .map(({ service, mount, task }) => ({
+      service: user.serviceName,
+      text: `${service} mounts ${mount.id} on ${nodeNameById(view, task.nodeId)}, and will not see what ${user.serviceName} writes to ${own.id} on another node`,
+    }));
+}
+
+function apartFromGroup(
+  view: View,
+  user: DataUser,
+  groupNodeId: string | undefined,
+  facts: NodeFacts,
+): readonly ChangeFinding[] {
+  const own = groupNodeId && neededNodeOf(view, user, facts);
+  if (!groupNodeId || !own || own === groupNodeId) return [];
+  const text = `${user.serviceName} has its data on ${nodeNameById(view, own)}, and will run apart from its group, which has data on ${nodeNameById(view, groupNodeId)}. 'skep volume move' brings them together`;
+  return [{ service: user.serviceName, text }];
+}
+
+function homesOf(view: View, user: DataUser): readonly TreePart[] {
+  return homedVolumesOf(view, user).map(({ id, home }) => ({ path: id, nodeId: home, hasHome: true }));
+}
+
+const isSplit = (parts: readonly TreePart[]): boolean => new Set(parts.map(({ nodeId }) => nodeId)).size > 1;
+const userOf = (view: View, spec: ServiceSpec): DataUser => dataUserForSpec(view, { serviceId: "", slot: 1 }, spec);

@@ -1,0 +1,75 @@
+// The rules that a directory's move adds to those of a volume's move. A directory keeps its path, which belongs to the
+// host and not to Skep. Pure.
+
+import { shellQuote } from "../../../base/index.js";
+import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
+import type { Node } from "../../../gen/skep/v1/objects.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import {
+  isBindFolder,
+  isBlankFolder,
+  isFolderPath,
+  isWithin,
+  nodeName,
+  withPlainSlashes,
+} from "../../../model/index.js";
+import { agentCan, mayWrite, nodeNameById, type View } from "../../../store/index.js";
+import type { Group } from "./group.js";
+
+export function directoriesOf({ volumes }: Pick<Group, "volumes">): readonly Volume[] {
+  return volumes.filter(({ id }) => isBindFolder(id));
+}
+
+/** Leaves out the directories that are copied as a part of another one. */
+export function outermost(volumes: readonly Volume[]): readonly Volume[] {
+  const covers = (outer: string, inner: string) => isWithin(inner, outer) && (!isWithin(outer, inner) || outer < inner);
+  return volumes.filter(({ id }) => !volumes.some((other) => covers(other.id, id)));
+}
+
+/** Why the group stays unless a user asks for its move. Programs on the host may use its directories. */
+export function consentBlocker(view: View, group: Pick<Group, "home" | "volumes">): string | undefined {
+  const [first] = directoriesOf(group);
+  if (first === undefined || view.table("node").get(group.home)?.spec?.movesDirectories) return undefined;
+  const path = first.id;
+  const node = nodeNameById(view, group.home);
+  return `programs on the host may use ${path}, so it moves only with 'skep node update --availability drain --move-directories ${node}' or 'skep volume move ${shellQuote(path)} NODE'`;
+}
+
+/** Why this node can neither send nor receive the group's directories. */
+export function supportBlocker(view: View, group: Group, node: Node): string | undefined {
+  const directories = directoriesOf(group);
+  if (directories.length === 0) return undefined;
+  const odd = directories.find(({ id }) => !isFolderPath(id));
+  if (odd) return `the path ${odd.id} is too long, or is not normalized`;
+  if (!mayWrite(view, "volume.oldCopies")) return "moving a directory needs Skep 0.8 on every manager";
+  return agentCan(node, "moveDirectories") ? undefined : `moving a directory needs Skep 0.8 on ${nodeName(node)}`;
+}
+
+/** `mounted`: what the home has at each path that the group mounts. */
+export function sourceDirectoryBlocker(own: VolumeCopy, mounted: readonly VolumeCopy[]): string | undefined {
+  if (own.submount) return mountPointText(own);
+  const alias = mounted.find(
+    (other) => isWithin(other.name, own.name) !== isWithin(realPathOf(other), realPathOf(own)),
+  );
+  return (
+    alias &&
+    `${alias.name} and ${own.name} are connected by a symlink, which would lead to other files on another node: mount their real paths`
+  );
+}
+
+/** `found`: what the target has at the directory's path. */
+export function targetDirectoryBlocker(row: Volume, nodeId: string, found: VolumeCopy | undefined): string | undefined {
+  if (found === undefined) return undefined;
+  if (found.submount) return mountPointText(found);
+  const isOldCopy = row.oldCopies.some((each) => each.nodeId === nodeId && !each.isSetAside);
+  if (!found.isFile && (isBlankFolder(found) || found.laid?.isUnchanged || isOldCopy)) return undefined;
+  return `it already has files at ${row.id}: rename them there first`;
+}
+
+function mountPointText({ name, submount }: VolumeCopy): string {
+  return `the directory ${name} cannot be renamed, because ${submount} is a mount point`;
+}
+
+function realPathOf({ name, realPath }: VolumeCopy): string {
+  return realPath ?? withPlainSlashes(name);
+}

@@ -1,0 +1,55 @@
+// Sets aside the copies of a directory that a move has left at its path: on the former home, or on the target of a move
+// that failed. The row lists a copy before it can exist, so a new leader or a returning node finishes the work.
+
+import { millis, type WallTime } from "../../../base/index.js";
+import type { OldCopy, Volume } from "../../../gen/skep/v1/volume.js";
+import { isCopyLost, isResponsive } from "../../../model/index.js";
+import { homesInTree, type Transaction, type View } from "../../../store/index.js";
+
+/** @limit Volumes: set-aside copies of a moved directory that `volume ls` lists */
+const listedMax = 16;
+
+/** The row's list after a move has left, or may leave, a copy on this node. */
+export function withOldCopy({ oldCopies, move }: Volume, nodeId: string, at: WallTime | undefined): readonly OldCopy[] {
+  if (oldCopies.some((each) => each.nodeId === nodeId && !each.isSetAside)) return oldCopies;
+  const time = new Date(millis(at)).toISOString().replace(/[-:]|\.\d+/g, "");
+  return [...oldCopies, { nodeId, suffix: `${time}${move?.id.slice(0, 4) ?? ""}`, isSetAside: false }];
+}
+
+export function hasPendingCopy({ oldCopies }: Volume): boolean {
+  return oldCopies.some(({ isSetAside }) => !isSetAside);
+}
+
+/** Whether the entry no longer stands for an old copy: its node was removed, or has a home in that tree again. */
+export function isVoid(view: View, { id }: Volume, { nodeId, isSetAside }: OldCopy): boolean {
+  if (view.table("node").get(nodeId) === undefined) return true;
+  return !isSetAside && homesInTree(view, id).some(({ home }) => home === nodeId);
+}
+
+/** The copy to rename now. It stays while the data may return to it, or while it may be the best one left. */
+export function dueOldCopy(view: View, row: Volume): OldCopy | undefined {
+  const isUp = (nodeId: string): boolean => isResponsive(view.table("node").get(nodeId));
+  if (row.move || row.arrival || row.isUnverified || isCopyLost(row) || !isUp(row.home)) return undefined;
+  return row.oldCopies.find((each) => !each.isSetAside && isUp(each.nodeId) && !isVoid(view, row, each));
+}
+
+export function dropVoidCopies(tx: Transaction, path: string): void {
+  const row = tx.table("volume").get(path);
+  if (row) tx.put("volume", { ...row, oldCopies: row.oldCopies.filter((each) => !isVoid(tx, row, each)) });
+}
+
+export function recordSetAside(tx: Transaction, path: string, { nodeId, suffix }: OldCopy): void {
+  const isRenamed = (each: OldCopy): boolean => each.nodeId === nodeId && each.suffix === suffix;
+  for (const row of homesInTree(tx, path)) {
+    const all = row.oldCopies.map((each) => (isRenamed(each) ? { ...each, isSetAside: true } : each));
+    const oldCopies = all.filter(({ isSetAside }, at) => !isSetAside || at >= all.length - listedMax);
+    tx.put("volume", { ...row, oldCopies, stale: row.stale.filter((id) => id !== nodeId) });
+  }
+}
+
+/** Raises a problem, unless the row has one. */
+export function recordNotSetAside(tx: Transaction, path: string, reason: string, at: WallTime): void {
+  const row = tx.table("volume").get(path);
+  const message = `An old copy of the directory ${path} could not be set aside, and the tasks do not see writes to it: ${reason}`;
+  if (row && !row.warning) tx.put("volume", { ...row, warning: { message, at } });
+}

@@ -1,0 +1,71 @@
+// Keeps the mounts of one directory tree on one node, so that they see the same files. Pure.
+
+import type { Task } from "../../gen/skep/v1/objects.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import { isWithin, type LocalData } from "../../model/index.js";
+import {
+  type DataUser,
+  nestedHomesOf,
+  type TreeNeighbour,
+  treeMountsOf,
+  treeNeighboursOf,
+  type View,
+} from "../../store/index.js";
+import type { FolderAnswers, FolderNeed } from "./folders.js";
+import { homesText } from "./waits.js";
+
+/** A bind mount without a home, and where the rest of its tree is. */
+export interface Tree {
+  readonly mount: LocalData;
+  readonly homes: readonly Volume[];
+  /** Empty if it has homes. */
+  readonly neighbours: readonly TreeNeighbour[];
+}
+
+export function treesOf(view: View, user: DataUser): readonly Tree[] {
+  return treeMountsOf(view, user).flatMap((mount) => {
+    if (view.table("volume").get(mount.id)) return [];
+    const homes = nestedHomesOf(view, user, [mount]);
+    const neighbours = homes.length > 0 ? [] : treeNeighboursOf(view, user.serviceName, mount);
+    return homes.length + neighbours.length > 0 ? { mount, homes, neighbours } : [];
+  });
+}
+
+export function treeNodeIds({ homes, neighbours }: Tree): readonly string[] {
+  return [...new Set([...homes.map(({ home }) => home), ...neighbours.map(({ task }) => task.nodeId)])];
+}
+
+export interface TreeQuery {
+  readonly answers: FolderAnswers;
+  /** The slot's last task that had a container. */
+  readonly last: Task | undefined;
+  /** Whether the task could run on this node. It waits for a home, but not for a neighbour. */
+  readonly fits: (nodeId: string) => boolean;
+}
+
+/** Undefined: the tree asks nothing of the task's node. */
+export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: TreeQuery): FolderNeed | undefined {
+  const { id: path } = tree.mount;
+  const { homes } = tree;
+  const copies = [...answers.values()];
+  if (copies.some((copy) => copy?.isShared)) return undefined;
+  // Another node would hide the files that the slot has seen so far.
+  const hasOwnFiles =
+    last && answers.get(last.nodeId)?.isEmpty === false && !homes.some((row) => hasBeenOn(row, last.nodeId));
+  if (hasOwnFiles) return undefined;
+  // Every host has its own /var/log.
+  const isEverywhere = copies.every((copy) => copy !== undefined);
+  const neighbours = tree.neighbours.filter(
+    ({ task, mount }) => !(isEverywhere && isWithin(path, mount.id)) && fits(task.nodeId),
+  );
+  const nodeIds = treeNodeIds({ ...tree, neighbours });
+  if (nodeIds.length === 0) return undefined;
+  const where = homes.length > 0 ? homesText(view, homes.slice(0, 1)) : `${neighbours[0]?.service} mounts it too`;
+  const text = `${where}, and no suitable node has those files of ${path}`;
+  return { id: path, path, text, isMetBy: ({ id }) => nodeIds.includes(id) };
+}
+
+/** Whether the node is the data's home, or was until a move or a restore. */
+export function hasBeenOn({ home, stale, oldCopies }: Volume, nodeId: string): boolean {
+  return home === nodeId || stale.includes(nodeId) || oldCopies.some((each) => each.nodeId === nodeId);
+}

@@ -1,0 +1,72 @@
+// All mounts of one directory tree see the same files, or the deploy says that they will not.
+
+import { expect, test } from "vitest";
+import { startWithDirectories } from "./directories.js";
+
+const on = (host: string) => `deploy: {placement: {constraints: [node.hostname==${host}]}}`;
+/** The first service to start has no mounts. */
+const project = (mount: string) => ({ cache: "init: true", app: `depends_on: [cache], volumes: ['${mount}']` });
+
+test.each([
+  ["/srv/apps/shop/data:/d", "/srv/apps:/d:ro"],
+  ["/srv/apps/shop/data:/d", "/srv/apps/shop/data/logs:/d:ro"],
+  ["/srv/apps/shop/data:/d", "/srv/apps/shop/data/logs:/d"],
+  ["/srv/apps:/d:ro", "/srv/apps/shop/data:/d"],
+  ["/srv/apps/shop/data:/d:ro", "/srv/apps/shop/data:/d"],
+])("a project with %s is joined by one with %s, and they move together", async (first, second) => {
+  const { compose, skep, hostOf, otherThan, disk, problems } = await startWithDirectories();
+  for (const host of ["w1", "w2"]) disk(host).directories.add("/srv/apps");
+  const hosts = () => [...new Set(["a_cache", "a_app", "b_cache", "b_tool"].map(hostOf))];
+  const { cache, app: tool } = project(second);
+  expect((await compose("/a", project(first))).exit).toBe(0);
+  expect((await compose("/b", { cache, tool })).exit).toBe(0);
+  const home = hostOf("a_app");
+  expect(hosts()).toEqual([home]);
+  expect((await skep(`volume move /srv/apps/shop/data ${otherThan(home)}`)).exit).toBe(0);
+  expect([hostOf("a_app"), hostOf("b_tool")]).toEqual([otherThan(home), otherThan(home)]);
+  expect(problems()).not.toContain("data-split");
+});
+
+test("a reader follows a writer whose directory has no home", async () => {
+  const { compose, disk, seenBy } = await startWithDirectories();
+  disk("w2").files.set("/srv/apps/shop/old", 1);
+  await compose("/shop", project("/srv/apps/shop:/d"));
+  await compose("/backup", project("/srv/apps:/d:ro"));
+  expect(seenBy("backup_app")).toEqual(["/shop/old", "/shop/shop_app"]);
+});
+
+test("a reader of the parent waits while the home is down", async () => {
+  const { cluster, compose, hostOf } = await startWithDirectories();
+  await compose("/shop", project("/srv/apps/shop:/d"));
+  cluster.host(hostOf("shop_app")).powerOff();
+  await cluster.advance(20_000);
+  await compose("/backup", { app: "volumes: ['/srv/apps:/d:ro']" }, "create");
+  await compose("/backup", { app: "volumes: ['/srv/apps:/d:ro']" }, "up -d --wait --wait-timeout 20");
+  expect(cluster.tasks("backup_app").map(({ nodeId }) => nodeId)).toEqual([""]);
+});
+
+test("a tree on two nodes is reported to a running reader, and refused to a new one", async () => {
+  const { compose, hostOf, problems } = await startWithDirectories();
+  const player = { app: "volumes: ['/srv/media:/m:ro']" };
+  await compose("/tv", { app: `volumes: [/srv/media/tv:/d], ${on("w1")}` });
+  await compose("/player", player);
+  expect(problems()).toEqual([]);
+  const music = await compose("/music", { app: `volumes: [/srv/media/music:/d], ${on("w2")}` });
+  expect([music.exit, music.err]).toEqual([0, expect.stringMatching(/WARNING: player_app .*\/srv\/media\/music/)]);
+  expect([problems(), (await compose("/player", player)).exit]).toEqual([["data-split"], 0]);
+  await compose("/player", player, "down");
+  expect([(await compose("/player", player)).exit, hostOf("player_app")]).toEqual([1, ""]);
+  for (const [name, keys] of Object.entries({ one: on("w2"), each: "deploy: {mode: global}" }))
+    expect((await compose(`/${name}`, { app: `${player.app}, ${keys}` })).exit).toBe(0);
+  expect((await compose("/exporter", { app: "volumes: ['/:/host:ro']" })).exit).toBe(0);
+  expect(problems()).not.toContain("data-split");
+});
+
+test("a project starts on the node that has a later member's directory", async () => {
+  for (const host of ["w1", "w2"]) {
+    const { compose, disk, hostOf } = await startWithDirectories();
+    disk(host).files.set("/photos/old", 1);
+    await compose("/shop", { db: "volumes: [rows:/d]", web: "depends_on: [db], volumes: [/photos:/p]" });
+    expect([hostOf("shop_db"), hostOf("shop_web")]).toEqual([host, host]);
+  }
+});
