@@ -123,6 +123,7 @@ const ours: Readonly<Record<string, readonly string[]>> = {
   "node update": [
     "--allow list Allow tasks on the node to use these kinds of host access (privileged, devices, gpus, security-opt, pid, ipc, all)",
     "--disallow list Revoke these kinds of host access, and stop the tasks that use them",
+    "--move-directories Let the drain also move the directories of bind mounts, and rename their old copies",
     "--plan Show what would happen to tasks and data, without doing it",
     "--drain-timeout duration Maximum time that a drain keeps start-first tasks running while their replacements start (ns|us|ms|s|m|h) (default 10m)",
   ],
