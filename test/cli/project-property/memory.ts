@@ -68,8 +68,8 @@ export class Memory {
     const old = before.services[name]?.image;
     const subject = `the image of ${name}`;
     const kept = this.#images.get(name)?.filter((each) => each.startsWith(`${settings?.tag}@`));
-    // `stack deploy` looks for a newer build only under Swarm's defaults.
-    const keepsBuild = verb !== "deploy" || after.services[name]?.rest.includes("compose");
+    // `stack deploy` looks for a newer build under Swarm's defaults, and for a service that it creates.
+    const keepsBuild = verb !== "deploy" || (old !== undefined && after.services[name]?.rest.includes("compose"));
     if (fate?.isDeployed && keepsBuild) yield* oneOf("a project keeps its images until a pull", subject, image, kept);
     else if (fate?.isDeployed || (fate && verb === "service pin"))
       yield* oneOf("what a command names is in effect", subject, image, [

@@ -6,7 +6,7 @@ import { runSteps, shrink } from "./run.js";
 import { drawSteps } from "./steps.js";
 
 const commandsPerSeed = 14;
-/** Skep 0.7 fails each: on a restart, on `up --no-deps` of a sidecar, and on a rollback after a run or a refusal. */
+/** These draw a restart beside newer files, `up --no-deps` of a sidecar, and a rollback after a run or a refusal. */
 const fixedSeeds = [120, 4, 2233];
 
 const { first, all } = drawSeeds(0);
