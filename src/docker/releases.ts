@@ -111,7 +111,7 @@ export interface DeployEndRequest {
   readonly Result?: "converged" | "failed";
   /** The deploy ends with an error that says nothing about a release, such as a failed build. */
   readonly Aborted?: boolean;
-  /** By path: the `Files` of the services that the deploy has named and found up to date. Their directories get them. */
+  /** By path: the `Files` that the deployed services already had. Their directories get them. */
   readonly KeptFiles?: Readonly<Record<string, string>>;
 }
 

@@ -57,6 +57,13 @@ describe("a directory that two services share", () => {
     expect(starts.map(({ started }) => [started.service, started.files["/app"]])).toEqual([["shop_worker", "2"]]);
   });
 
+  test("gets older files back from a deploy that changes only another setting of its service", async () => {
+    const { ok, deploy, version } = await afterUpOfWeb();
+    await ok("service update --env-add A=1 shop_worker");
+    await deploy(1, "compose up -d worker");
+    expect(version()).toBe("1");
+  });
+
   test("gets older files back from a deploy or a rollback", async () => {
     const { ok, deploy, version } = await afterUpOfWeb();
     await ok("stack rollback shop");

@@ -147,11 +147,15 @@ async function announce(plan: ProjectPlan, lock: StackLock, { io }: CommandConte
   return true;
 }
 
-/** The files of the services that were up to date. Another service may have sent other files to their directories. */
+/** The files that the deployed specs already had. Another service may have sent other files to their directories. */
 function keptFilesOf(plan: ProjectPlan, { command, flags }: DeployRequest): Readonly<Record<string, string>> {
   if (command === "run" || flags["no-recreate"]) return {};
-  const kept = serviceOperations(plan).filter(({ action, role }) => action === "keep" && role === "deploy");
-  const mounts = kept.flatMap(({ spec }) => mountsOf(spec));
+  const mounts = serviceOperations(plan).flatMap(({ role, spec, present }) => {
+    const before = role === "deploy" && present ? mountsOf(present.Spec) : [];
+    return mountsOf(spec).filter(({ Source, Files }) =>
+      before.some((each) => each.Source === Source && each.Files === Files),
+    );
+  });
   return Object.fromEntries(mounts.flatMap(({ Source, Files }) => (Source && Files ? [[Source, Files]] : [])));
 }
 
