@@ -38,6 +38,7 @@ export type {
   SwarmNode,
   SwarmNodeState,
 } from "./modules.js";
+export { quorumAdvice } from "./no-leader.js";
 export type { RelayedRequest } from "./relay/manager.js";
 export { TaskApi } from "./relay/task-api.js";
 export { remoteExecPrefix } from "./remote-containers.js";

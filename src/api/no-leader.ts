@@ -11,12 +11,11 @@ const listedManagersMax = 7;
 export function noLeaderText(quorum: Quorum | undefined, nodeId: string): string {
   if (quorum === undefined || quorum.managers.length === 0) return noLeaderMessage;
   const { managers } = quorum;
-  const own = managers.find((manager) => manager.nodeId === nodeId);
   const unreachable = managers.filter((manager) => !manager.reachable);
   const count = countText(managers);
   if (unreachable.length === 0) return `${noLeaderMessage}\n${count}: a leader should be elected shortly.`;
   const lost = `unreachable: ${listSome(unreachable.map(unreachableText), listedManagersMax)}`;
-  return `${noLeaderMessage}\n${count}; ${lost}.\n${adviceText(managers.length, unreachable.length, own)}`;
+  return `${noLeaderMessage}\n${count}; ${lost}.\nRunning containers are not stopped. ${quorumAdvice(quorum, nodeId)}`;
 }
 
 /** `1 of 3 answers (h1)`, `2 of 5 answer (h1, h2)`. */
@@ -42,14 +41,16 @@ function timeOfDay(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(11, 19)} UTC`;
 }
 
-function adviceText(managers: number, unreachable: number, own: QuorumManager | undefined): string {
-  const needed = Math.floor(managers / 2) + 1 - (managers - unreachable);
-  if (needed <= 0)
-    return "Running containers are not stopped. Enough managers are reachable: a leader should be elected shortly.";
+/** How the swarm gets a leader again. `nodeId`: the manager that is asked. */
+export function quorumAdvice({ managers }: Quorum, nodeId: string): string {
+  const own = managers.find((manager) => manager.nodeId === nodeId);
+  const unreachable = managers.filter((manager) => !manager.reachable).length;
+  const needed = Math.floor(managers.length / 2) + 1 - (managers.length - unreachable);
+  if (needed <= 0 || unreachable === 0) return "Enough managers are reachable: a leader should be elected shortly.";
   const here = own === undefined ? "here" : `on ${managerName(own)}`;
   const back = needed === 1 ? "one of them" : `${needed} of them`;
   const lost = unreachable === 1 ? "it is" : unreachable === 2 ? "both are" : "they are";
-  return `Running containers are not stopped. Bring ${unreachable === 1 ? "it" : back} back; if ${lost} permanently lost, run ${here}: skep swarm init --force-new-cluster`;
+  return `Bring ${unreachable === 1 ? "it" : back} back; if ${lost} permanently lost, run ${here}: skep swarm init --force-new-cluster`;
 }
 
 /** For `/info`: the answer comes from this manager alone. */

@@ -210,14 +210,23 @@ export async function readFromLeader<T>(
 
 /** Gives a part that exists only while this node leads, or refuses the request. */
 export function leaderPart<Name extends keyof LeaderParts>({ shared }: Pick<Call, "shared">, name: Name) {
-  const parts = shared.modules.node.leading();
+  const { node } = shared.modules;
+  const parts = node.leading();
   // A leader that has stalled since the request began confirms its term first. The request is then handled again.
   if (parts === undefined)
-    throw new StaleLeaderError(unavailable("this request must be handled by the swarm leader: try again"));
+    throw new StaleLeaderError(unavailable(`this request must be handled by the swarm leader${leaderAdvice(node)}`));
   const part = parts[name];
   if (part === undefined)
     throw unavailable("this request must be handled by the swarm leader, but none is elected: try again");
   return part;
+}
+
+function leaderAdvice(node: SwarmNode): string {
+  const quorum = node.quorum();
+  const state = node.state();
+  return quorum?.hasLeader === false
+    ? `. ${noLeaderText(quorum, "nodeId" in state ? state.nodeId : "")}`
+    : ": try again";
 }
 
 function deadlineError(): SwarmError {

@@ -1,6 +1,6 @@
 // The data of `skep system status`: the swarm as this manager sees it, and this node.
 
-import type { SwarmNodeState as LocalState } from "../../api/index.js";
+import { type SwarmNodeState as LocalState, quorumAdvice } from "../../api/index.js";
 import { timeoutSignal } from "../../base/host/index.js";
 import { type Clock, messageOf } from "../../base/index.js";
 import type { SystemStatus } from "../../docker/index.js";
@@ -153,7 +153,7 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
   return [
     ...(quorum !== undefined && !quorum.hasLeader
       ? [
-          `The swarm has had no leader for ${Math.floor(quorum.noLeaderForMs / 1000)} s: the data shown may be stale and changes are refused, but running containers are not stopped.`,
+          `The swarm has had no leader for ${Math.floor(quorum.noLeaderForMs / 1000)} s: the data shown may be stale and changes are refused, but running containers are not stopped. ${quorumAdvice(quorum, member()?.membership.nodeId ?? "")}`,
         ]
       : []),
     ...(local.local === "error" ? [`This node cannot participate in its swarm: ${local.error}`] : []),
