@@ -20,5 +20,11 @@ export function problemLine(problem: Problem, nowMs: number, withRemedy = true):
 
 /** Whether a daemon's own warning only repeats a problem of the list. */
 export function repeatsProblem(warning: string, problems: readonly Problem[]): boolean {
-  return problems.some(({ Message }) => warning.includes(Message));
+  const [statement = warning] = warning.split(" Possible fix: ");
+  return problems.some(({ Message }) => warning.includes(Message) || Message.startsWith(statement));
+}
+
+/** The list without the problems that another one in it sums up. */
+export function withoutParts(problems: readonly Problem[]): readonly Problem[] {
+  return problems.filter(({ PartOf }) => PartOf === undefined || !problems.some(({ ID }) => ID === PartOf));
 }

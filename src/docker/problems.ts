@@ -22,6 +22,8 @@ export interface Problem {
   readonly Message: string;
   /** Commands and instructions, the most promising first. There is at least one. */
   readonly Remedies: readonly string[];
+  /** The ID of a problem with the same cause, which sums this one up. */
+  readonly PartOf?: string;
 }
 
 /** `failure`: something does not work. `warning`: it works in part, or may stop working. */

@@ -11,7 +11,7 @@ import type {
 } from "../../../docker/index.js";
 import { noArguments, verb } from "../../command.js";
 import { inspectFormat } from "../../flags/shared.js";
-import { problemLine, repeatsProblem } from "../../problems.js";
+import { problemLine, repeatsProblem, withoutParts } from "../../problems.js";
 import { humanDuration, parseTimeMs, shortId } from "../../words.js";
 import { renderOne } from "../render-one.js";
 
@@ -37,9 +37,11 @@ const problemsShown = 20;
 
 export function statusText(status: SystemStatus, nowMs: number): string {
   const { Problems = [], ProblemsLeftOut = 0 } = status;
-  const shown = Problems.slice(0, problemsShown);
-  const more = Problems.length + ProblemsLeftOut - shown.length;
-  const own = status.Warnings.filter((each) => !repeatsProblem(each, shown));
+  const distinct = withoutParts(Problems);
+  const shown = distinct.slice(0, problemsShown);
+  const more = distinct.length + ProblemsLeftOut - shown.length;
+  const covered = Problems.filter((each) => shown.includes(each) || !distinct.includes(each));
+  const own = status.Warnings.filter((each) => !repeatsProblem(each, covered));
   const lines = [
     `swarm   ${placeText(status)}`,
     ...(status.Swarm?.Managers.Unreachable ?? []).map(
@@ -67,7 +69,7 @@ function problemsLine(
 ): readonly string[] {
   const own = warnings === 0 ? "" : ` · ${plural(warnings, "other warning")}`;
   if (Problems !== undefined)
-    return [`health  ${plural(Problems.length + ProblemsLeftOut, "problem")} in the swarm${own}`];
+    return [`health  ${plural(withoutParts(Problems).length + ProblemsLeftOut, "problem")} in the swarm${own}`];
   if (Member !== undefined) return ["health  unknown on a worker: run this command on a manager"];
   if (Swarm === undefined) return [];
   const cause = Swarm.Leader ? "the leader runs an older version of Skep or is not responding" : "there is no leader";

@@ -6,6 +6,7 @@ import type { Login } from "../../../gen/skep/v1/login.js";
 import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.js";
 import { migrationConflicts, migrationText } from "../../../migration/insight/index.js";
 import { credentialKinds } from "../access.js";
+import { withRestoreAdvice } from "../backups/dead-homes.js";
 import { swarmBackupKinds, volumeBackupKinds } from "../backups/problems.js";
 import { drillKinds } from "../drill.js";
 import { massFailureKinds } from "../mass-failure.js";
@@ -18,15 +19,17 @@ import { webhookProblemKinds } from "./webhook-kinds.js";
 export const volumeKinds = {
   "volume-lost": {
     about: "The home node of a volume is down, has left the swarm or is missing the data.",
-    find(record, { view }) {
+    find(record, swarm) {
+      const { view } = swarm;
       const home = view.table("node").get(record.Home?.ID ?? "")?.status;
       const since =
         home?.state === NodeState.DOWN ? home.since : view.table("volume").get(record.Name)?.meta?.updatedAt;
-      return volumeFinding(record, "lost home", "failure", millis(since));
+      const report = volumeFinding(record, "lost home", "failure", millis(since));
+      return report && withRestoreAdvice(report, record.Name, swarm);
     },
   },
   "volume-left-behind": {
-    about: "A task has started without its data.",
+    about: "A task has started without its data, or an old copy has writes that a restore has left behind.",
     find: (record) => volumeFinding(record, "left behind", "failure", record.Warning && Date.parse(record.Warning.At)),
   },
   "volume-move-failed": {

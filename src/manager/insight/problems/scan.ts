@@ -3,6 +3,7 @@
 import type { ProblemObject } from "../../../docker/index.js";
 import type { Node, Service } from "../../../gen/skep/v1/objects.js";
 import { activityOf, lostAddressOf, nodeName } from "../../../model/index.js";
+import { summaryOf } from "../backups/dead-homes.js";
 import { proxyKinds } from "../sites/problems.js";
 import { volumeRecords } from "../volumes/data.js";
 import type { ProblemKinds, ProblemReport, SwarmFacts } from "./kind.js";
@@ -15,6 +16,7 @@ export interface Found extends ProblemReport {
   readonly id: string;
   readonly kind: string;
   readonly object: ProblemObject;
+  readonly partOf: string | undefined;
 }
 
 /** By the type of their object, in the order of the list. */
@@ -78,7 +80,8 @@ function ask<S>(kinds: ProblemKinds<S>, subject: S, object: ProblemObject, swarm
     if (findings === undefined) continue;
     for (const finding of [findings].flat()) {
       const id = `${kind}:${object.ID}${finding.key === undefined ? "" : `:${finding.key}`}`;
-      if (!found.some((each) => each.id === id)) found.push({ ...finding, id, kind, object });
+      if (!found.some((each) => each.id === id))
+        found.push({ ...finding, id, kind, object, partOf: summaryOf(kind, object, swarm) });
     }
   }
   return found;

@@ -187,5 +187,6 @@ function encode(found: Found, hints: readonly string[], startMs: number): Proble
     Since: timeText(startMs),
     Message: truncate(found.message, messageMax),
     Remedies: (hints.length > 0 ? hints : found.remedies).slice(0, remediesMax),
+    ...(found.partOf && { PartOf: found.partOf }),
   };
 }
