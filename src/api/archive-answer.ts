@@ -31,13 +31,14 @@ export function archiveAnswer<Result>(
   return { status: 200, headers, body: { kind: "stream", stream: toFrames() }, logFields };
 }
 
-export function encodeArchiveResult(result: ArchiveResult, { control }: LeaderCall): ArchiveOutcome {
+export function encodeArchiveResult(result: ArchiveResult, call: LeaderCall): ArchiveOutcome {
   const { nodeId: NodeID, aside, quiesced, isWriterDown, warnings: Warnings } = result;
-  const node = control.view.table("node").get(NodeID);
+  const node = call.control.view.table("node").get(NodeID);
   return {
     NodeID,
     Hostname: node ? nodeName(node) : NodeID,
     ...(aside && { Previous: aside }),
+    ...(result.companions && { With: result.companions.map((each) => encodeArchiveResult(each, call)) }),
     ...(quiesced && { Quiesced: { How: quiesced.how, Duration: quiesced.durationMs * 1e6 } }),
     ...(isWriterDown && { WriterDown: true }),
     Warnings,

@@ -170,6 +170,10 @@ export class Member {
     return this.#worker.leftovers;
   }
 
+  get taskIds(): ReadonlySet<string> {
+    return this.#worker.taskIds;
+  }
+
   /** Asks the engine which of this node's tasks run. */
   taskSummary(signal: AbortSignal): Promise<TaskSummary> {
     return this.#worker.taskSummary(signal);
@@ -329,6 +333,7 @@ export class Member {
         state,
         apiSocket: this.#modules.apiSocket?.(),
         dataPath: () => this.#dataPath,
+        dataHold: () => this.manager?.dataHold(),
         managerHosts: (id) => this.#alternateAddresses.hostsOf(id),
         connect: (signal, patience) => connector.connect(signal, patience),
         daemonFacts: () => ({

@@ -167,9 +167,31 @@ export class LocalNode implements SwarmNode {
   /** inactive → active, as the only manager of the swarm in a backup. After a failure nothing is left behind. */
   async restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<string> {
     const { starter } = this.#modules;
+    const { member } = this;
+    if (member?.supervisor.state === "no") return this.#restoreOnWorker(member, options, backup);
     return this.#createSwarm(options.advertiseAddr, "swarm restored", (signal) =>
       starter.restore(options, backup, signal),
     );
+  }
+
+  /** active → pending → active: a worker becomes the only manager. Containers keep running, also after a failure. */
+  async #restoreOnWorker(worker: Member, options: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<string> {
+    const { starter, log } = this.#modules;
+    const start = await starter.prepareRestoreOn(worker, options, backup);
+    // A manager may have returned during the download.
+    if (this.member !== worker || !this.isStranded()) throw new SwarmError("Unavailable", texts.alreadyMember);
+    this.#restartAttempt("the swarm is being restored");
+    const { signal } = this.#attempt;
+    this.#setPhase({ kind: "pending", nodeAddr: options.advertiseAddr });
+    try {
+      this.#becomeActive(await this.#runStartAttempt(start));
+    } catch (error) {
+      if (!signal.aborted) void this.resume();
+      throw error;
+    }
+    const { nodeId, clusterId } = worker.membership;
+    log.info("swarm restored", { nodeId, clusterId });
+    return nodeId;
   }
 
   async #createSwarm(

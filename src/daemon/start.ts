@@ -7,6 +7,7 @@ import { type Metrics, messageOf, newId, SwarmError, settledWithin } from "../ba
 import type { Engine } from "../engine/index.js";
 import { parseUnlockKey } from "../manager/ca/index.js";
 import type { ManagerHost } from "../manager/index.js";
+import type { ReadBackup } from "../manager/state-file/index.js";
 import { duplicateError } from "../model/index.js";
 import type { ForwardHandler, RelayHandler } from "../rpc/index.js";
 import { LevelState } from "../worker/host/index.js";
@@ -123,26 +124,85 @@ export class MemberStarter {
    * before the whole backup was read.
    */
   async restore(options: RestoreOptions, backup: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<Member> {
-    const { clock, disk, log, random } = this.#modules;
-    const { readBackup, recreateCluster, restoredNodeId, restoredSnapshot, seedMember } = await loadManager();
-    const { unlockKey, listenAddr, advertiseAddr, dataPathAddr, lastSnapshot } = options;
-    const sealerOf = (key: Uint8Array) => sealerFor("backup", key);
-    const sealer = unlockKey === undefined ? undefined : sealerOf(parseUnlockKey(unlockKey));
-    const read = await readBackup(backup, { ...this.#modules, newDigest: sha256, sealer, sealerOf });
-    const { clusterId } = read.header;
+    const { restoredNodeId } = await loadManager();
+    const { advertiseAddr } = options;
+    const read = await this.#readBackup(options, backup);
     const addresses = [hostOf(advertiseAddr), ...this.#modules.interfaces().flatMap((each) => each.addresses)];
     const nodeId = restoredNodeId(read, { hostname: this.#options.name, advertiseAddr, addresses });
+    return this.#startAsLeader(await this.#storeRestored(read, { ...options, nodeId }, signal), undefined, signal);
+  }
+
+  /**
+   * Reads a backup of the worker's swarm, and returns the step that restarts the worker as its only manager. If that
+   * step fails, the node's files are those of a worker again.
+   */
+  async prepareRestoreOn(
+    worker: Member,
+    options: RestoreOptions,
+    backup: AsyncIterable<Uint8Array>,
+  ): Promise<(signal: AbortSignal) => Promise<Member>> {
+    const { state } = this.#modules;
+    const read = await this.#readBackup(options, backup);
+    const { nodeId, clusterId, dataPathAddr } = worker.membership;
+    if (read.header.clusterId !== clusterId || read.store.table("node").get(nodeId) === undefined)
+      throw new SwarmError(
+        "FailedPrecondition",
+        "this node is not in the backup, which is older than its join or belongs to another swarm. Run 'skep swarm leave --force', which stops its tasks but keeps its volumes, and restore again",
+      );
+    return async (signal) => {
+      const own = { nodeId, taskIds: worker.taskIds, dataPathAddr: options.dataPathAddr || dataPathAddr };
+      await worker.stop();
+      try {
+        const stored = await this.#storeRestored(read, { ...options, ...own }, signal);
+        // After a crash from here on, the node starts as the manager.
+        await stored.record.write();
+        return await this.#startAsLeader(stored, undefined, signal);
+      } catch (error) {
+        const identity = { credentials: worker.identity.current, nodeId, clusterId };
+        await adopt(identity, { ...this.#modules, keyAtRest: this.#newKeyRing() });
+        await state.setMembership(worker.membership);
+        throw error;
+      }
+    };
+  }
+
+  async #readBackup({ unlockKey }: RestoreOptions, backup: AsyncIterable<Uint8Array>): Promise<ReadBackup> {
+    const { readBackup } = await loadManager();
+    const sealerOf = (key: Uint8Array) => sealerFor("backup", key);
+    const sealer = unlockKey === undefined ? undefined : sealerOf(parseUnlockKey(unlockKey));
+    return readBackup(backup, { ...this.#modules, newDigest: sha256, sealer, sealerOf });
+  }
+
+  /** Writes the keys, the log and the certificate of the restored manager. */
+  async #storeRestored(
+    read: ReadBackup,
+    options: RestoreOptions & { readonly nodeId: string; readonly taskIds?: ReadonlySet<string> },
+    signal: AbortSignal,
+  ): Promise<StoredMemberState> {
+    const { clock, disk, log, random } = this.#modules;
+    const { recreateCluster, restoredSnapshot, seedMember } = await loadManager();
+    const { nodeId, taskIds, listenAddr, advertiseAddr, dataPathAddr, lastSnapshot } = options;
+    const { clusterId } = read.header;
     const cluster = await recreateCluster(read.cluster, nodeId, this.#modules);
     signal.throwIfAborted();
     const keyRing = this.#newKeyRing();
     await keyRing.create(cluster.unlockKey);
-    const identity = await adopt(cluster, { ...this.#modules, keyAtRest: keyRing });
     const raftId = newRaftId(random);
     const nowMs = clock.now();
-    const manager = { nodeId, raftId, addr: advertiseAddr, certificate: cluster.nodeCertificate, nowMs, lastSnapshot };
+    const manager = {
+      nodeId,
+      raftId,
+      addr: advertiseAddr,
+      certificate: cluster.nodeCertificate,
+      nowMs,
+      lastSnapshot,
+      taskIds,
+    };
     const seed = { disk, log, sealer: keyRing.managerKeys.newSealer() };
     const drill = options.isDrill ? { nowMs, ingressId: newId(random) } : undefined;
     await seedMember({ id: raftId, folder: folders.raft }, seed, await restoredSnapshot(read, manager, drill));
+    // The certificate comes last, so that a worker that crashes earlier is still a worker.
+    const identity = await adopt(cluster, { ...this.#modules, keyAtRest: keyRing });
     const record = this.#newRecord({
       format: 1,
       clusterId,
@@ -153,7 +213,7 @@ export class MemberStarter {
       dataPathAddr,
       managers: [advertiseAddr],
     });
-    return this.#startAsLeader({ record, identity, keyRing }, undefined, signal);
+    return { record, identity, keyRing };
   }
 
   /** Gets a certificate with the token. Resolves when the node is a member, before its first session. */

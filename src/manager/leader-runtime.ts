@@ -8,7 +8,7 @@ import { Scheduler } from "../scheduler/index.js";
 import type { LoopModules, Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
 import { Autoscaler } from "./autoscaler/index.js";
-import { BackupLoop, ImageRestorer, KeptBackups } from "./backups/index.js";
+import { BackupLoop, ClaimCheck, ImageRestorer, KeptBackups } from "./backups/index.js";
 import { Recovery } from "./backups/recovery/index.js";
 import { Ca, type Pki, RootRotator } from "./ca/index.js";
 import { CertificateIssuer } from "./certificates/index.js";
@@ -83,6 +83,7 @@ export class LeaderRuntime {
   readonly keptBackups: KeptBackups;
   readonly recovery: Recovery;
   readonly backups: BackupLoop;
+  readonly claimCheck: ClaimCheck;
   readonly imageIntake: Intake | undefined;
   readonly usage: UsageCollector;
   readonly #scope: Scope;
@@ -137,10 +138,13 @@ export class LeaderRuntime {
       samples: usage.samples.bind(usage),
       sampledSinceMs: usage.sampledSinceMs.bind(usage),
       samplesOf: (serviceId: string) => usage.current({ serviceId }).Tasks,
+      usageOn: (nodeId: string) => usage.current({ nodeId }),
+      taskAssignment,
       evaluate: () => releaseEvaluator(control, modules.clock.now()),
       problems: () => publicProblems(control, modules.clock.now()),
     });
-    this.recovery = new Recovery({ ...featureOf("backups"), taskAssignment });
+    this.recovery = new Recovery(featureOf("backups"));
+    this.claimCheck = new ClaimCheck(featureOf("backups"));
     this.backups = new BackupLoop(featureOf("backups"));
     this.keptBackups = new KeptBackups({ ...featureOf("backups"), runs: this.backups });
     const { imageReplica: replica } = modules;
@@ -153,6 +157,7 @@ export class LeaderRuntime {
       enforcer: new Enforcer(featureOf("enforcer")),
       mover: this.mover,
       backups: this.backups,
+      claimCheck: this.claimCheck,
       rebalancer: new Rebalancer(featureOf("rebalancer")),
       zones: new ZoneAssigner(featureOf("zones")),
       cron: new Cron(featureOf("cron")),

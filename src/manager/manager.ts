@@ -6,6 +6,7 @@ import type { Membership } from "../gen/skep/raft/v1/raft.js";
 import type { Quorum } from "../model/index.js";
 import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type StateMachine } from "../raft/index.js";
 import { clusterLevel, isLeadershipLost, oldestRunningLevel, Store, type Writer } from "../store/index.js";
+import { claimWaitMs, dataHoldOf } from "./backups/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
 import { type Control, fillProtection, type ManagerStatuses } from "./control/index.js";
@@ -94,6 +95,7 @@ export class Manager {
   #copyingImages: Promise<void> | undefined;
   #restart: Timer | undefined;
   #hasRemovedOthers = false;
+  #startedMs = Number.POSITIVE_INFINITY;
   readonly #waiters = new Set<() => void>();
 
   constructor(options: ManagerOptions, modules: ManagerModules) {
@@ -205,6 +207,13 @@ export class Manager {
     return this.#directory.all();
   }
 
+  /** Why this manager's host must not start tasks that write data. Only a single manager waits for the backup target. */
+  dataHold(): ReturnType<typeof dataHoldOf> {
+    const isStarting = this.#modules.clock.monotonic() - this.#startedMs < claimWaitMs;
+    const isPending = this.#leaderRuntime?.claimCheck.isPending ?? isStarting;
+    return dataHoldOf(this.store, isPending && this.membership.voters.length <= 1);
+  }
+
   quorum(): Quorum {
     return this.#quorum.now();
   }
@@ -215,6 +224,7 @@ export class Manager {
    */
   async start(): Promise<void> {
     await this.#raft.start();
+    this.#startedMs = this.#modules.clock.monotonic();
     this.#checkLogOwner();
     this.#quorum.start();
     const source = {

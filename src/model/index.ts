@@ -186,6 +186,7 @@ export { ipv6MtuMin } from "./validation/network-ipv6.js";
 export { validatePayload } from "./validation/payload.js";
 export { validateService } from "./validation/service.js";
 export { TemplateChecker } from "./validation/start.js";
+export * from "./volumes/abandoned.js";
 export * from "./volumes/anonymous.js";
 export * from "./volumes/archive-head.js";
 export * from "./volumes/archives.js";

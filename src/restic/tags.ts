@@ -18,13 +18,14 @@ export function flagsOf(
 }
 
 export function tagsOf(facts: SnapshotFacts): string[] {
-  const { kind, generation, number, isUnconfirmed, writer, labels, idMapping, tree } = facts;
+  const { kind, generation, number, isUnconfirmed, writer, run, labels, idMapping, tree } = facts;
   return [
     `skep=${kind}`,
     `generation=${generation}`,
     `number=${number}`,
     ...(isUnconfirmed ? ["unconfirmed"] : []),
     ...(writer === "" ? [] : [`writer=${writer}`]),
+    ...(run ? [`run=${run}`] : []),
     ...(idMapping === "" ? [] : [`userns=${idMapping}`]),
     ...(tree ? [`tree=${tree.diskBytes}:${tree.files}:${tree.digest}`] : []),
     // A comma would end the tag.
@@ -93,6 +94,7 @@ function snapshotOf(entry: unknown): BackupSnapshot | undefined {
   const timeMs = typeof time === "string" ? Date.parse(time) : Number.NaN;
   if (!isSnapshotId(id) || kind === undefined || !/^\d{1,15}$/.test(generation) || !(timeMs >= 0)) return undefined;
   const [, diskBytes, files, digest] = /^(\d{1,15}):(\d{1,15}):(\w+)$/.exec(values("tree=")[0] ?? "") ?? [];
+  const [run] = values("run=");
   return {
     id,
     kind,
@@ -102,6 +104,7 @@ function snapshotOf(entry: unknown): BackupSnapshot | undefined {
     number: Number(values("number=").find((text) => /^\d{1,15}$/.test(text)) ?? 0),
     isUnconfirmed: tags.includes("unconfirmed"),
     writer: values("writer=")[0] ?? "",
+    ...(run && { run }),
     labels: Object.fromEntries(values("label:").flatMap(labelOf)),
     idMapping: values("userns=")[0] ?? "",
     ...(digest && { tree: { diskBytes: Number(diskBytes), files: Number(files), digest } }),

@@ -17,6 +17,7 @@ export const firstLevels = {
   sidecars: 7,
   composeDefaults: 7,
   measureLatency: 7,
+  loadTests: 8,
   deployedFiles: 8,
   moveDirectories: 8,
 } as const;

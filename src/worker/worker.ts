@@ -3,7 +3,7 @@
 import { type Environment, millis } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { GoodbyeReason, type MigrationState, type SessionState } from "../gen/skep/v1/dispatcher.js";
-import type { NodeDescription } from "../gen/skep/v1/objects.js";
+import { type NodeDescription, TaskState } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
 import { lostAddressIn, type NetworkAttacher, type NetworkFault, networkFaultsIn, slackMsOf } from "../model/index.js";
 import { Agent, type AgentOptions } from "./agent/agent.js";
@@ -34,6 +34,7 @@ import { exposeUsage } from "./usage/metrics.js";
 import { UsageSampler } from "./usage/sampler.js";
 import { AnonymousKeeper } from "./volumes/anonymous/keeper.js";
 import { TransferJobs } from "./volumes/transfer/jobs.js";
+import type { StartBlocker } from "./volumes/write-gate.js";
 
 export interface WorkerOptions extends Omit<TasksOptions, "name">, AgentOptions {
   /** The boot in which the node last had a session, if that is known. */
@@ -47,6 +48,8 @@ export interface WorkerModules extends Environment, Partial<WorkerHost> {
   readonly dataPath?: () => DataPath;
   /** The addresses at which this node has reached a manager. */
   readonly managerHosts?: (nodeId: string) => readonly string[];
+  /** Why the manager on this host lets no task that writes data start. */
+  readonly dataHold?: () => StartBlocker | undefined;
   readonly state: LocalState;
   readonly apiSocket?: ApiSocket | undefined;
   /**
@@ -135,7 +138,10 @@ export class Worker {
         imageCollector: this.#imageCollector,
         failedLogs: this.#failedLogs,
         awaitingClient: this.#awaitingClient,
-        outsideWriters: this.#dockerGuard,
+        outsideWriters: {
+          list: (signal) => this.#dockerGuard.list(signal),
+          blockerFor: (own) => modules.dataHold?.() ?? this.#dockerGuard.blockerFor(own),
+        },
         reporter: this.#reporter,
         projectFiles,
         anonymous,
@@ -304,6 +310,13 @@ export class Worker {
   /** The hosts at which the tunnel has reached this node. */
   tunnelHostsOf(nodeId: string): readonly string[] {
     return this.#networks.hostsOf(nodeId);
+  }
+
+  /** The tasks that no leader has told this node to stop. */
+  get taskIds(): ReadonlySet<string> {
+    return new Set(
+      this.#tasks.currentAssignments.flatMap((task) => (task.desiredState < TaskState.SHUTDOWN ? task.id : [])),
+    );
   }
 
   /** Asks the engine which of this node's tasks run. */

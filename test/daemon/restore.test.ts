@@ -60,7 +60,10 @@ async function start(folder = mkdtempSync(join(tmpdir(), "skep-restore-"))): Pro
 }
 
 /** Makes a backup of a swarm, which is then lost. Also returns the node's id and the unlock key. */
-async function lostSwarm(autoLockManagers: boolean): Promise<{ nodeId: string; backup: Buffer; key: string }> {
+async function lostSwarm(
+  autoLockManagers: boolean,
+  worker?: Daemon,
+): Promise<{ nodeId: string; backup: Buffer; key: string }> {
   const { node } = await start();
   const options: InitOptions = {
     listenAddr: addr,
@@ -74,10 +77,13 @@ async function lostSwarm(autoLockManagers: boolean): Promise<{ nodeId: string; b
     spec: { ...initialClusterSpec(), encryption: { autoLockManagers } },
   };
   const nodeId = await node.init(options);
+  const joinToken = node.control()?.view.cluster?.rootCa?.joinTokens?.worker ?? "";
+  await worker?.node.join({ ...options, advertiseAddr: "", remoteAddrs: [addr], joinToken });
   const key = node.control()?.cluster.unlockKey() ?? "";
   const pieces: Uint8Array[] = [];
   for await (const piece of await node.backup()) pieces.push(piece);
   await node.stop();
+  if (worker) await expect.poll(() => worker.node.isStranded()).toBe(true);
   return { nodeId, backup: Buffer.concat(pieces), key };
 }
 
@@ -127,6 +133,25 @@ test("a locked node resumes its role after a restart as soon as it has the key",
   await expect(node.unlock(`SWMKEY-1-${"A".repeat(43)}`)).rejects.toThrow(/invalid key provided/);
   await node.unlock(key);
   expect(node.state()).toMatchObject({ local: "active", nodeId });
+});
+
+test("a stranded worker stays a worker after failed restores, and then becomes the manager", async () => {
+  const other = await lostSwarm(false);
+  const worker = await start();
+  const { backup, key } = await lostSwarm(true, worker);
+  const { nodeId } = (await worker.state.membership()) ?? {};
+  await expect(restore(worker, other.backup)).rejects.toMatchObject({ kind: "FailedPrecondition" });
+  const squatter = await listening(Number(addr.split(":")[1]));
+  squatter.on("connection", (socket) => socket.destroy());
+  await expect(restore(worker, backup, key)).rejects.toThrow(/address already in use/);
+  await expect.poll(() => worker.node.state()).toMatchObject({ local: "active", nodeId, manager: "no" });
+  expect(readdirSync(worker.folder)).not.toContain("raft");
+  await new Promise((resolve) => squatter.close(resolve));
+
+  expect(await restore(worker, backup, key)).toBe(nodeId);
+  await worker.node.stop();
+  await worker.node.resume();
+  await expect.poll(() => worker.node.state()).toMatchObject({ local: "active", nodeId, manager: "ready" });
 });
 
 describe("a restore that fails", () => {

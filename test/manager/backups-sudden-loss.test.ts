@@ -82,3 +82,14 @@ test.each([
   const isLost = (now: Contents) => suddenLoss(backupRecordOf(store, "data"), now, false, 0) !== undefined;
   expect([files(5, 2), files(4, 2)].map(isLost)).toEqual([false, isLoss]);
 });
+
+test.each([undefined, { isDump: false }])("a restored dump is the baseline, after the last backup %j", async (last) => {
+  const { store, writer } = memoryStore();
+  await writer.update((tx) => {
+    tx.put("cluster", aCluster());
+    tx.put("backup", BackupRecord.fromPartial({ id: "data", last }));
+    raiseGeneration(tx, "data", "h1", { snapshot: { kind: "dump", bytes: 9_000 } as BackupSnapshot });
+  });
+  const isLost = (bytes: number) => suddenLoss(backupRecordOf(store, "data"), contentsOf(bytes), true, 0) !== undefined;
+  expect([9_000, 600].map(isLost)).toEqual([false, true]);
+});

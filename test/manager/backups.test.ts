@@ -68,6 +68,7 @@ describe("the work that starts", () => {
       record: BackupRecord.fromPartial({ id, handledUntil: wallTime(nowMs), ...record }),
       row: id === stateId ? undefined : Volume.fromPartial({ id, home }),
       service: Service.fromPartial({ id: service }),
+      group: service,
       labels: {},
       pattern: daily,
       keepMs: dayMs,
@@ -85,7 +86,7 @@ describe("the work that starts", () => {
     expect(started(plans)).toEqual(["a1", "a2", "b1", "c1"]);
   });
 
-  test("takes all volumes of a slot along", () =>
+  test("takes all volumes of a group along", () =>
     expect(started([plan("data", "a", { requested: 1 }, "db"), plan("log", "a", {}, "db")])).toEqual(["data+log"]));
 
   test("saves the state after the volumes, unless they take too long", () => {

@@ -42,7 +42,7 @@ async function backup({ request, shared }: Call): Promise<ApiResponse> {
 
 async function restore(call: Call): Promise<ApiResponse> {
   const { node } = call.shared.modules;
-  requireNoSwarm(call);
+  requireRestorable(call);
   const { upload } = call.request;
   if (upload === undefined) throw invalid("the request contains no backup file");
   return jsonText(JSON.stringify(await node.restore(restoreOptions(call), upload)));
@@ -51,7 +51,7 @@ async function restore(call: Call): Promise<ApiResponse> {
 /** Writes nothing to the target. */
 async function restoreFromTarget(call: Call): Promise<ApiResponse> {
   const { node, restic } = call.shared.modules;
-  requireNoSwarm(call);
+  requireRestorable(call);
   const options = restoreOptions(call);
   const choice = decodeSnapshotChoice(call.query);
   const body = readBody(call.request, "restore");
@@ -63,7 +63,7 @@ async function restoreFromTarget(call: Call): Promise<ApiResponse> {
   try {
     const snapshots = await restic.snapshots(repository, reading.signal);
     const snapshot = chooseSnapshot(snapshots, choice, { subject: "the swarm's state" });
-    requireNoSwarm(call);
+    requireRestorable(call);
     // A volume without a readable backup must not keep the swarm from coming back.
     const lastSnapshot = (volume: string) =>
       restic.snapshots(managerRepository(target, volumeRepositoryName(volume), key), reading.signal).then(
@@ -81,12 +81,16 @@ async function restoreFromTarget(call: Call): Promise<ApiResponse> {
   }
 }
 
-function requireNoSwarm({ shared }: Call): void {
-  const state = shared.modules.node.state();
+/** A worker that has lost its managers may restore its own swarm. A drill would take over its real tasks. */
+function requireRestorable({ shared, query }: Call): void {
+  const { node } = shared.modules;
+  const state = node.state();
   if (state.local === "inactive") return;
-  const isWorker = state.local === "active" && state.manager === "no";
-  const hint = "If every manager is lost, leave with --force and restore again. This host keeps its volumes.";
-  throw unavailable(isWorker ? `${alreadyInSwarm} ${hint}` : alreadyInSwarm);
+  if (state.local !== "active" || state.manager !== "no" || query.flag("drill")) throw unavailable(alreadyInSwarm);
+  if (node.isStranded?.()) return;
+  throw unavailable(
+    `${alreadyInSwarm} If every manager is lost, restore again once 'skep system status' shows that this worker is not connected.`,
+  );
 }
 
 /** The key travels in a header, because a query may end up in a log. */

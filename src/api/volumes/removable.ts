@@ -64,7 +64,9 @@ export function copiesToPrune(volume: SwarmVolume, all: boolean): PruneResult {
   const free = volume.Copies.filter(
     (copy) => isReachable(copy) && copy.Containers.length === 0 && copy.Role !== "remote",
   );
-  if (all && volume.Services.length === 0 && free.length === volume.Copies.length) return { copies: free, kept: [] };
+  const mayBeNewer = volume.Newer !== undefined || free.some((copy) => isUnexamined(volume, copy));
+  if (all && !mayBeNewer && volume.Services.length === 0 && free.length === volume.Copies.length)
+    return { copies: free, kept: [] };
   const evaluated = free.filter(isSpare).map((copy) => ({ copy, reason: reasonToKeep(volume, copy) }));
   return {
     copies: evaluated.filter(({ reason }) => reason === undefined).map(({ copy }) => copy),
@@ -81,6 +83,8 @@ function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | unde
   if (isUnexamined(volume, copy)) return unexamined;
   if (isSplit(volume, copy) && copy.Usage?.Files !== 0)
     return `${splitText}. Run 'skep volume dismiss ${volume.Name}' to discard them`;
+  if (volume.Newer)
+    return `it may have writes that the home node lacks; run 'skep volume dismiss ${volume.Name}' to discard them`;
   if (volume.Warning)
     return `a task started without its data; run 'skep volume dismiss ${volume.Name}' to dismiss this warning`;
   const own = copy.Usage;

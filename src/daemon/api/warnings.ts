@@ -24,7 +24,7 @@ export function withoutManagers(managers: readonly string[], network: readonly N
   const moved =
     "If a manager has a new address, run 'skep swarm join --token TOKEN NEW-ADDRESS' here, which restarts nothing.";
   const recovery =
-    "If every manager is permanently lost, run 'skep swarm leave --force' here, which keeps the volumes, and 'skep system restore' with a backup.";
+    "If every manager is permanently lost, run 'skep system restore' here with a backup, which keeps this node's volumes and tasks.";
   return [`${check} ${moved} ${recovery}`, ...(mayBeDown ? [] : network.map(({ text }) => text))];
 }
 

@@ -256,7 +256,7 @@ export async function loadIdentity(modules: IdentityModules): Promise<NodeIdenti
 
 /** Stores and uses the first manager's identity, made by `createCluster`. */
 export async function adopt(
-  { credentials: pems, nodeId, clusterId }: NewCluster,
+  { credentials: pems, nodeId, clusterId }: Pick<NewCluster, "credentials" | "nodeId" | "clusterId">,
   modules: IdentityModules,
 ): Promise<NodeIdentity> {
   const credentials = validateCredentials(pems, modules.pki, "the new certificate", { nodeId, clusterId });

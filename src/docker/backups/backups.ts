@@ -38,6 +38,8 @@ export interface BackupStatus {
     /** Nanoseconds. */
     readonly Pause: number;
     readonly Dump: boolean;
+    /** Its group could not share one pause, so the other services' backups are from other instants. */
+    readonly Separate?: boolean;
   };
   readonly NextRunAt?: string;
   /** Absent: no check has run yet. */

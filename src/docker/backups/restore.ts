@@ -50,6 +50,8 @@ export interface LostVolume {
   readonly Name: string;
   /** Absent: Skep cannot restore the volume by itself. */
   readonly Plan?: RestorePlan;
+  /** With a plan: the same for the volumes that must be restored in one request. */
+  readonly Group?: string;
   /** Without a plan: why not. */
   readonly Message?: string;
   /** Without a plan: what a user does, in this order. */

@@ -17,6 +17,8 @@ export interface ArchiveOutcome {
   readonly Hostname: string;
   /** The volume that has the data from before a restore. */
   readonly Previous?: string;
+  /** The outcomes for the volumes in `with`, in the same order. */
+  readonly With?: readonly ArchiveOutcome[];
   /** How a backup kept the volume's writers still, and for how many nanoseconds. */
   readonly Quiesced?: { readonly How: "paused" | "stopped"; readonly Duration: number };
   /** The archive is whole, but a writer does not run again. A warning has the reason. */

@@ -71,12 +71,15 @@ function restores({ Name, Stale = [] }: Facts, home: VolumeNode, nowMs: number |
   return [`'skep volume restore ${shellQuote(Name)} -i FILE${node}' to restore a backup`, ...older];
 }
 
-const leftBehind: ProblemCheck = ({ Name, Warning }) =>
+const leftBehind: ProblemCheck = ({ Name, Warning, Home, Newer = [] }) =>
   Warning && {
     Kind: "left behind",
     Message: `${Warning.Message}.`,
     WouldHelp: [
       `'skep volume inspect ${shellQuote(Name)}' to compare the copies`,
+      ...Newer.filter(({ ID }) => ID !== Home?.ID).map(
+        ({ Hostname }) => `'skep volume backup ${shellQuote(Name)} --node ${Hostname} -o FILE' to save the old copy`,
+      ),
       `'skep volume dismiss ${shellQuote(Name)}' to dismiss this problem`,
     ],
   };

@@ -4,13 +4,13 @@ import { millis } from "../../base/index.js";
 import type { BackupRecord } from "../../gen/skep/v1/backup_record.js";
 import { type Cluster, type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { HomeCopyState, MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
-import { isBindFolder, isCopyLost } from "../../model/index.js";
+import { isBindFolder, isCopyLost, type KnownNodes, suspectsOf } from "../../model/index.js";
 import { timeText } from "../json/write.js";
 import { problemsOfVolume } from "./problems.js";
 import type { VolumeNode, VolumeRecord } from "./volume.js";
 
 type Nodes = { get(id: string): Node | undefined };
-type NodeTable = Nodes & { by(index: "hostname", key: string): Iterable<Node> };
+type NodeTable = KnownNodes & { by(index: "hostname", key: string): Iterable<Node> };
 
 interface Tables {
   readonly cluster: Cluster | undefined;
@@ -27,13 +27,16 @@ export function encodeVolumeRecord(
 ): VolumeRecord {
   const nodes = view.table("node");
   const { id, home, move, failure, warning } = row;
-  const abandoned = row.abandoned.flatMap(({ nodeId }) => (nodes.get(nodeId) ? [encodeVolumeNode(nodeId, nodes)] : []));
+  const abandoned = suspectsOf(row, nodes).abandoned.flatMap(({ nodeId }) =>
+    nodes.get(nodeId) ? [encodeVolumeNode(nodeId, nodes)] : [],
+  );
   const split = row.split.filter((nodeId) => row.stale.includes(nodeId) && nodes.get(nodeId));
   const record: Omit<VolumeRecord, "Problems"> = {
     Name: id,
     ...(home !== "" && { Home: encodeVolumeNode(home, nodes, row.hostname) }),
     ...encodeLoss(row, nodes),
     ...(abandoned.length > 0 && { Abandoned: abandoned }),
+    ...(row.newer.length > 0 && { Newer: row.newer.map((nodeId) => encodeVolumeNode(nodeId, nodes)) }),
     ...(split.length > 0 && { Split: split.map((nodeId) => encodeVolumeNode(nodeId, nodes)) }),
     ...(row.convertedTo && { ConvertedTo: row.convertedTo }),
     ...(isBindFolder(id) && services.length === 0 && row.service !== "" && { FormerService: row.service }),

@@ -19,8 +19,10 @@ export interface VolumeRecord {
   readonly Rejoined?: VolumeNode;
   /** The stale copies that have files, while the home's copy is out of reach. The newest comes first. */
   readonly Stale?: readonly { readonly Node: VolumeNode; readonly LastWrite: string }[];
-  /** The former homes that were down when their data was given up, and have not been looked at since. */
+  /** The nodes that may have the data that was given up, and have not been looked at since. */
   readonly Abandoned?: readonly VolumeNode[];
+  /** The nodes whose copies have writes that a restore has left behind, until a user dismisses them. */
+  readonly Newer?: readonly VolumeNode[];
   /** The nodes on which replicas have written copies of their own. The home lacks those files. */
   readonly Split?: readonly VolumeNode[];
   /** The volume that has taken this directory's place. */

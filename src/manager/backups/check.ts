@@ -2,7 +2,7 @@
 
 import { isKind, wallTime } from "../../base/index.js";
 import type { RepositoryCheck } from "../../gen/skep/v1/backup_record.js";
-import { isRestoreTestDue, stateId, verifyModeOf } from "../../model/index.js";
+import { isRestoreTestDue, stateId, testsRestores, verifyModeOf } from "../../model/index.js";
 import { backupRecordOf } from "../../store/index.js";
 import { isDamaged, isInconclusive, quarters, subsetToRead } from "./check-scope.js";
 import { change } from "./records.js";
@@ -57,7 +57,7 @@ async function testIfDue(
   const mode = verifyModeOf(target.settings);
   const isWeekly = occasion === "weekly";
   const isInSwarm = id === stateId || store.table("volume").get(id) !== undefined;
-  const isTested = mode === "restore" && isInSwarm;
+  const isTested = testsRestores(mode) && isInSwarm;
   // A failure that no later test can clear would stop the expiry for good.
   const earlier = before?.restoreTest && {
     ...before.restoreTest,

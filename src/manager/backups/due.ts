@@ -47,8 +47,9 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
   const due = allDue.filter((plan) => plan.id !== stateId && !isBlocked(plan)).sort((a, b) => dueOf(a) - dueOf(b));
   const dueIds = new Set(due.map(({ id }) => id));
 
+  // Files come along with any member of their group. A dump loads its database, so it keeps its own schedule.
   const groups = groupBy(
-    plans.filter((plan) => plan.row && !isBlocked(plan) && (plan.pattern || dueIds.has(plan.id))),
+    plans.filter((plan) => plan.row && !isBlocked(plan) && ((plan.pattern && !plan.dump) || dueIds.has(plan.id))),
     groupKey,
   );
   const runs = running.filter(({ kind }) => kind === "volumes");
@@ -84,10 +85,8 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
   };
 }
 
-/** The key of the volumes that are saved together. */
-function groupKey({ id, row, service, dump }: BackupPlan): string {
-  // The volumes of one slot show one moment, so that a database and its log fit together. A dump pauses nothing.
-  return service === undefined || dump ? id : `${service.id} ${Math.max(1, row?.slot ?? 0)} ${row?.home}`;
+function groupKey({ id, group = id }: BackupPlan): string {
+  return group;
 }
 
 function alone(kind: Work["kind"], plan: BackupPlan): Work {

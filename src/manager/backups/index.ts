@@ -10,11 +10,13 @@
  * B3  The swarm writes to a target only while it holds the target's most recent claim.
  * B4  A run never stops a task, and a scratch copy frees its disk space before a task runs out.
  * B5  The recovery key is never sent to a node, logged or returned in a response.
+ * B6  A manager starts no task that writes data once it knows that a restored swarm has replaced its own.
  *
  * Start at loop.ts. due.ts, generation.ts and retention.ts decide, volume-run.ts sends the steps to the nodes, and
  * check.ts verifies the backups.
  */
 
+export { ClaimCheck, claimWaitMs, dataHoldOf } from "./claim-check.js";
 export { ImageRestorer } from "./images.js";
 export { KeptBackups } from "./kept.js";
 export { BackupLoop } from "./loop.js";

@@ -5,6 +5,7 @@ import { TaskState } from "../../gen/skep/v1/objects.js";
 import { isWanted, stateOf } from "../../model/index.js";
 import { type BackupPlan, isLeadershipLost, type View } from "../../store/index.js";
 import { checkRepository } from "./check.js";
+import { suspend } from "./claim-check.js";
 import type { Work } from "./due.js";
 import type { Pacing } from "./pacing.js";
 import { answer, change, recordFailure, recordSuccess, requestStateRun } from "./records.js";
@@ -25,7 +26,7 @@ export async function runJob(work: Work, modules: JobModules): Promise<void> {
     else for (const plan of await save(work, modules)) await followUp(plan, modules);
   } catch (error) {
     if (!(error instanceof Displaced)) throw error;
-    await suspend(error, modules);
+    await suspend(error, modules.target, modules);
   }
 }
 
@@ -111,16 +112,6 @@ async function followUp(plan: BackupPlan, modules: JobModules): Promise<void> {
     await writer.update((tx) => answer(tx, plan.record));
   }
   if (plan.record.forgetFailure || pacing.mayForget(plan.id)) await forgetExpired(plan, modules);
-}
-
-async function suspend({ message }: Displaced, { writer, log, target }: JobModules): Promise<void> {
-  await writer.update((tx) => {
-    const { cluster } = tx;
-    if (cluster?.backups?.claim !== target.settings.claim) return;
-    tx.put("cluster", { ...cluster, backups: { ...cluster.backups, isSuspended: true } });
-  });
-  // @log This swarm makes no backups until `skep backup init` gives it a target.
-  log.warn("backups suspended", { reason: message });
 }
 
 /** Differs after a change that may break a run through no fault of the target. */

@@ -16,8 +16,10 @@ import {
 import {
   type BackupPlan,
   backupPlansOf,
+  firstLevels,
   LeaderLoop,
   type RowChange,
+  requireLevel,
   type Transaction,
   type View,
 } from "../../store/index.js";
@@ -80,6 +82,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     await this.#writes.once(requestId, (tx) => {
       const { cluster } = tx;
       requireActive(cluster?.backups);
+      if (verify === "load") requireLevel(tx, firstLevels.loadTests, "--verify load");
       if (cluster?.backups) tx.put("cluster", { ...cluster, backups: { ...cluster.backups, verify } });
       return "";
     });

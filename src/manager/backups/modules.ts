@@ -1,10 +1,12 @@
 // What the parts of this area get from the leader.
 
 import type { Random } from "../../base/index.js";
+import type { Usage } from "../../docker/index.js";
 import type { BlobFolders, NodeVolumes, Restic } from "../../model/index.js";
 import type { LoopModules } from "../../store/index.js";
 import type { RequestHooks } from "../control/index.js";
 import type { Copier, TransferJobs, VolumeLocks } from "../volumes/transfer/index.js";
+import type { AssignmentOf } from "./recovery/index.js";
 
 /** Gives the swarm's state as `skep system backup` writes it. */
 export type SaveState = () => Promise<AsyncIterable<Uint8Array>>;
@@ -20,6 +22,8 @@ export interface BackupModules extends LoopModules {
   readonly copier: Pick<Copier, "checkFreeSpace" | "discard">;
   readonly locks: VolumeLocks;
   readonly volumes: Pick<NodeVolumes, "list">;
+  readonly taskAssignment: AssignmentOf;
+  readonly usageOn: (nodeId: string) => Usage;
   readonly hooks?: RequestHooks;
   /** This manager. */
   readonly self: { readonly nodeId: string };

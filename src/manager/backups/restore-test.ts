@@ -1,13 +1,16 @@
 // Restores a record's latest backup to a scratch place, and compares it with what was saved. Files go to the volume's
-// home, which has the repository's password anyway. A dump or a state needs no place: the leader reads it to its end.
+// home, which has the repository's password anyway. The leader reads a dump or a state to its end. With
+// `--verify load`, the home then loads the dump.
 
 import { newId, SwarmError, wallTime } from "../../base/index.js";
 import type { RestoreTest } from "../../gen/skep/v1/backup_record.js";
 import { TransferStep } from "../../gen/skep/v1/transfer.js";
-import { type BackupSnapshot, latestSnapshot, nodeRepository } from "../../model/index.js";
+import { type BackupSnapshot, backupLoad, latestSnapshot, nodeRepository, verifyModeOf } from "../../model/index.js";
 import { backupPlansOf } from "../../store/index.js";
 import type { Order } from "../volumes/transfer/index.js";
 import { isInconclusive } from "./check-scope.js";
+import { loadObstacle } from "./load-capacity.js";
+import { type LoadOrders, loaderOf } from "./recovery/index.js";
 import { errorOf, type RunContext, textOf } from "./run.js";
 
 export async function testRestore(
@@ -21,7 +24,8 @@ export async function testRestore(
     const snapshots = await target.restic.snapshots(target.repositoryOf(id), signal);
     const snapshot = latestSnapshot(snapshots) ?? snapshots.at(-1);
     if (snapshot === undefined) throw new SwarmError("NotFound", "the backup target has no snapshot");
-    await (snapshot.kind === "files" ? restoreFiles : readStream)(id, snapshot, context);
+    await (snapshot.kind === "files" ? restoreOnHome : readStream)(id, snapshot, context);
+    if (snapshot.kind === "dump" && verifyModeOf(target.settings) === "load") await loadDump(id, snapshot, context);
   });
   const passedAt = before?.passedAt;
   const reason = textOf(error);
@@ -38,14 +42,35 @@ export async function testRestore(
   return { passedAt, failure: reason, obstacle: "" };
 }
 
-async function restoreFiles(id: string, snapshot: BackupSnapshot, context: RunContext): Promise<void> {
+async function loadDump(id: string, snapshot: BackupSnapshot, context: RunContext): Promise<void> {
+  const { store, taskAssignment, usageOn } = context;
+  const plan = backupPlansOf(store).find((each) => each.id === id);
+  const loader = loaderOf(store, id, taskAssignment);
+  const obstacle =
+    plan?.row && loader
+      ? loadObstacle(store, plan, usageOn(plan.row.home))
+      : `its service lacks the label ${backupLoad.name}`;
+  if (obstacle) throw new SwarmError("Unavailable", `the dump was read but not loaded, because ${obstacle}`);
+  await restoreOnHome(id, snapshot, context, loader);
+}
+
+async function restoreOnHome(
+  id: string,
+  snapshot: BackupSnapshot,
+  context: RunContext,
+  loader?: LoadOrders,
+): Promise<void> {
   const { store, jobs, random, target, signal, progress } = context;
   const { row, record, blocker } = backupPlansOf(store).find((plan) => plan.id === id) ?? {};
   if (row === undefined || blocker) throw new SwarmError("Unavailable", blocker?.text ?? "it has no home node");
+  const moveId = newId(random);
+  const { pull, load } = loader?.(moveId) ?? {};
+  if (pull) await jobs.run(row.home, { step: TransferStep.PULL, volume: id, moveId, ...pull }, signal);
   const order: Order = {
     step: TransferStep.TEST_RESTORE,
     volume: id,
-    moveId: newId(random),
+    moveId,
+    load,
     repository: nodeRepository(target.restic, target.repositoryOf(id), record?.nodeKeyId),
     snapshotId: snapshot.id,
     size: { bytes: snapshot.bytes, files: 0 },

@@ -31,7 +31,7 @@ export function contentsOf(bytes: number, ages?: FileAges): Contents {
 
 /** Returns the size below which the data counts as lost. */
 export function leastBytes(record: BackupRecord, isDump: boolean, nowMs: number): number {
-  const bytes = Math.min(baseline(record, isDump)?.bytes ?? 0, cleanupOf(record, nowMs)?.bytes ?? Infinity);
+  const bytes = Math.min(baselineOf(record, isDump)?.bytes ?? 0, cleanupOf(record, nowMs)?.bytes ?? Infinity);
   return bytes < bytesMin[isDump ? "dump" : "files"] ? 0 : Math.floor(bytes / 2);
 }
 
@@ -42,7 +42,7 @@ export function suddenLoss(
   isDump: boolean,
   nowMs: number,
 ): SuddenLoss | undefined {
-  const before = baseline(record, isDump);
+  const before = baselineOf(record, isDump);
   if (before === undefined) return undefined;
   const isRewritten = before.hasManyFiles && now.isRewritten;
   const isLost = now.bytes < leastBytes(record, isDump, nowMs) || (isRewritten && !cleanupOf(record, nowMs)?.rewrites);
@@ -70,12 +70,14 @@ export function afterSnapshot(record: BackupRecord, last: LastSnapshot): Pick<Ba
 }
 
 /** Returns the contents of the last backup or restore, if the next backup continues it. */
-function baseline(
+export function baselineOf(
   { last, generation, isUnconfirmed, isRestored, restored }: BackupRecord,
   isDump: boolean,
 ): Contents | undefined {
-  if ((last?.isDump ?? false) !== isDump || isUnconfirmed) return undefined;
-  if (last?.contents || isRestored) return [last?.contents, restored].find((each) => each?.generation === generation);
+  if (isUnconfirmed) return undefined;
+  const known = [last?.contents, restored].find((each) => each?.generation === generation);
+  if ((known?.isDump ?? last?.isDump ?? false) !== isDump) return undefined;
+  if (known || last?.contents || isRestored) return known;
   // Release 0.4 stored only the length, which for files includes their holes.
   return last && isDump ? contentsOf(last.bytes) : undefined;
 }

@@ -16,7 +16,18 @@ import { nodeNameById } from "../../store/index.js";
 import type { BackupModules } from "./modules.js";
 
 /** Another swarm has claimed the target. */
-export class Displaced extends SwarmError {}
+export class Displaced extends SwarmError {
+  /** The host of a swarm that was restored from this one. Undefined: the other swarm is unrelated. */
+  readonly replacedBy: string | undefined;
+
+  constructor(hostname: string, replacedBy: string | undefined) {
+    super("FailedPrecondition", `another swarm has taken over the backup target, on ${hostname}`);
+    this.replacedBy = replacedBy;
+  }
+}
+
+/** The label of a claim that has its swarm's ID. A restored swarm has the ID of the one that it replaces. */
+const swarmLabel = "swarm";
 
 export class Target {
   readonly settings: BackupSettings;
@@ -60,32 +71,41 @@ export class Target {
 
   /** Undefined: the target has no claim. */
   async newestClaim(signal: AbortSignal): Promise<BackupSnapshot | undefined> {
-    const claims = await this.restic.snapshots(this.claims, signal).catch((error: unknown) => {
-      if (isKind(error, "NotFound")) return [];
-      throw error;
-    });
-    return claims.at(-1);
+    return (await this.#listClaims(signal)).at(-1);
   }
 
   /** Resolves with the snapshot's id. */
   async claim(generation: number, signal: AbortSignal): Promise<string> {
     const bytes = singleChunk(Buffer.from(`${this.settings.claim}\n`));
-    const facts = this.factsOf("claim", { generation, number: generation });
+    const labels = { [swarmLabel]: this.#swarmId };
+    const facts = { ...this.factsOf("claim", { generation, number: generation }), labels };
     return (await this.restic.saveStream(this.claims, bytes, facts, { signal })).id;
   }
 
   /** Throws unless the target's newest claim is this swarm's (B3). */
   async requireClaim(signal: AbortSignal): Promise<void> {
-    const newest = await this.newestClaim(signal);
+    const claims = await this.#listClaims(signal);
+    const newest = claims.at(-1);
     if (newest?.writer === this.settings.claim) return;
-    if (newest)
-      throw new Displaced(
-        "FailedPrecondition",
-        `another swarm has taken over the backup target, on ${newest.hostname}`,
-      );
+    const ownAt = claims.findLastIndex(({ writer }) => writer === this.settings.claim);
+    const successor = claims.findLast(
+      ({ labels }, at) => ownAt >= 0 && at > ownAt && labels[swarmLabel] === this.#swarmId,
+    );
+    if (newest) throw new Displaced(newest.hostname, successor?.hostname);
     const text =
       "the backup target has lost its repositories, or is not mounted: 'skep backup init' creates new repositories";
     throw new SwarmError("FailedPrecondition", text);
+  }
+
+  get #swarmId(): string {
+    return this.#modules.store.cluster?.id ?? "";
+  }
+
+  #listClaims(signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
+    return this.restic.snapshots(this.claims, signal).catch((error: unknown) => {
+      if (isKind(error, "NotFound")) return [];
+      throw error;
+    });
   }
 
   #repository(name: string): Repository {

@@ -1,9 +1,11 @@
-// Saves volumes of one home: their files after one shared pause, or a dump.
+// Saves the volumes of one group: first the dumps, and then the files in one shared pause. Applications write a file
+// before the row that refers to it, so in this order every dumped row has its file.
 //
 // A staging copy gives the shortest pause, and keeps the target out of it. Without spare room, restic reads the volumes
 // where they are. In both ways, a node that knows the last snapshot reads only what has changed since.
 
 import {
+  groupBy,
   hasErrorCode,
   isKind,
   isNoSpace,
@@ -15,6 +17,7 @@ import {
   wallTime,
 } from "../../base/index.js";
 import type { BackupSource, LastSnapshot } from "../../gen/skep/v1/backup_record.js";
+import { NodeState } from "../../gen/skep/v1/objects.js";
 import {
   type Draft,
   type DumpCommand,
@@ -30,7 +33,7 @@ import type { Work } from "./due.js";
 import { dumpTaskOf } from "./dump-task.js";
 import type { FoundData } from "./generation.js";
 import { beginSnapshot, prepareRepository, type RunContext } from "./run.js";
-import { contentsOf, isUsuallyEmptied, leastBytes, suddenLoss } from "./sudden-loss.js";
+import { baselineOf, contentsOf, isUsuallyEmptied, leastBytes, suddenLoss } from "./sudden-loss.js";
 
 /** @limit Backups: time that a dump waits for a running task */
 const taskWaitMs = 120_000;
@@ -52,6 +55,12 @@ interface Member {
   readonly source: BackupSource;
 }
 
+/** The instant that a copy shows, and how long the writers were paused for it. */
+interface Instant {
+  readonly timeMs: number;
+  readonly pauseMs: number;
+}
+
 interface Upload extends Pick<TransferResult, "saved" | "shortBytes"> {
   readonly timeMs: number;
   readonly generation: number;
@@ -65,6 +74,7 @@ export class VolumeRun {
   readonly #moveId: string;
   /** The id of each volume's last snapshot. */
   readonly #parents: Record<string, string>;
+  readonly #outcomes = new Map<BackupPlan, Outcome>();
   #mayHaveRemains = false;
 
   constructor(work: Work, report: Report, context: RunContext) {
@@ -81,30 +91,46 @@ export class VolumeRun {
   /** @throws the failure of all volumes that have no outcome yet */
   async run(): Promise<void> {
     const { target, signal } = this.#context;
-    const [first] = this.#work.plans;
     // The claim is read while the node copies.
     const claimed = target.requireClaim(signal);
     claimed.catch(() => undefined);
-    const dump = first?.dump && (await this.#dumpCommand(first));
-    if (first === undefined || dump === undefined) return this.#saveFiles(claimed);
-    const member = { plan: first, source: await this.#sourceOf(first) };
-    await claimed;
-    await this.#report(first, { last: await this.#uploadDump(member, dump) });
+    try {
+      await this.#saveFiles(await this.#saveDumps(claimed), claimed);
+    } finally {
+      // A script may restore as soon as it hears an outcome, and the cleanup keeps the volumes locked.
+      if (this.#outcomes.size > 0) await this.cleanUp(signal);
+      for (const [plan, outcome] of this.#outcomes) await this.#report(plan, outcome);
+    }
   }
 
-  /** Removes the staging copies. */
+  /** Removes the staging copies. A node that has lost the leader removes them itself. */
   async cleanUp(signal: AbortSignal): Promise<void> {
-    if (!this.#mayHaveRemains) return;
+    if (!this.#mayHaveRemains || this.#isHomeDown) return;
     const moveId = this.#moveId;
     const from = this.#home;
     const to = this.#home;
-    for (const { id: volume } of this.#work.plans)
-      await this.#context.copier.discard({ volume, moveId, from, to }, signal);
+    const { copier } = this.#context;
+    await Promise.all(this.#work.plans.map(({ id: volume }) => copier.discard({ volume, moveId, from, to }, signal)));
     this.#mayHaveRemains = signal.aborted;
   }
 
-  async #saveFiles(claimed: Promise<void>): Promise<void> {
-    const { plans, due } = this.#work;
+  /** Returns the plans whose files are still to be saved. */
+  async #saveDumps(claimed: Promise<void>): Promise<readonly BackupPlan[]> {
+    const { plans } = this.#work;
+    for (const plan of plans.filter(({ dump }) => dump)) {
+      await claimed;
+      try {
+        const dump = await this.#dumpCommand(plan);
+        if (dump === undefined) continue;
+        this.#outcomes.set(plan, { last: await this.#uploadDump({ plan, source: await this.#sourceOf(plan) }, dump) });
+      } catch (error) {
+        this.#outcomes.set(plan, { error });
+      }
+    }
+    return plans.filter((plan) => !this.#outcomes.has(plan));
+  }
+
+  async #saveFiles(plans: readonly BackupPlan[], claimed: Promise<void>): Promise<void> {
     const members: Member[] = [];
     for (const plan of plans) {
       await this.#prepare(plan).then(
@@ -112,11 +138,31 @@ export class VolumeRun {
         (error: unknown) => this.#report(plan, { error }),
       );
     }
-    if (!members.some(({ plan }) => due.has(plan.id))) return;
-    const outcomes = await this.#saveInSomeWay(members, claimed);
-    // A script may restore as soon as it hears the outcome, and the cleanup keeps the volume locked.
+    const followsDump = [...this.#outcomes.values()].some((outcome) => "last" in outcome);
+    if (!members.some(({ plan }) => followsDump || this.#work.due.has(plan.id))) return;
+    try {
+      for (const [{ plan }, outcome] of await this.#saveInSomeWay(members, claimed)) this.#outcomes.set(plan, outcome);
+    } catch (error) {
+      const services = [...groupBy(members, ({ plan }) => plan.service?.id).values()];
+      if (services.length === 1 || this.#context.signal.aborted || isKind(error, "Unavailable")) throw error;
+      await claimed;
+      // @log The services of a group could not share one pause, so their backups are from different instants.
+      this.#context.log.warn("backing up a group in separate pauses", {
+        volume: members[0]?.plan.id,
+        reason: messageOf(error),
+      });
+      for (const own of services) await this.#saveSeparately(own, claimed);
+    }
+  }
+
+  /** Saves one service's volumes, so that a member that is too busy or keeps restarting costs the others no backup. */
+  async #saveSeparately(members: readonly Member[], claimed: Promise<void>): Promise<void> {
     await this.cleanUp(this.#context.signal);
-    for (const [{ plan }, outcome] of outcomes) await this.#report(plan, outcome);
+    const outcomes = await this.#saveInSomeWay(members, claimed).catch((error: unknown) =>
+      members.map((member) => [member, { error }] as const),
+    );
+    for (const [{ plan }, outcome] of outcomes)
+      this.#outcomes.set(plan, "last" in outcome ? { last: { ...outcome.last, isSeparate: true } } : outcome);
   }
 
   async #prepare(plan: BackupPlan): Promise<BackupSource> {
@@ -147,10 +193,10 @@ export class VolumeRun {
   /** Fails for all members if one copy loses its room, because their backups must show one moment. */
   async #saveCopies(members: readonly Member[], claimed: Promise<void>, room: Room): Promise<Map<Member, Outcome>> {
     await this.#requireRoom(members, room);
-    const pauseMs = await this.#copy(members, claimed);
+    const instant = await this.#copy(members, claimed);
     const outcomes = new Map<Member, Outcome>();
     for (const member of members) {
-      const outcome = await outcomeOf(this.#uploadCopy(member, pauseMs));
+      const outcome = await outcomeOf(this.#uploadCopy(member, instant));
       if ("error" in outcome && lacksRoom(outcome.error)) throw outcome.error;
       outcomes.set(member, outcome);
     }
@@ -207,24 +253,30 @@ export class VolumeRun {
   async #publish(member: Member, draft: Draft | undefined, pauseMs: number): Promise<LastSnapshot> {
     if (draft?.tree === undefined) throw new SwarmError("Internal", "the node did not report a draft snapshot");
     await this.#requireSameSource(member);
-    return this.#uploadFiles(member, { bytes: draft.tree.diskBytes, files: draft.tree.files }, pauseMs, draft);
+    const size = { bytes: draft.tree.diskBytes, files: draft.tree.files };
+    return this.#uploadFiles(member, size, { timeMs: draft.timeMs, pauseMs }, draft);
   }
 
-  /** Returns the length of the pause. A target that does not answer costs the tasks no pause. */
-  async #copy(members: readonly Member[], claimed: Promise<void>): Promise<number> {
-    const { random, progress } = this.#context;
+  /** Fills the staging copies. A target that does not answer costs the tasks no pause. */
+  async #copy(members: readonly Member[], claimed: Promise<void>): Promise<Instant> {
+    const { random, clock, progress } = this.#context;
+    let requestedMs = 0;
     const [volume = "", ...companions] = members.map(({ plan }) => plan.id);
     const snapshot = new StagingSnapshot({
       step: async (order) => {
         if (order.quiesce) await claimed;
+        requestedMs = Math.floor(clock.now());
         return this.#step(volume, { ...order, companions, parents: this.#parents });
       },
       progress: () => progress("copying"),
       random,
+      skipsIdlePause: true,
       refuseStop: (why) =>
         why.code === "long-pause" ? new SwarmError(why.kind, `${why.message}. ${pauseRemedy}`) : why,
     });
-    return this.#pauseOf(volume, (await snapshot.take()).result);
+    const { result } = await snapshot.take();
+    // The request's latency makes this time too early at worst, so no later write seems to be in the backup.
+    return { timeMs: requestedMs + (result.copiedAfterMs ?? 0), pauseMs: this.#pauseOf(volume, result) };
   }
 
   #pauseOf(volume: string, { quiescedMs, notResumed }: TransferResult): number {
@@ -239,31 +291,44 @@ export class VolumeRun {
       throw new SwarmError("Aborted", `${dataName(plan.id)} was replaced during its backup`);
   }
 
-  async #uploadCopy(member: Member, pauseMs: number): Promise<LastSnapshot> {
+  async #uploadCopy(member: Member, instant: Instant): Promise<LastSnapshot> {
     await this.#requireSameSource(member);
     const { size, pass } = await this.#step(member.plan.id, { step: TransferStep.PREPARE, isSnapshot: true });
     // A copy that was removed and made again must not pass for an emptied volume.
     if (size && pass === "") throw new SwarmError("Aborted", `the staging copy of ${member.plan.id} was removed`);
-    return this.#uploadFiles(member, size, pauseMs);
+    return this.#uploadFiles(member, size, instant);
   }
 
   async #uploadFiles(
     member: Member,
     size: TreeSize | undefined,
-    pauseMs: number,
+    { timeMs, pauseMs }: Instant,
     draft?: Draft,
   ): Promise<LastSnapshot> {
     const { store, clock } = this.#context;
     const record = backupRecordOf(store, member.plan.id);
-    const { ages } = await this.#step(record.id, { step: TransferStep.CHECK, agesAtMs: millis(record.last?.at) });
-    const contents = contentsOf(size?.bytes ?? 0, ages);
+    const { contents, loss } = await this.#compareFiles(member.plan, size);
     // The volume's own folder is an entry too.
     const isEmpty = size !== undefined && size.files <= 1;
-    const loss = suddenLoss(record, contents, false, clock.now());
     const found = { isEmpty: isEmpty && !isUsuallyEmptied(record, clock.now()), loss };
-    const upload = await this.#upload(member, found, { draft });
+    const upload = await this.#upload(member, found, { draft, timeMs });
     const saved = { ...savedOf(upload), ...(draft?.saved && { bytes: draft.saved.bytes }) };
     return { ...saved, isEmpty, pauseMs, isDump: false, contents: { ...contents, generation: upload.generation } };
+  }
+
+  async #compareFiles({ id, mayShrink }: BackupPlan, size: TreeSize | undefined) {
+    const { store, clock } = this.#context;
+    const record = backupRecordOf(store, id);
+    const { ages } = await this.#step(id, { step: TransferStep.CHECK, agesAtMs: millis(record.last?.at) });
+    const contents = contentsOf(size?.bytes ?? 0, ages);
+    return { contents, loss: mayShrink ? undefined : suddenLoss(record, contents, false, clock.now()) };
+  }
+
+  /** The first dump after a backup or restore of files has no dump to compare with, so the files are compared. */
+  async #lossBeforeFirstDump(plan: BackupPlan): Promise<FoundData["loss"]> {
+    if (baselineOf(backupRecordOf(this.#context.store, plan.id), false) === undefined) return undefined;
+    const { size } = await this.#step(plan.id, { step: TransferStep.SCAN });
+    return size && (await this.#compareFiles(plan, size)).loss;
   }
 
   /** Saves a dump. Only its end shows a loss, so the node drops such a dump, and it runs again in a new generation. */
@@ -271,8 +336,9 @@ export class VolumeRun {
     const { store, clock } = this.#context;
     const record = backupRecordOf(store, member.plan.id);
     const nowMs = clock.now();
-    const guarded = { ...dump, leastBytes: leastBytes(record, true, nowMs) };
-    let upload = await this.#upload(member, { isEmpty: false }, { dump: guarded });
+    const guarded = { ...dump, leastBytes: member.plan.mayShrink ? 0 : leastBytes(record, true, nowMs) };
+    const found = { isEmpty: false, loss: await this.#lossBeforeFirstDump(member.plan) };
+    let upload = await this.#upload(member, found, { dump: guarded });
     if (upload.shortBytes !== undefined) {
       const loss = suddenLoss(record, contentsOf(upload.shortBytes), true, nowMs);
       upload = await this.#upload(member, { isEmpty: false, loss }, { dump });
@@ -285,10 +351,10 @@ export class VolumeRun {
   async #upload(
     { plan, source }: Member,
     found: Pick<FoundData, "isEmpty" | "loss">,
-    { dump, draft }: { readonly dump?: DumpCommand; readonly draft?: Draft | undefined },
+    content: { readonly dump?: DumpCommand; readonly draft?: Draft | undefined; readonly timeMs?: number },
   ): Promise<Upload> {
     const { target, jobs, clock, progress } = this.#context;
-    const timeMs = draft?.timeMs ?? Math.floor(clock.now());
+    const { dump, draft, timeMs = Math.floor(clock.now()) } = content;
     const begun = await beginSnapshot(plan.record, { source, ...found }, this.#context);
     const { generation, number, isUnconfirmed, nodeKeyId } = begun;
     const hostname = jobs.nameOf(this.#home);
@@ -298,7 +364,7 @@ export class VolumeRun {
     const { saved, shortBytes } = await this.#step(plan.id, {
       ...(dump ? { step: TransferStep.DUMP, dump } : stepOfFiles(draft)),
       repository: nodeRepository(target.restic, target.repositoryOf(plan.id), nodeKeyId),
-      snapshot: { timeMs, generation, number, isUnconfirmed, hostname, writer },
+      snapshot: { timeMs, generation, number, isUnconfirmed, hostname, writer, run: this.#moveId },
       onProgress: ({ doneBytes, totalBytes }) => progress(step, doneBytes, totalBytes),
     });
     return { saved, shortBytes, timeMs, generation };
@@ -343,8 +409,14 @@ export class VolumeRun {
     }
   }
 
-  #step(volume: string, order: StepOrder): Promise<TransferResult> {
+  get #isHomeDown(): boolean {
+    return this.#context.store.table("node").get(this.#home)?.status?.state === NodeState.DOWN;
+  }
+
+  async #step(volume: string, order: StepOrder): Promise<TransferResult> {
     const { jobs, signal } = this.#context;
+    // A timeout for each member would keep the group locked while a user tries to restore it.
+    if (this.#isHomeDown) throw new SwarmError("Unavailable", `node ${jobs.nameOf(this.#home)} is down`);
     this.#mayHaveRemains = true;
     return jobs.run(this.#home, { volume, moveId: this.#moveId, ...order }, signal);
   }

@@ -123,7 +123,8 @@ async function forgetImageCopies(view: View, writer: Writer): Promise<void> {
 /** Suspends the backups. The restore may be a drill, while the original swarm still writes to the target. */
 function suspendBackups(tx: Transaction): void {
   const { cluster } = tx;
-  if (cluster?.backups) tx.put("cluster", { ...cluster, backups: { ...cluster.backups, isSuspended: true } });
+  if (cluster?.backups)
+    tx.put("cluster", { ...cluster, backups: { ...cluster.backups, isSuspended: true, replacedBy: undefined } });
 }
 
 function asRole(node: Node, role: NodeRole, tx: Transaction): Node {

@@ -24,6 +24,8 @@ export interface RestoringHost {
 export interface Survivor {
   readonly nodeId: string;
   readonly nowMs: number;
+  /** The tasks that the host has, if it is still a worker of the swarm. */
+  readonly taskIds?: ReadonlySet<string> | undefined;
   /** The latest snapshot of a volume in the backup target. Absent: the state comes from a file. */
   readonly lastSnapshot?: ((volume: string) => Promise<BackupSnapshot | undefined>) | undefined;
 }
@@ -43,9 +45,11 @@ export function restoredNodeId({ header, store }: Backup, host: RestoringHost): 
 /** Removes the manager that made the backup, and marks its data as lost. */
 export async function removeLostManager(backup: Backup, writer: Writer, survivor: Survivor): Promise<void> {
   const { header, store } = backup;
-  const { nodeId, nowMs } = survivor;
-  // The survivor's tasks ended when it left the swarm. They did not fail.
-  const tasks = [header.nodeId, nodeId].flatMap((id) => [...store.table("task").by("node", id)]).filter(isOnNode);
+  const { nodeId, nowMs, taskIds } = survivor;
+  // The survivor's other tasks have ended since the backup, or when it left the swarm. They did not fail.
+  const tasks = [header.nodeId, nodeId]
+    .flatMap((id) => [...store.table("task").by("node", id)])
+    .filter((task) => isOnNode(task) && !taskIds?.has(task.id));
   for (const task of tasks)
     await writer.update((tx) => tx.setStatus(task.id, orphanedStatus(task, wallTime(nowMs), "the swarm was restored")));
   for (const row of [...store.table("volume").all()]) {

@@ -120,6 +120,8 @@ export interface SnapshotFacts {
   readonly isUnconfirmed: boolean;
   /** The id of whoever ordered the snapshot, or "". */
   readonly writer: string;
+  /** The same for the snapshots that one run made of a group. Absent: the node ran 0.7 or older. */
+  readonly run?: string | undefined;
   /** The labels of the engine's volume. */
   readonly labels: Readonly<Record<string, string>>;
   /** As in `TransferResult`. */

@@ -2,10 +2,17 @@
 
 import type { BackupSettings } from "../../gen/skep/v1/objects.js";
 
-/** `restore`: a restore test each month. `read`: a quarter of the data each week. `off`: no data. */
-export const verifyModes = ["restore", "read", "off"] as const;
+/**
+ * `restore`: a restore test each month. `load`: that test also loads dumps. `read`: a quarter of the data each week.
+ * `off`: no data.
+ */
+export const verifyModes = ["restore", "read", "off", "load"] as const;
 export type VerifyMode = (typeof verifyModes)[number];
 
 export function verifyModeOf({ verify }: Pick<BackupSettings, "verify">): VerifyMode {
   return verifyModes.find((mode) => mode === verify) ?? "restore";
+}
+
+export function testsRestores(mode: VerifyMode): boolean {
+  return mode === "restore" || mode === "load";
 }

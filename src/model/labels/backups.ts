@@ -104,7 +104,24 @@ export const backupReplicas = defineLabel({
   modes: ["replicated"],
 });
 
-export const backupLabels = [backupSchedule, backupKeep, backupReplicas, backupDump, backupDumpPath, backupLoad];
+export const backupShrink = defineLabel({
+  name: "skep.backup.shrink",
+  grant: "none",
+  level: 8,
+  ...oneOfWords(["report", "allow"]),
+  default: "report",
+  help: 'Whether data that suddenly shrinks counts as lost ("report", or "allow" for a queue or a compacted log)',
+});
+
+export const backupLabels = [
+  backupSchedule,
+  backupKeep,
+  backupReplicas,
+  backupShrink,
+  backupDump,
+  backupDumpPath,
+  backupLoad,
+];
 
 /** The data that a dump without a path may stand for: the named volumes, else the bind mounts, else a single retained volume. */
 export function dumpableDataOf(spec: ServiceSpec, serviceId?: string, slot?: number): readonly DataUse[] {

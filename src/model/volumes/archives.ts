@@ -50,6 +50,8 @@ export interface ArchiveResult {
   readonly nodeId: string;
   /** A restore: the new name of the previous data. */
   readonly aside?: string;
+  /** The restore of a group: the results of its other volumes, in the order of the request. */
+  readonly companions?: readonly ArchiveResult[];
   /** A backup: how the volume's writers were kept still. Absent: none ran, or the backup was live. */
   readonly quiesced?: { readonly how: "paused" | "stopped"; readonly durationMs: number };
   /** The archive is whole, but a writer does not run again. A warning has the reason. */

@@ -1,6 +1,5 @@
 // What a volume's row says about the copy on its home.
 
-import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { type HomeCopy, HomeCopyState, type Volume } from "../../gen/skep/v1/volume.js";
 
 export const optionalCopy: HomeCopy = { state: HomeCopyState.OPTIONAL, mark: "" };
@@ -19,11 +18,4 @@ export function lossText({ copy }: Volume, home: string): string {
   return copy?.state === HomeCopyState.REPLACED
     ? `was replaced on ${home} by a different one with the same name`
     : `is missing on ${home}`;
-}
-
-/** The row's `abandoned` once a user has given up its home. A host that is only cut off goes on writing. */
-export function abandonedWith(row: Volume, home: Node | undefined): Volume["abandoned"] {
-  if (home === undefined || home.status?.state === NodeState.READY) return row.abandoned;
-  const others = row.abandoned.filter(({ nodeId }) => nodeId !== home.id);
-  return [...others, { nodeId: home.id, at: home.status?.since }];
 }

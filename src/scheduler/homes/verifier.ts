@@ -16,6 +16,7 @@ import {
   mayStartEmpty,
   type NodeCopies,
   stateOf,
+  suspectsOf,
 } from "../../model/index.js";
 import {
   boundVolumesOf,
@@ -28,7 +29,7 @@ import {
 } from "../../store/index.js";
 import type { LocatorModules } from "./locator.js";
 import { type DataWarning, putRow } from "./record.js";
-import { isOutOfReach, namedIn, verifiedCopy, withOlderCopy } from "./verify.js";
+import { isOutOfReach, namedIn, verifiedCopy, withOlderCopy, withoutUnaskable } from "./verify.js";
 
 /** Rows with an open question are asked this often. */
 const tickMs = 10_000;
@@ -203,7 +204,7 @@ export class Verifier {
     const stateText = (each: Node | undefined) => each && `${each.status?.state} ${isResponsive(each)}`;
     if (stateText(node) === stateText(previous)) return;
     for (const row of this.#modules.store.table("volume").all())
-      if (row.home === id || row.stale.includes(id)) this.#due.add(row.id);
+      if (row.home === id || row.stale.includes(id) || row.lostCopy) this.#due.add(row.id);
   }
 
   /** A volume that no service names may be removed. So its home is asked when the last service leaves, or one comes. */
@@ -233,7 +234,8 @@ export class Verifier {
     if (row.move) return [row.home];
     const isDated = (id: string): boolean => row.staleWrites.some(({ nodeId }) => nodeId === id);
     const undated = isOutOfReach(this.#modules.store, row) ? row.stale.filter((id) => !isDated(id)) : [];
-    return [...new Set([row.home, ...undated, ...row.abandoned.map(({ nodeId }) => nodeId)])];
+    const { abandoned } = suspectsOf(row, this.#modules.store.table("node"));
+    return [...new Set([row.home, ...undated, ...abandoned.map(({ nodeId }) => nodeId)])];
   }
 
   #canAsk(row: Volume, nodeId: string): boolean {
@@ -279,8 +281,7 @@ export class Verifier {
     const isRemoved = answer.removedMarks?.includes(row.copy?.mark ?? "") ?? false;
     const next = { ...row, copy: verifiedCopy(tx, row, { copy, isRemoved, wasUsed }, isNamed(row)) };
     const staleWrites = isOutOfReach(tx, next) ? row.staleWrites : [];
-    const abandoned = row.abandoned.filter((each) => each.nodeId !== nodeId && tx.table("node").get(each.nodeId));
-    return putRow(tx, { row: { ...next, staleWrites, abandoned } }, wallTime(nowMs));
+    return putRow(tx, withoutUnaskable(tx, { ...next, staleWrites }), wallTime(nowMs));
   }
 
   #confirm(before: Volume, confirmation: Confirmation): void {

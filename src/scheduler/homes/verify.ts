@@ -1,6 +1,6 @@
 // Concludes from a node's answer whether a home still has its data, and what the older copies hold. Pure.
 
-import { millis, wallTime } from "../../base/index.js";
+import { listSome, millis, wallTime } from "../../base/index.js";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { NodeState, TaskState } from "../../gen/skep/v1/objects.js";
 import { type HomeCopy, HomeCopyState, type Volume } from "../../gen/skep/v1/volume.js";
@@ -16,9 +16,12 @@ import {
   mayStartEmpty,
   optionalCopy,
   stateOf,
+  suspectsOf,
 } from "../../model/index.js";
 import { boundVolumesOf, nameKey, nodeNameById, specOf, type View } from "../../store/index.js";
-import type { RowUpdate } from "./record.js";
+import { type RowUpdate, withStale } from "./record.js";
+
+const namesMax = 5;
 
 export interface HomeAnswer {
   /** Undefined: the home has nothing of that name. */
@@ -102,15 +105,35 @@ export function withOlderCopy(
   const writtenMs = usage?.idleMs === undefined ? usage?.lastWrite && millis(usage.lastWrite) : nowMs - usage.idleMs;
   const at = writtenMs === undefined ? undefined : wallTime(writtenMs);
   const others = row.staleWrites.filter((each) => each.nodeId !== nodeId);
-  const dated = { ...row, staleWrites: isOutOfReach(view, row) ? [...others, { nodeId, at }] : [] };
-  const lost = row.abandoned.find((each) => each.nodeId === nodeId);
+  const staleWrites = isOutOfReach(view, row) ? [...others, { nodeId, at }] : [];
+  const dated = { ...row, ...suspectsOf(row, view.table("node")), staleWrites };
+  const lost = dated.abandoned.find((each) => each.nodeId === nodeId);
   if (lost === undefined) return { row: dated };
-  const settled = { ...dated, abandoned: row.abandoned.filter((each) => each !== lost) };
-  const isUnknown = copy !== undefined && (usage === undefined || usage.isPartial);
-  if (!isUnknown && (writtenMs ?? 0) <= millis(lost.at))
-    return { row: copy?.containers.some(({ isRunning }) => isRunning) ? dated : settled };
-  const has = (writtenMs ?? 0) > millis(lost.at) ? "has" : "may have";
-  const node = nodeNameById(view, nodeId);
-  const warning = `${node} has returned, and its copy of ${dataName(row.id)} ${has} writes from after it went down, which the tasks do not see`;
-  return { row: settled, warning };
+  const settled = { ...dated, abandoned: dated.abandoned.filter((each) => each !== lost) };
+  if (copy === undefined) return { row: settled };
+  // A program may give a new file an old modification time.
+  const changedMs = (writtenMs ?? 0) + Math.max(0, millis(usage?.lastChange) - millis(usage?.lastWrite));
+  const isNewer = changedMs > millis(lost.at);
+  if (isNewer || usage === undefined || usage.isPartial)
+    return withNewerCopy(view, withStale(view, settled, [nodeId]), nodeId, isNewer && millis(lost.at) > 0);
+  return { row: copy.containers.some(({ isRunning }) => isRunning) ? dated : settled };
+}
+
+/** Drops the abandoned copies that no node can be asked about. A move or a restore has set the home's own copy aside. */
+export function withoutUnaskable(view: View, row: Volume): RowUpdate {
+  const suspects = suspectsOf(row, view.table("node"));
+  const abandoned = suspects.abandoned.filter(({ nodeId }) => nodeId !== row.home && view.table("node").get(nodeId));
+  const next = { ...row, ...suspects, abandoned };
+  const isSetAside = row.abandoned.some(({ nodeId }) => nodeId === row.home);
+  return isSetAside ? withNewerCopy(view, next, row.home, false) : { row: next };
+}
+
+function withNewerCopy(view: View, row: Volume, nodeId: string, isCertain: boolean): RowUpdate {
+  const newer = [...new Set([...row.newer, nodeId])].filter((id) => view.table("node").get(id));
+  const nodes = listSome(
+    newer.map((id) => nodeNameById(view, id)),
+    namesMax,
+  );
+  const warning = `the old copy of ${dataName(row.id)} on ${nodes} ${isCertain ? "has" : "may have"} writes that the tasks do not see`;
+  return { row: { ...row, newer }, warning };
 }

@@ -354,6 +354,7 @@ export class SimCluster {
     const { store, leader } = this.managers;
     this.#checkLeaders(leader);
     this.data?.check();
+    this.data?.checkRecovery(this.clock.monotonic());
     this.checks.check(this.hosts, store, this.#machines.instant, {
       isLed: leader !== undefined,
       inTime: this.#hasTimelyLeader(leader, nowMs),

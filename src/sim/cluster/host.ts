@@ -61,6 +61,7 @@ export interface ManagerEndpoints {
   readonly healed?: () => void;
   /** The manager on the same machine. */
   readonly own?: () => LocalManager | undefined;
+  readonly dataHold?: () => { readonly message: string; readonly err: string } | undefined;
 }
 
 type AcceptArguments = Parameters<Accept> extends [string, ...infer Rest] ? Rest : never;
@@ -432,6 +433,7 @@ export class SimHost {
       },
       {
         engine: engineSeenBy(program, this.engine, onEngineCall),
+        dataHold: () => this.#modules.managers.dataHold?.(),
         kernel: this.kernel.seenBy(program, this.clock),
         ...(sendProbes && { sendProbes: (...call) => program.call(() => sendProbes(...call)) }),
         readCounter: (pid, counter) => program.call(async () => this.requests.read(pid, counter)),

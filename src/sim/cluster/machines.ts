@@ -163,6 +163,7 @@ export class Machines {
           isOpen: (address, way) => this.network.carriesBetween(name, this.managers.at(address)?.name ?? "", way),
           healed: () => this.#flushLinks(),
           own: () => this.managers.seenBy(name),
+          dataHold: () => this.managers.get(name)?.manager?.dataHold(),
         },
         onDaemon: (event) => this.managers.onDaemonEvent(name, event),
         stateChanged: ({ node }) => node && this.managers.onRoleChange(host, node.role),

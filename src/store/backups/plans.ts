@@ -13,6 +13,7 @@ import {
   backupLabels,
   backupReplicas,
   backupSchedule,
+  backupShrink,
   type CronPattern,
   continuesBackups,
   dataUsesOf,
@@ -35,6 +36,7 @@ import {
 import { specOf } from "../joins.js";
 import type { View } from "../view.js";
 import { backupRecordOf } from "./backups.js";
+import { backupGroupsOf } from "./groups.js";
 
 export interface BackupPlan {
   readonly id: string;
@@ -52,6 +54,10 @@ export interface BackupPlan {
   readonly blocker: BackupBlocker | undefined;
   /** The volume of the first replica, if `skep.backup.replicas` says that it has the same data. It may be this volume. */
   readonly savedAs?: string | undefined;
+  /** Its size and the age of its files are no sign of a loss. */
+  readonly mayShrink?: boolean;
+  /** The same for all volumes that are backed up together. Absent: it has no row. */
+  readonly group?: string;
 }
 
 export interface BackupBlocker {
@@ -66,8 +72,9 @@ export function backupPlansOf(view: View): readonly BackupPlan[] {
   const writersOf = writersIn(view);
   const rows = [...view.table("volume").all()].filter(({ id }) => !isBindFolder(id) || savesFolder(id));
   const left = [...view.table("backup").all()].filter(({ id }) => id !== stateId && !view.table("volume").get(id));
+  const groupOf = backupGroupsOf(view, rows, writersOf);
   const volumes = [
-    ...rows.map((row) => volumePlan(view, row.id, row, writersOf(row))),
+    ...rows.map((row) => ({ ...volumePlan(view, row.id, row, writersOf(row)), group: groupOf(row.id) })),
     ...left.map(({ id }) => volumePlan(view, id, undefined, [])),
   ];
   const keepMs = volumes.reduce((most, plan) => Math.max(most, plan.keepMs), backupDefaults.keepMs);
@@ -120,6 +127,7 @@ function volumePlan(view: View, id: string, row: Volume | undefined, writers: re
     keepMs: backupKeep.parse(labels[backupKeep.name] ?? "") ?? backupDefaults.keepMs,
     dump: spec && dumpedVolumeOf(spec, service.id, slot) === id ? backupDump.of(spec) : undefined,
     blocker,
+    mayShrink: spec !== undefined && backupShrink.of(spec) === "allow",
     savedAs: service && savedAs(service),
   };
 }

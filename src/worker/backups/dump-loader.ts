@@ -1,6 +1,6 @@
 // Loads a dump into a staging copy, with a second container of the service. The service's own task runs on meanwhile.
 
-import { childController, SwarmError, sleep } from "../../base/index.js";
+import { childController, millis, SwarmError, sleep } from "../../base/index.js";
 import type { EngineMount } from "../../engine/index.js";
 import { PayloadDelivery, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { LoadCommand } from "../../gen/skep/v1/transfer.js";
@@ -10,6 +10,7 @@ import type { EngineModules } from "../engine-modules.js";
 import { listensOnTcp, type ReadSockets } from "../listeners/sockets.js";
 import type { NodePayloads } from "../payloads/node-payloads.js";
 import type { ProjectFiles } from "../project-files/project-files.js";
+import type { HostFiles } from "../volumes/copies.js";
 import type { Bytes } from "../volumes/transfer/files.js";
 import { loadContainer } from "./load-container.js";
 
@@ -27,6 +28,7 @@ export interface DumpLoaderModules extends EngineModules {
   readonly node: () => NodeFacts;
   readonly payloads: Pick<NodePayloads, "of">;
   readonly projectFiles?: ProjectFiles | undefined;
+  readonly files?: HostFiles | undefined;
   readonly readSockets?: ReadSockets | undefined;
 }
 
@@ -41,13 +43,16 @@ export class DumpLoader {
     this.#modules = modules;
   }
 
-  /** Resolves when `copy` has the loaded database, which has stopped in order. */
+  /**
+   * Resolves when `copy` has the loaded database, which has stopped in order. Returns the paths of the service's other
+   * named volumes in which it has left files. Those files are not in the copy.
+   */
   async load(
-    command: LoadCommand,
+    command: LoadCommand & { readonly readOnly: readonly string[] },
     copy: Omit<EngineMount, "Target">,
     read: ReadDump,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<readonly string[]> {
     const { engine, nodeId, node } = this.#modules;
     const task = TaskAssignment.decode(command.task);
     const name = `${task.serviceName}.load.${task.id}`;
@@ -59,7 +64,7 @@ export class DumpLoader {
     try {
       const plain = containerConfig(task, node());
       const own = (await payloads?.mountedIn(plain, signal)) ?? plain;
-      const config = loadContainer(own, { ...copy, Target: command.path }, { [loaderLabel]: nodeId });
+      const config = loadContainer(own, { ...copy, Target: command.path }, { [loaderLabel]: nodeId }, command.readOnly);
       const withFiles = await files?.mountedIn(
         config,
         { task, owner: await files.ownerOf(task, signal), signal },
@@ -70,6 +75,7 @@ export class DumpLoader {
       await this.#untilListening(id, signal);
       await this.#feed(id, command.argv, read, signal);
       await this.#stop(id, signal);
+      return await this.#writtenPaths(id, own.HostConfig.Mounts ?? [], signal);
     } finally {
       this.#loading.delete(name);
       // The step may have been aborted. If the engine fails, the removal of the staging copy tries again.
@@ -84,6 +90,19 @@ export class DumpLoader {
     const { engine, nodeId } = this.#modules;
     for (const { id, name } of await engine.list({ [loaderLabel]: nodeId }, signal))
       if (!this.#loading.has(name)) await engine.remove(id, signal);
+  }
+
+  async #writtenPaths(id: string, mounts: readonly EngineMount[], signal: AbortSignal): Promise<readonly string[]> {
+    const { engine, files } = this.#modules;
+    const { mounts: anonymous = [], createdMs = 0 } = (await engine.inspect(id, signal))?.anonymous ?? {};
+    const written: string[] = [];
+    for (const { path, folder } of anonymous) {
+      if (!mounts.some(({ Source, Target }) => Source && Target === path)) continue;
+      const usage = await files?.measure(folder, signal);
+      // The image's own files keep their older times.
+      if (usage === undefined || usage.isPartial || millis(usage.lastWrite) >= createdMs) written.push(path);
+    }
+    return written;
   }
 
   /** Waits for a TCP port. Images set a database up with a temporary server, which has only a Unix socket. */

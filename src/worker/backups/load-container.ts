@@ -7,10 +7,12 @@ import { isWithin } from "../../model/index.js";
 /** The images of databases run the scripts in this folder on an empty volume. Their rows are in the dump already. */
 const initFolder = "/docker-entrypoint-initdb.d";
 
+/** `readOnly`: the paths of the other volumes that the container must not write to. */
 export function loadContainer(
   own: CreateContainer,
   copy: EngineMount,
   Labels: CreateContainer["Labels"],
+  readOnly: readonly string[] = [],
 ): CreateContainer {
   const { NetworkingConfig: _networks, ExposedPorts: _ports, ...config } = own;
   const { PortBindings: _bindings, LogConfig: _logs, Mounts = [], ...host } = own.HostConfig;
@@ -20,7 +22,9 @@ export function loadContainer(
       "FailedPrecondition",
       "a dump can only be loaded into a volume that is mounted once and without a subpath",
     );
-  const others = Mounts.filter((each) => each !== dumped && !isWithin(each.Target, initFolder)).map(harmless);
+  const others = Mounts.filter((each) => each !== dumped && !isWithin(each.Target, initFolder)).map((each) =>
+    harmless(each, readOnly.includes(each.Target) || Mounts.some((outer) => isBelow(each, outer))),
+  );
   return {
     ...config,
     Labels,
@@ -29,10 +33,15 @@ export function loadContainer(
   };
 }
 
-/** A database that keeps a part of its data in another mount must fail, because that part would not fit the copy. */
-function harmless(mount: EngineMount): EngineMount {
+/** Replaces a named volume with an anonymous one. That has the image's owner, and lets an entrypoint change it. */
+function harmless(mount: EngineMount, isReadOnly: boolean): EngineMount {
   if (mount.Type === "bind") return { ...mount, ReadOnly: true, BindOptions: { NonRecursive: true } };
-  return mount.Type === "volume" && mount.Source ? emptyFolder(mount.Target) : mount;
+  if (mount.Type !== "volume" || !mount.Source) return mount;
+  return isReadOnly || mount.ReadOnly ? emptyFolder(mount.Target) : { Type: "volume", Target: mount.Target };
+}
+
+function isBelow(inner: EngineMount, outer: EngineMount): boolean {
+  return inner !== outer && isWithin(inner.Target, outer.Target);
 }
 
 function emptyFolder(Target: string): EngineMount {

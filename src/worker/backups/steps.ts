@@ -130,25 +130,35 @@ export class BackupSteps {
     if (load === undefined) throw new SwarmError("InvalidArgument", "the request specifies no load");
     if (!loader || !files.whileMountable) throw new SwarmError("Unimplemented", "it cannot load a dump");
     const read = (signal: AbortSignal): Bytes => this.#savedDump({ ...step, signal });
+    let readOnly: readonly string[] = [];
+    let written: readonly string[] = [];
     const write = async (path: string, signal: AbortSignal): Promise<void> => {
-      if (isBindFolder(volume)) await loader.load(load, { Type: "bind", Source: path }, read, signal);
+      const loadInto = async (copy: Parameters<DumpLoader["load"]>[1]): Promise<void> => {
+        written = await loader.load({ ...load, readOnly }, copy, read, signal);
+      };
+      if (isBindFolder(volume)) await loadInto({ Type: "bind", Source: path });
       // Only a mount of a volume gets its owner from the image.
-      else
-        await files.whileMountable?.(staging, () =>
-          loader.load(load, { Type: "volume", Source: staging.name }, read, signal),
-        );
+      else await files.whileMountable?.(staging, () => loadInto({ Type: "volume", Source: staging.name }));
       if (await files.isEmpty({ ...staging, mountpoint: path }))
         throw new SwarmError("FailedPrecondition", `the load left no files in ${load.path}`);
     };
-    await files.fill(staging, write, step);
+    // Files in the service's other volumes would be lost. A database that needs them fails once those are read-only.
+    do {
+      readOnly = [...readOnly, ...written];
+      await files.fill(staging, write, step);
+    } while (written.length > 0);
     return {};
   }
 
-  async testRestore(staging: EngineVolume, step: Step): Promise<StepResult> {
-    const { size, tree } = step.order;
-    const needed = { bytes: tree?.diskBytes ?? size?.bytes ?? 0, files: tree?.files ?? 0 };
-    const free = await this.#modules.files.room(staging);
-    if (free === undefined || hasSpareRoom(needed, free)) return this.download(staging, step, true);
+  /** `live`: the volume, if the snapshot is its dump. The loaded copy needs its owner, and about its space. */
+  async testRestore(staging: EngineVolume, step: Step, live?: EngineVolume): Promise<StepResult> {
+    const { files } = this.#modules;
+    const tree = live ? await files.describe(live.mountpoint, step) : step.order.tree;
+    const needed = { bytes: tree?.diskBytes ?? step.order.size?.bytes ?? 0, files: tree?.files ?? 0 };
+    if (live) await files.prepare(staging, step, live);
+    const free = await files.room(staging);
+    if (free === undefined || hasSpareRoom(needed, free))
+      return live ? this.load(staging, step) : this.download(staging, step, true);
     const text = `restoring ${megabytes(needed.bytes)} would leave its tasks too little of the ${megabytes(free.bytes)} that are free`;
     throw new SwarmError("ResourceExhausted", text);
   }

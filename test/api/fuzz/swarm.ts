@@ -125,6 +125,8 @@ export class FuzzedSwarm {
       volumes,
       self,
       locks: archives.locks,
+      taskAssignment,
+      usageOn: () => ({ Nodes: {}, Services: {}, Tasks: {} }),
       restic: new MemoryRestic(),
     };
     const backups = new BackupLoop(backupModules);

@@ -48,7 +48,7 @@ test("a restore ends the release", async () => {
   const source = { totalBytes: 0, fill: async () => ({ labels: {}, warnings: [] }) };
   const order = { volume: row().id, nodeId: row().home, source };
   const restore = async () => {
-    for await (const _ of archives.restoreFrom(async () => order, signal));
+    for await (const _ of archives.restoreFrom(async () => [order], signal));
   };
   expect(row().keptAt?.releasedAt).toBeDefined();
   await cluster.do(restore());

@@ -111,6 +111,38 @@ onRealHosts(...needs(["restic", "weed", "postgres", "mariadbd", "rsync"], "backu
     });
   });
 
+  test("a dump is loaded beside a second volume whose owner the entrypoint sets, as MongoDB's does", async () => {
+    const { db } = postgresStack.services;
+    const labels = { ...db.deploy.labels, "skep.backup.dump.path": "/var/lib/postgresql/data" };
+    const command = ["sh", "-ec", "chown 999 /var/run/postgresql; exec /bin/start"];
+    const volumes = [...db.volumes, "run:/var/run/postgresql"];
+    await deploy("two", { ...postgresStack, volumes: { data: {}, run: {} } }, { command, volumes, deploy: { labels } });
+    await pay("two", 3);
+    await swarm.skep("backup update --verify load");
+    await swarm.skep("backup run -q --test-restore two_data");
+    await pay("two", 1);
+    await swarm.skep("backup restore -q -y two_data");
+    expect(await count("two")).toBe("3");
+
+    const stray = "skep.backup.load=sh -c 'cat > /var/run/postgresql/rows'";
+    await swarm.skep("service update -d two_db --label-add", stray);
+    expect(await swarm.failure("backup run -q --test-restore two_data")).toContain("Read-only file system");
+    expect([await loaders(), await swarm.stagingCopies()]).toEqual(["", []]);
+    await swarm.skep("backup update --verify restore");
+  });
+
+  test("the first dump after a restore of files notices that they are gone", async () => {
+    await swarm.serve("first", postgresWithClients.name, "sleep", "9999");
+    await swarm.inVolume("first", "head -c 1M /dev/urandom > rows");
+    await swarm.skep("backup run -q first");
+    await swarm.skep("backup restore -q -y first");
+    await swarm.inVolume("first", ": > rows");
+    await swarm.skep("service update -d first --label-add", "skep.backup.dump=echo nothing");
+    await swarm.failure("backup run -q first");
+    expect((await swarm.skep("backup snapshots first --format {{.State}}")).stdout).toBe("latest\nunconfirmed\n");
+    await swarm.skep("backup run -q --accept first");
+  });
+
   test("a dump of MariaDB replaces the rows in a folder", async () => {
     const folder = "/srv/mariadb";
     await swarm.worker.exec(["sh", "-ec", `mount -t tmpfs tmpfs /srv; mkdir ${folder}; chown 999:999 ${folder}`]);

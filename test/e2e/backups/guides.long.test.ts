@@ -13,7 +13,7 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 
 const timeout = 600_000;
 const dumps = "backups#database-dumps";
-const pages = ["backups", "recovery", dumps, "backups#backup-targets"];
+const pages = ["backups", "recovery#restore-a-volume", dumps, "backups#backup-targets"];
 const [stack = ""] = blocksOf(exampleOf("backups#postgresql").text, "yaml");
 
 /** Returns the lines without their ids, sizes and times. */
@@ -57,7 +57,10 @@ onRealHosts(...needs(["restic", "weed", "postgres", "rsync"], "the example", { t
     const steps = [...example.matchAll(/\$ (.*)\n([^`]+)```/g)];
     expect(steps).toHaveLength(2);
     for (const [, command = "", shown = ""] of steps) {
-      const output = await project.run(command);
+      const run = () => project.run(command);
+      const output = await (shown.includes("paused for")
+        ? swarm.whileWriting("shop_db", "/var/lib/postgresql/data/busy", run)
+        : run());
       console.info(`$ ${command}\n${output}`);
       expect.soft(shapesOf(output)).toEqual(expect.arrayContaining(shapesOf(shown)));
     }

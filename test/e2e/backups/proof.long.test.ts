@@ -84,7 +84,7 @@ describe.skipIf(!hasRelease(fourthRelease))(...needs(programs, "a backup", { tim
     const pauses = (): number => swarm.worker.daemon.log(1_000).split("was quiesced").length;
     const before = pauses();
     await swarm.server.relay({ throttle: uploads });
-    const running = swarm.skep("backup run -q files");
+    const running = swarm.whileWriting("files", "/data/busy", () => swarm.skep("backup run -q files"));
     await untilUploading();
     await sleep(75_000);
     await swarm.server.relay();

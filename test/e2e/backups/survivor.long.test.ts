@@ -58,9 +58,6 @@ onRealHosts(...needs(["restic", "weed", "rsync"], "a worker that survives its ma
     await until("h2 names the way out", async () =>
       (await skep(h2, "system status", "any")).includes("system restore"),
     );
-    expect(
-      await skep(h2, `system restore ${bucket.url} --env-file ${bucket.envFile} --recovery-key-file ${keyFile}`, 1),
-    ).toContain("keeps its volumes");
     expect(await skep(h2, "swarm leave", 1)).toContain("does not delete the data from the host");
 
     const guide = /## The only manager is lost.*?```sh\n(.*?)\n```/s.exec(
@@ -73,7 +70,7 @@ onRealHosts(...needs(["restic", "weed", "rsync"], "a worker that survives its ma
       .replace("recovery.key", keyFile)
       .replace("10.0.0.2", h2.address)
       .split("\n");
-    expect(commands).toHaveLength(4);
+    expect(commands).toHaveLength(3);
     for (const command of commands) {
       await skep(h2, command);
       if (!command.startsWith("system restore")) continue;

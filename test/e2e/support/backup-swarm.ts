@@ -81,6 +81,21 @@ export class BackupSwarm {
     return (await this.worker.exec(command, { timeoutMs: withinMs })).stdout;
   }
 
+  /** Lets a service's task rewrite a file during `work`, because a backup does not pause an idle task. */
+  async whileWriting<T>(service: string, path: string, work: () => Promise<T>): Promise<T> {
+    const [container] = await this.worker.containers([`com.docker.swarm.service.name=${service}`]);
+    const exec = (flags: readonly string[], script: string) =>
+      this.worker.docker(["exec", "-u", "0", ...flags, container?.id ?? "", "sh", "-c", script, path], {
+        to: "engine",
+      });
+    await exec(["-d"], ': > "$0"; while [ -e "$0" ]; do touch -c "$0"; sleep 0.02; done');
+    try {
+      return await work();
+    } finally {
+      await exec([], 'rm "$0"');
+    }
+  }
+
   /** Removes the service of `serve`, and its volume. */
   async lose(name: string): Promise<void> {
     await this.skep(`service rm ${name}`);

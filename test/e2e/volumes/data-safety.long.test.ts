@@ -79,9 +79,7 @@ onRealHosts("a database", { timeout: 600_000 }, () => {
         "the later writes are a problem",
         async () => (await problems()).length > 0 && (await home.containers()).length === 0,
       );
-      expect(await problems()).toEqual([
-        expect.stringContaining(`${home.name} has returned, and its copy of volume shop_data has writes`),
-      ]);
+      expect(await problems()).toEqual([expect.stringContaining(`the old copy of volume shop_data on ${home.name}`)]);
       expect((await s.attempt("system status")).text).toContain("1 problem");
       await s.skep("volume prune -f");
       expect((await s.attempt(`volume rm --node ${home.name} ${db.volume}`)).code).toBe(1);

@@ -120,6 +120,19 @@ describe("backup restore", () => {
     ]);
   });
 
+  test("over a database that started empty keeps the newer copy of its former home", async () => {
+    const w = await start({ dataPolicy: "prefer" });
+    await w.lose(w.home);
+    await w.runs();
+    w.accept();
+    expect(await w.skep("backup restore --yes data")).toMatchObject({ exit: 0 });
+    w.home.powerOn();
+    await w.cluster.advance(30_000);
+    await w.skep("volume prune -f");
+    expect(w.copies()).toContain(`${w.home.name}:data`);
+    expect(w.cluster.store.table("volume").get("data")?.newer).toEqual([w.home.nodeId]);
+  });
+
   test("names a job that ran after the snapshot, and keeps its question out of STDOUT", async () => {
     const w = await start({}, { hasData: false });
     await w.cluster.do(

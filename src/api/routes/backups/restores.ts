@@ -1,6 +1,7 @@
 // /skep/v1/backups/{name}/… and /skep/v1/lost-volumes: reads the backup target, and restores volumes from it. The
 // target may be slow, so each answer is a stream of frames. Docker has no such calls.
 
+import { tryParseJson } from "../../../base/index.js";
 import { findNode } from "../../../manager/control/index.js";
 import {
   isFolderPath,
@@ -17,6 +18,9 @@ import type { ApiResponse } from "../../http.js";
 import { type Route, streamAtLeader } from "../../route.js";
 import { invalid } from "../../texts.js";
 import { leaderPart } from "../../to-leader.js";
+
+/** @limit Backups: further volumes in the restore of a group */
+const companionsMax = 200;
 
 export const backupRestoreRoutes: readonly Route[] = [
   streamAtLeader("GET", "/skep/v1/backups/{id}/snapshots", ["read", "volume", "admin"], snapshots),
@@ -39,7 +43,10 @@ function plan(call: LeaderCall): ApiResponse {
 }
 
 function restore(call: LeaderCall): ApiResponse {
-  const events = leaderPart(call, "recovery").restore(decodeRequest(call), call.request.closed());
+  const events = leaderPart(call, "recovery").restore(
+    { ...decodeRequest(call), companions: decodeCompanions(call) },
+    call.request.closed(),
+  );
   return archiveAnswer(call, events, (result) => encodeArchiveResult(result, call));
 }
 
@@ -85,6 +92,23 @@ function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreReque
     overwrites: query.flag("overwrite"),
     isOnlyIfLost,
   };
+}
+
+/** Reads `with`, a JSON list such as `["85becc20:shop_data"]`. */
+function decodeCompanions({ id, query }: LeaderCall): NonNullable<SnapshotRestoreRequest["companions"]> {
+  if (query.get("with") === "") return [];
+  if (!query.flag("ifLost") || query.flag("overwrite")) throw invalid("with requires ifLost, and excludes overwrite");
+  const entries = tryParseJson(query.get("with"));
+  const malformed = invalid(`with must be a JSON list of at most ${companionsMax} strings of the form SNAPSHOT:VOLUME`);
+  if (!Array.isArray(entries) || entries.length > companionsMax) throw malformed;
+  const names = new Set([id]);
+  return entries.map((entry: unknown) => {
+    const [, snapshot, volume] = (typeof entry === "string" && /^([0-9a-f]{4,64}):(.+)$/s.exec(entry)) || [];
+    if (volume === undefined) throw malformed;
+    if (names.has(volume)) throw invalid(`with repeats the volume ${printable(volume)}`);
+    names.add(volume);
+    return { volume: checkedName(volume), choice: { id: snapshot } };
+  });
 }
 
 function checkedName(name: string): string {

@@ -122,7 +122,9 @@ function takeOverQuestion({ LastWrite }: Partial<BackupTargetUse>): string {
   const when = LastWrite ? `, last saved by ${LastWrite.Hostname} at ${LastWrite.At.slice(0, 19)}Z` : "";
   return (
     `WARNING! The target already contains the backups of a swarm${when}.\n` +
-    "If that swarm is still running, it will stop making backups. Its existing backups are kept, " +
+    "If that swarm is still running, it will stop making backups. " +
+    "If this swarm was restored from it, its managers will also stop starting tasks that write data.\n" +
+    "Its existing backups are kept, " +
     "but 'skep system restore' will use this swarm's state from now on.\nAre you sure you want to continue?"
   );
 }

@@ -1,5 +1,6 @@
 // `skep backup ls`
 import type { BackupList, BackupStatus } from "../../../docker/index.js";
+import { testsRestores } from "../../../model/index.js";
 import { noArguments, verb } from "../../command.js";
 import { needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
@@ -8,7 +9,7 @@ import { type Listing, renderListing } from "../../format.js";
 import { alignTable } from "../../table.js";
 import { humanDuration, parseTimeMs } from "../../words.js";
 import { humanSize } from "../volumes/words.js";
-import { errorsOf, pauseText, skippedTestText } from "./words.js";
+import { errorsOf, pauseText, separatePauseText, skippedTestText } from "./words.js";
 
 export const ls = verb({
   name: "ls",
@@ -39,7 +40,8 @@ function remarksOn(
     State === "suspended" ? `${suspended}\nRun 'skep backup init ${Target ?? "TARGET"}' to resume them.` : "",
     errors.join("\n"),
     Backups.flatMap(({ Name, RestoreTestObstacle: why }) => (why ? `${Name}: ${skippedTestText(why)}` : [])).join("\n"),
-    isForPeople && Verify !== "restore" ? `Restore tests are disabled (--verify ${Verify}).` : "",
+    Backups.flatMap(({ Name, Last }) => (Last?.Separate ? `${Name}: ${separatePauseText}` : [])).join("\n"),
+    isForPeople && !testsRestores(Verify) ? `Restore tests are disabled (--verify ${Verify}).` : "",
     rows.length > 0 ? alignTable(["NOT BACKED UP\tUSED BY\tREASON", ...rows]).trimEnd() : "",
     isForPeople && Target !== undefined ? `Target: ${Target}` : "",
   ]

@@ -1,11 +1,12 @@
 // `skep backup restore --all`. It succeeds only if the leader finds no lost volume afterwards, and no emptied one.
 
+import { groupBy } from "../../../base/index.js";
 import type { BackupList, LostVolume } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { waitForRestoredTasks } from "../volumes/restored-tasks.js";
 import { warn } from "../volumes/words.js";
-import { requireHomesOff, restoreSnapshot } from "./restore-snapshot.js";
+import { requireHomesOff, restoreSnapshots } from "./restore-snapshot.js";
 import { snapshotText } from "./snapshot-flags.js";
 import { askTarget } from "./target-request.js";
 import { unconfirmedText } from "./words.js";
@@ -23,7 +24,9 @@ export async function restoreAll(
   const lost = await findLost(true);
   const replaced = await replacedTexts(lost, context);
   if (lost.length + replaced.length === 0) return io.stderr.write("No volume has lost its data.\n");
-  const planned = lost.flatMap(({ Name, Plan }) => (Plan ? [{ name: Name, plan: Plan }] : []));
+  const planned = lost.flatMap(({ Name, Plan, Group = Name }) =>
+    Plan ? [{ name: Name, plan: Plan, group: Group }] : [],
+  );
   for (const { name, plan } of planned) {
     if (!quiet)
       io.stderr.write(`${name} is lost, and can be restored from the ${snapshotText(plan.Snapshot, io.now())}\n`);
@@ -35,12 +38,12 @@ export async function restoreAll(
     io,
   );
   const failures = new Map<string, string>();
-  for (const { name, plan } of planned) {
-    // The leader chooses each node only now, so that it counts the volumes before.
-    await restoreSnapshot(name, plan, { query: { ifLost: true }, quiet }, context).catch((error: unknown) => {
+  for (const members of groupBy(planned, ({ group }) => group).values()) {
+    // The leader chooses each node only now, so that it counts the groups before.
+    await restoreSnapshots(members, { query: { ifLost: true }, quiet }, context).catch((error: unknown) => {
       if (!(error instanceof CliError)) throw error;
-      failures.set(name, error.message);
-      io.stderr.write(`${name}: ${error.message}\n`);
+      for (const { name } of members) failures.set(name, error.message);
+      io.stderr.write(`${members.map(({ name }) => name).join(", ")}: ${error.message}\n`);
     });
   }
   const left = planned.length === 0 ? lost : await findLost(failures.size > 0);

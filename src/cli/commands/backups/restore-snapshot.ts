@@ -1,4 +1,4 @@
-// Carries out the plan for one volume, and asks the question that comes before.
+// Carries out the plan for a volume or a group, and asks the question that comes before.
 
 import type { ArchiveOutcome, RestorePlan } from "../../../docker/index.js";
 import type { Query } from "../../client.js";
@@ -11,29 +11,49 @@ import { previousDataText, warn } from "../volumes/words.js";
 import { snapshotText } from "./snapshot-flags.js";
 import { askTarget, backupPath } from "./target-request.js";
 
-/** Call `requireHomesOff` first. */
-export async function restoreSnapshot(
-  volume: string,
-  { Snapshot, SilentHome, Warnings }: RestorePlan,
+export interface PlannedVolume {
+  readonly name: string;
+  readonly plan: RestorePlan;
+}
+
+/** Keeps the URL of a large group short. */
+const idLength = 16;
+
+/** Restores all volumes onto one node, or none. Call `requireHomesOff` first. */
+export async function restoreSnapshots(
+  volumes: readonly PlannedVolume[],
   { query: given, quiet }: { readonly query: Query; readonly quiet: boolean },
   context: CommandContext,
 ): Promise<void> {
   const { io } = context;
-  const query = { ...given, snapshot: Snapshot.ID, homeIsOff: SilentHome !== undefined };
-  const outcome = await askTarget<ArchiveOutcome>(
-    { command: "backup restore", method: "POST", path: backupPath(volume, "restore"), query, quiet },
+  const [first, ...others] = volumes;
+  if (first === undefined) return;
+  const companions = others.map(({ name, plan }) => `${plan.Snapshot.ID.slice(0, idLength)}:${name}`);
+  const query = {
+    ...given,
+    snapshot: first.plan.Snapshot.ID,
+    homeIsOff: volumes.some(({ plan }) => plan.SilentHome !== undefined),
+    with: others.length > 0 ? JSON.stringify(companions) : undefined,
+  };
+  const result = await askTarget<ArchiveOutcome>(
+    { command: "backup restore", method: "POST", path: backupPath(first.name, "restore"), query, quiet },
     context,
   ).catch((error: unknown) => {
     if (!(error instanceof ConnectionLost)) throw error;
     throw new CliError(`${error.message}: the restore may or may not have happened, so run it again`);
   });
-  warn(
-    outcome.Warnings.filter((warning) => !Warnings.includes(warning)),
-    io,
-  );
-  io.stdout.write(`${typeof given["as"] === "string" ? given["as"] : volume}\n`);
-  if (!quiet) io.stderr.write(`restored the ${snapshotText(Snapshot, io.now())} on ${outcome.Hostname}\n`);
-  if (outcome.Previous) io.stderr.write(previousDataText(outcome.Previous, outcome.Hostname));
+  const outcomes = [result, ...(result.With ?? [])];
+  for (const [at, { name, plan }] of volumes.entries()) {
+    const outcome = outcomes[at];
+    if (outcome === undefined) throw new CliError("the new leader runs an older Skep: run the restore again");
+    warn(
+      outcome.Warnings.filter((warning) => !plan.Warnings.includes(warning)),
+      io,
+    );
+    io.stdout.write(`${typeof given["as"] === "string" ? given["as"] : name}\n`);
+    if (!quiet) io.stderr.write(`restored the ${snapshotText(plan.Snapshot, io.now())} on ${outcome.Hostname}\n`);
+    if (outcome.Previous) io.stderr.write(previousDataText(outcome.Previous, outcome.Hostname));
+  }
 }
 
 /** Throws unless the user says that the hosts of the silent homes are off. */

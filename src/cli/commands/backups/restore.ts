@@ -11,7 +11,7 @@ import { nodeFlag } from "../volumes/flags.js";
 import { waitForRestoredTasks } from "../volumes/restored-tasks.js";
 import { warn } from "../volumes/words.js";
 import { restoreAll } from "./restore-all.js";
-import { requireHomesOff, restoreSnapshot } from "./restore-snapshot.js";
+import { requireHomesOff, restoreSnapshots } from "./restore-snapshot.js";
 import { snapshotFlags, snapshotQuery, snapshotText } from "./snapshot-flags.js";
 import { askTarget, backupPath } from "./target-request.js";
 
@@ -86,9 +86,8 @@ export const restore = verb({
       throw new CliError("Nothing was restored. Use --yes to skip the confirmation prompt.");
     await requireHomesOff([plan], yes, io);
     const replace = yes || plan.Replaces;
-    await restoreSnapshot(
-      volume,
-      plan,
+    await restoreSnapshots(
+      [{ name: volume, plan }],
       { query: { as, into, node: plan.Node.ID, replace, overwrite }, quiet },
       context,
     );

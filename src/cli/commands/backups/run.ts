@@ -6,8 +6,8 @@ import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
 import { dataIdOf } from "../volumes/data-id.js";
 import { ByteProgress } from "../volumes/progress.js";
-import { humanSize } from "../volumes/words.js";
-import { pauseText, skippedTestText, unconfirmedText } from "./words.js";
+import { humanSize, warn } from "../volumes/words.js";
+import { pauseText, separatePauseText, skippedTestText, unconfirmedText } from "./words.js";
 
 const pollMs = 200;
 /** @limit Backups: time that `backup run` waits for an unresponsive leader */
@@ -69,6 +69,7 @@ export const run = verb({
           io.stdout.write(
             `${Name}: saved ${savedText(Last)}${check && !status.CheckError ? ", checked" : ""}${tested}\n`,
           );
+        if (Last?.Separate && !status.Error) warn([`${Name}: ${separatePauseText}`], io);
         failures.push(...faultsOf(status).map((text) => `${Name}: ${text}`));
       }
     } finally {

@@ -6,6 +6,7 @@ import { oneOf } from "../../flags/basic.js";
 
 const outcomes = {
   restore: "Skep will test-restore the latest backups every month.",
+  load: "Skep will test-restore the latest backups every month, and load each dump into a temporary database.",
   read: "Skep will verify a quarter of the backup data every week.",
   off: "Skep will check only the structure of the backups, so corrupted data will not be detected.",
 } as const;
@@ -18,7 +19,7 @@ export const update = verb({
   flags: {
     verify: oneOf(
       verifyModes,
-      'Verification mode: "restore" (monthly test restore), ' +
+      'Verification mode: "restore" (monthly test restore), "load" (also load the dumps), ' +
         '"read" (read a quarter of the data each week) or "off" (check the structure only)',
     ),
   },

@@ -38,3 +38,6 @@ export function errorsOf({
     CleanupError && `old backups were not removed: ${CleanupError}`,
   ].flatMap((text) => text || []);
 }
+
+export const separatePauseText =
+  "its group could not share one pause, so the services were backed up at different instants. The leader's log has the cause";

@@ -109,7 +109,11 @@ export interface LastSnapshot {
   readonly pauseMs: number;
   /** It has the output of `skep.backup.dump` instead of the files. */
   readonly isDump: boolean;
-  readonly contents?: SnapshotContents | undefined;
+  readonly contents?:
+    | SnapshotContents
+    | undefined;
+  /** The volume's group could not share one pause. */
+  readonly isSeparate?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -121,6 +125,8 @@ export interface SnapshotContents {
   readonly hasManyFiles: boolean;
   /** Next to no file was older than the backup before. */
   readonly isRewritten: boolean;
+  /** Only after a restore. Absent: as in the last snapshot. */
+  readonly isDump?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -738,6 +744,7 @@ function createBaseLastSnapshot(): LastSnapshot {
     pauseMs: 0,
     isDump: false,
     contents: undefined,
+    isSeparate: undefined,
   };
 }
 
@@ -763,6 +770,9 @@ export const LastSnapshot = {
     }
     if (message.contents !== undefined) {
       SnapshotContents.encode(message.contents, writer.uint32(202).fork()).ldelim();
+    }
+    if (message.isSeparate !== undefined) {
+      writer.uint32(208).bool(message.isSeparate);
     }
     writeUnknown(message, writer);
     return writer;
@@ -824,6 +834,13 @@ export const LastSnapshot = {
 
           message.contents = SnapshotContents.decode(reader, reader.uint32());
           continue;
+        case 26:
+          if (tag !== 208) {
+            break;
+          }
+
+          message.isSeparate = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -848,12 +865,13 @@ export const LastSnapshot = {
     message.contents = (object.contents !== undefined && object.contents !== null)
       ? SnapshotContents.fromPartial(object.contents)
       : undefined;
+    message.isSeparate = object.isSeparate ?? undefined;
     return message;
   },
 };
 
 function createBaseSnapshotContents(): SnapshotContents {
-  return { generation: 0, bytes: 0, hasManyFiles: false, isRewritten: false };
+  return { generation: 0, bytes: 0, hasManyFiles: false, isRewritten: false, isDump: undefined };
 }
 
 export const SnapshotContents = {
@@ -869,6 +887,9 @@ export const SnapshotContents = {
     }
     if (message.isRewritten !== false) {
       writer.uint32(32).bool(message.isRewritten);
+    }
+    if (message.isDump !== undefined) {
+      writer.uint32(40).bool(message.isDump);
     }
     writeUnknown(message, writer);
     return writer;
@@ -909,6 +930,13 @@ export const SnapshotContents = {
 
           message.isRewritten = reader.bool();
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.isDump = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -928,6 +956,7 @@ export const SnapshotContents = {
     message.bytes = object.bytes ?? 0;
     message.hasManyFiles = object.hasManyFiles ?? false;
     message.isRewritten = object.isRewritten ?? false;
+    message.isDump = object.isDump ?? undefined;
     return message;
   },
 };

@@ -1102,7 +1102,11 @@ export interface BackupSettings {
   /** The swarm was restored, and writes nothing to the target until `backup init`. */
   readonly isSuspended: boolean;
   /** A `VerifyMode` of model/backups/verify.ts. Absent: the default. */
-  readonly verify?: string | undefined;
+  readonly verify?:
+    | string
+    | undefined;
+  /** The host on which a restored copy of this swarm has claimed the target. */
+  readonly replacedBy?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -7547,7 +7551,15 @@ export const Cluster = {
 };
 
 function createBaseBackupSettings(): BackupSettings {
-  return { target: "", env: {}, recoveryKey: "", claim: "", isSuspended: false, verify: undefined };
+  return {
+    target: "",
+    env: {},
+    recoveryKey: "",
+    claim: "",
+    isSuspended: false,
+    verify: undefined,
+    replacedBy: undefined,
+  };
 }
 
 export const BackupSettings = {
@@ -7569,6 +7581,9 @@ export const BackupSettings = {
     }
     if (message.verify !== undefined) {
       writer.uint32(50).string(message.verify);
+    }
+    if (message.replacedBy !== undefined) {
+      writer.uint32(58).string(message.replacedBy);
     }
     writeUnknown(message, writer);
     return writer;
@@ -7626,6 +7641,13 @@ export const BackupSettings = {
 
           message.verify = reader.string();
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.replacedBy = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -7652,6 +7674,7 @@ export const BackupSettings = {
     message.claim = object.claim ?? "";
     message.isSuspended = object.isSuspended ?? false;
     message.verify = object.verify ?? undefined;
+    message.replacedBy = object.replacedBy ?? undefined;
     return message;
   },
 };

@@ -177,7 +177,7 @@ export interface TransferOrder {
   readonly agesAtMs?:
     | number
     | undefined;
-  /** LOAD, which also has the fields of DOWNLOAD. */
+  /** LOAD, which also has the fields of DOWNLOAD. TEST_RESTORE: the snapshot is a dump. */
   readonly load?:
     | LoadCommand
     | undefined;
@@ -187,6 +187,8 @@ export interface TransferOrder {
     | undefined;
   /** SCAN, SNAPSHOT, DRAFT: the last snapshot of each volume. A node that knows its files reads only the changes. */
   readonly parents: { [key: string]: string };
+  /** SNAPSHOT: pauses nothing, and finishes the copy only if no file has changed since `base`. */
+  readonly expectsIdle?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -248,6 +250,7 @@ export interface NewSnapshot {
   readonly number: number;
   readonly isUnconfirmed: boolean;
   readonly writer: string;
+  readonly run?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -354,7 +357,15 @@ export interface TransferResult {
     | number
     | undefined;
   /** PREPARE of a restore: the volume has files, which INSTALL will set aside. */
-  readonly hasFiles?: boolean | undefined;
+  readonly hasFiles?:
+    | boolean
+    | undefined;
+  /** SNAPSHOT: no file has changed since `base`. */
+  readonly isUnchanged?:
+    | boolean
+    | undefined;
+  /** SNAPSHOT: the time from its start until the end of the copy, when the writers were still paused. */
+  readonly copiedAfterMs?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -419,6 +430,7 @@ function createBaseTransferOrder(): TransferOrder {
     load: undefined,
     keptFree: undefined,
     parents: {},
+    expectsIdle: undefined,
   };
 }
 
@@ -505,6 +517,9 @@ export const TransferOrder = {
     Object.entries(message.parents).forEach(([key, value]) => {
       TransferOrder_ParentsEntry.encode({ key: key as any, value }, writer.uint32(1922).fork()).ldelim();
     });
+    if (message.expectsIdle !== undefined) {
+      writer.uint32(1928).bool(message.expectsIdle);
+    }
     writeUnknown(message, writer);
     return writer;
   },
@@ -711,6 +726,13 @@ export const TransferOrder = {
             message.parents[entry240.key] = entry240.value;
           }
           continue;
+        case 241:
+          if (tag !== 1928) {
+            break;
+          }
+
+          message.expectsIdle = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -773,6 +795,7 @@ export const TransferOrder = {
       }
       return acc;
     }, {});
+    message.expectsIdle = object.expectsIdle ?? undefined;
     return message;
   },
 };
@@ -1191,7 +1214,15 @@ export const Repository_EnvEntry = {
 };
 
 function createBaseNewSnapshot(): NewSnapshot {
-  return { timeMs: 0, generation: 0, hostname: "", number: 0, isUnconfirmed: false, writer: "" };
+  return {
+    timeMs: 0,
+    generation: 0,
+    hostname: "",
+    number: 0,
+    isUnconfirmed: false,
+    writer: "",
+    run: undefined,
+  };
 }
 
 export const NewSnapshot = {
@@ -1213,6 +1244,9 @@ export const NewSnapshot = {
     }
     if (message.writer !== "") {
       writer.uint32(50).string(message.writer);
+    }
+    if (message.run !== undefined) {
+      writer.uint32(58).string(message.run);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1267,6 +1301,13 @@ export const NewSnapshot = {
 
           message.writer = reader.string();
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.run = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1288,6 +1329,7 @@ export const NewSnapshot = {
     message.number = object.number ?? 0;
     message.isUnconfirmed = object.isUnconfirmed ?? false;
     message.writer = object.writer ?? "";
+    message.run = object.run ?? undefined;
     return message;
   },
 };
@@ -1737,6 +1779,8 @@ function createBaseTransferResult(): TransferResult {
     ages: undefined,
     shortBytes: undefined,
     hasFiles: undefined,
+    isUnchanged: undefined,
+    copiedAfterMs: undefined,
   };
 }
 
@@ -1804,6 +1848,12 @@ export const TransferResult = {
     }
     if (message.hasFiles !== undefined) {
       writer.uint32(1856).bool(message.hasFiles);
+    }
+    if (message.isUnchanged !== undefined) {
+      writer.uint32(1928).bool(message.isUnchanged);
+    }
+    if (message.copiedAfterMs !== undefined) {
+      writer.uint32(1936).uint64(message.copiedAfterMs);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1966,6 +2016,20 @@ export const TransferResult = {
 
           message.hasFiles = reader.bool();
           continue;
+        case 241:
+          if (tag !== 1928) {
+            break;
+          }
+
+          message.isUnchanged = reader.bool();
+          continue;
+        case 242:
+          if (tag !== 1936) {
+            break;
+          }
+
+          message.copiedAfterMs = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2009,6 +2073,8 @@ export const TransferResult = {
     message.ages = (object.ages !== undefined && object.ages !== null) ? FileAges.fromPartial(object.ages) : undefined;
     message.shortBytes = object.shortBytes ?? undefined;
     message.hasFiles = object.hasFiles ?? undefined;
+    message.isUnchanged = object.isUnchanged ?? undefined;
+    message.copiedAfterMs = object.copiedAfterMs ?? undefined;
     return message;
   },
 };

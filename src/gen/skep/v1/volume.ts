@@ -82,8 +82,14 @@ export interface Volume {
   readonly copy:
     | HomeCopy
     | undefined;
-  /** Former homes that were out of reach when a user gave their data up. Each is asked for later writes when it returns. */
+  /** The nodes that may have data which a user gave up. Each is asked for writes after the given time. */
   readonly abandoned: readonly NodeTime[];
+  /** Present: lost data was replaced, and its host may still join as a new node. */
+  readonly lostCopy?:
+    | LostCopy
+    | undefined;
+  /** The ids of the nodes whose copies have such writes, until a user dismisses them. */
+  readonly newer: readonly string[];
   /** The last write of each stale copy, while the home's copy is lost. Without a time, the copy is empty. */
   readonly staleWrites: readonly NodeTime[];
   /** The last move, until its tasks have started on the new home. If they cannot, the data returns. */
@@ -212,6 +218,16 @@ export interface HomeCopy {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
+export interface LostCopy {
+  /** The home lacks the writes after this time. */
+  readonly at:
+    | Timestamp
+    | undefined;
+  /** Nodes that were created later have yet to be added to `abandoned`. */
+  readonly searchedUntil: Timestamp | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
 export interface NodeTime {
   readonly nodeId: string;
   readonly at: Timestamp | undefined;
@@ -277,6 +293,8 @@ function createBaseVolume(): Volume {
     successor: "",
     copy: undefined,
     abandoned: [],
+    lostCopy: undefined,
+    newer: [],
     staleWrites: [],
     arrival: undefined,
     anonymous: [],
@@ -334,6 +352,12 @@ export const Volume = {
     }
     for (const v of message.abandoned) {
       NodeTime.encode(v!, writer.uint32(810).fork()).ldelim();
+    }
+    if (message.lostCopy !== undefined) {
+      LostCopy.encode(message.lostCopy, writer.uint32(834).fork()).ldelim();
+    }
+    for (const v of message.newer) {
+      writer.uint32(842).string(v!);
     }
     for (const v of message.staleWrites) {
       NodeTime.encode(v!, writer.uint32(818).fork()).ldelim();
@@ -475,6 +499,20 @@ export const Volume = {
 
           message.abandoned.push(NodeTime.decode(reader, reader.uint32()));
           continue;
+        case 104:
+          if (tag !== 834) {
+            break;
+          }
+
+          message.lostCopy = LostCopy.decode(reader, reader.uint32());
+          continue;
+        case 105:
+          if (tag !== 842) {
+            break;
+          }
+
+          message.newer.push(reader.string());
+          continue;
         case 102:
           if (tag !== 818) {
             break;
@@ -567,6 +605,10 @@ export const Volume = {
     message.successor = object.successor ?? "";
     message.copy = (object.copy !== undefined && object.copy !== null) ? HomeCopy.fromPartial(object.copy) : undefined;
     message.abandoned = object.abandoned?.map((e) => NodeTime.fromPartial(e)) || [];
+    message.lostCopy = (object.lostCopy !== undefined && object.lostCopy !== null)
+      ? LostCopy.fromPartial(object.lostCopy)
+      : undefined;
+    message.newer = object.newer?.map((e) => e) || [];
     message.staleWrites = object.staleWrites?.map((e) => NodeTime.fromPartial(e)) || [];
     message.arrival = (object.arrival !== undefined && object.arrival !== null)
       ? VolumeArrival.fromPartial(object.arrival)
@@ -1269,6 +1311,66 @@ export const HomeCopy = {
     message.state = object.state ?? 0;
     message.mark = object.mark ?? "";
     message.isAbsent = object.isAbsent ?? undefined;
+    return message;
+  },
+};
+
+function createBaseLostCopy(): LostCopy {
+  return { at: undefined, searchedUntil: undefined };
+}
+
+export const LostCopy = {
+  encode(message: LostCopy, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.searchedUntil !== undefined) {
+      Timestamp.encode(message.searchedUntil, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LostCopy {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLostCopy() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.searchedUntil = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LostCopy>): LostCopy {
+    return LostCopy.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LostCopy>): LostCopy {
+    const message = createBaseLostCopy() as any;
+    copyUnknown(object, message);
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
+    message.searchedUntil = (object.searchedUntil !== undefined && object.searchedUntil !== null)
+      ? Timestamp.fromPartial(object.searchedUntil)
+      : undefined;
     return message;
   },
 };

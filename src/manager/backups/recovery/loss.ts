@@ -51,7 +51,7 @@ export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], 
     if (rejoinedNodes(view, row).some(({ id }) => id === node.id))
       return { kind: "open", reason: `${nodeName(node)} has rejoined with the data` };
     if (!row.stale.includes(node.id)) return otherCopy(node, undefined);
-    older.push({ node, writtenMs: writtenMsOf(copy, nowMs) });
+    if (!isFromInterruptedRestore(row, node, copy)) older.push({ node, writtenMs: writtenMsOf(copy, nowMs) });
   }
   return { kind: "lost", older };
 }
@@ -80,6 +80,12 @@ function hasStartedAnew(view: View, row: Volume): boolean {
   const record = view.table("backup").get(row.id);
   if (row.warning === undefined || record === undefined) return false;
   return record.isUnconfirmed || (record.source !== undefined && !continuesBackups(record, row));
+}
+
+/** Whether the copy got its files after the data was lost, and has no container that could have written them. */
+function isFromInterruptedRestore({ staleWrites }: Volume, { id }: Node, { containers, usage }: VolumeCopy): boolean {
+  if (containers.length > 0 || usage === undefined) return false;
+  return staleWrites.some(({ nodeId, at }) => nodeId === id && at === undefined);
 }
 
 function copyIn({ copies }: NodeCopies, { id }: Volume): VolumeCopy | undefined {

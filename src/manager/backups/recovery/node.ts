@@ -13,8 +13,8 @@ import {
   type NodeCopies,
   nodeName,
 } from "../../../model/index.js";
-import { type View } from "../../../store/index.js";
-import { type Group, moveGroupOf, nodeBlocker, rankedNodes } from "../../volumes/mover/index.js";
+import { groupVolumesOf, type View } from "../../../store/index.js";
+import { type Group, groupToMove, nodeBlocker, rankedNodes } from "../../volumes/mover/index.js";
 import { overwriteHint, successorOf } from "../../volumes/transfer/index.js";
 import { isDown, isEmpty } from "./loss.js";
 
@@ -30,6 +30,8 @@ export interface NodeQuery {
   readonly overwrites?: boolean | undefined;
 }
 
+type Sized = Pick<NodeQuery, "volume" | "snapshot">;
+
 /**
  * The node that has the data or other data of the same tasks, or where a task starts without the data. Otherwise the node
  * that a move would choose.
@@ -40,7 +42,8 @@ export function chooseNode(view: View, query: NodeQuery): Node {
   if (given) return given;
   const home = view.table("node").get(group.home);
   const reasons: string[] = [];
-  const live = [...(home ? [home] : []), ...rankedNodes(view, group)].filter((each) => !isDown(each));
+  const tied = nodeOfOtherMembers(view, group);
+  const live = tied ? [tied] : [...(home ? [home] : []), ...rankedNodes(view, group)].filter((each) => !isDown(each));
   for (const node of live.sort((a, b) => Number(mayLackRoom(a, query)) - Number(mayLackRoom(b, query)))) {
     const reason = nodeBlocker(view, group, node) ?? blockerForDownload(node, query) ?? crowding(node, query);
     if (reason === undefined) return node;
@@ -48,6 +51,19 @@ export function chooseNode(view: View, query: NodeQuery): Node {
   }
   const text = reasons.length === 0 ? "all are down" : reasons.slice(0, reasonsMax).join("; ");
   throw new SwarmError("FailedPrecondition", `no node can store volume ${query.volume} (${text})`);
+}
+
+/** Sums up a group as one volume. Directories count only without named volumes, because they may be on another disk. */
+export function combinedSize(members: readonly Sized[]): Sized {
+  const named = members.filter(({ volume }) => !isBindFolder(volume));
+  return (named.length > 0 ? named : members).reduce(({ volume, snapshot: sum }, { snapshot }) => ({
+    volume,
+    snapshot: {
+      hostname: sum.hostname,
+      bytes: sum.bytes + snapshot.bytes,
+      tree: (sum.tree ?? snapshot.tree) && { diskBytes: spaceOf(sum) + spaceOf(snapshot), files: 0, digest: "" },
+    },
+  }));
 }
 
 /** Why the node cannot fill a staging copy. A node that did not answer has the last word in the steps. */
@@ -108,7 +124,13 @@ function mayLackRoom({ id }: Node, { snapshot, answers }: NodeQuery): boolean {
 }
 
 function groupOf(view: View, id: string): Group {
-  return moveGroupOf(view, view.table("volume").get(id) ?? Volume.fromPartial({ id }));
+  return groupToMove(view, view.table("volume").get(id) ?? Volume.fromPartial({ id }));
+}
+
+/** The node that has data of another service of the group, for example because that was restored first. */
+function nodeOfOtherMembers(view: View, { users }: Group): Node | undefined {
+  const rows = users.flatMap(({ service, slot }) => groupVolumesOf(view, { serviceId: service.id, slot }));
+  return rows.flatMap((row) => liveHome(view, row) ?? [])[0];
 }
 
 function givenNode(view: View, { users }: Group, query: NodeQuery): Node | undefined {

@@ -1,6 +1,6 @@
 // Lists the snapshots of a volume, plans its restore, and carries the plan out.
 
-import { type Clock, isKind, SwarmError, shellQuote, sleep } from "../../../base/index.js";
+import { type Clock, isKind, mapAtMost, SwarmError, shellQuote, sleep } from "../../../base/index.js";
 import {
   encodeSnapshot,
   encodeVolumeNode,
@@ -32,7 +32,7 @@ import {
   volumeRepositoryName,
 } from "../../../model/index.js";
 import { rejoinedNodes } from "../../../scheduler/index.js";
-import { backupPlansOf, type View } from "../../../store/index.js";
+import { type View } from "../../../store/index.js";
 import { formerFolderOf } from "../../control/index.js";
 import {
   type Archives,
@@ -48,8 +48,8 @@ import { unmetConstraints } from "./constraints.js";
 import { laterJobWarnings } from "./later-jobs.js";
 import { type AssignmentOf, type LoadOrders, loaderOf } from "./load.js";
 import { type Loss, lossOf, lossSince } from "./loss.js";
-import { blockerForDownload, blockerForTasks, chooseNode, holdersOf, liveHome, spaceOf } from "./node.js";
-import { dumpedVolume, replicatedVolume, undecidedVolume, unsavedVolume } from "./steps.js";
+import { LostGroups, listingsMax } from "./lost-groups.js";
+import { blockerForDownload, blockerForTasks, chooseNode, combinedSize, holdersOf, liveHome, spaceOf } from "./node.js";
 
 /**
  * After the restore of a swarm, the leader waits a minute for the old nodes.
@@ -81,7 +81,8 @@ interface Plan {
 
 export class Recovery {
   readonly #modules: RecoveryModules;
-  #planned: { readonly volume: string; readonly snapshot: BackupSnapshot; readonly atMs: number } | undefined;
+  /** The snapshots of the last plan, by volume. */
+  #planned: { readonly snapshots: ReadonlyMap<string, BackupSnapshot>; readonly atMs: number } | undefined;
 
   constructor(modules: RecoveryModules) {
     this.#modules = modules;
@@ -100,31 +101,27 @@ export class Recovery {
   plan(request: SnapshotRestoreRequest, client: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>> {
     return this.#modules.archives.follow(async ({ signal }) => {
       const { snapshot, json } = await this.#plan(request, await this.#snapshotsOf(request.volume, signal));
-      this.#planned = { volume: request.volume, snapshot, atMs: this.#modules.clock.monotonic() };
+      this.#planned = { snapshots: new Map([[request.volume, snapshot]]), atMs: this.#modules.clock.monotonic() };
       return json;
     }, client);
   }
 
   restore(request: SnapshotRestoreRequest, client: AbortSignal): AsyncIterable<ArchiveEvent> {
-    const { volume, as = volume, isHomeOff } = request;
+    const requests = [request, ...(request.companions ?? []).map((each) => ({ ...request, ...each }))];
     return this.#modules.archives.restoreFrom(async ({ signal }) => {
-      const snapshots = this.#plannedFor(request) ?? (await this.#snapshotsOf(volume, signal));
-      const { snapshot, node, json } = await this.#plan(request, snapshots);
-      if (node === undefined) throw dumpRefusal(volume);
-      const placed = { ...request, nodeId: node.id };
-      const source =
-        snapshot.kind === "dump"
-          ? this.#dumpSourceOf(placed, snapshot, json.Warnings)
-          : this.#sourceOf(placed, snapshot, json.Warnings);
-      await source.confirm?.();
-      return {
-        volume: as,
-        nodeId: node.id,
-        isHomeOff,
-        isCopy: as !== volume && !request.overwrites,
-        source: as === volume ? { ...source, snapshot } : source,
-        beforeErase: request.overwrites ? this.#proofOf(volume, snapshot) : undefined,
-      };
+      const members = await mapAtMost(requests, listingsMax, async (own) => {
+        const snapshots = this.#plannedFor(own) ?? (await this.#snapshotsOf(own.volume, signal));
+        return { own, snapshots };
+      });
+      const sizes = () =>
+        members.map(({ own: { volume, choice = {} }, snapshots }) => ({
+          volume,
+          snapshot: this.#choose(volume, snapshots, choice),
+        }));
+      const nodeId = request.nodeId ?? (members.length > 1 ? (await this.#nodeForGroup(sizes())).id : undefined);
+      return mapAtMost(members, listingsMax, ({ own, snapshots }) =>
+        this.#orderOf({ ...own, ...(nodeId && { nodeId }) }, snapshots),
+      );
     }, client);
   }
 
@@ -146,7 +143,7 @@ export class Recovery {
 
   /** Each volume whose data is lost, or may be. `waits`: first gives the nodes some time to tell. */
   lostVolumes(waits: boolean, client: AbortSignal): AsyncIterable<ArchiveEvent<readonly LostVolume[]>> {
-    const { archives, clock, store } = this.#modules;
+    const { archives, clock } = this.#modules;
     return archives.follow(async ({ signal, progress }) => {
       this.#open(stateId);
       const endMs = clock.monotonic() + (waits ? settleMs : 0);
@@ -156,13 +153,17 @@ export class Recovery {
         await sleep(clock, askAgainMs, signal);
         losses = await this.#losses();
       }
-      const lost: LostVolume[] = [];
-      const plans = backupPlansOf(store);
-      const lostIds = new Set(losses.flatMap(([{ id }, { kind }]) => (kind === "lost" ? id : [])));
-      for (const [row, loss] of losses) {
-        const replicated = lostIds.has(row.id) ? replicatedVolume(row, plans, lostIds) : undefined;
-        lost.push(replicated ?? (await this.#describe(row, loss, signal)));
-      }
+      const groups = new LostGroups({
+        store: this.#modules.store,
+        signal,
+        snapshotsOf: (volume) => this.#snapshotsOf(volume, signal),
+        latestOf: (volume, snapshots) => chooseSnapshot(snapshots, {}, wordsFor(volume)),
+        canLoad: (volume) => this.#loaderFor({ volume }) !== undefined,
+        nodeFor: (members) => this.#nodeForGroup(members),
+        plan: async (request, snapshots) => (await this.#plan(request, snapshots)).json,
+      });
+      const lost = await groups.describe(losses);
+      this.#planned = { snapshots: groups.chosen, atMs: clock.monotonic() };
       return lost;
     }, client);
   }
@@ -174,8 +175,9 @@ export class Recovery {
   /** Returns the snapshot of the last plan, if the request names it. Nothing is deleted on such an old answer. */
   #plannedFor({ volume, choice, overwrites }: SnapshotRestoreRequest): readonly BackupSnapshot[] | undefined {
     const planned = this.#planned;
-    if (overwrites || planned?.volume !== volume || planned.snapshot.id !== choice?.id) return undefined;
-    return this.#modules.clock.monotonic() - planned.atMs < plannedMs ? [planned.snapshot] : undefined;
+    const snapshot = planned?.snapshots.get(volume);
+    if (overwrites || !planned || !choice?.id || !snapshot?.id.startsWith(choice.id)) return undefined;
+    return this.#modules.clock.monotonic() - planned.atMs < plannedMs ? [snapshot] : undefined;
   }
 
   /** Makes the check that reads all backups of a volume, so that no files are deleted for a damaged backup. */
@@ -214,24 +216,34 @@ export class Recovery {
     return losses;
   }
 
-  async #describe(row: Volume, loss: Loss, signal: AbortSignal): Promise<LostVolume> {
-    if (loss.kind !== "lost") return undecidedVolume(row, loss);
-    const snapshots = await this.#snapshotsOf(row.id, signal).catch((error: unknown) => {
-      // A target that is out of reach would make each volume wait for the same answer.
-      if (!(error instanceof SwarmError) || isKind(error, "Unavailable") || signal.aborted) throw error;
-      return error;
-    });
-    if (snapshots instanceof SwarmError) return { Name: row.id, Message: snapshots.message };
-    if (snapshots.length === 0) return unsavedVolume(row, "the backup target has no snapshot of it");
-    try {
-      const now = lossSince(loss, chooseSnapshot(snapshots, {}, wordsFor(row.id)).timeMs);
-      if (now.kind !== "lost") return undecidedVolume(row, now);
-      const { node, json } = await this.#plan({ volume: row.id }, snapshots);
-      return node ? { Name: row.id, Plan: json } : dumpedVolume(row);
-    } catch (error) {
-      if (!(error instanceof SwarmError)) throw error;
-      return { Name: row.id, Message: error.message };
-    }
+  async #orderOf(
+    request: SnapshotRestoreRequest,
+    snapshots: readonly BackupSnapshot[],
+  ): Promise<Omit<RestoreOrder, "moveId">> {
+    const { volume, as = volume, isHomeOff } = request;
+    const { snapshot, node, json } = await this.#plan(request, snapshots);
+    if (node === undefined) throw dumpRefusal(volume);
+    const placed = { ...request, nodeId: node.id };
+    const source =
+      snapshot.kind === "dump"
+        ? this.#dumpSourceOf(placed, snapshot, json.Warnings)
+        : this.#sourceOf(placed, snapshot, json.Warnings);
+    await source.confirm?.();
+    return {
+      volume: as,
+      nodeId: node.id,
+      isHomeOff,
+      isCopy: as !== volume && !request.overwrites,
+      source: as === volume ? { ...source, snapshot } : source,
+      beforeErase: request.overwrites ? this.#proofOf(volume, snapshot) : undefined,
+    };
+  }
+
+  async #nodeForGroup(members: Parameters<typeof combinedSize>[0]): Promise<Node> {
+    const { store, volumes } = this.#modules;
+    const { volume, snapshot } = combinedSize(members);
+    const answers = await volumes.list({ names: [volume], measure: true, asksRoom: true });
+    return chooseNode(store, { volume, snapshot, answers });
   }
 
   async #plan(request: SnapshotRestoreRequest, snapshots: readonly BackupSnapshot[]): Promise<Plan> {

@@ -64,3 +64,11 @@ export function unsavedVolume({ id }: Volume, Message: string): LostVolume {
     Steps: [`if no other copy exists, let the task start with an empty volume: skep volume forget ${shellQuote(id)}`],
   };
 }
+
+export function heldVolume(Name: string, blocker: string): LostVolume {
+  return {
+    Name,
+    Message: `it must be on the same node as ${blocker}`,
+    Steps: [`restore or forget ${blocker}, and run this command again`],
+  };
+}

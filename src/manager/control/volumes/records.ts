@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../base/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
 import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.js";
-import { abandonedWith, type Conversion, isCopyLost } from "../../../model/index.js";
+import { abandonData, type Conversion, isCopyLost, newerCopyWarningOf } from "../../../model/index.js";
 import { nameKey, type Transaction, type View } from "../../../store/index.js";
 import type { Writes } from "../write.js";
 import { type Converted, finishConversion } from "./conversion.js";
@@ -38,8 +38,8 @@ export class VolumeRecords {
       const row = requireForgettable(tx, name, options);
       if (row.home === "") return name;
       const stale = [...new Set([...row.stale, row.home])].filter((id) => tx.table("node").get(id) !== undefined);
-      const abandoned = abandonedWith(row, tx.table("node").get(row.home));
-      tx.put("volume", { ...withoutHome(row), stale, abandoned });
+      const suspects = abandonData(row, tx.table("node"), { home: "", restoredMs: 0 });
+      tx.put("volume", { ...withoutHome(row), stale, ...suspects });
       return name;
     });
   }
@@ -68,12 +68,13 @@ export class VolumeRecords {
       const split = row.split.filter((nodeId) => isWrittenOn(tx, name, nodeId));
       if (
         row.warning ||
+        row.newer.length > 0 ||
         isReplaced ||
         split.length < row.split.length ||
         failure !== row.failure ||
         anonymous.length < row.anonymous.length
       )
-        tx.put("volume", { ...row, failure, copy, anonymous, split, warning: undefined });
+        tx.put("volume", { ...row, failure, copy, anonymous, split, warning: undefined, newer: [] });
       else if (isCopyLost(row))
         throw new SwarmError("FailedPrecondition", `volume ${name} is missing: restore it, or forget it`);
       else if (failure) {
@@ -125,7 +126,7 @@ function isWrittenOn(view: View, name: string, nodeId: string): boolean {
 function withoutHome(row: Volume): Volume {
   const settled = {
     failure: undefined,
-    warning: undefined,
+    warning: newerCopyWarningOf(row),
     isUnverified: false,
     unasked: [],
     successor: "",

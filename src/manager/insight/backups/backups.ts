@@ -86,6 +86,7 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
         Size: last.bytes,
         Pause: last.pauseMs * 1e6,
         Dump: last.isDump,
+        ...(last.isSeparate && { Separate: true }),
       },
     }),
     ...(nextMs !== undefined && { NextRunAt: timeText(Math.max(nextMs, nowMs)) }),

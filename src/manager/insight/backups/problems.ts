@@ -4,7 +4,7 @@
 import { getOrInsert, millis, shellQuote } from "../../../base/index.js";
 import type { VolumeRecord } from "../../../docker/index.js";
 import type { Cluster } from "../../../gen/skep/v1/objects.js";
-import { lateSinceMs, stateId } from "../../../model/index.js";
+import { backupShrink, lateSinceMs, stateId } from "../../../model/index.js";
 import { type BackupPlan, backupPlansOf, hasUnconfirmedData } from "../../../store/index.js";
 import { timeText } from "../names.js";
 import type { ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.js";
@@ -34,6 +34,7 @@ export const volumeBackupKinds = {
           loss.isDump ? "check the database, and the command in skep.backup.dump" : "check the service's data",
           `'skep backup restore ${shellQuote(Name)}' to restore the earlier data`,
           `'skep backup run --accept ${shellQuote(Name)}' if the current data is correct`,
+          `the label ${backupShrink.name}=allow if it shrinks routinely, as when Redis rewrites its log`,
         ],
       };
     },
@@ -57,16 +58,25 @@ export const volumeBackupKinds = {
 
 export const swarmBackupKinds = {
   "backups-suspended": {
-    about: "The swarm was restored, or another swarm has taken over its backup target.",
-    find: ({ backups, isDrill }) =>
-      backups?.isSuspended && !isDrill
-        ? {
-            severity: "warning",
-            message:
-              "Backups are suspended. The swarm was restored, or another swarm has taken over its backup target.",
-            remedies: ["'skep backup init TARGET' to resume them", "'skep backup off' to disable them"],
-          }
-        : undefined,
+    about:
+      "The swarm was restored, or another swarm has taken over its backup target. If that swarm was restored from this one, the managers start no task that writes data.",
+    find({ backups, isDrill }) {
+      if (!backups?.isSuspended || isDrill) return undefined;
+      if (backups.replacedBy !== undefined)
+        return {
+          severity: "failure",
+          message: `This swarm was replaced by a swarm that was restored on ${backups.replacedBy}. Its managers start no task that writes data, and it makes no backups.`,
+          remedies: [
+            "'skep swarm leave --force' here, which keeps the volumes, and join the restored swarm",
+            "'skep backup off' to run the tasks on the data here anyway",
+          ],
+        };
+      return {
+        severity: "warning",
+        message: "Backups are suspended. The swarm was restored, or another swarm has taken over its backup target.",
+        remedies: ["'skep backup init TARGET' to resume them", "'skep backup off' to disable them"],
+      };
+    },
   },
   "backup-of-state-failed": {
     about: "The last backup of the swarm's state failed, or is two hours overdue.",

@@ -23,6 +23,7 @@ import { Backup } from "./backup.js";
 import { convertFolder } from "./convert.js";
 import { type ProgressReporter, streamEvents } from "./events.js";
 import { requireUnconverted } from "./folder-restore.js";
+import { GroupRestore } from "./group-restore.js";
 import { VolumeLocks } from "./locks.js";
 import { Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
 import { requireHarmlessRestore, requireWholeBackup } from "./whole-volume.js";
@@ -94,18 +95,22 @@ export class Archives implements VolumeArchives {
     return { id, events: explained(this.follow(work, signal), () => restore) };
   }
 
-  /** A restore whose node and source take some time to find. */
+  /** A restore whose node and sources take some time to find. Several volumes succeed or fail together. */
   restoreFrom(
-    find: (reporter: ProgressReporter) => Promise<Omit<RestoreOrder, "moveId">>,
+    find: (reporter: ProgressReporter) => Promise<readonly Omit<RestoreOrder, "moveId">[]>,
     signal: AbortSignal,
   ): AsyncIterable<ArchiveEvent> {
-    let restore: Restore | undefined;
+    let restore: Restore | GroupRestore | undefined;
     const work = async (reporter: ProgressReporter): Promise<ArchiveResult> => {
-      const order = await find(reporter);
-      requireHarmlessRestore(this.#modules.store, order.volume, order.nodeId);
-      const begun = new Restore({ ...order, moveId: newId(this.#modules.random) }, this.#modules);
+      const orders = (await find(reporter)).map((order) => ({ ...order, moveId: newId(this.#modules.random) }));
+      for (const { volume, nodeId } of orders) requireHarmlessRestore(this.#modules.store, volume, nodeId);
+      const [first, second] = orders;
+      const begun = first && !second ? new Restore(first, this.#modules) : new GroupRestore(orders, this.#modules);
       restore = begun;
-      return this.locks.during([order.volume], () => begun.run(reporter));
+      return this.locks.during(
+        orders.map(({ volume }) => volume),
+        () => begun.run(reporter),
+      );
     };
     return explained(this.follow(work, signal), () => restore);
   }
@@ -181,7 +186,7 @@ export class Archives implements VolumeArchives {
 
 async function* explained(
   events: AsyncIterable<ArchiveEvent>,
-  restore: () => Restore | undefined,
+  restore: () => Pick<Restore, "explain"> | undefined,
 ): AsyncIterable<ArchiveEvent> {
   try {
     yield* events;

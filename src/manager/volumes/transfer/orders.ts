@@ -22,14 +22,14 @@ export type StepOrder =
   | Step<TransferStep.PACK, never, "isFinal" | "isSnapshot" | "quiesce">
   | Step<TransferStep.UNPACK>
   | Step<TransferStep.PULL, "image" | "registryAuth">
-  | Step<TransferStep.SNAPSHOT, "isSnapshot" | "pass", "base" | "quiesce" | "companions" | "parents">
+  | Step<TransferStep.SNAPSHOT, "isSnapshot" | "pass", "base" | "quiesce" | "expectsIdle" | "companions" | "parents">
   | Step<TransferStep.UPLOAD, "repository" | "snapshot">
   | Step<TransferStep.LOAD, "repository" | "snapshotId" | "load">
   | Step<TransferStep.DUMP, "repository" | "snapshot" | "dump">
   | Step<TransferStep.DOWNLOAD, "repository" | "snapshotId" | "size", "tree">
   | Step<TransferStep.DRAFT, "companions" | "repositories" | "snapshot" | "parents">
   | Step<TransferStep.PUBLISH, "repository" | "snapshot" | "snapshotId" | "tree">
-  | Step<TransferStep.TEST_RESTORE, "repository" | "snapshotId" | "size", "tree">;
+  | Step<TransferStep.TEST_RESTORE, "repository" | "snapshotId" | "size", "tree" | "load">;
 
 export type OrderOf<S extends TransferStep> = Extract<StepOrder, { readonly step: S }>;
 export type FieldsOf<S extends TransferStep> = Omit<OrderOf<S>, "step">;

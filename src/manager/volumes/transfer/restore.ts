@@ -7,11 +7,12 @@ import { type TransferOrder, type TransferResult, TransferStep } from "../../../
 import { HomeCopyState, Volume } from "../../../gen/skep/v1/volume.js";
 import {
   type ArchiveResult,
-  abandonedWith,
+  abandonData,
   type BackupSnapshot,
   isCopyLost,
   isOnNode,
   isWanted,
+  newerCopyWarningOf,
   nodeName,
 } from "../../../model/index.js";
 import { nodeNameById, raiseGeneration, type Transaction, type View, type Writer } from "../../../store/index.js";
@@ -67,6 +68,9 @@ export interface Staging {
 type Filled = Awaited<ReturnType<RestoreSource["fill"]>> & Pick<TransferResult, "size">;
 type Restored = Pick<Filled, "warnings"> & { readonly aside: string };
 
+/** A copy that has the volume's name. No task uses it before `record` has made its node the home. */
+export type Installed = Restored & { readonly record: (tx: Transaction) => void };
+
 export class Restore {
   readonly #order: RestoreOrder;
   readonly #modules: RestoreModules;
@@ -97,6 +101,12 @@ export class Restore {
     }
   }
 
+  /** Fills the staging copy of a group's member, and returns the step that gives it the volume's name. */
+  async stage(reporter: ProgressReporter): Promise<() => Promise<Installed>> {
+    const filled = await this.#fill(await this.#prepare(reporter.signal), reporter);
+    return () => this.#rename(filled, reporter.signal);
+  }
+
   /** Adds to an error what has become of the data, if the node may already have the order to erase or to install. */
   explain(error: unknown): unknown {
     if (this.#isErasing && error instanceof SwarmError)
@@ -117,7 +127,7 @@ export class Restore {
   async #replace(target: TransferResult, reporter: ProgressReporter): Promise<Restored> {
     const filled = await this.#fill(target, reporter);
     await this.#order.source.confirm?.();
-    return this.#whileStopped(() => this.#install(filled, reporter.signal), reporter);
+    return this.whileStopped(() => this.#install(filled, reporter.signal), reporter);
   }
 
   /** Deletes the present files, and restores into their room. All that can refuse the restore comes before. */
@@ -129,7 +139,7 @@ export class Restore {
     this.#requireSpace({ ...target, size });
     await beforeErase?.(this.#stagingOf(target), reporter);
     await source.confirm?.();
-    return this.#whileStopped(async () => {
+    return this.whileStopped(async () => {
       await jobs.run(nodeId, { ...this.#common, step: TransferStep.CHECK, isFinal: true }, signal);
       this.#isErasing = true;
       await writer.update((tx) => this.#recordLoss(tx));
@@ -166,7 +176,7 @@ export class Restore {
     return { nodeId, order: { ...this.#common, keptFree }, requireIdMapping };
   }
 
-  async #whileStopped(work: () => Promise<Restored>, { signal, progress }: ProgressReporter): Promise<Restored> {
+  async whileStopped<T>(work: () => Promise<T>, { signal, progress }: ProgressReporter): Promise<T> {
     const { store, writer, moves } = this.#modules;
     if (successorOf(store, this.#order.volume)) await writer.update((tx) => this.#followSuccessor(tx));
     if (requireReplaceable(store, this.#order)?.home !== this.#order.nodeId) return work();
@@ -186,13 +196,18 @@ export class Restore {
   }
 
   /** Installs the copy. Once the node has the order, a client that leaves changes nothing: the home must follow the data. */
-  async #install({ labels, size, warnings }: Filled, signal: AbortSignal): Promise<Restored> {
-    const { writer, copier, signal: leadership } = this.#modules;
+  async #install(filled: Filled, signal: AbortSignal): Promise<Restored> {
+    const installed = await this.#rename(filled, signal);
+    await this.#modules.writer.update(installed.record);
+    return installed;
+  }
+
+  async #rename({ labels, size, warnings }: Filled, signal: AbortSignal): Promise<Installed> {
+    const { copier, signal: leadership } = this.#modules;
     signal.throwIfAborted();
     this.#isInstalling = true;
     const aside = await copier.install(this.#order.nodeId, { ...this.#common, labels }, leadership);
-    await writer.update((tx) => this.#recordHome(tx, size));
-    return { aside, warnings };
+    return { aside, warnings, record: (tx) => this.#recordHome(tx, size) };
   }
 
   /** Gives the row a mark that no copy has, so that no task starts on the emptied volume if the restore breaks off. */
@@ -210,15 +225,19 @@ export class Restore {
     const copy = { state: HomeCopyState.PRESENT, mark: "" };
     // `compose down` released the files that were there before, not these.
     const keptAt = row.keptAt && { ...row.keptAt, releasedAt: undefined };
-    tx.put("volume", { ...this.#withHome(tx, row), ...verifiedFields, copy, keptAt });
+    tx.put("volume", { ...this.#withHome(tx, row), ...verifiedFields, warning: newerCopyWarningOf(row), copy, keptAt });
     raiseGeneration(tx, id, home, { snapshot: this.#order.source.snapshot, diskBytes: size?.bytes });
   }
 
   #withHome(view: View, row: Volume): Volume {
     const home = this.#order.nodeId;
     const stale = [...new Set([...row.stale, ...row.unasked, row.home])].filter((each) => each !== "" && each !== home);
-    const abandoned = row.home === home ? row.abandoned : abandonedWith(row, view.table("node").get(row.home));
-    return { ...row, home, hostname: this.#modules.jobs.nameOf(home), stale, abandoned };
+    // After a task has started without its data, the lost copy is among the stale ones.
+    const isLost = row.home !== home || row.copy?.state === HomeCopyState.MISSING || row.warning !== undefined;
+    // An archive has no time, so any write may be missing in it.
+    const restoredMs = this.#order.source.snapshot?.timeMs ?? 0;
+    const suspects = isLost && abandonData(row, view.table("node"), { home, restoredMs });
+    return { ...row, home, hostname: this.#modules.jobs.nameOf(home), stale, ...suspects };
   }
 }
 
@@ -256,4 +275,4 @@ export function successorOf(view: View, volume: string): Task | undefined {
   return task && isOnNode(task) && isWanted(task) ? task : undefined;
 }
 
-const verifiedFields = { isUnverified: false, unasked: [], warning: undefined, successor: "" } as const;
+const verifiedFields = { isUnverified: false, unasked: [], successor: "" } as const;

@@ -17,6 +17,8 @@ export interface SnapshotModules {
   readonly step: (order: OrderOf<TransferStep.SNAPSHOT>) => Promise<TransferResult>;
   readonly progress: ProgressReporter["progress"];
   readonly random: Random;
+  /** No writer is paused if two passes in a row find no change. */
+  readonly skipsIdlePause?: boolean;
   /** Makes the error that replaces a stop of the writers. Absent: they may be stopped. */
   readonly refuseStop?: (why: SwarmError) => Error;
 }
@@ -39,8 +41,8 @@ export class StagingSnapshot {
 
   async take(): Promise<LastPass> {
     for (let count = 1; ; count++) {
-      await this.#catchUp();
-      const result = await this.#lastPass();
+      const isIdle = (await this.#catchUp()) && this.#modules.skipsIdlePause;
+      const result = (isIdle ? await this.#idlePass() : undefined) ?? (await this.#lastPass());
       if (result.incomplete === "") return { result, whyStopped: this.#whyStopped?.message };
       if (count >= 2 || result.notResumed !== "") {
         throw new SwarmError("Aborted", [result.incomplete, result.notResumed].filter(Boolean).join("\n"));
@@ -49,14 +51,25 @@ export class StagingSnapshot {
     }
   }
 
-  /** Repeats the live passes. The last live pass tells how long the pause would take. */
-  async #catchUp(): Promise<void> {
+  /** Repeats the live passes. The last one tells how long the pause would take. Returns whether it found no change. */
+  async #catchUp(): Promise<boolean> {
     this.#modules.progress("copying");
     await this.#pass(Quiesce.NONE);
-    for (let count = 0; count < catchUpsMax; count++) {
-      if ((await this.#pass(Quiesce.NONE)).quiescedMs < pauseMsMax) return;
+    for (let count = 1; ; count++) {
+      const { quiescedMs, isUnchanged = false } = await this.#pass(Quiesce.NONE);
+      if (quiescedMs < pauseMsMax) return isUnchanged;
+      if (count < catchUpsMax) continue;
+      this.#whyStopped = longPauseError("the copy needs");
+      return isUnchanged;
     }
-    this.#whyStopped = longPauseError("the copy needs");
+  }
+
+  /** Finishes the copy without a pause. Undefined: a file has changed after all, and the copy is as it was. */
+  async #idlePass(): Promise<TransferResult | undefined> {
+    const { step, random } = this.#modules;
+    const pass = { pass: newId(random), base: this.#base, quiesce: Quiesce.PAUSE, expectsIdle: true };
+    const result = await step({ step: TransferStep.SNAPSHOT, isSnapshot: true, ...pass });
+    return result.isUnchanged ? result : undefined;
   }
 
   async #lastPass(): Promise<TransferResult> {

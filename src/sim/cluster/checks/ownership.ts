@@ -250,6 +250,8 @@ const owners: Readonly<
     deletes: ["control", "scheduler", "mover", "dispatcher"],
     fields: {
       copy: ["scheduler", "mover", "control", "dispatcher"],
+      lostCopy: ["scheduler", "mover", "control"],
+      newer: ["scheduler", "control"],
       abandoned: ["scheduler", "mover", "control"],
       arrival: ["mover"],
       oldCopies: ["mover"],
@@ -258,7 +260,7 @@ const owners: Readonly<
       convertedTo: ["control"],
       stack: ["control"],
       keptAt: ["dispatcher", "control", "mover"],
-      staleWrites: ["scheduler"],
+      staleWrites: ["scheduler", "mover"],
       home: ["scheduler", "mover", "control", "dispatcher"],
       stale: ["scheduler", "mover", "control", "dispatcher"],
       move: ["scheduler", "mover", "control"],

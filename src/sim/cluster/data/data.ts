@@ -6,6 +6,7 @@ import type { EmbeddedEngine } from "../../../engine/embedded/index.js";
 import { HomeCopyState, MovePhase } from "../../../gen/skep/v1/volume.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
 import type { Checks } from "../checks/checks.js";
+import { groupVolumes, RecoveryCheck } from "../checks/recovery.js";
 import { ownsData, WritesCheck } from "../checks/writes.js";
 import type { Trace } from "../trace.js";
 import { type Content, type Mounted, VolumeDisk } from "./disk.js";
@@ -28,6 +29,7 @@ export function dataOf({ data }: { readonly data: SimData | undefined }): SimDat
 
 export class SimData {
   readonly writes = new WritesCheck();
+  readonly recovery: RecoveryCheck;
   /** The backups that the user has. */
   readonly archives: Content[] = [];
   /** The names of the hosts from which a user has removed the volume. */
@@ -46,12 +48,14 @@ export class SimData {
 
   constructor(modules: DataModules) {
     this.#modules = modules;
+    this.recovery = new RecoveryCheck(modules.checks, this.#disks);
   }
 
   addDisk(host: string, engine: EmbeddedEngine): VolumeDisk {
     const disk = new VolumeDisk(host, engine, {
-      started: (container) => this.#started(container),
-      wrote: (container) => this.writes.wrote(container, this.#view),
+      started: (container) => (isOfGroup(container) ? this.recovery.started(container) : this.#started(container)),
+      wrote: (container) =>
+        isOfGroup(container) ? this.recovery.wrote(container) : this.writes.wrote(container, this.#view),
     });
     this.#disks.set(host, disk);
     return disk;
@@ -85,6 +89,10 @@ export class SimData {
     });
     if (this.#writer) this.#stopped = undefined;
     else if (before) this.#noteStop(before, view);
+  }
+
+  checkRecovery(nowMs: number): void {
+    if (this.#view) this.recovery.check(this.#view, nowMs);
   }
 
   /** Notes a task that stopped for a copy. A task of an older image was to be replaced anyway. */
@@ -122,4 +130,8 @@ export class SimData {
     if (view && view.version >= (this.#view?.version ?? 0)) this.#view = view;
     return this.#view;
   }
+}
+
+function isOfGroup({ volume }: Mounted): boolean {
+  return groupVolumes.includes(volume);
 }

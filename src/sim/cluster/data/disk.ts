@@ -45,6 +45,8 @@ export interface DiskEvents {
 }
 
 export class VolumeDisk {
+  /** While set, no container writes. */
+  isIdle = false;
   readonly #host: string;
   readonly #engine: EmbeddedEngine;
   readonly #clock: Clock;
@@ -74,6 +76,14 @@ export class VolumeDisk {
     return this.#find(name);
   }
 
+  /** The volume and its set-aside copies. */
+  copiesOf(volume: string): readonly Folder[] {
+    const names = this.#engine.namedVolumes.describe([]).map(({ name }) => name);
+    return names.flatMap(
+      (name) => ((name === volume || name.startsWith(`${volume}.skep-aside`)) && this.#find(name)) || [],
+    );
+  }
+
   /** Notes the containers that have started, and lets the running containers write. */
   catchUp(): void {
     if (this.#seenChanges !== this.#engine.changes) this.#findContainers();
@@ -82,7 +92,7 @@ export class VolumeDisk {
     this.#writtenAtMs = nowMs;
     for (const container of this.#mounted.values()) {
       const { folder, taskId, isWriter, isPaused } = container;
-      if (!isWriter || isPaused) continue;
+      if (!isWriter || isPaused || this.isIdle) continue;
       folder.content = { count: folder.content.count + 1, lastWriter: taskId, lastWriteMs: this.#clock.now() };
       this.#events.wrote(container);
     }

@@ -5,7 +5,7 @@ import type { EngineVolume } from "../../../engine/index.js";
 import { SendScope } from "../../../gen/skep/v1/transfer.js";
 import type { VolumeFiles } from "../../../worker/index.js";
 import type { SimProgram } from "../../program.js";
-import { type Content, type Folder, noWrites, type VolumeDisk } from "./disk.js";
+import { type Content, type Folder, isSameContent, noWrites, type VolumeDisk } from "./disk.js";
 
 /** Long enough for writes and faults to fall into a step. */
 const stepMs = 100;
@@ -51,8 +51,11 @@ export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFil
     snapshot: (volume, staging, step, whileStill) =>
       whileStill(async (signal) => {
         const { content } = folderOf(volume);
-        Object.assign(await slowly(staging, { ...step, signal }), { content, pass: step.order.pass });
-        return {};
+        const { base, pass, expectsIdle } = step.order;
+        const copy = await slowly(staging, { ...step, signal });
+        const isUnchanged = base !== "" && isSameContent(copy.content, content);
+        if (isUnchanged || !expectsIdle) Object.assign(copy, { content, pass });
+        return { isUnchanged };
       }),
     send,
     digest: async (volume, step) => ({ digest: digestOf((await slowly(volume, step)).content) }),

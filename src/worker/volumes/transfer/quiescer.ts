@@ -6,6 +6,7 @@ import {
   type Histogram,
   isKind,
   type Metrics,
+  mapAtMost,
   messageOf,
   orAborted,
   SwarmError,
@@ -118,7 +119,7 @@ export class Quiescer {
     let value: T;
     let working: Promise<T> | undefined;
     try {
-      for (const id of ids) await this.#pause(id, bounded.signal);
+      await mapAtMost(ids, ids.length, (id) => this.#pause(id, bounded.signal));
       bounded.signal.throwIfAborted();
       working = this.#whileStill(volumes, writers, work, bounded.signal);
       // A killed program that waits for a busy disk ends late, so the writers resume first.

@@ -6,8 +6,8 @@ import type { WhileStill } from "./files.js";
 type Work = (signal: AbortSignal) => Promise<void>;
 
 /**
- * Starts all snapshots, and calls `whileStill` once when each has asked for it. A snapshot that fails earlier fails the
- * others without a pause. All have ended when this settles.
+ * Starts all snapshots, and calls `whileStill` once when each has asked for it. Their work then runs in parallel. A
+ * snapshot that fails earlier fails the others without a pause. All have ended when this settles.
  */
 export async function inOnePause<T>(
   snapshots: readonly ((whileStill: WhileStill) => Promise<T>)[],
@@ -16,7 +16,9 @@ export async function inOnePause<T>(
   const works: Work[] = [];
   const over = deferred();
   const runAll: Work = async (signal) => {
-    for (const work of works) await work(signal);
+    const running = works.map((work) => work(signal));
+    await Promise.allSettled(running);
+    await Promise.all(running);
   };
   const join: WhileStill = async <V>(work: (signal: AbortSignal) => Promise<V>) => {
     let value!: V;

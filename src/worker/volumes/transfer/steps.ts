@@ -254,10 +254,11 @@ export class TransferSteps {
   /** Leaves the volume's other staging copies alone, so it needs no lock and delays no restore or move. */
   async #testRestore(step: Step): Promise<StepResult> {
     const { order, signal } = step;
+    const live = order.load && (await this.#source(step));
     const staging = await this.#create(stagingName(order), scratchLabels, signal);
     await this.#watch(order, staging);
     try {
-      return await this.#watched(step, (own) => this.#backups.testRestore(staging, own));
+      return await this.#watched(step, (own) => this.#backups.testRestore(staging, own, live));
     } catch (error) {
       // A prune may have taken the files, which says nothing about the backup.
       throw isKind(error, "ResourceExhausted") || (await this.#find(staging.name, signal))
@@ -273,8 +274,9 @@ export class TransferSteps {
   }
 
   async #snapshot(step: Step): Promise<StepResult> {
-    const { files, quiescer } = this.#modules;
+    const { files, quiescer, clock } = this.#modules;
     const { order, signal } = step;
+    const startedMs = clock.monotonic();
     const volumes: EngineVolume[] = [];
     const snapshots: ((whileStill: WhileStill) => Promise<StepResult>)[] = [];
     for (const own of stepsOfVolumes(step)) {
@@ -283,18 +285,23 @@ export class TransferSteps {
       volumes.push(volume);
       snapshots.push((whileStill) => files.snapshot(volume, staging, own, whileStill));
     }
-    if (order.quiesce === Quiesce.NONE) {
+    if (order.quiesce === Quiesce.NONE || order.expectsIdle) {
       const results: StepResult[] = [];
       for (const snapshot of snapshots) results.push(await snapshot((work) => work(signal)));
       return sumOf(results);
     }
     let outcome: QuiesceOutcome | undefined;
+    let copiedAfterMs = 0;
     const results = await inOnePause(snapshots, async (work) => {
-      const { value, ...rest } = await quiescer.run(volumes, order.quiesce, work, signal);
+      const timed = (own: AbortSignal) =>
+        work(own).finally(() => {
+          copiedAfterMs = Math.floor(clock.monotonic() - startedMs);
+        });
+      const { value, ...rest } = await quiescer.run(volumes, order.quiesce, timed, signal);
       outcome = rest;
       return value;
     });
-    return { ...sumOf(results), ...outcome };
+    return { ...sumOf(results), ...outcome, copiedAfterMs };
   }
 
   /** Also refuses if a container was started meanwhile. */
@@ -448,6 +455,7 @@ function sumOf(results: readonly StepResult[]): StepResult {
   return {
     size: { bytes: sum(({ size }) => size?.bytes), files: sum(({ size }) => size?.files) },
     quiescedMs: sum(({ quiescedMs }) => quiescedMs),
+    isUnchanged: results.every(({ isUnchanged }) => isUnchanged),
     incomplete: results.find(({ incomplete }) => incomplete)?.incomplete ?? "",
   };
 }

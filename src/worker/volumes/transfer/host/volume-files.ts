@@ -128,7 +128,7 @@ export class HostVolumeFiles implements VolumeFiles {
     // The engine flushes a container's state when it pauses it, and cannot resume it while that waits behind the copy.
     if (!isLive) await run(["sync", "--file-system", copy], { signal: step.signal });
     let startedMs = performance.now();
-    const { size, notes } = await whileStill(async (signal) => {
+    const { size, notes, isUnchanged } = await whileStill(async (signal) => {
       const found = await this.#notes.use(order, async (notes) => {
         await dropOldListings(notes, order);
         const { bytes, files } = await list(
@@ -139,8 +139,9 @@ export class HostVolumeFiles implements VolumeFiles {
         const changes = order.base === "" ? undefined : await changesSinceBase(notes, order, signal);
         if (isSparse && changes?.hasHardLinks)
           await addOtherNames(await baseListingOf(notes, order), join(notes, listing), signal);
-        return { size: { bytes, files }, notes, changes };
+        return { size: { bytes, files }, notes, changes, isUnchanged: changes?.files === 0 && changes.others === 0 };
       });
+      if (order.expectsIdle) return found;
       const listedMs = performance.now();
       if (isLive) await exposeLaterWrites(volume, signal);
       // A pause needs no flush, so the estimate leaves it out.
@@ -152,11 +153,12 @@ export class HostVolumeFiles implements VolumeFiles {
       await whileRoomIsLeft(() => freeBytesAt(copy), copyWith, signal);
       return found;
     });
-    if (isLive) return { size, quiescedMs: Math.round(performance.now() - startedMs) };
+    if (isLive) return { size, isUnchanged, quiescedMs: Math.round(performance.now() - startedMs) };
+    if (order.expectsIdle && !isUnchanged) return { size };
     const original = await hashOf(join(notes, "digest"), step.signal);
     const { digest } = await this.commit(staging, { ...step, order: { ...order, isFinal: true, size } });
     const incomplete = `the copy of volume ${order.volume} differs from the original: a process may still be writing to it`;
-    return digest === original ? { size } : { incomplete };
+    return digest === original ? { size, isUnchanged } : { incomplete };
   }
 
   /** Empties a staging copy, and chooses its first pass. The copy is sparse if the node knows the order's parent. */

@@ -1,0 +1,73 @@
+// Finds out whether a restored swarm has replaced this one (B6). An only manager elects itself, so after a boot only
+// the backup target can tell it that its data is stale.
+
+import { exponentialMs, sleep, untilAborted } from "../../base/index.js";
+import type { View } from "../../store/index.js";
+import type { BackupModules } from "./modules.js";
+import { Displaced, Target } from "./target.js";
+
+/** @limit Backups: time that an only manager waits for the backup target before it starts tasks with data */
+export const claimWaitMs = 10_000;
+const retry = { firstMs: 1_000, maxMs: 600_000 };
+
+/** Reads the target's claims at the start of a leadership, until the target responds. */
+export class ClaimCheck {
+  readonly #modules: BackupModules;
+  #waitEndMs: number;
+
+  constructor(modules: BackupModules) {
+    this.#modules = modules;
+    this.#waitEndMs = modules.clock.monotonic() + claimWaitMs;
+  }
+
+  get isPending(): boolean {
+    return this.#modules.clock.monotonic() < this.#waitEndMs;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    for (let failures = 1; !(await this.#check(signal)); failures++)
+      await sleep(this.#modules.clock, exponentialMs(retry, failures), signal);
+    this.#waitEndMs = Number.NEGATIVE_INFINITY;
+    await untilAborted(signal);
+  }
+
+  /** False: the target did not respond. The next backup reports why. */
+  async #check(signal: AbortSignal): Promise<boolean> {
+    const settings = this.#modules.store.cluster?.backups;
+    if (settings === undefined || settings.isSuspended) return true;
+    const target = new Target(settings, this.#modules);
+    try {
+      await target.requireClaim(signal);
+    } catch (error) {
+      if (!(error instanceof Displaced)) return false;
+      await suspend(error, target, this.#modules);
+    }
+    return true;
+  }
+}
+
+/** Why a manager's host must not start tasks that write data. `err` is set if only a user can end the wait. */
+export function dataHoldOf({ cluster }: View, isCheckPending: boolean): { message: string; err: string } | undefined {
+  const { replacedBy, isSuspended = true } = cluster?.backups ?? {};
+  if (replacedBy !== undefined) {
+    const err = `this swarm was restored on ${replacedBy}, so its data here is stale: see 'skep system status'`;
+    return { message: "waiting, because this swarm was replaced", err };
+  }
+  return isCheckPending && !isSuspended
+    ? { message: "waiting for the backup target to confirm that this swarm was not replaced", err: "" }
+    : undefined;
+}
+
+export async function suspend(
+  { message, replacedBy }: Displaced,
+  target: Target,
+  { writer, log }: BackupModules,
+): Promise<void> {
+  await writer.update((tx) => {
+    const { cluster } = tx;
+    if (cluster?.backups?.claim !== target.settings.claim) return;
+    tx.put("cluster", { ...cluster, backups: { ...cluster.backups, isSuspended: true, replacedBy } });
+  });
+  // @log This swarm makes no backups until `skep backup init` gives it a target.
+  log.warn("backups suspended", { reason: message });
+}

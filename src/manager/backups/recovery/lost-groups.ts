@@ -1,0 +1,113 @@
+// Plans `backup restore --all`: one node and one instant for each group of lost volumes.
+
+import { mapAtMost, SwarmError } from "../../../base/index.js";
+import type { LostVolume, RestorePlan } from "../../../docker/index.js";
+import type { Node } from "../../../gen/skep/v1/objects.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import type { BackupSnapshot, SnapshotRestoreRequest } from "../../../model/index.js";
+import { type BackupPlan, backupPlansOf, type View } from "../../../store/index.js";
+import { groupToMove } from "../../volumes/mover/index.js";
+import { instantWarnings, type SavedMember, snapshotInGroup } from "./instant.js";
+import { type Loss, lossSince } from "./loss.js";
+import { dumpedVolume, heldVolume, replicatedVolume, undecidedVolume, unsavedVolume } from "./steps.js";
+
+/** Each restic process needs about 60 MB to derive its key. */
+export const listingsMax = 4;
+
+type Snapshots = readonly BackupSnapshot[];
+
+export interface LostGroupsModules {
+  readonly store: View;
+  readonly signal: AbortSignal;
+  readonly snapshotsOf: (volume: string) => Promise<Snapshots>;
+  readonly latestOf: (volume: string, snapshots: Snapshots) => BackupSnapshot;
+  readonly canLoad: (volume: string) => boolean;
+  readonly nodeFor: (members: readonly { volume: string; snapshot: BackupSnapshot }[]) => Promise<Node>;
+  readonly plan: (request: SnapshotRestoreRequest, snapshots: Snapshots) => Promise<RestorePlan>;
+}
+
+type Saved = SavedMember & { readonly volume: string; readonly plan: BackupPlan | undefined };
+
+/** `blocks`: its data may still turn up on any node, so the rest of its group must wait. */
+type Member = Saved | { readonly left: LostVolume; readonly blocks: boolean };
+
+export class LostGroups {
+  /** The snapshots in the plans, by volume. */
+  readonly chosen = new Map<string, BackupSnapshot>();
+  readonly #modules: LostGroupsModules;
+  readonly #plans: readonly BackupPlan[];
+
+  constructor(modules: LostGroupsModules) {
+    this.#modules = modules;
+    this.#plans = backupPlansOf(modules.store);
+  }
+
+  /** Keeps the order of `losses`. */
+  async describe(losses: readonly (readonly [Volume, Loss])[]): Promise<readonly LostVolume[]> {
+    const lostIds = new Set(losses.flatMap(([{ id }, { kind }]) => (kind === "lost" ? id : [])));
+    const described = new Map<string, LostVolume>();
+    for (const [first] of losses) {
+      if (described.has(first.id)) continue;
+      const ids = new Set(groupToMove(this.#modules.store, first).volumes.map(({ id }) => id));
+      const own = losses.filter(([{ id }]) => ids.has(id) && !described.has(id));
+      const members = await mapAtMost(own, listingsMax, ([row, loss]) => this.#examine(row, loss, lostIds));
+      for (const each of await this.#describeGroup(members)) described.set(each.Name, each);
+    }
+    return losses.flatMap(([{ id }]) => described.get(id) ?? []);
+  }
+
+  async #examine(row: Volume, loss: Loss, lostIds: ReadonlySet<string>): Promise<Member> {
+    const { snapshotsOf, latestOf, canLoad } = this.#modules;
+    if (loss.kind !== "lost") return { left: undecidedVolume(row, loss), blocks: true };
+    const replicated = replicatedVolume(row, this.#plans, lostIds);
+    if (replicated) return { left: replicated, blocks: false };
+    try {
+      const snapshots = await snapshotsOf(row.id);
+      if (snapshots.length === 0)
+        return { left: unsavedVolume(row, "the backup target has no snapshot of it"), blocks: false };
+      const latest = latestOf(row.id, snapshots);
+      const now = lossSince(loss, latest.timeMs);
+      if (now.kind !== "lost") return { left: undecidedVolume(row, now), blocks: true };
+      if (latest.kind === "dump" && !canLoad(row.id)) return { left: dumpedVolume(row), blocks: false };
+      return { volume: row.id, snapshots, latest, plan: this.#plans.find(({ id }) => id === row.id) };
+    } catch (error) {
+      return { left: { Name: row.id, Message: this.#reasonOf(error) }, blocks: true };
+    }
+  }
+
+  async #describeGroup(members: readonly Member[]): Promise<readonly LostVolume[]> {
+    const saved = members.filter((each) => "volume" in each);
+    const others = members.filter((each) => "left" in each);
+    const blocker = others.find(({ blocks }) => blocks)?.left.Name;
+    const planned =
+      blocker === undefined
+        ? await this.#planGroup(saved).catch((error: unknown) =>
+            saved.map(({ volume }) => ({ Name: volume, Message: this.#reasonOf(error) })),
+          )
+        : saved.map(({ volume }) => heldVolume(volume, blocker));
+    return [...planned, ...others.map(({ left }) => left)];
+  }
+
+  async #planGroup(saved: readonly Saved[]): Promise<readonly LostVolume[]> {
+    const [first] = saved;
+    if (first === undefined) return [];
+    const scheduled = saved.filter(({ plan }) => plan?.pattern && !plan.dump);
+    const members = saved.map((each) => ({ ...each, snapshot: snapshotInGroup(each, scheduled) }));
+    const { id: nodeId } = await this.#modules.nodeFor(members);
+    return mapAtMost(members, listingsMax, async ({ volume, snapshots, snapshot, latest, plan }) => {
+      const choice = snapshot === latest ? {} : { id: snapshot.id };
+      const json = await this.#modules.plan({ volume, nodeId, choice }, snapshots);
+      // A reader puts volumes on one node that were never backed up together.
+      const peers = members.filter((each) => each.plan?.group === plan?.group);
+      const warnings = peers.at(-1)?.volume === volume ? instantWarnings(peers.map((each) => each.snapshot)) : [];
+      this.chosen.set(volume, snapshot);
+      return { Name: volume, Group: first.volume, Plan: { ...json, Warnings: [...json.Warnings, ...warnings] } };
+    });
+  }
+
+  /** Throws if the target is unreachable, because each volume would wait for the same timeout. */
+  #reasonOf(error: unknown): string {
+    if (!(error instanceof SwarmError) || error.kind === "Unavailable" || this.#modules.signal.aborted) throw error;
+    return error.message;
+  }
+}

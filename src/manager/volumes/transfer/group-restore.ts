@@ -1,0 +1,126 @@
+// Restores the lost volumes of a group onto one node. One transaction changes all their homes, so no task starts on a
+// part of the data.
+
+import { asError, childController, groupBy, mapAtMost } from "../../../base/index.js";
+import { type ArchiveResult, isBindFolder, isWithin } from "../../../model/index.js";
+import type { Transaction } from "../../../store/index.js";
+import type { ProgressReporter } from "./events.js";
+import { type Installed, Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
+
+/** @limit Backups: concurrent downloads in the restore of a group */
+const downloadsMax = 4;
+
+interface Member {
+  readonly order: RestoreOrder;
+  readonly restore: Restore;
+  /** The number of the group's directories that contain it. */
+  readonly depth: number;
+  doneBytes: number;
+  install?: () => Promise<Installed>;
+  installed?: Installed;
+}
+
+export class GroupRestore {
+  readonly #members: readonly Member[];
+  readonly #modules: RestoreModules;
+
+  /** All members have the same node. */
+  constructor(orders: readonly RestoreOrder[], modules: RestoreModules) {
+    this.#modules = modules;
+    this.#members = orders.map((order) => ({
+      order,
+      restore: new Restore(order, modules),
+      depth: orders.filter((outer) => outer !== order && isWithin(order.volume, outer.volume)).length,
+      doneBytes: 0,
+    }));
+  }
+
+  async run(reporter: ProgressReporter): Promise<ArchiveResult> {
+    const { copier, jobs, log, signal: leadership } = this.#modules;
+    const nodeId = this.#members[0]?.order.nodeId ?? "";
+    try {
+      await this.#restore(roundsOf(this.#members), reporter);
+    } finally {
+      const orders = this.#members.map(({ order }) => ({ ...order, from: nodeId, to: nodeId }));
+      await Promise.all(orders.map((order) => copier.discard(order, leadership)));
+    }
+    const [first, ...companions] = this.#members.map(({ order: { volume }, installed }) => {
+      const { aside, warnings = [] } = installed ?? {};
+      log.info("volume restored", { volume, node: jobs.nameOf(nodeId), ...(aside && { previous: aside }) });
+      return { nodeId, ...(aside && { aside }), warnings };
+    });
+    return { nodeId, warnings: [], ...first, companions };
+  }
+
+  explain(error: unknown): unknown {
+    return this.#members.map(({ restore }) => restore.explain(error)).find((each) => each !== error) ?? error;
+  }
+
+  async #restore([round, ...later]: readonly (readonly Member[])[], reporter: ProgressReporter): Promise<void> {
+    const { writer } = this.#modules;
+    if (round === undefined)
+      return writer.update((tx) => {
+        for (const { installed } of this.#members) installed?.record(tx);
+      });
+    await this.#download(round, reporter);
+    // The files at the path of an inner directory have just come with the outer one.
+    await Promise.all(round.flatMap(({ order, depth }) => (depth === 0 && order.source.confirm?.()) || []));
+    await writer.update((tx) => this.#expectCopies(tx));
+    const install = async (): Promise<void> => {
+      for (const member of round) if (member.install) member.installed = await member.install();
+      await this.#restore(later, reporter);
+    };
+    await round.reduce(
+      (work, { restore }) =>
+        () =>
+          restore.whileStopped(work, reporter),
+      install,
+    )();
+  }
+
+  /** The first failure cancels the other downloads. All have ended when this settles. */
+  async #download(round: readonly Member[], reporter: ProgressReporter): Promise<void> {
+    const totalBytes = this.#members.reduce((sum, { order }) => sum + (order.source.snapshot?.bytes ?? 0), 0);
+    const downloads = childController(reporter.signal);
+    await mapAtMost(round, downloadsMax, async (member) => {
+      const progress: ProgressReporter["progress"] = (_step, doneBytes = member.doneBytes) => {
+        member.doneBytes = doneBytes;
+        reporter.progress(
+          "downloading",
+          this.#members.reduce((sum, each) => sum + each.doneBytes, 0),
+          totalBytes,
+        );
+      };
+      try {
+        downloads.signal.throwIfAborted();
+        member.install = await member.restore.stage({ ...reporter, progress, signal: downloads.signal });
+      } catch (error) {
+        downloads.abort(asError(error));
+      }
+    });
+    downloads.signal.throwIfAborted();
+  }
+
+  /** Lists the node's copies as stale and without writes, so that an interrupted restore can be repeated. */
+  #expectCopies(tx: Transaction): void {
+    for (const { volume, nodeId } of this.#members.map(({ order }) => order)) {
+      const row = tx.table("volume").get(volume);
+      if (row === undefined || row.home === nodeId) continue;
+      const staleWrites = [...row.staleWrites.filter((each) => each.nodeId !== nodeId), { nodeId, at: undefined }];
+      tx.put("volume", { ...row, stale: [...new Set([...row.stale, nodeId])], staleWrites });
+    }
+  }
+}
+
+/**
+ * Most groups need one round. An inner directory is staged inside the outer one, and the container that loads a dump
+ * mounts its service's directories, so both must wait until those are in place.
+ */
+function roundsOf(members: readonly Member[]): readonly (readonly Member[])[] {
+  const hasDirectory = members.some(({ order }) => isBindFolder(order.volume));
+  const rounds = groupBy(
+    members,
+    ({ order, depth }) => 2 * depth + Number(hasDirectory && order.source.snapshot?.kind === "dump"),
+  );
+  return [...rounds].sort(([a], [b]) => a - b).map(([, round]) => round);
+}

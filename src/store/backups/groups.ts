@@ -1,0 +1,40 @@
+// Finds the data that an application expects to be from one instant. Pure.
+
+import { getOrInsert } from "../../base/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import { groupMembersOf, isGrouped } from "../groups/members.js";
+import { specOf } from "../joins.js";
+import type { View } from "../view.js";
+
+/**
+ * Returns a function that gives the same key to volumes of one home and slot whose writers overlap or share a group.
+ * Readers join nothing, because they cannot make two volumes disagree.
+ */
+export function backupGroupsOf(
+  view: View,
+  rows: readonly Volume[],
+  writersOf: (row: Volume) => readonly Service[],
+): (id: string) => string {
+  const parents = new Map<string, string>();
+  const rootOf = (key: string): string => {
+    let root = key;
+    for (let parent = parents.get(root); parent !== undefined; parent = parents.get(root)) root = parent;
+    return root;
+  };
+  const firstMembers = new Map<Service, Service>();
+  for (const row of rows) {
+    for (const writer of writersOf(row)) {
+      const first = getOrInsert(firstMembers, writer, () => firstMemberOf(view, writer));
+      const own = rootOf(row.id);
+      const shared = rootOf(`${first.id} ${Math.max(1, row.slot)} ${row.home}`);
+      if (own !== shared) parents.set(own, shared);
+    }
+  }
+  return rootOf;
+}
+
+function firstMemberOf(view: View, service: Service): Service {
+  const [first] = isGrouped(view, specOf(view, service)) ? groupMembersOf(view, service.id) : [];
+  return first?.service ?? service;
+}

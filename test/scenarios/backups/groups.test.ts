@@ -1,0 +1,153 @@
+// Backups and restores of a group, and what users see when its home dies or returns.
+
+import { afterEach, expect, test, vi } from "vitest";
+import { SwarmError } from "../../../src/base/index.js";
+import { withoutParts } from "../../../src/cli/problems.js";
+import { TransferStep } from "../../../src/gen/skep/v1/transfer.js";
+import { TransferJobs } from "../../../src/manager/volumes/transfer/index.js";
+import { longPauseError } from "../../../src/model/index.js";
+import { type BackedUpGroup, rows, startGroup, uploads } from "../../support/backed-up-group.js";
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+const lastOf = ({ cluster }: BackedUpGroup, id: string) => cluster.store.table("backup").get(id)?.last;
+const homesOf = ({ cluster }: BackedUpGroup) =>
+  new Set([rows, uploads].map((id) => cluster.store.table("volume").get(id)?.home));
+
+function beforeStep(act: (order: Parameters<TransferJobs["run"]>[1]) => void): void {
+  const run = Reflect.get(TransferJobs.prototype, "run");
+  vi.spyOn(TransferJobs.prototype, "run").mockImplementation(async function (this: TransferJobs, ...args) {
+    act(args[1]);
+    return run.apply(this, args);
+  });
+}
+
+test("the backup of one member saves the group at one time", async () => {
+  const w = await startGroup();
+  const before = lastOf(w, uploads)?.id;
+  await w.skep(`backup run ${rows}`);
+  await w.cluster.advance(1_000);
+  expect(lastOf(w, uploads)?.id).not.toBe(before);
+  expect(lastOf(w, uploads)?.at).toEqual(lastOf(w, rows)?.at);
+});
+
+test("a group that begins to write just before the last pass is paused after all", async () => {
+  const w = await startGroup();
+  w.setIdle(true);
+  beforeStep((order) => {
+    if ("expectsIdle" in order) w.setIdle(false);
+  });
+  await w.skep("backup run");
+  expect(lastOf(w, rows)?.pauseMs).toBeGreaterThan(0);
+});
+
+test("a group whose shared pause is too long is saved in separate pauses, with warnings", async () => {
+  const w = await startGroup({ hasData: false });
+  beforeStep((order) => {
+    if (order.step === TransferStep.SNAPSHOT && order.quiesce && order.companions?.length)
+      throw longPauseError("the copy needs");
+  });
+  const warned = { exit: 0, err: expect.stringContaining("WARNING") };
+  expect(await w.skep("backup run")).toMatchObject(warned);
+  expect([rows, uploads].map((id) => lastOf(w, id)?.isSeparate)).toEqual([true, true]);
+  await w.loseHome();
+  expect(await w.skep("backup restore --all -y")).toMatchObject(warned);
+});
+
+test("a dead home is one problem, which names the command that solves it", async () => {
+  const w = await startGroup();
+  await w.loseHome();
+  expect(new Set(w.kinds())).toEqual(new Set(["node-not-ready", "data-unavailable", "volume-lost"]));
+  const [only, ...others] = withoutParts(w.problems());
+  expect([only?.Kind, others]).toEqual(["volume-lost", []]);
+  expect(only?.Message).toMatch(/\d+ seconds ago/);
+  const [, command] = /'skep (.*?)'/.exec(only?.Remedies[0] ?? "") ?? [];
+  expect(await w.skep(`${command} -y`)).toMatchObject({
+    exit: 0,
+    out: `${rows}\n${uploads}\n`,
+    err: expect.not.stringContaining("WARNING"),
+  });
+  expect(withoutParts(w.problems()).map(({ Kind }) => Kind)).toEqual(["node-not-ready"]);
+});
+
+test("members that are restored by name end up on one node", async () => {
+  const w = await startGroup({ hasData: false });
+  await w.loseHome();
+  for (const volume of [rows, uploads]) expect(await w.skep(`backup restore -y ${volume}`)).toMatchObject({ exit: 0 });
+  expect(homesOf(w).size).toBe(1);
+});
+
+test("a member whose backups cannot be listed holds its group back", async () => {
+  const w = await startGroup();
+  await w.loseHome();
+  w.failOn("snapshots", uploads);
+  expect(await w.skep("backup restore --all -y")).toMatchObject({ exit: 1, out: "" });
+  expect(homesOf(w)).toEqual(new Set([w.home.nodeId]));
+});
+
+test("a restore that fails between two renames can be repeated", async () => {
+  const w = await startGroup();
+  await w.loseHome();
+  beforeStep(({ step, volume }) => {
+    if (step === TransferStep.INSTALL && volume === uploads) throw new SwarmError("Unknown", "the disk failed");
+  });
+  expect(await w.skep("backup restore --all -y")).toMatchObject({ exit: 1, out: "" });
+  vi.restoreAllMocks();
+  // The files of a loaded dump are newer than their snapshot.
+  for (const folder of w.spares.flatMap(({ disk }) => disk?.folderOf(rows) ?? []))
+    folder.content = { ...folder.content, lastWriteMs: w.cluster.clock.now() };
+  expect(await w.skep("backup restore --all -y")).toMatchObject({ exit: 0 });
+  await w.runs();
+});
+
+test("a host that returns without newer writes is no problem", async () => {
+  const w = await startGroup();
+  w.setIdle(true);
+  await w.skep("backup run");
+  await w.loseHome();
+  await w.skep("backup restore --all -y");
+  await w.bootHome();
+  await w.cluster.advance(30_000);
+  expect(w.kinds()).toEqual([]);
+});
+
+test("a second restore does not dismiss a newer copy", async () => {
+  const w = await startGroup();
+  await w.loseHome();
+  await w.skep("backup restore --all -y");
+  await w.bootHome();
+  await w.skep("service scale db=0 app=0");
+  await w.cluster.advance(15_000);
+  expect(await w.skep(`backup restore -y ${rows}`)).toMatchObject({ exit: 0 });
+  expect(w.kinds()).toEqual(["volume-left-behind", "volume-left-behind"]);
+});
+
+test("an only manager starts its tasks if the target is silent, or an unrelated swarm has claimed it", async () => {
+  const w = await startGroup({ isOnManager: true });
+  await w.claimTarget("unrelated");
+  for (const before of [() => new Promise<void>(() => {}), () => {}]) {
+    w.storage.before = before;
+    await w.rebootHome();
+    expect(w.running()).toHaveLength(2);
+  }
+  expect(w.problems()).toMatchObject([{ Kind: "backups-suspended", Severity: "warning" }]);
+});
+
+test.each([
+  ["report", 1],
+  ["allow", 0],
+])("with skep.backup.shrink=%s, the backup of shrunken data exits with %i", async (value, exit) => {
+  const w = await startGroup();
+  const folder = w.home.disk?.folderOf(rows) ?? expect.unreachable();
+  const backUpWith = (count: number) => {
+    folder.content = { ...folder.content, count };
+    return w.skep(`backup run ${rows}`);
+  };
+  await w.skep(`service update -d --label-add skep.backup.shrink=${value} db`);
+  await backUpWith(64e6);
+  expect(await backUpWith(1_000)).toMatchObject({ exit });
+  w.setIdle(true);
+  expect(await backUpWith(0)).toMatchObject({ exit: 1 });
+});
