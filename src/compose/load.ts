@@ -8,6 +8,7 @@ import { mergeDocuments, parseFiles, type ReadContext, readDotenvFiles, type Sou
 import { Files, type ReadFile } from "./read/files.js";
 import { Includes } from "./read/includes.js";
 import { interpolate } from "./read/interpolate.js";
+import { manualJobName } from "./read/jobs.js";
 import { locateProject } from "./read/locate.js";
 import { normalize } from "./read/normalize.js";
 import { checkSources } from "./schema/project.js";
@@ -61,6 +62,8 @@ export interface Project {
   readonly isNamedAfterDirectory: boolean;
   /** In the long form, with only the services that the profiles switch on. */
   readonly tree: Tree;
+  /** The same without its implied parts. */
+  readonly merged: Tree;
   readonly allServices: Tree | undefined;
   /** The keys of the other services. */
   readonly inactive: readonly string[];
@@ -118,12 +121,15 @@ export async function loadProject(
   const name = named ?? fallback;
   if (name) onName?.(name);
   const profiles = [...(options.profiles ?? lookup("COMPOSE_PROFILES")?.match(/[^\s,]+/g) ?? [])];
+  const chosenJobs = new Set<string | undefined>();
   const reading: ReadContext = {
     ...start,
     folder,
     chosenValues: await readDotenvFiles(envFiles, start),
     lookup: (variable) => (variable === "COMPOSE_PROJECT_NAME" ? name : lookup(variable)),
-    isActive: (service) => isActive(activeProfiles(service), profiles),
+    isActive: (service) =>
+      isActive(activeProfiles(service), profiles) &&
+      (manualJobName(service) === undefined || chosenJobs.has(manualJobName(service))),
     needsInputs: () => options.chooseInputs === undefined,
   };
   let merged = await mergeDocuments(documents, reading);
@@ -131,6 +137,10 @@ export async function loadProject(
   const needed = [...targets, ...overrides.keys()]
     .map((key) => serviceIn(merged, key))
     .filter((service) => !reading.isActive(service));
+  for (const key of targets) chosenJobs.add(key);
+  for (const key of chosenJobs)
+    for (const [other] of entriesOf(child(child(child(merged, "services"), key ?? ""), "depends_on")))
+      chosenJobs.add(other);
   profiles.push(...needed.flatMap(activeProfiles));
   const chosen = options.chooseInputs?.(
     outlineOf({ name, tree: normalize(merged, name), allServices: child(merged, "services") }).services,
@@ -162,6 +172,7 @@ export async function loadProject(
     name,
     isNamedAfterDirectory: named === undefined,
     tree: normalize(withKeys(merged, { services }), name),
+    merged: withKeys(merged, { services }),
     allServices: all,
     inactive,
     inactiveBuilds,

@@ -8,6 +8,10 @@ export interface ServiceOutline {
   /** False: none of its profiles is enabled. */
   readonly isActive: boolean;
   readonly isAlwaysBuilt: boolean;
+  /** The name of its image, if it has `build`. */
+  readonly builtImage?: string | undefined;
+  /** It has `attach: false`. */
+  readonly hidesLogs?: boolean;
   readonly dependencies: readonly string[];
   /** The dependencies that must be healthy or complete. */
   readonly awaits: readonly string[];
@@ -36,7 +40,7 @@ export function outlineOf({ name, tree, allServices }: OutlineSource) {
     services: new Map(
       all.map(([key, service]) => [
         key,
-        serviceOutline(dnsLabel(`${name}_${key}`), child(active, key) ?? service, child(active, key) !== undefined),
+        serviceOutline(name, key, child(active, key) ?? service, child(active, key) !== undefined),
       ]),
     ),
     volumes: entriesOf(child(tree, "volumes")).map(
@@ -55,6 +59,7 @@ export function outlineOf({ name, tree, allServices }: OutlineSource) {
       services: keysOf("services"),
       volumes: keysOf("volumes"),
       networks: keysOf("networks"),
+      models: keysOf("models"),
       profiles: [
         ...new Set(
           all.flatMap(([, service]) => itemsOf(child(service, "profiles")).flatMap((each) => scalarText(each) ?? [])),
@@ -65,12 +70,14 @@ export function outlineOf({ name, tree, allServices }: OutlineSource) {
   };
 }
 
-function serviceOutline(name: string, service: Tree, isActive: boolean): ServiceOutline {
+function serviceOutline(project: string | undefined, key: string, service: Tree, isActive: boolean): ServiceOutline {
   const where = (test: (entry: Tree) => boolean) =>
     entriesOf(child(service, "depends_on")).flatMap(([key, entry]) => (test(entry) ? key : []));
   return {
-    name,
+    name: dnsLabel(`${project}_${key}`),
     isActive,
+    builtImage: child(service, "build") && (textAt(service, "image") || `${project}-${key}`.toLowerCase()),
+    hidesLogs: textAt(service, "attach") === "false",
     isAlwaysBuilt: textAt(service, "pull_policy") === "build",
     dependencies: where(() => true),
     awaits: where((entry) => (textAt(entry, "condition") ?? "service_started") !== "service_started"),

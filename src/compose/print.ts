@@ -1,7 +1,7 @@
 // Prints a merged Compose file. Reading the output gives the same stack again (Y4).
 import { stringify } from "yaml";
 import type { Project } from "./load.js";
-import { child, entriesOf, mapping, mapTexts, toPlain, withKeys } from "./tree.js";
+import { child, entriesOf, mapChildren, mapping, mapTexts, type Plain, type Tree, toPlain, withKeys } from "./tree.js";
 
 const firstKeys = ["version", "name", "services"];
 
@@ -14,11 +14,21 @@ export function withOnlyServices(project: Project, keys: readonly string[]): Pro
   return { ...project, tree: withKeys(tree, { services }) };
 }
 
-export function printProject({ tree, reading }: Project, format: "yaml" | "json"): string {
+export const printProject = (project: Project, format: "yaml" | "json"): string =>
+  printPlain(plainProject(project), format);
+
+/** Without `paths`, only the paths of builds are relative. */
+export function plainProject({ tree: given, reading }: Project, paths?: "absolute" | "typed"): Plain {
+  const withPaths = (each: Tree): Tree =>
+    each.kind === "scalar" ? { ...each, value: (paths && each[paths]) ?? each.value } : mapChildren(each, withPaths);
+  const tree = withPaths(given);
   const escaped = reading.interpolates ? mapTexts(tree, (text) => text.split("$").join("$$")) : tree;
   const entries = entriesOf(escaped);
   const first = firstKeys.flatMap((name) => entries.filter(([key]) => key === name));
-  const plain = toPlain(mapping(tree.place, [...first, ...entries]));
+  return toPlain(mapping(tree.place, [...first, ...entries]));
+}
+
+export function printPlain(plain: unknown, format: "yaml" | "json"): string {
   if (format === "json") return `${JSON.stringify(plain, undefined, 2)}\n`;
   // Quotes `yes` and `1:30`, which a parser of YAML 1.1 would misread.
   return stringify(plain, { compat: "yaml-1.1", lineWidth: 0, aliasDuplicateObjects: false });

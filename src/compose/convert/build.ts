@@ -14,6 +14,8 @@ export interface StackBuild {
   readonly service: string;
   /** The names that Docker Compose would give the result, in their shortest spelling. */
   readonly images: readonly string[];
+  /** Further names for the result in the engine that builds. Unlike `tags`, they do not change the image. */
+  readonly engineNames?: readonly string[];
   /** Whether the service has the key `image`. */
   readonly namesImage: boolean;
   /** False: the service names an image, and nobody asked to build that. It is built if it cannot be pulled, or as a base. */

@@ -46,23 +46,15 @@ export async function convertContainer(key: string, service: Value, scope: Scope
     Mounts: convertMounts(service, scope),
     StopGracePeriod: service.at("stop_grace_period").nanoseconds,
     Healthcheck: convertHealthcheck(service.at("healthcheck")),
-    Hosts: service.at("extra_hosts").texts?.map((line) => line.split("=").reverse().join(" ")),
+    Hosts: convertHosts(service),
     DNSConfig: definedFieldsIfAny({
       Nameservers: service.at("dns").texts,
       Search: service.at("dns_search").texts,
       Options: service.at("dns_opt").texts,
     }),
-    Secrets: convertFileReferences("secret", service, scope).map(({ name, File }) => ({
-      File,
-      SecretID: "",
-      SecretName: name,
-    })),
+    Secrets: convertSecrets(service, scope),
     Configs: [
-      ...convertFileReferences("config", service, scope).map(({ name, File }) => ({
-        File,
-        ConfigID: "",
-        ConfigName: name,
-      })),
+      ...convertConfigs(service, scope),
       ...(credentials?.Config ? [{ Runtime: {}, ConfigID: "", ConfigName: credentials.Config }] : []),
     ],
     Isolation: service.at("isolation").word<Isolation>(),
@@ -75,6 +67,15 @@ export async function convertContainer(key: string, service: Value, scope: Scope
     HostAccess: await convertHostAccess(service, scope),
   });
 }
+
+export const convertSecrets = (service: Value, scope: Scope) =>
+  convertFileReferences("secret", service, scope).map(({ name, File }) => ({ File, SecretID: "", SecretName: name }));
+
+export const convertConfigs = (service: Value, scope: Scope) =>
+  convertFileReferences("config", service, scope).map(({ name, File }) => ({ File, ConfigID: "", ConfigName: name }));
+
+export const convertHosts = (service: Value) =>
+  service.at("extra_hosts").texts?.map((line) => line.split("=").reverse().join(" "));
 
 /** The name that Docker Compose gives the image. A deploy replaces it with the name of the stored image. */
 function builtImage(key: string, service: Value, scope: Scope): string {
@@ -102,7 +103,7 @@ function convertHostname(key: string, service: Value): string | undefined {
 const hostInCommand = /(?<=:\/\/| -[hz] | --host[ =])[\w.-]+|(?<=[ =@"'])[\w.-]+(?=:\d)/g;
 
 /** For an engine, one empty word clears the entrypoint of the image. */
-function convertCommand(service: Value): Pick<ContainerSpec, "Command" | "Args"> {
+export function convertCommand(service: Value): Pick<ContainerSpec, "Command" | "Args"> {
   const entrypoint = service.at("entrypoint").texts;
   const command = service.at("command").texts;
   if (command?.length === 0 && !entrypoint)

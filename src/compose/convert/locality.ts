@@ -1,8 +1,10 @@
 // Warns where a file assumes one host. A service with constraints gets no warning, because its author chose its nodes.
+
 import { type Mount, modelOf, type ServiceSpec } from "../../docker/index.js";
 import { boundFolderOf, dataLabel, dataWriters, hasOneSlot, isLocalVolume, sidecarLabel } from "../../model/index.js";
 import { resolvePath } from "../paths.js";
-import { child, entriesOf, itemsOf, textAt } from "../tree.js";
+import { child, textAt } from "../tree.js";
+import { mountTreesOf } from "./project-paths.js";
 import type { Scope } from "./scope.js";
 
 /** `services`: by their keys. */
@@ -31,7 +33,7 @@ export function warnOfLocalData(services: ReadonlyMap<string, { readonly spec: S
 
 /** The bind mounts whose paths depend on the place of the project. Each has the end that is the same in every checkout. */
 export function projectFoldersOf({ root, reading }: Scope): ReadonlyMap<string, string> {
-  const mounts = entriesOf(child(root.tree, "services")).flatMap(([, service]) => itemsOf(child(service, "volumes")));
+  const mounts = mountTreesOf(root.tree);
   const folders = new Map<string, string>();
   for (const source of mounts.map((mount) => child(mount, "source"))) {
     if (source?.kind !== "scalar" || source.typed === undefined) continue;

@@ -19,7 +19,7 @@ export const payloadNameOf = (payload: Value): string =>
 
 export const dnsLabel = (name: string): string => toValidName(name.replace(/[^\w-]/g, "-"), 63);
 
-/** Docker Compose ignores containers without its config-hash and oneoff labels, so those are never set. */
+/** The node adds the labels of each replica. */
 export function withComposeLabels(
   container: ContainerSpec,
   key: string,

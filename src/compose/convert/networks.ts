@@ -101,14 +101,15 @@ function normalizeSubnet(typed: string | undefined): string | undefined {
 const engineNetworks = ["host", "none", "bridge"];
 
 /**
- * Whether the services must leave the engine's bridge. The routing mesh cannot reach the engine's bridge. If one
- * service there publishes a port, all services leave the bridge, so that they still reach each other.
+ * Whether the services must leave the engine's bridge. It has no DNS, and the routing mesh cannot reach it. If one
+ * service there publishes a port or has links, all services leave the bridge, so that they still reach each other.
  */
-export function mustLeaveBridge({ root }: Scope): boolean {
+export function mustLeaveBridge({ root, defaults }: Scope): boolean {
   const services = child(root.tree, "services");
   const networks = child(root.tree, "networks");
   return entriesOf(services).some(([, service]) => {
-    if (!itemsOf(child(service, "ports")).some((port) => textAt(port, "mode") === "ingress")) return false;
+    const hasLinks = defaults === "compose" && itemsOf(child(service, "links")).length > 0;
+    if (!hasLinks && !itemsOf(child(service, "ports")).some((port) => textAt(port, "mode") === "ingress")) return false;
     const peer = sharedWith(textAt(service, "network_mode"));
     const owner = peer === undefined ? service : child(services, peer);
     const joined = entriesOf(child(owner, "networks")).map(([key]) => textAt(child(networks, key), "name"));
@@ -136,7 +137,7 @@ export function convertAttachments(
   const others = attachments.filter(({ Target }) => Target !== "bridge");
   if (!joining.leavesBridge || others.length === attachments.length) return attachments;
   const cause = service.at("networks").exists ? service.at("networks") : service.at("network_mode");
-  const reason = "published ports cannot reach the default bridge network, so the service";
+  const reason = `published ports ${scope.defaults === "compose" ? "and links " : ""}cannot reach the default bridge network, so the service`;
   const remedy = "To stay on the bridge, publish with mode: host";
   const fallback = scope.root.at("networks").at("default");
   if (others.length > 0 || engineNetworks.includes(resourceName(fallback))) {

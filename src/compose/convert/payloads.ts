@@ -62,7 +62,11 @@ export async function convertPayloads(kind: PayloadKind, scope: Scope): Promise<
   const payloads = new Map<string, StackPayload>();
   const services = scope.root.at("services").entries;
   const ofSites = services.flatMap(([, service]) => namedBySites(kind, service));
-  const needed = new Set(services.flatMap(([key, each]) => (scope.withInputs?.has(key) ? namedBy(kind, each) : [])));
+  const needed = new Set(
+    services.flatMap(([key, each]) =>
+      scope.withInputs?.has(key) ? [each, ...each.at("pre_start").items].flatMap((user) => namedBy(kind, user)) : [],
+    ),
+  );
   for (const [key, payload] of scope.root.at(`${kind}s`).entries) {
     if (ofSites.includes(key)) scope.used.add(payload);
     const isUnneeded = scope.withInputs && !needed.has(key) && !needed.has(payloadNameOf(payload));

@@ -1,13 +1,15 @@
 // The published ports of a stack.
+
 import { portRange } from "../../base/index.js";
 import type { PortConfig, PortProtocol, PublishMode } from "../../docker/index.js";
 import { clientAddressLabel, isLoopbackOnly } from "../../model/index.js";
-import { placeText } from "../messages.js";
-import { rangeOffsets } from "../schema/ports.js";
+import { Budget } from "../budget.js";
+import { placeText, Warnings } from "../messages.js";
+import { ports as portsShape, rangeOffsets } from "../schema/ports.js";
 import type { Context } from "../schema/shape.js";
-import { textAt } from "../tree.js";
+import { textAt, toTree } from "../tree.js";
 import type { Scope } from "./scope.js";
-import { sortedBy, type Value } from "./value.js";
+import { sortedBy, Value } from "./value.js";
 
 interface Published {
   readonly service: Value;
@@ -31,6 +33,20 @@ export function convertPorts(service: Value, taken: TakenPorts, { reading, defau
     ports.map(({ config }) => config),
     ({ PublishedPort = 0 }) => PublishedPort,
   );
+}
+
+/** Reads the values of `run --publish`. @throws ComposeError */
+export function parsePorts(texts: readonly string[]): readonly PortConfig[] {
+  const context = {
+    folder: "/",
+    interpolates: true,
+    lookup: () => undefined,
+    warnings: new Warnings(),
+    budget: new Budget(),
+  };
+  const tree = portsShape.expand(toTree({ file: "--publish", line: 0, key: "" }, texts), context);
+  const { items } = new Value(tree, tree.place, context.warnings);
+  return items.flatMap((port) => portConfigs(port, textAt(port.tree, "host_ip") ?? "", context));
 }
 
 /** SMTP, DNS, POP3 and IMAP. Their servers often trust the local subnet, or ban clients by address. */

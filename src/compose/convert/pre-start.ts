@@ -2,12 +2,21 @@
 // changes only once, after the last step, and a deploy that fails or is interrupted leaves it as it was.
 
 import { definedFields } from "../../base/index.js";
-import { type ContainerSpec, type Labels, type ServiceSpec, stackImageLabel, stackLabel } from "../../docker/index.js";
+import {
+  type ContainerSpec,
+  capabilitiesToCreate,
+  type Labels,
+  type ServiceSpec,
+  stackImageLabel,
+  stackLabel,
+} from "../../docker/index.js";
 import { preStartOfLabel, sharingLabelsIn } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { scalarText } from "../tree.js";
+import { convertCommand, convertConfigs, convertHosts, convertSecrets } from "./container.js";
 import type { Dependency } from "./dependencies.js";
 import { asksToStayTogether, isNodeVolume } from "./locality.js";
+import { convertMounts } from "./mounts.js";
 import { serviceNameOf } from "./names.js";
 import type { Scope } from "./scope.js";
 import type { StackService } from "./service.js";
@@ -65,10 +74,12 @@ function jobSpec(Name: string, step: Value, service: ServiceSpec, scope: Scope):
   if (perReplica.flag) perReplica.ignore("the step runs once for the whole service");
   const { Resources, Placement, Networks, LogDriver } = TaskTemplate;
   const own = { [stackLabel]: scope.name };
-  const container = stepContainer(step, TaskTemplate.ContainerSpec ?? {}, {
+  const container = stepContainer(step, withOwnKeys(step, TaskTemplate.ContainerSpec ?? {}, scope), {
     ...own,
     ...sharingLabelsIn(TaskTemplate.ContainerSpec?.Labels ?? {}),
   });
+  step.at("env_file").accept();
+  step.ignoreRest("a step has the value of its service");
   const inherited = Object.entries(Labels ?? {}).filter(([name]) => mountLabels.includes(name));
   const link = Name.replace(/-pre-start-\d+$/, "") === owner ? {} : { [preStartOfLabel]: owner };
   return {
@@ -91,11 +102,36 @@ function jobSpec(Name: string, step: Value, service: ServiceSpec, scope: Scope):
   };
 }
 
+/** Adds the step's lists to those of its service. At the same target, the step wins. */
+function withOwnKeys(step: Value, service: ContainerSpec, scope: Scope): ContainerSpec {
+  const joined = <T>(
+    base: readonly T[] | null | undefined,
+    own: readonly T[] = [],
+    idOf = (each: T): unknown => each,
+  ) =>
+    own.length > 0 ? [...new Map([...(base ?? []), ...own].map((each) => [idOf(each), each])).values()] : undefined;
+  const { added, dropped } = capabilitiesToCreate(step.at("cap_add").texts ?? [], step.at("cap_drop").texts ?? []);
+  const own = definedFields({
+    Mounts: joined(service.Mounts, convertMounts(step, scope), ({ Target }) => Target),
+    Secrets: joined(service.Secrets, convertSecrets(step, scope), ({ File }) => File?.Name),
+    Configs: joined(service.Configs, convertConfigs(step, scope), ({ File }) => File?.Name),
+    Hosts: joined(service.Hosts, convertHosts(step)),
+    CapabilityAdd: joined(service.CapabilityAdd, added),
+    CapabilityDrop: joined(service.CapabilityDrop, dropped),
+    Init: step.at("init").flag,
+    ReadOnly: step.at("read_only").flag,
+  });
+  return { ...service, ...own };
+}
+
 function stepContainer(step: Value, service: ContainerSpec, Labels: Labels): ContainerSpec {
   const { Command: _, Args: __, Dir, ...inherited } = service;
   const Image = step.at("image").text ?? service.Image;
-  const Args = step.at("command").texts;
-  if (!Args?.length && Image === service.Image) step.refuse('needs the key "command", or an image of its own');
+  const { Command, Args } = step.at("entrypoint").exists
+    ? convertCommand(step)
+    : { Command: undefined, Args: step.at("command").texts };
+  if (!Args?.length && !Command?.length && Image === service.Image)
+    step.refuse('needs the key "command", or an image of its own');
   const variables = new Map((service.Env ?? []).map((line) => [line.split("=", 1)[0], line]));
   for (const [name, { tree }] of step.at("environment").entries)
     variables.set(name, scalarText(tree) === undefined ? name : `${name}=${scalarText(tree)}`);
@@ -104,6 +140,7 @@ function stepContainer(step: Value, service: ContainerSpec, Labels: Labels): Con
     ...inherited,
     ...definedFields({
       Image,
+      Command,
       Args,
       Labels,
       Env: [...variables.values()].sort(),

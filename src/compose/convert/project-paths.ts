@@ -1,12 +1,12 @@
 // Finds the bind mounts that name files of the project.
 
 import { resolvePath } from "../paths.js";
-import { child, entriesOf, itemsOf } from "../tree.js";
+import { child, entriesOf, itemsOf, type Tree } from "../tree.js";
 import type { Scope } from "./scope.js";
 
 /** `/home/alice/shop/conf` → `./conf`. A path from `~` belongs to the host, also if the project lies in that folder. */
 export function projectPathsOf({ root, reading }: Scope): ReadonlyMap<string, string> {
-  const mounts = entriesOf(child(root.tree, "services")).flatMap(([, service]) => itemsOf(child(service, "volumes")));
+  const mounts = mountTreesOf(root.tree);
   const paths = new Map<string, string>();
   for (const source of mounts.map((mount) => child(mount, "source"))) {
     if (source?.kind !== "scalar" || source.typed === undefined || source.typed.startsWith("~")) continue;
@@ -16,6 +16,13 @@ export function projectPathsOf({ root, reading }: Scope): ReadonlyMap<string, st
       paths.set(path, relative);
   }
   return paths;
+}
+
+/** The mounts of all services and their `pre_start` steps. */
+export function mountTreesOf(project: Tree | undefined): readonly Tree[] {
+  return entriesOf(child(project, "services"))
+    .flatMap(([, service]) => [service, ...itemsOf(child(service, "pre_start"))])
+    .flatMap((each) => itemsOf(child(each, "volumes")));
 }
 
 function relativePath(folder: string, path: string): string {

@@ -72,6 +72,7 @@ export async function convertStack(
     literals: new Set(),
   };
   const services = await convertServices(scope);
+  const withJobs = withSteps(services, scope);
   const builds = convertBuilds(services, inactiveBuilds, buildsAll, scope);
   const networks = convertNetworks(scope);
   const payloads = [...(await convertPayloads("secret", scope)), ...(await convertPayloads("config", scope))];
@@ -87,7 +88,7 @@ export async function convertStack(
   // Compose does not create an unused volume either.
   root.at("volumes").ignoreRest("");
   warnOfLocalData(services, scope);
-  const all = withSteps(services, scope).map((service) => ({
+  const all = withJobs.map((service) => ({
     ...service,
     spec: withLiteralBraces(service.spec, scope),
   }));

@@ -1,4 +1,5 @@
 // Reads Compose files with all that they extend and include, and merges them into one tree.
+
 import { checkDepth } from "../budget.js";
 import { placeText, quoted, refuse, suggestion } from "../messages.js";
 import { folderOf, resolvePath } from "../paths.js";
@@ -25,6 +26,7 @@ import { withEnvironment } from "./environment.js";
 import type { Files } from "./files.js";
 import type { Includes } from "./includes.js";
 import { interpolate, type Lookup } from "./interpolate.js";
+import { withJobsAsServices } from "./jobs.js";
 import { stockMerge } from "./stock-merge.js";
 import { parseYaml } from "./yaml.js";
 
@@ -119,7 +121,7 @@ export async function readDotenvFiles(
 
 function longForm(document: Tree, reading: ReadContext): Tree {
   const tree = reading.interpolates ? mapTexts(document, (text, place) => interpolate(text, place, reading)) : document;
-  return expand(project, tree, reading);
+  return expand(project, withJobsAsServices(tree, reading), reading);
 }
 
 /** Merges included files. The including file can override the included files. Two included files must not disagree. */

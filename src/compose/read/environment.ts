@@ -31,6 +31,14 @@ export async function withEnvironment(
   const project = withPayloadVariables(merged, parts);
   const services = child(project, "services");
   if (services?.kind !== "mapping") return project;
+  const resolveStep = async (step: Tree): Promise<Tree> => {
+    const environment = await mergeEnvFiles(
+      inherited(child(step, "environment"), parts),
+      child(step, "env_file"),
+      parts,
+    );
+    return withKeys(step, { environment, env_file: undefined });
+  };
   const entries = new Map(services.entries);
   for (const [key, service] of services.entries) {
     const given = child(service, "build");
@@ -50,9 +58,7 @@ export async function withEnvironment(
       environment: parts.quirks?.has("emptyValue") ? resolveVariables(environment, parts) : environment,
       labels: await mergeEnvFiles(child(service, "labels"), child(service, "label_file"), parts),
       build,
-      pre_start:
-        steps &&
-        mapChildren(steps, (step) => withKeys(step, { environment: inherited(child(step, "environment"), parts) })),
+      pre_start: steps?.kind === "list" ? { ...steps, items: await Promise.all(steps.items.map(resolveStep)) } : steps,
       env_file: undefined,
       label_file: undefined,
     });

@@ -44,7 +44,7 @@ export function interpolate(text: string, place: Place, variables: Variables, de
   return result + text.slice(from);
 }
 
-function closingBrace(text: string, from: number, { quirks }: Variables): number | undefined {
+export function closingBrace(text: string, from: number, { quirks }: Variables): number | undefined {
   const nests = !quirks?.has("plainDefault");
   for (let at = from, open = 1; at < text.length; at++) {
     if (text[at] === "{" && nests) open++;

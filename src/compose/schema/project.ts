@@ -2,8 +2,8 @@
 import { refuse } from "../messages.js";
 import { child, entriesOf, scalar, scalarText, type Tree, textAt, withKeys } from "../tree.js";
 import { service } from "./service.js";
-import { expand, ignored, orText, preprocessed, type Shape, setOf, struct } from "./shape.js";
-import { flag, pairs, path, section, text } from "./values.js";
+import { accepting, expand, ignored, orText, preprocessed, type Shape, setOf, struct } from "./shape.js";
+import { flag, oneOf, pairs, path, section, text } from "./values.js";
 
 export const sections = ["services", "networks", "volumes", "secrets", "configs", "models"];
 
@@ -34,11 +34,22 @@ const network = resource({
 const content = { file: path, environment: text, content: text, template_driver: text };
 const include = struct({ path: setOf(path), env_file: setOf(path), project_directory: path }, { required: ["path"] });
 
+const schedule = struct(
+  { cron: text, timezone: text, concurrency: oneOf("forbid", "queue"), missed_fires: oneOf("one", "skip") },
+  { required: ["cron"] },
+);
+const triggers = struct({ manual: flag, schedule: setOf(orText(schedule, (cron) => ({ cron }))) });
+/** A job's other keys are checked once it has become a service. */
+export const jobs = section(
+  accepting("a mapping, also with the keys of a service", struct({ triggers }, { isOpen: true })),
+);
+
 export const project = struct({
   version: text,
   name: text,
   include: setOf(orText(include, (typed) => ({ path: typed }))),
   services: section(service),
+  jobs,
   networks: section(network),
   volumes: section(resource(driver)),
   secrets: section(resource({ ...content, ...driver })),

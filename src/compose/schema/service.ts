@@ -153,12 +153,23 @@ const hooks = (advice: string): Shape =>
 const preStart = setOf(
   struct(
     {
+      cap_add: texts,
+      cap_drop: texts,
       command,
+      configs: fileReferences("/"),
+      entrypoint: command,
+      env_file: envFiles,
       environment: pairs,
+      extra_hosts: extraHosts,
       image: text,
+      init: flag,
       per_replica: sometimesIgnored("the step runs once for the whole service", flag),
       privileged: flag,
+      read_only: flag,
+      secrets: fileReferences("/run/secrets"),
+      tmpfs: texts,
       user: text,
+      volumes: mounts,
       working_dir: text,
     },
     { isOpen: true },
@@ -168,7 +179,7 @@ const preStart = setOf(
 
 export const service = struct({
   annotations: ignored("annotations are not supported. Use labels", pairs),
-  attach: silentlyIgnored(flag),
+  attach: sometimesIgnored("", flag),
   blkio_config: ignored("block I/O limits are not supported"),
   build: buildShape(extraHosts),
   cap_add: texts,

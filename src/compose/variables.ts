@@ -1,0 +1,47 @@
+// Lists the variables that a project uses, and those that it can use.
+import type { Project } from "./load.js";
+import { resolvePath } from "./paths.js";
+import { readDotenvFiles } from "./read/documents.js";
+import { closingBrace } from "./read/interpolate.js";
+import { mapTexts, withKeys } from "./tree.js";
+
+interface Variable {
+  readonly Name: string;
+  readonly DefaultValue: string;
+  readonly PresenceValue: string;
+  readonly Required: boolean;
+}
+
+/** The project must be loaded without interpolation. */
+export function variablesOf({ merged, allServices, reading }: Project): readonly Variable[] {
+  const found = new Map<string, Variable>();
+  mapTexts(withKeys(merged, { services: allServices }), (text, place) => {
+    for (const match of text.matchAll(/\$(?:\$|([A-Za-z_]\w*)|\{([A-Za-z_]\w*)(?::?([-+?]))?)/g)) {
+      const [whole, bare, Name = bare, operator] = match;
+      if (Name === undefined) continue;
+      const from = match.index + whole.length;
+      const operand = operator ? text.slice(from, closingBrace(text, from, reading)) : "";
+      reading.budget.spend(place, operand.length);
+      const { DefaultValue = "", PresenceValue = "", Required = false } = found.get(Name) ?? {};
+      found.set(Name, {
+        Name,
+        DefaultValue: operator === "-" ? operand : DefaultValue,
+        PresenceValue: operator === "+" ? operand : PresenceValue,
+        Required: operator === "?" || Required,
+      });
+    }
+    return text;
+  });
+  return [...found.values()].sort((a, b) => (a.Name < b.Name ? -1 : 1));
+}
+
+/** `NAME=VALUE` for the variables of the shell, and of `.env` or the files in its place. */
+export async function environmentOf({ reading }: Project, shell: readonly string[]): Promise<readonly string[]> {
+  const { chosenValues, folder, files, lookup } = reading;
+  const path = resolvePath(folder, ".env");
+  const values = chosenValues?.size
+    ? chosenValues
+    : await readDotenvFiles((await files.exists(path)) ? [{ path }] : [], reading);
+  const names = new Set([...shell, ...values.keys(), "COMPOSE_PROJECT_NAME"]);
+  return [...names].sort().flatMap((name) => (lookup(name) === undefined ? [] : `${name}=${lookup(name)}`));
+}
