@@ -228,9 +228,19 @@ export interface Operations {
       /** A name for the log, which Skep does not verify. */
       by?: string;
     };
-    body: { Cmd: string[]; Env?: string[]; User?: string; WorkingDir?: string; AttachStdin?: boolean; Tty?: boolean };
+    body: {
+      Cmd: string[];
+      Env?: string[];
+      User?: string;
+      WorkingDir?: string;
+      AttachStdin?: boolean;
+      Tty?: boolean;
+      Detach?: boolean;
+    };
     answer: {
       ID: string;
+      /** The output ends once the command has started. */
+      Detached?: boolean;
       TaskID: string;
       /** Whether the input may come through `stream`. */
       CanStream?: boolean;

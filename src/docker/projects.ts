@@ -1,6 +1,8 @@
 // /skep/v1/stacks/{name}/record: what a project remembers between commands. Docker has no such calls.
 
 export interface StackRecord {
+  /** Whether every node supports `compose up --renew-anon-volumes`. */
+  readonly CanRenewVolumes?: boolean;
   /** The build that the next `up` gives each service that runs or was removed. */
   readonly Builds: readonly ServiceBuild[];
   /** For other services, by tag. */

@@ -9,10 +9,12 @@ export interface ExecConfig {
   readonly dir: string;
   readonly hasInput: boolean;
   readonly terminal: ExecSize | undefined;
+  /** The process has no streams, and counts as ended once it has started. */
+  readonly detaches?: boolean | undefined;
 }
 
 export interface CopyConfig {
-  /** `read`, `write` or `stat` */
+  /** `read`, `write` or `stat`; or without a path `export`, `top` or `image` */
   readonly operation: string;
   readonly path: string;
   /** Whether written files belong to the container's user. */

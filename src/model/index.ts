@@ -122,6 +122,7 @@ export * from "./sites/rules.js";
 export * from "./sites/sealed.js";
 export * from "./sites/sites.js";
 export { misplacedTraefikLabels, pinnedConnectionsHint, traefikProtectionFault } from "./sites/traefik.js";
+export * from "./tasks/compose-labels.js";
 export {
   drainMsOf,
   lastTaskDrainMs,

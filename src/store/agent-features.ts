@@ -18,6 +18,7 @@ export const firstLevels = {
   composeDefaults: 7,
   measureLatency: 7,
   loadTests: 8,
+  composeTools: 8,
   deployedFiles: 8,
   moveDirectories: 8,
 } as const;

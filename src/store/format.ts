@@ -189,6 +189,7 @@ export const additions = {
   "volume.convertedTo": 5,
   "volume.keptAt": 6,
   "volume.keptAt.releasedAt": 7,
+  "volume.keptAt.isRenewed": 8,
   "volume.stack": 6,
   "task.status.container.unnamed": 6,
   "task.status.container.prePulled": 5,

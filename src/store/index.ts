@@ -70,6 +70,7 @@ export { LeaderLoop } from "./leader-loop.js";
 export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";
 export { mappedView } from "./mapped-view.js";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } from "./mesh.js";
+export { isEndedRun } from "./one-offs.js";
 export { notePreviewNode, previewOf, previewsIn, withPreviews } from "./previews.js";
 export {
   chosenBuildOf,

@@ -4,6 +4,7 @@ import type { Network, Service } from "../gen/skep/v1/objects.js";
 import type { PortProtocol, ServiceSpec } from "../gen/skep/v1/specs.js";
 import { type PortHolder, usesMesh } from "../model/index.js";
 import { specOf } from "./joins.js";
+import { isEndedRun } from "./one-offs.js";
 import { inMesh } from "./schema.js";
 import type { View } from "./view.js";
 
@@ -38,7 +39,7 @@ export function networkIdsOf(view: View, spec: ServiceSpec): readonly string[] {
 /** The other services, with the ports they ask for and the ports they got. */
 export function* portHolders(view: View, exceptId: string): Iterable<PortHolder> {
   for (const service of view.table("service").all()) {
-    if (service.id === exceptId) continue;
+    if (service.id === exceptId || isEndedRun(view, service)) continue;
     const asked = specOf(view, service).endpoint?.ports ?? [];
     const ports = [...asked, ...(service.endpoint?.ports ?? [])];
     if (ports.length > 0) yield { id: service.id, name: service.name, ports };

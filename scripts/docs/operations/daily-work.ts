@@ -38,8 +38,22 @@ declare module "../operations.js" {
     };
     /** Like `run`, with the same fields, but takes the job's settings from `Spec`. The service does not change. */
     "POST /services/{id}/run-spec": {
-      body: { Spec: ServiceSpec; Cmd?: string[] };
-      answer: { ID: string; ReadOnly: string[] };
+      body: {
+        Spec: ServiceSpec;
+        Cmd?: string[];
+        /** Makes the task a named container of its Compose project. */
+        Container?: {
+          Name?: string;
+          /** The job is removed when its client has gone, when its command has exited, or only with its service. */
+          Lifetime?: "client" | "command" | "kept";
+          /** The names of the container labels to take from `Spec`. */
+          Labels?: string[];
+          /** Publishes the ports of `Spec` on the task's node. */
+          Ports?: boolean;
+          Aliases?: boolean;
+        };
+      };
+      answer: { ID: string; Name?: string; ReadOnly: string[] };
       status: 201;
     };
     /** Returns the status of a one-off job, and keeps it alive for another 30 s. Not needed while attached. */
@@ -60,10 +74,11 @@ declare module "../operations.js" {
     "POST /services/{id}/connect": { query: { port: number }; answer: CreatedExec; status: 201 };
     /**
      * Creates an exec instance that outputs a path of a task as a tar archive, extracts its input there, or outputs the
-     * path's metadata. With `chown`, extracted files belong to the container's user.
+     * path's metadata. With `chown`, extracted files belong to the container's user. `export`, `top` and `image` need no
+     * path, and output the whole file system, the processes, and a summary of the image.
      */
     "POST /services/{id}/copy": {
-      query: { operation: "read" | "write" | "stat"; path: string; chown?: boolean };
+      query: { operation: "read" | "write" | "stat" | "export" | "top" | "image"; path?: string; chown?: boolean };
       answer: CreatedExec;
       status: 201;
     };

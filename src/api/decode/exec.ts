@@ -2,7 +2,7 @@
 
 import type { UploadPiece } from "../../base/index.js";
 import { ExecCommand, type TerminalSize } from "../../gen/skep/v1/exec.js";
-import { type ExecRequest, type OneOffCommand } from "../../model/index.js";
+import { type ExecRequest, type OneOffCommand, oneOffLifetimes } from "../../model/index.js";
 import type { ApiRequest } from "../http.js";
 import { invalid } from "../texts.js";
 import { readBody } from "./body.js";
@@ -18,7 +18,8 @@ const sizeMax = 65_535;
 export function decodeExec(request: ApiRequest, query: Query): ExecRequest["command"] {
   const command = decodeCommand(request, () => decodeSize(query));
   if (!command.argv[0]) throw invalid("No exec command specified");
-  return command;
+  const detaches = readBody(request, "ExecConfig").flag("Detach");
+  return detaches ? { ...command, detaches, hasInput: false, terminal: undefined } : command;
 }
 
 export function decodeRun(request: ApiRequest): OneOffCommand {
@@ -30,6 +31,24 @@ export function decodeRun(request: ApiRequest): OneOffCommand {
   return { ...command, entrypoint, sharesData: readBody(request, "ExecConfig").flag("ShareData") };
 }
 
+/** Reads what the flags of `compose run` ask of the container. */
+export function decodeRunContainer(request: ApiRequest): OneOffCommand["container"] {
+  const body = readBody(request, "ExecConfig").object("Container");
+  if (!body) return undefined;
+  const name = body.text("Name");
+  const lifetime = oneOffLifetimes.find((each) => each === (body.text("Lifetime") || "client"));
+  if (name !== "" && !/^[a-zA-Z0-9][\w.-]{0,127}$/.test(name))
+    throw invalid("Container.Name must be at most 128 letters, digits, _, . and -, and start with a letter or digit");
+  if (lifetime === undefined) throw invalid(`Container.Lifetime must be one of ${oneOffLifetimes.join(", ")}`);
+  return {
+    name,
+    lifetime,
+    labels: body.texts("Labels"),
+    hasPorts: body.flag("Ports"),
+    hasAliases: body.flag("Aliases"),
+  };
+}
+
 /** Reads the port of a `service port-forward`. */
 export function decodeConnection(query: Query): ExecRequest["command"] {
   return ExecCommand.fromPartial({ hasInput: true, port: wholeNumber("port", query.get("port"), 65_535, 1) });
@@ -39,7 +58,9 @@ export function decodeConnection(query: Query): ExecRequest["command"] {
 export function decodeCopy(query: Query): ExecRequest["command"] {
   const operation = query.get("operation");
   const path = query.get("path");
-  if (!["read", "write", "stat"].includes(operation)) throw invalid("operation must be read, write or stat");
+  if (["export", "top", "image"].includes(operation)) return ExecCommand.fromPartial({ copy: { operation } });
+  if (!["read", "write", "stat"].includes(operation))
+    throw invalid("operation must be read, write, stat, export, top or image");
   if (!path.startsWith("/") || path.length > pathLengthMax || path.includes("\0"))
     throw invalid(`path must be absolute, with at most ${pathLengthMax} characters and no null byte`);
   return ExecCommand.fromPartial({

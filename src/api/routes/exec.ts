@@ -54,7 +54,10 @@ export function createExec(call: LeaderCall, command: ExecRequest["command"], cl
   const { id, taskId } = leaderPart(call, "execs").create(request);
   // The socket of a task passes on only whole requests.
   const CanStream = call.request.caller.kind !== "task";
-  return { ...jsonText(JSON.stringify({ ID: id, TaskID: taskId, CanStream }), 201), logFields };
+  return {
+    ...jsonText(JSON.stringify({ ID: id, TaskID: taskId, CanStream, Detached: command.detaches }), 201),
+    logFields,
+  };
 }
 
 function openForward(call: LeaderCall): ApiResponse {

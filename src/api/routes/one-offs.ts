@@ -6,11 +6,18 @@ import { ExecCommand } from "../../gen/skep/v1/exec.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findService, readOnlyPathsOf, runSpecOf, specOf, validateRunData } from "../../manager/control/index.js";
-import { acceptFindings, isTerminal, permissionDenied, stateOf, validateService } from "../../model/index.js";
+import {
+  acceptFindings,
+  containerNameLabel,
+  isTerminal,
+  permissionDenied,
+  stateOf,
+  validateService,
+} from "../../model/index.js";
 import { changesService, type DeployerRule, runsCommand, startsTasks } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
-import { decodeRun, decodeSize } from "../decode/exec.js";
+import { decodeRun, decodeRunContainer, decodeSize } from "../decode/exec.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
 import { invalid } from "../texts.js";
@@ -44,7 +51,8 @@ function specIn({ request, version }: LeaderCall): ServiceSpec {
 
 async function create(call: LeaderCall, given?: ServiceSpec): Promise<ApiResponse> {
   const { control, request, id } = call;
-  const command = decodeRun(request);
+  // Ports, names and aliases need the right to deploy.
+  const command = { ...decodeRun(request), container: given && decodeRunContainer(request) };
   const service = findService(control.view, id);
   const spec = given ?? runSpecOf(control.view, service);
   // A tool that only ever runs on demand has no task whose data its default command could corrupt.
@@ -52,7 +60,8 @@ async function create(call: LeaderCall, given?: ServiceSpec): Promise<ApiRespons
     given && ![...control.view.table("task").by("service", service.id)].some((task) => !isTerminal(stateOf(task)));
   if (!isAlone) acceptFindings(await withNodeFacts(call, (facts) => validateRunData(spec, command, facts)));
   const ID = await control.services.run(request.id, id, command, ownerOf(request.caller), given);
-  return jsonText(toJson({ ID, ReadOnly: readOnlyPathsOf(control.view, ID) }), 201);
+  const Name = specOf(control.view, findService(control.view, ID)).task?.container?.labels[containerNameLabel];
+  return jsonText(toJson({ ID, Name, ReadOnly: readOnlyPathsOf(control.view, ID) }), 201);
 }
 
 async function renew(call: LeaderCall): Promise<ApiResponse> {

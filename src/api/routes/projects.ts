@@ -2,7 +2,7 @@
 
 import { type StackRecord, toJson } from "../../docker/index.js";
 import { Project } from "../../gen/skep/v1/projects.js";
-import { formerProjectsOf, nextBuildsOf, projectOf } from "../../manager/control/index.js";
+import { canRenewVolumes, formerProjectsOf, nextBuildsOf, projectOf } from "../../manager/control/index.js";
 import { managesStack } from "../../model/index.js";
 import type { DeployerRule } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
@@ -26,7 +26,13 @@ function read({ control: { view }, id, query, rights }: LeaderCall): ApiResponse
   const former = formerProjectsOf(view, id, query.get("directory")).find((each) => managesStack(rights, each.id));
   const FormerProject = former && { Name: former.id, Directory: former.declared?.source?.directory ?? "" };
   const record = encodeProject(projectOf(view, id), nextBuildsOf(view, id));
-  return jsonText(toJson({ ...record, ...(FormerProject && { FormerProject }) } satisfies StackRecord));
+  return jsonText(
+    toJson({
+      ...record,
+      CanRenewVolumes: canRenewVolumes(view),
+      ...(FormerProject && { FormerProject }),
+    } satisfies StackRecord),
+  );
 }
 
 async function change({ control, request, id }: LeaderCall): Promise<ApiResponse> {

@@ -105,7 +105,10 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
   const data = await validateServiceData(call, spec);
   const found = acceptFindings(data.findings);
   const options = { deploySince: deploySinceOf(call, spec), data, isStopped: asksForStop(call, spec) };
-  const id = await control.services.create(request.id, spec, options);
+  const id = await control.services.create(request.id, spec, {
+    ...options,
+    renewsVolumes: call.query.flag("renewVolumes"),
+  });
   const service = control.view.table("service").get(id);
   const scheduled = scheduleNotice(service);
   const Warnings = collectWarnings(

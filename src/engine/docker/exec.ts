@@ -1,7 +1,7 @@
 // Runs a process in a container with Docker's calls: create, start on a raw connection, resize, and inspect.
 
 import type { Socket } from "node:net";
-import { type Clock, SwarmError, sleep, tryParseJson, Wake } from "../../base/index.js";
+import { type Clock, SwarmError, singleChunk, sleep, tryParseJson, Wake } from "../../base/index.js";
 import { bounds } from "../bounds.js";
 import type { ExecConfig, ExecProcess } from "../exec.js";
 import { deadlineError } from "./errors.js";
@@ -20,12 +20,26 @@ export interface ExecCalls {
 }
 
 export async function startExec(config: ExecConfig, calls: ExecCalls, signal: AbortSignal): Promise<ExecProcess> {
-  const { containerId, argv: Cmd, env: Env, user: User, dir: WorkingDir, hasInput, terminal } = config;
+  const { containerId, argv: Cmd, env: Env, user: User, dir: WorkingDir, hasInput, terminal, detaches } = config;
   const call = { what: `exec in ${containerId}`, signal, quick: false, boundMs: bounds.workMs };
   const tty = terminal && { Tty: true, ConsoleSize: [terminal.rows, terminal.columns] };
-  const body = { Cmd, Env, User, WorkingDir, AttachStdin: hasInput, AttachStdout: true, AttachStderr: true, ...tty };
+  const body = {
+    Cmd,
+    Env,
+    User,
+    WorkingDir,
+    AttachStdin: hasInput,
+    AttachStdout: !detaches,
+    AttachStderr: !detaches,
+    ...tty,
+  };
   const created = await calls.send("POST", path`/containers/${containerId}/exec`, { ...call, body });
   const id = text(object(tryParseJson(created.body))["Id"]);
+  if (detaches) {
+    await calls.send("POST", path`/exec/${id}/start`, { ...call, body: { Detach: true } });
+    const output = asStdout(singleChunk(new Uint8Array()));
+    return { output, write: async () => {}, endInput: () => {}, resize: async () => {}, exitCode: async () => 0 };
+  }
   const connection = await calls.upgrade(path`/exec/${id}/start`, { ...call, body: { ...tty } });
   return {
     ...streamsOf(connection, config),

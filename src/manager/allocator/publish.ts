@@ -3,7 +3,7 @@
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { PublishMode } from "../../gen/skep/v1/specs.js";
 import { deepEqual, ingressPortsOf, portKey } from "../../model/index.js";
-import { specOf, type Transaction, type View } from "../../store/index.js";
+import { isEndedRun, specOf, type Transaction, type View } from "../../store/index.js";
 import { allocatePorts, type TakenPorts } from "./ports.js";
 
 /** Returns why a port is missing; undefined: the service has all its ports. */
@@ -23,7 +23,7 @@ function takenPorts(view: View, exceptId: string): TakenPorts {
   for (const service of view.table("service").all()) {
     const asked = specOf(view, service).endpoint?.ports.filter(({ publishedPort }) => publishedPort > 0) ?? [];
     for (const port of asked) named.add(portKey(port));
-    if (service.id === exceptId) continue;
+    if (service.id === exceptId || isEndedRun(view, service)) continue;
     const onHosts = asked.filter(({ publishMode }) => publishMode === PublishMode.HOST);
     for (const port of [...onHosts, ...(service.endpoint?.ports ?? [])]) holders.set(portKey(port), service.name);
   }

@@ -91,7 +91,7 @@ export { awaitsFirstStart } from "./volumes/first-start.js";
 export { formerFolderOf } from "./volumes/mounts.js";
 export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
 export { directoryNodeOf } from "./volumes/trees.js";
-export { unnamedLosses } from "./volumes/unnamed.js";
+export { canRenewVolumes, unnamedLosses } from "./volumes/unnamed.js";
 export { nodesWriting, type VolumeUser, volumeUsers } from "./volumes/users.js";
 export {
   changeOfService,

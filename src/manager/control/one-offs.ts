@@ -4,6 +4,8 @@ import { SwarmError } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
+  containerNameLabel,
+  containerNameOf,
   isJob,
   isResponsive,
   isStaged,
@@ -21,7 +23,15 @@ import {
   withPlainSlashes,
   writtenDataOf,
 } from "../../model/index.js";
-import { revisionOf, specOf, taskSpecOf, type View } from "../../store/index.js";
+import {
+  isEndedRun,
+  requireLevel,
+  revisionOf,
+  specOf,
+  type Transaction,
+  taskSpecOf,
+  type View,
+} from "../../store/index.js";
 
 /** @limit Requests: concurrent `service run` commands */
 const oneOffsMax = 50;
@@ -35,14 +45,31 @@ export function specOfRun(
   given?: ServiceSpec,
 ): ServiceSpec {
   if (isStaged(service)) throw new SwarmError("FailedPrecondition", stagedWarning(service.name));
-  if ([...view.table("service").all()].filter(({ oneOffOf }) => oneOffOf).length >= oneOffsMax)
+  if ([...view.table("service").all()].filter((each) => each.oneOffOf && !isEndedRun(view, each)).length >= oneOffsMax)
     throw new SwarmError("ResourceExhausted", `${oneOffsMax} runs are in progress: try again later`);
+  if (command.container) requireLevel(view, 8, "a run with a name, ports, aliases or labels, or in the background,");
   const own = runSpecOf(view, service);
   if (given && (given.annotations?.name !== service.name || stackOf(given) !== stackOf(own)))
     throw new SwarmError("InvalidArgument", `Spec must have the name and the stack of service ${service.name}`);
   const spec = given ?? own;
   const nodeId = nodeWithMounts(view, service, spec);
   return oneOffSpec(spec, command, { jobId, serviceId: service.id, nodeId, busyData: busyData(view) });
+}
+
+/** Refuses a name that a container has. A run of the same stack that has ended gives it up. */
+export function claimContainerName(tx: Transaction, spec: ServiceSpec): void {
+  const name = spec.task?.container?.labels[containerNameLabel] ?? "";
+  const slots = [1, Number(/\d+$/.exec(name)?.[0] ?? 1)];
+  for (const service of [...tx.table("service").all()]) {
+    const other = specOf(tx, service);
+    if (!slots.some((slot) => containerNameOf(other.task?.container?.labels, slot) === name)) continue;
+    if (!isEndedRun(tx, service) || stackOf(other) !== stackOf(spec))
+      throw new SwarmError(
+        "AlreadyExists",
+        `Conflict. The container name "/${name}" is already in use by service ${service.name}`,
+      );
+    tx.delete("service", service.id);
+  }
 }
 
 /** The spec that a run copies. Beside canaries, it has the settings of the old tasks. */

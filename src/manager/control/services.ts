@@ -24,7 +24,7 @@ import { findService } from "./find.js";
 import { withStoredImage } from "./images.js";
 import { withJobState } from "./jobs.js";
 import { checkFixedAddresses, withNetworkIds } from "./networks.js";
-import { specOfRun } from "./one-offs.js";
+import { claimContainerName, specOfRun } from "./one-offs.js";
 import { checkPayloadsExist } from "./payloads/users.js";
 import { checkPreviewSpec } from "./previews/rules.js";
 import { recordSpec } from "./projects/services.js";
@@ -35,7 +35,7 @@ import { recordRoutes } from "./sites/protection.js";
 import { withCheckedEndpoint } from "./sites/sites.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
-import { keepUnnamedVolumes, releaseUnnamedVolumes } from "./volumes/unnamed.js";
+import { keepUnnamedVolumes, releaseUnnamedVolumes, renewUnnamedVolumes } from "./volumes/unnamed.js";
 import { type DataValidation, validateMountedData } from "./volumes/validation.js";
 import type { PartModules } from "./write.js";
 
@@ -76,6 +76,7 @@ export class Services {
     const id = newId(this.#modules.random);
     return this.#modules.writes.once(requestId, (tx) => {
       createService(tx, id, named, this.#now(), options);
+      if (options.renewsVolumes) renewUnnamedVolumes(tx, named, this.#now());
       if (options.isStopped) this.#stop(tx, id);
       lookAgainAtSites(tx, id, this.#modules.clock.now());
       return id;
@@ -151,6 +152,7 @@ export class Services {
       deployerOf(tx)?.requireService(service);
       const spec = specOfRun(tx, service, id, command, given);
       validateService(spec);
+      if (command.container) claimContainerName(tx, spec);
       const job = findService(tx, createService(tx, id, spec, this.#now()));
       // The nodes check a deployer's mounts, also when an admin runs the command.
       const confinement = job.confinement ?? serviceConfinement(tx, service.id);
@@ -208,6 +210,7 @@ interface CreateOptions {
   /** The spec is that of an earlier release, so its labels are no user's request. */
   readonly isRollback?: boolean;
   readonly isStopped?: boolean;
+  readonly renewsVolumes?: boolean;
   /** As for an update. */
   readonly deploySince?: number | undefined;
 }

@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
-import { isJob, isStaged, isStopped, stagedText, withoutStop, withStop } from "../../model/index.js";
+import { isJob, isStaged, isStopped, oneOffLifetimeOf, stagedText, withoutStop, withStop } from "../../model/index.js";
 import { type Transaction } from "../../store/index.js";
 import { requireUnlocked } from "./releases/lock.js";
 import { resumeRelease, suspendRelease } from "./releases/record.js";
@@ -32,8 +32,10 @@ export class Stacks {
       if (staged) throw new SwarmError("FailedPrecondition", `service ${staged.name} is ${stagedText}`);
       suspendRelease(tx, stack);
       const ids = new Set(services.map(({ id }) => id));
-      for (const { id, oneOffOf = "" } of [...tx.table("service").all()])
-        if (ids.has(oneOffOf)) tx.delete("service", id);
+      // As in Compose, a run in the background continues when its service is stopped by name.
+      const stays = (run: Service) => selection.services.length > 0 && oneOffLifetimeOf(stack.specOf(run)) !== "client";
+      for (const run of [...tx.table("service").all()])
+        if (ids.has(run.oneOffOf ?? "") && !stays(run)) tx.delete("service", run.id);
       for (const service of services.filter((each) => !isStopped(each)))
         tx.put("service", { ...withStop(service, stack.specOf(service), nowMs), specVersion: tx.version + 1 });
     });

@@ -1,10 +1,13 @@
-// Removes the job of a `service run` whose client has gone. A new leader grants each client the whole time again.
+// Removes the job of a `service run` at the end of its lifetime. A new leader grants each client the whole time again.
 
-import { oneOffLeaseMs } from "../../model/index.js";
-import { LeaderLoop, type LoopModules, type RowChange } from "../../store/index.js";
+import { type Service, TaskState } from "../../gen/skep/v1/objects.js";
+import { oneOffLeaseMs, oneOffLifetimeOf, stateOf } from "../../model/index.js";
+import { isEndedRun, LeaderLoop, type LoopModules, type RowChange, specOf, type View } from "../../store/index.js";
 import type { ExecBroker } from "./broker.js";
 
 const checkEveryMs = 1_000;
+/** @limit Requests: exited containers of `compose run --detach` or `--name` that are kept */
+const keptMax = 50;
 
 export class OneOffReaper extends LeaderLoop<LoopModules & { readonly execs: ExecBroker }> {
   readonly tables = ["service"] as const;
@@ -23,12 +26,28 @@ export class OneOffReaper extends LeaderLoop<LoopModules & { readonly execs: Exe
   }
 
   async work(): Promise<number | undefined> {
-    const { writer, log, execs } = this.modules;
+    const { store, writer, log, execs } = this.modules;
     const runs = execs.runs();
-    for (const { id, name } of runs.filter(({ silentMs }) => silentMs >= oneOffLeaseMs)) {
+    for (const { id, name } of expiredRuns(store, runs)) {
       log.info("removing a run whose client has gone", { service: name });
       await writer.update((tx) => tx.table("service").get(id) && tx.delete("service", id));
     }
     return runs.length > 0 ? checkEveryMs : undefined;
   }
+}
+
+function expiredRuns(view: View, runs: ReturnType<ExecBroker["runs"]>): readonly Service[] {
+  const expired: Service[] = [];
+  const kept: Service[] = [];
+  for (const { id, silentMs } of runs) {
+    const job = view.table("service").get(id);
+    if (job === undefined) continue;
+    const lifetime = oneOffLifetimeOf(specOf(view, job));
+    const runsAlone =
+      lifetime !== "client" &&
+      [...view.table("task").by("service", id)].some((task) => stateOf(task) === TaskState.RUNNING);
+    if (lifetime !== "client" && isEndedRun(view, job)) (lifetime === "kept" ? kept : expired).push(job);
+    else if (silentMs >= oneOffLeaseMs && !runsAlone) expired.push(job);
+  }
+  return [...expired, ...kept.sort((a, b) => b.specVersion - a.specVersion).slice(keptMax)];
 }

@@ -62,6 +62,8 @@ export const internalLabels: readonly string[] = [
   "skep.stack.on-stop",
   "skep.stack.pull",
   "skep.stack.container-name",
+  "skep.stack.renewed",
+  "skep.stack.run-lifetime",
   "skep.stack.record",
   "skep.stack.members",
   "skep.stack.unpaired",

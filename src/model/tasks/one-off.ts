@@ -1,5 +1,5 @@
 // The job of a `service run`. It has the service's container, mounts and networks, and nothing by which a client could
-// take it for the service: no port, alias, hostname, healthcheck or label.
+// take it for the service: no port, alias, hostname, healthcheck or label. The flags of `compose run` add some of those.
 
 import { SwarmError } from "../../base/index.js";
 import type { ExecCommand } from "../../gen/skep/v1/exec.js";
@@ -8,10 +8,12 @@ import {
   EndpointMode,
   HealthConfig,
   type Mount,
+  type PortConfig,
+  PublishMode,
   RestartCondition,
   ServiceSpec,
 } from "../../gen/skep/v1/specs.js";
-import { stackLabel } from "../access/confinement/stacks.js";
+import { stackLabel, stackOf } from "../access/confinement/stacks.js";
 import { placementGroup, sharingLabelsIn } from "../labels/groups.js";
 import { groupKeyOf } from "../placement/groups.js";
 import { pullLabel } from "../services/pull-policy.js";
@@ -19,6 +21,7 @@ import { dataLabel, keepsReplicasTogether } from "../volumes/data.js";
 import { withPlainSlashes } from "../volumes/folders.js";
 import { asNamedMount } from "../volumes/unnamed.js";
 import { allMountsOf, dataWriters, fixedSourceOf } from "../volumes/uses.js";
+import { composeOneOffLabel, composeProjectLabel, composeServiceLabel, containerNameLabel } from "./compose-labels.js";
 
 /** The message of a task whose container starts as soon as its client has attached. */
 export const awaitsClientMessage = "waiting for its client";
@@ -34,6 +37,27 @@ export interface OneOffCommand extends Pick<ExecCommand, "argv" | "env" | "user"
   readonly entrypoint: readonly string[];
   /** The user lets the command write beside the tasks that use the same data. */
   readonly sharesData: boolean;
+  readonly container?: OneOffContainer | undefined;
+}
+
+/** A run is removed when its client has gone, when its command has exited, or only with its service. */
+export const oneOffLifetimes = ["client", "command", "kept"] as const;
+type Lifetime = (typeof oneOffLifetimes)[number];
+const lifetimeLabel = "skep.stack.run-lifetime";
+
+export function oneOffLifetimeOf({ annotations }: ServiceSpec): Lifetime {
+  return oneOffLifetimes.find((each) => each === annotations?.labels[lifetimeLabel]) ?? "client";
+}
+
+/** Makes the run a container of its Compose project. */
+interface OneOffContainer {
+  /** Empty: a generated one. */
+  readonly name: string;
+  readonly lifetime: Lifetime;
+  /** The names of the container labels that it takes from the spec. */
+  readonly labels: readonly string[];
+  readonly hasPorts: boolean;
+  readonly hasAliases: boolean;
 }
 
 export interface OneOffPlace {
@@ -55,7 +79,16 @@ export function oneOffSpec(
   const only = (...names: readonly string[]) =>
     Object.fromEntries(Object.entries(labels).filter(([key]) => names.includes(key)));
   const constraints: readonly string[] = [...(placement?.constraints ?? []), ...(nodeId ? [`node.id==${nodeId}`] : [])];
-  const withoutAliases: typeof networks = networks.map((each) => ({ ...each, aliases: [], ipv4Address: undefined }));
+  const own = command.container;
+  const attachments: typeof networks = networks.map((each) => ({
+    ...each,
+    aliases: own?.hasAliases ? each.aliases : [],
+    ipv4Address: undefined,
+  }));
+  const ports: readonly PortConfig[] = (own?.hasPorts ? (spec.endpoint?.ports ?? []) : []).map((port) => ({
+    ...port,
+    publishMode: PublishMode.HOST,
+  }));
   const shares = command.sharesData || (dataWriters.of(spec) ?? "one") !== "one" || keepsReplicasTogether(spec);
   const mounts: readonly Mount[] = allMountsOf(spec)
     .map((mount) => mountOfFirstSlot(spec, serviceId, asNamedMount(mount)))
@@ -67,6 +100,7 @@ export function oneOffSpec(
       labels: {
         ...only(stackLabel, pullLabel, "skep.socket", "skep.socket.certificate"),
         ...(groupKeyOf(spec) !== "" && only(placementGroup.name)),
+        ...(own && { [lifetimeLabel]: own.lifetime }),
         [dataLabel]: "pin",
         ...(shares && { [dataWriters.name]: "many" }),
       },
@@ -76,7 +110,11 @@ export function oneOffSpec(
       container: {
         ...withCommand(container, command),
         mounts,
-        labels: { ...only(stackLabel), ...sharingLabelsIn(container.labels) },
+        labels: {
+          ...(own && composeLabels(spec, own, jobId)),
+          ...only(stackLabel),
+          ...sharingLabelsIn(container.labels),
+        },
       },
       // The service holds its reservations, so a run that reserved as much might never get a node.
       resources: { limits: resources?.limits },
@@ -85,13 +123,26 @@ export function oneOffSpec(
         constraints,
         platforms: placement?.platforms ?? [],
       },
-      networks: withoutAliases,
-      // A dump or a console belongs in no log.
-      logDriver: { name: "none" },
+      networks: attachments,
+      // A dump or a console belongs in no log, unless the container outlives its client.
+      logDriver: own && own.lifetime !== "client" ? spec.task?.logDriver : { name: "none" },
     },
     mode: { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1 } },
-    endpoint: { mode: EndpointMode.DNSRR },
+    endpoint: { mode: EndpointMode.DNSRR, ports },
   });
+}
+
+function composeLabels(spec: ServiceSpec, { name, labels }: OneOffContainer, jobId: string) {
+  const given = spec.task?.container?.labels ?? {};
+  const project = stackOf(spec) ?? "";
+  const key = given[composeServiceLabel] ?? spec.annotations?.name.slice(project.length + 1) ?? "";
+  return {
+    ...Object.fromEntries(Object.entries(given).filter(([label]) => labels.includes(label))),
+    [composeProjectLabel]: project,
+    [composeServiceLabel]: key,
+    [composeOneOffLabel]: "True",
+    [containerNameLabel]: name || `${project}-${key}-run-${jobId.slice(0, 12)}`,
+  };
 }
 
 function withCommand(

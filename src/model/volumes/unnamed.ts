@@ -22,6 +22,8 @@ export function keepsUnnamed(spec: ServiceSpec): boolean {
 }
 
 export const anonymousLabel = "skep.stack.anonymous";
+/** The service was created by `compose up --renew-anon-volumes`. */
+export const renewedLabel = "skep.stack.renewed";
 
 /** Whether a volume is also retained where the image has files, as under Compose. It then hides a later image's files. */
 export function retainsImageFiles(labels: Readonly<Record<string, string>> | undefined): boolean {

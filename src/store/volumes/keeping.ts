@@ -153,7 +153,11 @@ function endTakeover(tx: Transaction, task: Task, name: string, left: readonly s
     ? `${service} started with its previous files at ${path} instead of the image's, because volume ${name} was in use or could not be emptied. Stop its other containers, then repeat 'skep compose down' and 'up'`
     : `${service} started without its previous files at ${path}, because volume ${name} already has files with the same names. They remain on ${nodeNameById(tx, task.nodeId)}, in a volume or a set-aside copy that 'skep volume ls' lists`;
   const warning = left.length > 0 ? { message, at } : row.warning;
-  tx.put("volume", { ...row, keptAt: { ...row.keptAt, from: [], releasedAt: undefined }, warning });
+  tx.put("volume", {
+    ...row,
+    keptAt: { ...row.keptAt, from: [], releasedAt: undefined, isRenewed: undefined },
+    warning,
+  });
 }
 
 /** The task had its node before the swarm knew of the files: they were written at the last moment, or restored. */

@@ -1,7 +1,7 @@
 // The names and labels that mark a container as a task's: Docker's own, and Skep's.
 
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
-import { confinedLabel, stackIn } from "../../model/index.js";
+import { confinedLabel, stackIn, withReplicaLabels } from "../../model/index.js";
 import type { NodeFacts } from "./facts.js";
 
 /** The cluster of a container: several daemons may share one engine. */
@@ -58,7 +58,7 @@ export function taskFromLabels(
 /** The user's labels, then Docker's, then Skep's. So nobody can override the labels that identify a container. */
 export function containerLabels(task: TaskAssignment, node: NodeFacts): Readonly<Record<string, string>> {
   return {
-    ...task.spec?.container?.labels,
+    ...withReplicaLabels(task.spec?.container?.labels ?? {}, task.slot),
     "com.docker.swarm.task": "",
     [taskLabel]: task.id,
     [nameLabel]: taskName(task, node.nodeId),

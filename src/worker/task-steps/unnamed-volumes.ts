@@ -11,6 +11,7 @@ import {
   isDisposable,
   isKeptMount,
   keptMount,
+  renewedLabel,
   retainsImageFiles,
   stackIn,
   unnamedPathsOf,
@@ -77,6 +78,7 @@ class UnnamedVolumes implements TaskStep {
     const clash = kept.find((path) => filled.includes(path));
     if (clash && serviceLabels[dataLabel] !== "prefer") throw clashError(clash);
     await this.renewReleased(config.Image);
+    if (serviceLabels[renewedLabel]) await this.#renewUnrecorded(fresh);
     // The config may be older than the assignment, which knows of a first write by now. So each is mounted again.
     const paths = [...kept, ...fresh].filter((path) => !filled.includes(path));
     const isReplaced = ({ Target }: EngineMount): boolean => [...kept, ...paths].includes(cleanPath(Target));
@@ -93,16 +95,28 @@ class UnnamedVolumes implements TaskStep {
     return Mounts.length + kept.length === 0 ? config : { ...config, HostConfig: { ...config.HostConfig, Mounts } };
   }
 
-  /** The engine fills an empty volume with the image's files. A volume that hides no such files keeps its data. */
+  /** The engine fills an empty volume with the image's files. A volume that hides no such files keeps its data, unless a user has asked for a new one. */
   async renewReleased(image: string): Promise<void> {
     const { assignment, calls } = this.#task;
     for (const mount of assignment.spec?.container?.mounts ?? []) {
-      const { path = "", releasedAt } = assignment.data?.takeovers[mount.source] ?? {};
+      const { path = "", releasedAt, isRenewed } = assignment.data?.takeovers[mount.source] ?? {};
       if (!releasedAt || cleanPath(mount.target) !== path || this.#reported(path)?.left) continue;
-      if ((await this.#withImageFiles(image, [path], calls)).length === 0) continue;
+      if (!isRenewed && (await this.#withImageFiles(image, [path], calls)).length === 0) continue;
       if (await this.#modules.anonymous.renew(mount.source, millis(releasedAt), calls))
         this.#unrenewed.delete(mount.source);
       else this.#unrenewed.add(mount.source);
+    }
+  }
+
+  /** The leader cannot release a volume whose service was removed before its first write had been reported. */
+  async #renewUnrecorded(paths: readonly string[]): Promise<void> {
+    const { anonymous, engine, clock } = this.#modules;
+    const { assignment, calls } = this.#task;
+    for (const path of paths) {
+      const { source } = keptMount(assignment.serviceName, stackIn(assignment.serviceLabels), path);
+      const [volume] = await engine.describeVolumes(calls, source);
+      // With a container, the files are those of the present service.
+      if (volume?.containers.length === 0) await anonymous.renew(source, clock.now(), calls);
     }
   }
 

@@ -36,14 +36,19 @@ export interface ExecCommand {
     | number
     | undefined;
   /** No command starts. The streams carry files of the container. */
-  readonly copy?: FileCopy | undefined;
+  readonly copy?:
+    | FileCopy
+    | undefined;
+  /** The command has no streams, and the exec ends once it has started. */
+  readonly detaches?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface FileCopy {
   /**
    * "read" outputs a tar archive, and "write" extracts one from the input. "stat" outputs Docker's JSON for the path,
-   * or nothing if it does not exist.
+   * or nothing if it does not exist. Without a path: "export" outputs the whole file system, and "top" and "image"
+   * output JSON with the container's processes and with a summary of its image.
    */
   readonly operation: string;
   readonly path: string;
@@ -157,6 +162,7 @@ function createBaseExecCommand(): ExecCommand {
     attaches: undefined,
     port: undefined,
     copy: undefined,
+    detaches: undefined,
   };
 }
 
@@ -191,6 +197,9 @@ export const ExecCommand = {
     }
     if (message.copy !== undefined) {
       FileCopy.encode(message.copy, writer.uint32(82).fork()).ldelim();
+    }
+    if (message.detaches !== undefined) {
+      writer.uint32(160).bool(message.detaches);
     }
     writeUnknown(message, writer);
     return writer;
@@ -273,6 +282,13 @@ export const ExecCommand = {
 
           message.copy = FileCopy.decode(reader, reader.uint32());
           continue;
+        case 20:
+          if (tag !== 160) {
+            break;
+          }
+
+          message.detaches = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -300,6 +316,7 @@ export const ExecCommand = {
     message.attaches = object.attaches ?? undefined;
     message.port = object.port ?? undefined;
     message.copy = (object.copy !== undefined && object.copy !== null) ? FileCopy.fromPartial(object.copy) : undefined;
+    message.detaches = object.detaches ?? undefined;
     return message;
   },
 };

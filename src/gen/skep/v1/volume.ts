@@ -139,7 +139,11 @@ export interface KeptAt {
   /** Only a mount without a source has asked for the volume, and no image. It is mounted only while the spec has that mount. */
   readonly isFromMount: boolean;
   /** When `compose down` or `rm` removed the service. If the next task's image has files at the path, it starts with those. */
-  readonly releasedAt?: Timestamp | undefined;
+  readonly releasedAt?:
+    | Timestamp
+    | undefined;
+  /** The release also applies if the image has no files at the path, as `compose up --renew-anon-volumes` asks. */
+  readonly isRenewed?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -695,7 +699,15 @@ export const OldCopy = {
 };
 
 function createBaseKeptAt(): KeptAt {
-  return { service: "", path: "", from: [], stack: "", isFromMount: false, releasedAt: undefined };
+  return {
+    service: "",
+    path: "",
+    from: [],
+    stack: "",
+    isFromMount: false,
+    releasedAt: undefined,
+    isRenewed: undefined,
+  };
 }
 
 export const KeptAt = {
@@ -717,6 +729,9 @@ export const KeptAt = {
     }
     if (message.releasedAt !== undefined) {
       Timestamp.encode(message.releasedAt, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.isRenewed !== undefined) {
+      writer.uint32(56).bool(message.isRenewed);
     }
     writeUnknown(message, writer);
     return writer;
@@ -771,6 +786,13 @@ export const KeptAt = {
 
           message.releasedAt = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.isRenewed = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -794,6 +816,7 @@ export const KeptAt = {
     message.releasedAt = (object.releasedAt !== undefined && object.releasedAt !== null)
       ? Timestamp.fromPartial(object.releasedAt)
       : undefined;
+    message.isRenewed = object.isRenewed ?? undefined;
     return message;
   },
 };

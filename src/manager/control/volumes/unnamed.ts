@@ -13,18 +13,23 @@ import {
   isJob,
   isKeptMount,
   isUnnamedAt,
+  keptMount,
   keptMountsOf,
   nodeName,
   replacesAllTasks,
   replicasOf,
   retainsImageFiles,
+  stackOf,
 } from "../../../model/index.js";
 import {
+  agentCan,
   type KeptVolume,
   keptVolumesOf,
+  mayWrite,
   nameKey,
   nodeLevel,
   oldestRunningLevel,
+  requireWritable,
   rowsForChange,
   startedTasksOf,
   type Transaction,
@@ -45,7 +50,25 @@ export function releaseUnnamedVolumes(tx: Transaction, spec: ServiceSpec, releas
   const own = keptMountsOf(spec).filter(isKeptMount);
   for (const row of keptVolumesOf(tx, spec))
     if (row.keptAt.from.length === 0 && own.some(({ source }) => source === row.id))
-      tx.put("volume", { ...row, keptAt: { ...row.keptAt, releasedAt } });
+      tx.put("volume", { ...row, keptAt: { ...row.keptAt, releasedAt, isRenewed: undefined } });
+}
+
+/** The first task of this new service, or of its `pre_start` step, sets the files of its anonymous volumes aside. */
+export function renewUnnamedVolumes(tx: Transaction, spec: ServiceSpec, releasedAt: WallTime): void {
+  requireWritable(tx, "volume.keptAt.isRenewed", "renewing anonymous volumes");
+  for (const row of keptVolumesOf(tx, spec)) {
+    const { service, path, from } = row.keptAt;
+    if (from.length === 0 && row.id === keptMount(service, stackOf(spec), path).source)
+      tx.put("volume", { ...row, keptAt: { ...row.keptAt, releasedAt, isRenewed: true } });
+  }
+}
+
+/** An older node would start with the old files. */
+export function canRenewVolumes(view: View): boolean {
+  return (
+    mayWrite(view, "volume.keptAt.isRenewed") &&
+    [...view.table("node").all()].every((node) => agentCan(node, "composeTools"))
+  );
 }
 
 /**
