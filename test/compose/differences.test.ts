@@ -183,5 +183,8 @@ test("each allowed difference names a row of the guide", () => {
   const [, table = ""] = /## Differences from Docker Compose\n(.*?)\n## /s.exec(guide) ?? [];
   const rows = [...table.matchAll(/^\| (.+?) \|/gm)].map(([, first]) => first);
   expect(allowances.map(({ row }) => row).filter((row) => !rows.includes(row))).toEqual([]);
-  expect(rows.slice(1).length).toBeLessThanOrEqual(10);
+  // These rows describe the commands. No difference between containers may hide behind them.
+  const ofCommands = ["`run`", "waiting", "output", "labels", "not supported"];
+  expect(allowances.filter(({ row }) => ofCommands.includes(row))).toEqual([]);
+  expect(rows.slice(1).filter((row = "") => !ofCommands.includes(row)).length).toBeLessThanOrEqual(10);
 });

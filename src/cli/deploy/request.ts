@@ -26,6 +26,8 @@ type DeployFlags = FlagValues<typeof changeFlags & typeof buildFlags & typeof re
   readonly expires?: number;
   /** Hides the output of builds and uploads. */
   readonly quiet?: boolean | undefined;
+  /** Built images also get their Compose names, in the engine that builds. */
+  readonly namesImages?: boolean;
   readonly pull?: string;
   /** `SERVICE=NUMBER` */
   readonly scale?: readonly string[];
@@ -38,6 +40,7 @@ type ComposeToggle =
   | "ignore-unsupported"
   | "no-deps"
   | "no-recreate"
+  | "renew-anon-volumes"
   | "skip-unsent"
   | "yes";
 

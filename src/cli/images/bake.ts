@@ -105,7 +105,9 @@ export function bakeFile(request: Omit<BakeRequest, "buildx" | "folder" | "isQui
     ]);
     if (link === "contexts") for (const [name, base] of linked) contexts.push([name, `service:${nameOf(base.key)}`]);
     const asBase = tagged.flatMap(([name, base]) => (base === build ? name : []));
-    const tags = [...new Set([ownTag(build, request), ...[section["tags"] ?? []].flat(), ...asBase])];
+    const tags = [
+      ...new Set([ownTag(build, request), ...[section["tags"] ?? []].flat(), ...(build.engineNames ?? []), ...asBase]),
+    ];
     const own = {
       tags,
       ...(section["tags"] !== undefined && { labels: withStack(section["labels"], request.stack) }),

@@ -181,7 +181,7 @@ function wavesOf(targets: readonly StackBuild[], bases: Bases): readonly (readon
   return waves;
 }
 
-/** The user expects an image with `build.tags` in the engine. */
-function hasTags({ section }: StackBuild): boolean {
-  return [section["tags"] ?? []].flat().length > 0;
+/** The user expects an image with names of their own in the engine. */
+function hasTags({ section, engineNames = [] }: StackBuild): boolean {
+  return [section["tags"] ?? [], engineNames].flat().length > 0;
 }

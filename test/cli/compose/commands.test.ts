@@ -376,6 +376,13 @@ test("a deployer reaches only its own project", async () => {
     "create",
     "kill",
     "rm -fs",
+    "logs -f",
+    "top",
+    "images",
+    "export db",
+    "exec -d db sh",
+    "scale db=2",
+    "up -dV",
   ])
     expect(await other(`compose ${line}`), line).toMatchObject(denied);
   expect(rows()).toEqual(before);
@@ -414,10 +421,15 @@ test("wrong and unsupported command lines exit with 1, and say what to do", asyn
     "up --pull often": "must be one of",
     "stop nope": "no such service: nope",
     "exec db sh": 'service "db" is not running',
-    "run -p 80:80 db": "'skep compose run -p' is not supported. A one-off task",
+    "run -p http db": "--publish",
+    "run -P -p 80 db": "incompatible",
+    "up -d --exit-code-from db": "incompatible",
+    "up --exit-code-from nope": "no such service: nope",
+    "scale db": "invalid scale specifier",
+    "wait db": "no containers",
     "--dry-run stop": "'skep compose stop --dry-run' is not supported",
     "pull --dry-run": "'skep compose pull --dry-run' is not supported",
-    "config --variables": "docker compose",
+    "build --print": "docker compose",
     pause: "Use 'skep compose stop'",
     "kill -s HUP db": "kill -s SIGNAL 1",
   }))

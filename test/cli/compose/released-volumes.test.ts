@@ -79,3 +79,34 @@ test("the second sweep removes the check containers that a killed daemon left", 
     expect(host.engine.containers.map(({ name }) => name)).toEqual(names);
   }
 });
+
+test.each([
+  ["a recorded write", 5_000, [], "", []],
+  ["a write that is not reported yet", 0, [], "", []],
+  ["down", 5_000, ["down"], "", []],
+  [
+    "a recorded write, with a step",
+    5_000,
+    [],
+    "pre_start: [{command: 'true', environment: [TOUCH=/db/step]}]",
+    ["step"],
+  ],
+])("up -V renews only the named service's volume, once, after %s", async (_, waitMs, before, keys, files) => {
+  const other = "other: {image: 'a:1', stop_grace_period: 0s, environment: [TOUCH=/db/own]}";
+  const { cluster, state, ok, skep } = await startProject("web: {image: 'a:1', stop_grace_period: 0s}", other);
+  await skep("node update --availability pause m1");
+  await skep("node update --availability pause w1");
+  const foldersAt = await addImageVolumes(cluster, { "a:1": { "/db": [] } });
+  const filesOf = (key: string) => foldersAt(`shop_${key}`, "/db").flatMap((folder) => [...folder.keys()]);
+  await ok("up --wait");
+  const [file = expect.unreachable()] = foldersAt("shop_other", "/db")[0]?.values() ?? [];
+  for (const key of ["web", "other"]) foldersAt(`shop_${key}`, "/db")[0]?.set("old", file);
+  await cluster.advance(waitMs);
+  state.lines = [`web: {image: 'a:1', depends_on: [other], ${keys}}`, other];
+  await ok(...before, "up --wait -V web");
+  expect([filesOf("web"), filesOf("other")]).toEqual([files, ["own", "old"]]);
+  expect((await skep("volume ls -q")).out).toContain("skep-aside");
+  foldersAt("shop_web", "/db")[0]?.set("new", file);
+  await ok("restart web", "down", "up --wait");
+  expect(filesOf("web")).toEqual([...files, "new"]);
+});

@@ -75,6 +75,7 @@ const repairs: readonly Repair[] = [
   { line: "compose down", held: "local removed it" },
   { line: "compose down db", held: "someone changed shop_db (removed)" },
   { line: "compose restart web", kept: inspect("Spec.TaskTemplate.ForceUpdate") },
+  { line: "compose scale web=3", kept: scale },
   { line: "compose start db", before: ["compose stop db"] },
   { line: "compose stop db", held: "someone stopped shop_db" },
   { line: "compose up -d -y --scale web=3 web", kept: scale },
@@ -140,8 +141,9 @@ const repairs: readonly Repair[] = [
 const withoutRow: Readonly<Record<string, string>> = {
   "changes nothing":
     "ls, ps, inspect, history, logs, stats, plan, explain, info, status, version, audit, doctor, whoami, bash, fish, zsh, " +
+    "compose events, compose export, compose images, compose port, compose volumes, " +
     "port-forward, config, stack services, backup kept, backup snapshots, system backup, volume backup, notify test",
-  "sends the requests of other commands": "top, ui, compose run",
+  "sends the requests of other commands": "top, ui, compose run, compose wait",
   "changes the swarm, its nodes or its backups, which no deploy writes":
     "daemon, access create, access revoke, access update, backup forget, backup init, backup off, backup run, " +
     "backup update, node add, node demote, node promote, node rm, swarm ca, swarm init, swarm join, swarm join-token, " +
@@ -149,7 +151,7 @@ const withoutRow: Readonly<Record<string, string>> = {
     "move back, move check, move copy, move finish, move reopen, move start",
   "removes only what no service uses": "image prune, network prune, network rm, volume prune, volume rm",
   "changes data or images, which no deploy restores":
-    "exec, cp, service run, compose build, compose pull, image push, volume dismiss, volume forget, volume restore",
+    "exec, cp, service run, compose build, compose pull, compose push, image push, volume dismiss, volume forget, volume restore",
   "ends one deploy, and sets nothing": "stack cancel",
   "needs real directories, and updates the mounts as `service update` does": "volume convert",
 };

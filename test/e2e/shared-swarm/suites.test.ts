@@ -2,6 +2,7 @@
 
 import { afterAll } from "vitest";
 import "./anonymous-volume.js";
+import "./compose-tools.js";
 import "./deployer.js";
 import "./host-access.js";
 import { endSharedSwarm } from "./swarm.js";

@@ -1,36 +1,100 @@
-// `skep compose config` and `version`, which need no daemon.
+// `skep compose config` and `version`, which need a daemon only to resolve digests.
 
+import { createHash } from "node:crypto";
+import { singleChunk } from "../../../base/index.js";
 import {
   checkStack,
   convertStack,
+  environmentOf,
   type LoadOptions,
   outlineOf,
-  printProject,
+  plainProject,
+  printPlain,
+  variablesOf,
   withOnlyServices,
 } from "../../../compose/index.js";
 import { closureOf } from "../../deploy/decide/keys.js";
+import { ImageSources } from "../../deploy/prepare/image-sources.js";
+import { CliError } from "../../errors.js";
+import { alignTable } from "../../table.js";
 import { cliVersion } from "../../version.js";
+import { hasDigest } from "../images/names.js";
+import { reasonText } from "../service/unchecked-image.js";
 import type { ComposeCall, configFlags, versionFlags } from "./flags.js";
 import { loadWith } from "./project.js";
 
 /** Install scripts compare this with the oldest Docker Compose that they support. */
 const composeVersion = "2.40.0";
 
-export function config(call: ComposeCall<typeof configFlags>): Promise<void> {
-  const { flags, args, io } = call;
-  const list = (["services", "volumes", "networks", "profiles", "images"] as const).find((name) => flags[name]);
-  const keysIn: LoadOptions["chooseInputs"] = (services) => closureOf(args, (key) => services.get(key)?.dependencies);
-  const chooseInputs = list ? () => [] : args.length > 0 ? keysIn : undefined;
+type ConfigCall = ComposeCall<typeof configFlags>;
+
+export async function config(call: ConfigCall): Promise<void> {
+  const { flags, io } = call;
+  const text = await (flags.variables ? describeVariables(call) : describeProject(call));
+  if (flags.output && text) await io.writeSecretFile(flags.output, singleChunk(Buffer.from(text)));
+  else io.stdout.write(text);
+}
+
+const linesOf = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join("");
+
+function describeProject(call: ConfigCall): Promise<string> {
+  const { flags } = call;
+  const args = flags.hash && flags.hash !== "*" ? flags.hash.split(",") : call.args;
+  const format = flags.format ?? "yaml";
+  const list = (["services", "volumes", "networks", "models", "profiles", "images"] as const).find(
+    (name) => flags[name],
+  );
+  const keysIn: LoadOptions["chooseInputs"] = (services) =>
+    flags.hash ? args : closureOf(args, (key) => services.get(key)?.dependencies);
+  const chooseInputs =
+    list || flags.environment || flags["no-env-resolution"] ? () => [] : args.length > 0 ? keysIn : undefined;
   return loadWith(call, { skipsInterpolation: flags["no-interpolate"], targets: args, chooseInputs }, async (whole) => {
-    const project = args.length > 0 ? withOnlyServices(whole, keysIn(outlineOf(whole).services)) : whole;
-    if (list)
-      return io.stdout.write(
-        outlineOf(project)
-          .names[list].map((name) => `${name}\n`)
-          .join(""),
+    const chosen = flags["no-normalize"] ? { ...whole, tree: whole.merged } : whole;
+    const project = args.length > 0 ? withOnlyServices(chosen, keysIn(outlineOf(whole).services)) : chosen;
+    if (list) return linesOf(outlineOf(project).names[list]);
+    if (flags.environment) return linesOf(await environmentOf(whole, Object.keys(call.io.env)));
+    if (!flags["no-interpolate"] && !flags["no-consistency"])
+      checkStack(await convertStack(whole, whole.name ?? "", false, "compose"));
+    if (flags.quiet) return "";
+    const plain = plainProject(project, flags["no-path-resolution"] ? "typed" : "absolute") as Printed;
+    const services = Object.entries(plain.services ?? {});
+    if (flags.hash)
+      return linesOf(
+        services
+          .map(([key, each]) => `${key} ${createHash("sha256").update(JSON.stringify(each)).digest("hex")}`)
+          .sort(),
       );
-    if (!flags["no-interpolate"]) checkStack(await convertStack(whole, whole.name ?? "", false, "compose"));
-    if (!flags.quiet) io.stdout.write(printProject(project, flags.format ?? "yaml"));
+    if (flags["resolve-image-digests"] || flags["lock-image-digests"]) await pinImages(plain, call);
+    const images = services.flatMap(([key, { image }]) => (image ? [[key, { image }]] : []));
+    return printPlain(flags["lock-image-digests"] ? { services: Object.fromEntries(images) } : plain, format);
+  });
+}
+
+type Printed = { readonly name?: string; readonly services?: Readonly<Record<string, { image?: string }>> };
+
+async function pinImages({ name = "", services = {} }: Printed, call: ConfigCall): Promise<void> {
+  const sources = new ImageSources(name, {}, call);
+  for (const service of Object.values(services)) {
+    if (!service.image || hasDigest(service.image)) continue;
+    const found = await sources.lookUp(service.image);
+    if (found.fault) throw new CliError(`cannot resolve ${service.image}: ${reasonText(found.reason)}`);
+    service.image += `@${found.answer.Descriptor?.digest}`;
+  }
+}
+
+function describeVariables(call: ConfigCall): Promise<string> {
+  return loadWith(call, { skipsInterpolation: true }, async (project) => {
+    const { format } = call.flags;
+    const variables = variablesOf(project);
+    const lowerCased = (each: object) =>
+      Object.fromEntries(Object.entries(each).map(([key, value]) => [key.toLowerCase(), value]));
+    if (format)
+      return printPlain(
+        Object.fromEntries(variables.map((each) => [each.Name, format === "json" ? each : lowerCased(each)])),
+        format,
+      );
+    const rows = variables.map((each) => [each.Name, each.Required, each.DefaultValue, each.PresenceValue].join("\t"));
+    return alignTable(["NAME\tREQUIRED\tDEFAULT VALUE\tALTERNATE VALUE", ...rows]);
   });
 }
 
@@ -38,6 +102,6 @@ export function version({ flags, io }: ComposeCall<typeof versionFlags>): void {
   const long =
     flags.format === "json"
       ? JSON.stringify({ version: `v${composeVersion}`, skep: cliVersion })
-      : `Skep version ${cliVersion}, with the commands of Docker Compose v${composeVersion}`;
+      : `Docker Compose version v${composeVersion} (Skep version ${cliVersion})`;
   io.stdout.write(`${flags.short ? composeVersion : long}\n`);
 }

@@ -14,13 +14,14 @@ import { CliError } from "../../errors.js";
 import { asPreview } from "../previews.js";
 import { hasLevel7 } from "../service/label-flags.js";
 import type { ComposeCall, upFlags } from "./flags.js";
-import { readProject } from "./project.js";
+import { type ReadProject, readProject } from "./project.js";
 
 /** `overrides`: keys from flags. Resolves with undefined after a dry run, or if `--auto` skips the deploy. */
 export async function deployProject(
   command: "up" | "create" | "run",
   call: ComposeCall<typeof upFlags>,
   overrides: NonNullable<LoadOptions["overrides"]>,
+  prepare = async ({ stack }: ReadProject) => stack,
 ) {
   const { flags, args: targets, client } = call;
   const asked = requestOf(command, call);
@@ -41,7 +42,7 @@ export async function deployProject(
     prunes: flags["remove-orphans"] ?? project.isSet("COMPOSE_REMOVE_ORPHANS"),
     ignoresOrphans: project.isSet("COMPOSE_IGNORE_ORPHANS"),
   };
-  const file = asPreview(project.stack, flags.expires);
+  const file = asPreview(await prepare(project), flags.expires);
   if (request.isDryRun) {
     const { plan, builds } = await makePlan(file, request, call);
     await printDryRun(plan, builds, call);
@@ -53,14 +54,15 @@ export async function deployProject(
   return done && { ...done, project };
 }
 
-function requestOf(command: DeployRequest["command"], { flags, args }: ComposeCall<typeof upFlags>): DeployRequest {
-  const isQuiet = flags.progress === "quiet";
+function requestOf(command: DeployRequest["command"], { flags, args, io }: ComposeCall<typeof upFlags>): DeployRequest {
+  const isQuiet = (flags.progress ?? io.env["COMPOSE_PROGRESS"]) === "quiet";
   return {
     command,
     targets: args,
     flags: {
       ...flags,
       ...(flags.pull === "always" && { "resolve-image": "always" }),
+      namesImages: true,
       quiet: isQuiet || flags["quiet-build"],
     },
     file: flags.file?.[0],

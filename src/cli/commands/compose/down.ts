@@ -1,9 +1,12 @@
 // `skep compose down` and `rm`
+
 import { makeRemovalPlan, removeFromProject } from "../../deploy/remove.js";
 import type { RemovalRequest } from "../../deploy/request.js";
+import { ignoreCliError } from "../../errors.js";
 import { unlessSkipped } from "../releases/auto.js";
 import { printDryRun } from "./deploy.js";
 import type { ComposeCall, downFlags, rmFlags } from "./flags.js";
+import { untagBuilds } from "./images.js";
 import { findProject, warnOfTimeout } from "./project.js";
 
 export async function down(call: ComposeCall<typeof downFlags>): Promise<void> {
@@ -19,7 +22,11 @@ export async function down(call: ComposeCall<typeof downFlags>): Promise<void> {
     rmi: flags.rmi,
   };
   if (flags["dry-run"]) return printDryRun(await makeRemovalPlan(project, request, call), [], call);
-  await unlessSkipped(removeFromProject(project, request, { auto: flags.auto }, call), io);
+  const removal = removeFromProject(project, request, { auto: flags.auto }, call);
+  await unlessSkipped(
+    removal.then(() => flags.rmi && untagBuilds(project, call).catch(ignoreCliError)),
+    io,
+  );
 }
 
 export async function rm(call: ComposeCall<typeof rmFlags>): Promise<void> {

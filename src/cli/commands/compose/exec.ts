@@ -1,31 +1,41 @@
 // `skep compose exec`
 
-import type { Service } from "../../../docker/index.js";
-import type { Client } from "../../client.js";
 import { keyOf } from "../../deploy/decide/keys.js";
 import { listMembers } from "../../deploy/read/members.js";
-import { CliError, isNotFound } from "../../errors.js";
+import { ignoreCliError, isNotFound } from "../../errors.js";
 import { commandBody, execIn } from "../service/exec.js";
+import { findContainers, notRunning } from "./containers.js";
 import type { ComposeCall, execFlags } from "./flags.js";
-import { findProject } from "./project.js";
+import { findProject, loadWith, withoutWarnings, withValues } from "./project.js";
 
 export async function exec(call: ComposeCall<typeof execFlags>): Promise<number> {
+  const { flags, client, io } = call;
   const [key = "", ...words] = call.args;
-  const body = await bodyOf(call, words);
-  const { ID } = await findService((await findProject(call)).name, key, call.client);
-  return execIn(call.flags.index ? `${ID}.${call.flags.index}` : ID, body, call).catch((error: unknown) => {
-    throw isNotFound(error) ? notRunning(key, call.flags.index) : error;
-  });
-}
-
-export async function findService(project: string, key: string, client: Client): Promise<Service> {
-  const service = (await listMembers(project, client)).find(({ Spec }) => keyOf(Spec) === key);
+  const command = await bodyOf(call, words);
+  const project = await findProject(call);
+  // With only a project name, no file has been read yet.
+  const lookup =
+    project.services || command.Env.every((entry) => entry.includes("="))
+      ? undefined
+      : await loadWith(
+          { flags, io: withoutWarnings(io) },
+          { chooseInputs: () => [] },
+          async ({ reading }) => reading.lookup,
+        ).catch(ignoreCliError);
+  const body = {
+    ...command,
+    Env: withValues(command.Env, lookup ?? project.lookup),
+    ...(flags.detach && { Detach: true, AttachStdin: false, Tty: false }),
+  };
+  const service = (await listMembers(project.name, client)).find(({ Spec }) => keyOf(Spec) === key);
   if (service === undefined) throw notRunning(key);
-  return service;
-}
-
-export function notRunning(key: string, index?: number): CliError {
-  return new CliError(`service "${key}" is not running${index ? ` container #${index}` : ""}`);
+  return execIn(flags.index ? `${service.ID}.${flags.index}` : service.ID, body, call).catch(async (error: unknown) => {
+    if (!isNotFound(error)) throw error;
+    // As in Compose, a container of `run` stands in for a service that has none.
+    const oneOff = (await findContainers(project, key, flags, client)).find((each) => each.service.OneOffOf);
+    if (oneOff === undefined) throw notRunning(key, flags.index);
+    return execIn(oneOff.service.ID, body, call);
+  });
 }
 
 export function bodyOf({ flags, io }: ComposeCall<Omit<typeof execFlags, "index">>, words: readonly string[]) {

@@ -1,22 +1,22 @@
-// `skep compose pull` and `build` choose a new build of an image. `up` and `run` use the chosen build.
+// `skep compose pull` and `build` choose a new build of an image. `up` and `run` use the chosen build, and
+// `push` sends it to a registry.
 
-import { isStoredImage } from "../../../base/index.js";
-import type { StackService } from "../../../compose/index.js";
+import { resolve } from "node:path";
+import { isRecord, isStoredImage } from "../../../base/index.js";
+import type { StackBuild, StackService } from "../../../compose/index.js";
 import { type ServiceSpec } from "../../../docker/index.js";
-import { keyOf } from "../../deploy/decide/keys.js";
+import { keyOf, type Outline } from "../../deploy/decide/keys.js";
 import { selectedKeys } from "../../deploy/decide/select.js";
-import { planBuilds, withBuiltImages } from "../../deploy/prepare/builds.js";
+import { engineNamesOf, type PlannedBuild, planBuilds, withBuiltImages } from "../../deploy/prepare/builds.js";
 import { tagOf } from "../../deploy/prepare/current-builds.js";
 import { taggedImageOf } from "../../deploy/prepare/image-choice.js";
 import { ImageSources } from "../../deploy/prepare/image-sources.js";
-import type { ReadStack } from "../../deploy/read/files.js";
 import { listMembers } from "../../deploy/read/members.js";
 import { CliError } from "../../errors.js";
-import { environment } from "../service/env.js";
 import { pinToDigest } from "../service/registry.js";
 import { lookupFix, reasonText } from "../service/unchecked-image.js";
-import type { ComposeCall, imageBuildFlags, pullFlags } from "./flags.js";
-import { readProject, withoutWarnings } from "./project.js";
+import type { ComposeCall, imageBuildFlags, pullFlags, pushFlags } from "./flags.js";
+import { readProject, withoutWarnings, withValues } from "./project.js";
 import { changeRecord, currentBuildOf, readRecord } from "./record.js";
 
 export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
@@ -59,9 +59,12 @@ function keepsBuild(spec: ServiceSpec, policy: StackService["pullPolicy"], flag:
 }
 
 export async function build(call: ComposeCall<typeof imageBuildFlags>): Promise<void> {
-  const { flags, client, io } = call;
+  const { flags, client } = call;
+  const io = flags.builder ? { ...call.io, env: { ...call.io.env, BUILDX_BUILDER: flags.builder } } : call.io;
   const stack = await readSelected(call, flags["with-dependencies"]);
-  const variables = (await environment(flags["build-arg"] ?? [], [], io)).filter((pair) => pair.includes("="));
+  const quiet = flags.quiet || flags.progress === "quiet";
+  const ssh = flags.ssh?.map((key) => key.replace(/=(.+)/, (_, path: string) => `=${resolve(path)}`) || "default");
+  const variables = withValues(flags["build-arg"] ?? [], stack.lookup).filter((pair) => pair.includes("="));
   const builds = stack.builds.map((each) => ({
     ...each,
     isWanted: stack.services.some(({ name }) => name === each.service),
@@ -73,19 +76,78 @@ export async function build(call: ComposeCall<typeof imageBuildFlags>): Promise<
       },
       ...(flags["no-cache"] && { no_cache: true }),
       ...(flags.pull && { pull: true }),
+      ...(ssh && { ssh: [...sshKeysOf(each), ...ssh] }),
     },
   }));
   const wanted = { ...stack, builds };
   const planned = await planBuilds(wanted, { build: true }, call);
-  const { services } = planned.length > 0 ? await withBuiltImages(wanted, planned, flags, call) : wanted;
+  const pushed = flags.push ? namesToPush(planned) : [];
+  const { services } =
+    planned.length > 0
+      ? await withBuiltImages(wanted, planned, { ...flags, quiet, namesImages: true }, { client, io })
+      : wanted;
   const chosen = services.flatMap(({ isPinned, spec }) => (isPinned ? spec : []));
   await changeRecord(stack.name, { chosen }, await listMembers(stack.name, client), client);
+  await pushAll(pushed, call);
+}
+
+function sshKeysOf({ section: { ssh } }: StackBuild): readonly string[] {
+  if (Array.isArray(ssh)) return ssh.map(String);
+  return isRecord(ssh)
+    ? Object.entries(ssh).map(([id, path]) => (typeof path === "string" ? `${id}=${path}` : id))
+    : [];
+}
+
+export async function push(call: ComposeCall<typeof pushFlags>): Promise<void> {
+  const stack = await readSelected(call, call.flags["include-deps"]);
+  const builds = stack.builds.map((each) => ({
+    ...each,
+    fault: undefined,
+    isWanted: stack.services.some(({ name }) => name === each.service),
+  }));
+  await pushAll(namesToPush(await planBuilds({ ...stack, builds }, {}, call)), call);
+}
+
+/** As in Compose, a service needs both `build` and `image`. */
+function namesToPush(planned: readonly PlannedBuild[]): readonly string[] {
+  const named = planned.filter(({ build }) => build.namesImage);
+  const { key } = named.find(({ platforms }) => platforms.length > 1)?.build ?? {};
+  if (key !== undefined)
+    throw new CliError(
+      `cannot push ${key}, which is built for several platforms: set its platform, or use 'docker buildx bake --push'`,
+    );
+  return [...new Set(named.flatMap(({ build }) => build.images))];
+}
+
+async function pushAll(names: readonly string[], call: ComposeCall<typeof pushFlags>): Promise<void> {
+  const { flags } = call;
+  const docker = await openEngine(call);
+  for (const name of names) {
+    const isPushed = await docker.show(["docker", "push", ...(flags.quiet ? ["--quiet"] : []), "--", name], {});
+    if (!isPushed && !flags["ignore-push-failures"]) throw new CliError(`cannot push ${name}`);
+  }
+}
+
+/** For `down --rmi`: removes the Compose names of the project's own builds from the engine, or `up` would reuse them. */
+export async function untagBuilds({ name, services }: Outline, call: ComposeCall): Promise<void> {
+  for (const [key, { builtImage, isActive }] of services ?? []) {
+    const names = engineNamesOf(name, key, builtImage);
+    if (names.length === 0 || !(call.args.length > 0 ? call.args.includes(key) : isActive)) continue;
+    const docker = await openEngine(call);
+    const [named, built] = await docker.find(names);
+    if (built && named?.id === built.id) await docker.output(["docker", "image", "rm", "--", ...names]);
+  }
+}
+
+async function openEngine({ flags, client, io }: ComposeCall<typeof pushFlags>) {
+  const { DockerCli } = await import("../../images/index.js");
+  return DockerCli.open({ buildHost: flags["build-host"], swarmHost: client.host }, io);
 }
 
 /** Reads no env file or secret, because no service is started. */
-async function readSelected(call: ComposeCall, withDependencies: boolean | undefined): Promise<ReadStack> {
+async function readSelected(call: ComposeCall, withDependencies: boolean | undefined) {
   const { flags, args: targets, io } = call;
-  const { stack } = await readProject({ flags, io: withoutWarnings(io) }, { targets, chooseInputs: () => [] });
+  const { stack, lookup } = await readProject({ flags, io: withoutWarnings(io) }, { targets, chooseInputs: () => [] });
   const keys = selectedKeys({ targets, flags: { "no-deps": !withDependencies } }, stack.outline.services);
-  return { ...stack, services: stack.services.filter(({ key }) => keys?.includes(key) ?? true) };
+  return { ...stack, lookup, services: stack.services.filter(({ key }) => keys?.includes(key) ?? true) };
 }

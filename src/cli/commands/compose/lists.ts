@@ -1,25 +1,28 @@
-// `skep compose ps` and `ls`
+// `skep compose ps`, `ls`, `port` and `volumes`
 
 import { groupBy, truncate } from "../../../base/index.js";
 import {
-  containerNameOf,
-  isJob,
+  mountsOf,
+  type Network,
   type Node,
   type Service,
+  type SwarmVolumeList,
   stackImageLabel,
   stackLabel,
   stateProgress,
   type Task,
 } from "../../../docker/index.js";
-import { healthPrefixes } from "../../../model/index.js";
+import { healthPrefixes, withReplicaLabels } from "../../../model/index.js";
 import { filtersParam } from "../../client.js";
-import { chooseMembers, keyOf } from "../../deploy/decide/keys.js";
-import { listMembers, listStackObjects } from "../../deploy/read/members.js";
-import { CliError } from "../../errors.js";
+import { chooseMembers } from "../../deploy/decide/keys.js";
+import { listMembers } from "../../deploy/read/members.js";
+import { CliError, ignoreCliError } from "../../errors.js";
 import { type Listing, renderListing } from "../../format.js";
 import { compareNatural, humanDuration } from "../../words.js";
 import { portRanges } from "../ports.js";
-import type { ComposeCall, lsFlags, psFlags } from "./flags.js";
+import { warn } from "../volumes/words.js";
+import { type Container, findContainers, isRunning, listContainers, portsOf } from "./containers.js";
+import type { ComposeCall, lsFlags, portFlags, psFlags, volumesFlags } from "./flags.js";
 import { findProject } from "./project.js";
 
 export async function ps(call: ComposeCall<typeof psFlags>): Promise<void> {
@@ -29,14 +32,18 @@ export async function ps(call: ComposeCall<typeof psFlags>): Promise<void> {
   if (unknown !== undefined) throw new CliError(`unknown filter ${unknown}: use status=STATE`);
   const states = [...status, ...(flags.status ?? [])];
   const project = await findProject(call);
-  const [members, tasks, nodes] = await Promise.all([
-    listMembers(project.name, client),
-    listStackObjects(project.name, "tasks", client),
+  const [containers, nodes, networks] = await Promise.all([
+    listContainers(project, args, client),
     client.get<readonly Node[]>("/nodes"),
+    /json|Networks/.test(flags.format ?? "") ? client.get<readonly Network[]>("/networks").catch(ignoreCliError) : [],
   ]);
-  const rows = (args.length > 0 ? chooseMembers(project, members, args) : members)
-    .filter(({ Stopped, ServiceStatus }) => !Stopped || ServiceStatus?.RunningTasks || flags.all || states.length > 0)
-    .flatMap((service) => slotsOf(service, tasks).map((slot) => containerRow(service, slot, nodes, io.now())))
+  const rows = containers
+    .filter(({ service }) => !service.Stopped || service.ServiceStatus?.RunningTasks || flags.all || states.length > 0)
+    .filter(
+      ({ service, key }) =>
+        (flags.all || !service.OneOffOf) && (flags.orphans !== false || project.services?.has(key) !== false),
+    )
+    .map((each) => ({ ...containerRow(each, nodes, io.now()), ...detailsOf(each, networks ?? []) }))
     .filter(({ State }) => (states.length > 0 ? states.includes(State) : flags.all || State !== "exited"))
     .sort((a, b) => compareNatural(a.Name, b.Name));
   if (flags.services || flags.quiet)
@@ -52,32 +59,44 @@ export async function ps(call: ComposeCall<typeof psFlags>): Promise<void> {
   io.stdout.write(renderListing(listing, shown, { format: flags.format, quiet: false }));
 }
 
-type Slot = readonly [current: Task, ...earlier: Task[]];
-
-function slotsOf({ ID, Stopped, Spec, CreatedAt }: Service, tasks: readonly Task[]): readonly Slot[] {
-  const isUp = ({ Status, DesiredState }: Task) => Number(Status.State === "running" && DesiredState !== "shutdown");
-  const own = tasks
-    .filter(({ ServiceID, DesiredState }) => ServiceID === ID && DesiredState !== "remove")
-    .sort((a, b) => isUp(b) - isUp(a) || Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
-  // After `create`, a service has no task yet.
-  if (Stopped && own.length === 0)
-    return [[{ CreatedAt, Spec: Spec.TaskTemplate, Status: { State: "new", Timestamp: CreatedAt } } as Task]];
-  return [...groupBy(own, (task) => task.Slot ?? task.NodeID).values()].flatMap(([first, ...rest]) =>
-    first ? [[first, ...rest] as const] : [],
-  );
+function detailsOf(container: Container, networks: readonly Network[]) {
+  const { name, number, task } = container;
+  const Mounts = task.Spec.ContainerSpec?.Mounts ?? [];
+  const Publishers = portsOf(container).map(({ HostIP, TargetPort, PublishedPort, Protocol }) => ({
+    URL: HostIP || "0.0.0.0",
+    TargetPort,
+    PublishedPort,
+    Protocol,
+  }));
+  return {
+    CreatedAt: `${task.CreatedAt.slice(0, 19).replace("T", " ")} +0000 UTC`,
+    Labels: labelsText(withReplicaLabels(task.Spec.ContainerSpec?.Labels ?? {}, number)),
+    LocalVolumes: String(Mounts.filter(({ Type }) => Type === "volume").length),
+    Mounts: Mounts.flatMap(({ Source }) => Source || []).join(),
+    Names: name,
+    Networks: (task.Spec.Networks ?? [])
+      .map(({ Target }) => networks.find(({ Id }) => Id === Target)?.Name ?? Target)
+      .join(),
+    Publishers: isRunning(task) ? Publishers : [],
+    // Compose does not ask the engine for sizes either.
+    Size: "0B",
+  };
 }
 
-/** A task stays in the state "starting" until its container is healthy. */
-function hasRunningContainer({ Status: { State, ContainerStatus } }: Task): boolean {
-  return State === "running" || (State === "starting" && Boolean(ContainerStatus?.ContainerID));
-}
+const labelsText = (labels: Readonly<Record<string, string>>): string =>
+  Object.entries(labels)
+    .map((pair) => pair.join("="))
+    .join();
 
-function containerRow({ Spec, Endpoint }: Service, [task, previous]: Slot, nodes: readonly Node[], nowMs: number) {
-  const { Labels, Command, Args, Healthcheck } = task.Spec.ContainerSpec ?? {};
+function containerRow(container: Container, nodes: readonly Node[], nowMs: number) {
+  const { name, key, task, service } = container;
+  const { Spec } = service;
+  const [previous] = container.earlier;
+  const { Image = "", Command, Args, Healthcheck } = task.Spec.ContainerSpec ?? {};
   const { State: state, Timestamp, ContainerStatus, Err } = task.Status;
   const node = nodes.find(({ ID }) => ID === task.NodeID);
   const age = (time: string) => humanDuration(nowMs - Date.parse(time));
-  const isUp = hasRunningContainer(task);
+  const isUp = isRunning(task);
   const live = isUp ? "running" : previous?.Status.State === "failed" ? "restarting" : "created";
   const State = stateProgress(state) > 1 ? "exited" : node?.Status.State === "down" ? "unknown" : live;
   const isChecked = State === "running" && (Healthcheck?.Test?.[0] ?? "NONE") !== "NONE";
@@ -98,32 +117,34 @@ function containerRow({ Spec, Endpoint }: Service, [task, previous]: Slot, nodes
     created: reason ? `Created (${reason})` : "Created",
     unknown: "Unknown (node is down)",
   };
-  const number = (task.Slot ?? 0) + Number(isJob(Spec));
   return {
     ID: ContainerStatus?.ContainerID ?? "",
-    Name: containerNameOf(Labels, number) ?? `${Spec.Name}.${number}`,
-    Image: Spec.Labels?.[stackImageLabel] ?? "",
+    Name: name,
+    Image: Spec.Labels?.[stackImageLabel] ?? Image.replace(/@.*/, ""),
     Command: [...(Command ?? []), ...(Args ?? [])].join(" "),
     Project: Spec.Labels?.[stackLabel] ?? "",
-    Service: keyOf(Spec),
+    Service: key,
     RunningFor: `${age(task.CreatedAt)} ago`,
     State,
     Status: texts[State],
     Health,
     ExitCode,
-    Ports: portRanges(Endpoint?.Ports ?? []).join(", "),
+    Ports: portRanges(portsOf(container)).join(", "),
     Node: node?.Description?.Hostname ?? "",
   };
 }
 
 export async function ls({ flags, client, io }: ComposeCall<typeof lsFlags>): Promise<void> {
+  const { name: patterns = [""], ...others } = flags.filter ?? {};
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) throw new CliError(`invalid filter '${unknown}': use name=PATTERN`);
   const query = { filters: filtersParam({ label: [stackLabel] }) };
   const [all, tasks] = await Promise.all([
     client.get<readonly Service[]>("/services", { query }),
     client.get<readonly Task[]>("/tasks", { query: { filters: filtersParam({ "desired-state": ["running"] }) } }),
   ]);
   const services = all.filter(({ OneOffOf }) => !OneOffOf);
-  const containers = groupBy(tasks.filter(hasRunningContainer), ({ ServiceID }) => ServiceID);
+  const containers = groupBy(tasks.filter(isRunning), ({ ServiceID }) => ServiceID);
   const rows = [...groupBy(services, ({ Spec }) => Spec.Labels?.[stackLabel] ?? "")]
     .map(([Name, members]) => {
       const counts = members.map(({ ID }) => containers.get(ID)?.length ?? 0);
@@ -134,7 +155,7 @@ export async function ls({ flags, client, io }: ComposeCall<typeof lsFlags>): Pr
         Status: [exited && `exited(${exited})`, running && `running(${running})`].filter(Boolean).join(", "),
       };
     })
-    .filter(({ Status }) => Status !== "")
+    .filter(({ Name, Status }) => Status !== "" && patterns.some((pattern) => new RegExp(pattern).test(Name)))
     .sort((a, b) => compareNatural(a.Name, b.Name));
   const { format, quiet = false } = flags;
   io.stdout.write(
@@ -144,11 +165,73 @@ export async function ls({ flags, client, io }: ComposeCall<typeof lsFlags>): Pr
   );
 }
 
-function listingOf(columns: readonly string[]): Listing<object> {
-  const titles = [...columns, "Project", "State", "Health"].map((name) => [name, name.toUpperCase()]);
+export async function port(call: ComposeCall<typeof portFlags>): Promise<void> {
+  const { flags, client, io } = call;
+  const [key = "", number = ""] = call.args;
+  const wanted = `${number}/${flags.protocol?.toLowerCase() ?? "tcp"}`;
+  const [container] = await findContainers(await findProject(call), key, flags, client);
+  const ports = portsOf(container);
+  const names = ports.map(({ TargetPort, Protocol }) => `${TargetPort}/${Protocol}`);
+  const { HostIP, PublishedPort } = ports[names.indexOf(wanted)] ?? {};
+  if (!PublishedPort) throw new CliError(`no port ${wanted} for container ${container.name}: ${names.join(", ")}`);
+  io.stdout.write(`${HostIP?.includes(":") ? `[${HostIP}]` : HostIP || "0.0.0.0"}:${PublishedPort}\n`);
+}
+
+export async function volumes(call: ComposeCall<typeof volumesFlags>): Promise<void> {
+  const { flags, args, client, io } = call;
+  const project = await findProject(call);
+  const mounts = chooseMembers(project, await listMembers(project.name, client), args).flatMap(({ Spec }) =>
+    mountsOf(Spec),
+  );
+  const { Volumes, Warnings } = await client.get<SwarmVolumeList>("/skep/v1/volumes");
+  const rows = Volumes.flatMap(({ Name, Copies }) => Copies.find((copy) => copy.Name === Name) ?? [])
+    .filter(
+      ({ Name, Labels }) =>
+        project.volumes?.some(({ name, isExternal }) => name === Name && !isExternal) ??
+        Labels[stackLabel] === project.name,
+    )
+    .filter(({ Name }) => args.length === 0 || mounts.some(({ Source }) => Source === Name))
+    .map(({ Name, Driver, Mountpoint, Labels, Node }) => ({
+      Name,
+      Driver,
+      Mountpoint,
+      Labels: labelsText(Labels),
+      Scope: "local",
+      Node: Node.Hostname,
+    }))
+    .sort((a, b) => compareNatural(a.Name, b.Name));
+  const listing = listingOf(["Driver", "Name", "Node"], {
+    Name: "VOLUME NAME",
+    Mountpoint: "MOUNTPOINT",
+    Scope: "SCOPE",
+  });
+  io.stdout.write(renderListing(listing, rows, { format: flags.format, quiet: flags.quiet === true }));
+  warn(Warnings, io);
+}
+
+function listingOf(columns: readonly string[], headers: Readonly<Record<string, string>> = {}): Listing<object> {
+  const titles = [
+    ...columns,
+    "Project",
+    "State",
+    "Health",
+    "Labels",
+    "Mounts",
+    "Names",
+    "Networks",
+    "Publishers",
+    "Size",
+  ].map((name) => [name, name.toUpperCase()]);
   return {
     typeName: "*formatter.ContainerContext",
-    headers: { ...Object.fromEntries(titles), ID: "CONTAINER ID", RunningFor: "CREATED", ExitCode: "EXIT CODE" },
+    headers: {
+      ...Object.fromEntries(titles),
+      ID: "CONTAINER ID",
+      RunningFor: "CREATED",
+      ExitCode: "EXIT CODE",
+      CreatedAt: "CREATED AT",
+      ...headers,
+    },
     table: columns.map((name) => `{{.${name}}}`).join("\t"),
     quiet: "{{.Name}}",
     columns: (row) => Object.fromEntries(Object.entries(row).map(([name, value]) => [name, () => value])),

@@ -1,61 +1,66 @@
-// `skep compose logs`, and the output of an attached `up`.
+// `skep compose logs`
 
+import { getOrInsert } from "../../../base/index.js";
 import { containerNameLabel, type Service } from "../../../docker/index.js";
-import { chooseMembers, keyOf } from "../../deploy/decide/keys.js";
-import { hasFinished } from "../../deploy/decide/started.js";
+import { chooseMembers, keyOf, ownerKeyOf } from "../../deploy/decide/keys.js";
 import { listMembers } from "../../deploy/read/members.js";
-import { untilInterrupted } from "../../interrupt.js";
-import { ConvergencePoller } from "../../progress/convergence.js";
+import { CliError } from "../../errors.js";
 import { retryDuringOutage } from "../../progress/wait.js";
 import { printLogs } from "../stack/logs.js";
+import { findContainers, listContainers } from "./containers.js";
+import { exitPollMs } from "./exits.js";
 import type { ComposeCall, logsFlags } from "./flags.js";
-import { findProject, type ProjectOutline } from "./project.js";
+import { findProject } from "./project.js";
 
 type LogsCall = ComposeCall<typeof logsFlags>;
 
-const exitPollMs = 2_000;
-
 export async function logs(call: LogsCall): Promise<number> {
+  const { flags, args, client, io } = call;
+  const { index } = flags;
+  if (index && args.length !== 1) throw new CliError("--index requires one service to be selected");
   const project = await findProject(call);
-  return print(chooseMembers(project, await listMembers(project.name, call.client), call.args), call);
-}
-
-/** Follows the logs until every service has exited, or until Ctrl-C. */
-export async function followUntilExit(project: ProjectOutline, call: LogsCall): Promise<number> {
-  const { client, io } = call;
-  const services = chooseMembers(project, await listMembers(project.name, client), call.args);
-  const poller = new ConvergencePoller({ stack: project.name }, call);
-  const untilExited = async (signal: AbortSignal): Promise<number> => {
-    for (let hasExited = false; !hasExited; await io.sleep(exitPollMs, signal)) {
-      const all = await retryDuringOutage(() => poller.poll(signal), io, signal);
-      hasExited = services.every(
-        (each) =>
-          !all.get(each.ID)?.Total || all.get(each.ID)?.Reason === "stopped" || hasFinished(each, all.get(each.ID)),
-      );
+  const services = [...chooseMembers(project, await listMembers(project.name, client), args)];
+  if (index) await findContainers(project, args[0] ?? "", { index, mayHaveExited: true }, client);
+  const shown = new Map<string, Promise<boolean>>();
+  const hasIndex = async (id: string): Promise<boolean> =>
+    (await listContainers(project, [], client)).some(
+      ({ number, task, earlier }) => number === index && [task, ...earlier].some(({ ID }) => ID === id),
+    );
+  async function addLater(signal: AbortSignal, add: (service: Service) => void, broken: AbortSignal): Promise<void> {
+    for (let present: readonly Service[] = services; present.length > 0 && !broken.aborted; ) {
+      await io.sleep(exitPollMs, signal);
+      const members = await retryDuringOutage(() => listMembers(project.name, client), io, signal);
+      present =
+        args.length === 0
+          ? chooseMembers(project, members, [])
+          : members.filter(
+              ({ Spec }) => args.includes(keyOf(Spec)) || args.includes(ownerKeyOf(Spec, project.services)),
+            );
+      const added = present.filter(({ ID }) => !services.some((each) => each.ID === ID));
+      services.push(...added);
+      added.forEach(add);
     }
-    return 0;
-  };
-  const code = await untilInterrupted(io, async (signal) => {
-    const first = await Promise.race([
-      untilExited(signal),
-      print(services, { ...call, flags: { ...call.flags, follow: true } }, signal),
-    ]);
-    signal.throwIfAborted();
-    return first;
+  }
+  return printProjectLogs(services, call, {
+    during: flags.follow && !flags.until ? addLater : undefined,
+    showsTask: index ? (id) => getOrInsert(shown, id, () => hasIndex(id)) : undefined,
   });
-  if (code === undefined)
-    io.stderr.write("\nDetached. The services keep running: use 'skep compose stop' to stop them.\n");
-  return code ?? 130;
 }
 
-function print(services: readonly Service[], { flags, client, io }: LogsCall, until?: AbortSignal): Promise<number> {
-  const nameOf = ({ Spec }: Service, slot: number): string =>
-    Spec.TaskTemplate.ContainerSpec?.Labels?.[containerNameLabel] || `${keyOf(Spec)}-${slot || 1}`;
-  const width = Math.max(...services.map((each) => nameOf(each, 1).length));
+export const logNameOf = ({ Spec }: Service, slot: number): string =>
+  Spec.TaskTemplate.ContainerSpec?.Labels?.[containerNameLabel] || `${keyOf(Spec)}-${slot || 1}`;
+
+/** A caller that adds a service later also appends it to `services`. */
+export function printProjectLogs(
+  services: readonly Service[],
+  { flags, client, io }: LogsCall,
+  style: Parameters<typeof printLogs>[3],
+): Promise<number> {
   const prefixOf = (id: string, slot: string): string => {
+    const width = Math.max(...services.map((each) => logNameOf(each, 1).length));
     const service = services.find(({ ID }) => ID === id);
-    return service && !flags["no-log-prefix"] ? `${nameOf(service, Number(slot)).padEnd(width)}  | ` : "";
+    return service && !flags["no-log-prefix"] ? `${logNameOf(service, Number(slot)).padEnd(width)}  | ` : "";
   };
   // Compose prints both streams of a container to stdout, so that `logs | grep` finds everything.
-  return printLogs(services, flags, { client, io }, { prefixOf, until, stream: "stdout" });
+  return printLogs(services, flags, { client, io }, { ...style, prefixOf, stream: "stdout" });
 }

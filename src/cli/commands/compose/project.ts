@@ -17,6 +17,8 @@ type Source = Pick<ComposeCall, "flags" | "io">;
 
 export interface ProjectOutline extends Outline {
   readonly isSet: (variable: string) => boolean;
+  /** Reads the project's environment: the shell, and then `.env` or `--env-file`. */
+  readonly lookup: (variable: string) => string | undefined;
 }
 
 export interface ReadProject extends ProjectOutline {
@@ -52,13 +54,31 @@ export async function readProject(source: Source, { defaults, ...options }: Read
 export async function findProject({ flags, io }: Source): Promise<ProjectOutline> {
   const byNameAlone = (name: string): ProjectOutline => {
     checkStackName(name);
-    return { name, services: undefined, volumes: undefined, isSet: () => false };
+    return {
+      name,
+      services: undefined,
+      volumes: undefined,
+      isSet: () => false,
+      lookup: (variable) => io.env[variable],
+    };
   };
   if (flags["project-name"] && !flags.file) return byNameAlone(flags["project-name"]);
   const fallback = flags.file ? undefined : io.env["COMPOSE_PROJECT_NAME"];
   return loadWith({ flags, io: withoutWarnings(io) }, { chooseInputs: () => [] }, async (project) =>
     describe(project),
   ).catch((error: unknown) => (fallback && error instanceof CliError ? byNameAlone(fallback) : Promise.reject(error)));
+}
+
+/** For a command that calls another. The files are not read again, because they may have come from stdin. */
+export function byName<Call extends ComposeCall>({ name }: Outline, call: Call, args: readonly string[]): Call {
+  return { ...call, args, flags: { ...call.flags, "project-name": name, file: undefined } };
+}
+
+/** Gives each bare `NAME` its value, if it has one. */
+export function withValues(entries: readonly string[], lookup: ProjectOutline["lookup"]): readonly string[] {
+  return entries.map((entry) =>
+    entry.includes("=") || lookup(entry) === undefined ? entry : `${entry}=${lookup(entry)}`,
+  );
 }
 
 export const withoutWarnings = (io: Io): Io => ({ ...io, stderr: { ...io.stderr, write: () => {} } });
@@ -68,7 +88,7 @@ function describe(project: Project) {
   checkStackName(name);
   const isSet = (variable: string): boolean => /^(1|true|y)$/i.test(reading.lookup(variable) ?? "");
   const { services, volumes, externalObjects } = outlineOf(project);
-  return { name, services, volumes, externalObjects, isSet };
+  return { name, services, volumes, externalObjects, isSet, lookup: reading.lookup };
 }
 
 export function warnOfTimeout(timeout: number | undefined, io: Io): void {

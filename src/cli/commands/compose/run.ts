@@ -1,6 +1,8 @@
 // `skep compose run`
 
 import { splitCommand } from "../../../base/index.js";
+import { parsePorts } from "../../../compose/index.js";
+import { capabilitiesToCreate, type PortConfig, type ServiceSpec, withContainer } from "../../../docker/index.js";
 import { serviceOperations } from "../../deploy/decide/operations.js";
 import { wholeSpecPrefix, withPayloadIds } from "../../deploy/decide/specs.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
@@ -8,6 +10,7 @@ import { RunSession } from "../service/run-session.js";
 import { deployProject } from "./deploy.js";
 import { bodyOf } from "./exec.js";
 import type { ComposeCall, runFlags } from "./flags.js";
+import { withValues } from "./project.js";
 
 /** Uses the service as the file describes it now, so a migration can run with the new image before `up`. */
 export async function run(call: ComposeCall<typeof runFlags>): Promise<number> {
@@ -16,37 +19,78 @@ export async function run(call: ComposeCall<typeof runFlags>): Promise<number> {
   const command = await bodyOf(call, words);
   const entrypoint = flags.entrypoint === undefined ? undefined : splitCommand(flags.entrypoint);
   const replaced = entrypoint?.length === 0 ? { Entrypoint: command.Cmd, Cmd: [] } : { Entrypoint: entrypoint };
+  if (flags.publish && flags["service-ports"]) throw new CliError("--service-ports and --publish are incompatible");
+  const ports = flags.publish && parsePorts(flags.publish);
   const service = await deployDependencies(key, call);
   if (service === undefined) return 0;
-  const { name, spec, auth } = service;
-  const { ID } = await client
-    .post<{ readonly ID: string }>(`${wholeSpecPrefix}/skep/v1/services/${name}/run-spec`, {
-      body: { ...command, ...replaced, ShareData: true, Spec: spec },
+  const { name, auth, project } = service;
+  // A name without a value leaves that of the service or the image alone.
+  const Env = withValues(command.Env, project.lookup).filter((entry) => entry.includes("="));
+  const { Spec, Container } = withFlags(service.spec, ports, call);
+  const { ID, Name } = await client
+    .post<{ readonly ID: string; readonly Name?: string }>(`${wholeSpecPrefix}/skep/v1/services/${name}/run-spec`, {
+      body: { ...command, ...replaced, Env, ShareData: true, Spec, Container },
       headers: auth === undefined ? {} : { "X-Registry-Auth": auth },
     })
     .catch(needsNewerManagers("compose run"));
-  return new RunSession(
-    { path: `/skep/v1/runs/${ID}`, hasInput: command.AttachStdin, hasTty: command.Tty },
-    { client, io },
-  ).run();
+  const path = `/skep/v1/runs/${ID}`;
+  // @compat 0.7
+  if (Container && !Name) {
+    await client.delete(path);
+    throw new CliError("these flags of 'compose run' need a newer Skep version on every manager");
+  }
+  const options = {
+    path,
+    hasInput: command.AttachStdin,
+    hasTty: command.Tty,
+    detaches: flags.detach,
+    isKept: Container?.Lifetime === "kept",
+  };
+  const code = await new RunSession(options, { client, io }).run();
+  // Unlike the ID, the name also reaches a container that has exited on another node.
+  if (flags.detach && code === 0) io.stdout.write(`${Name}\n`);
+  return code;
+}
+
+/** The flags go into the spec, where the leader checks the caller's rights. `Container` says which parts the task keeps. */
+function withFlags(
+  spec: ServiceSpec,
+  ports: readonly PortConfig[] | undefined,
+  { flags }: ComposeCall<typeof runFlags>,
+) {
+  const { CapabilityAdd, CapabilityDrop, Labels } = spec.TaskTemplate.ContainerSpec ?? {};
+  const { added, dropped } = capabilitiesToCreate(flags["cap-add"] ?? [], flags["cap-drop"] ?? []);
+  const labels: Record<string, string> = Object.fromEntries((flags.label ?? []).map((pair) => pair.split(/=(.*)/s, 2)));
+  const Spec = withContainer(ports ? { ...spec, EndpointSpec: { ...spec.EndpointSpec, Ports: ports } } : spec, {
+    Labels: { ...Labels, ...labels },
+    CapabilityAdd: [...new Set([...(CapabilityAdd ?? []).filter((name) => !dropped.includes(name)), ...added])],
+    CapabilityDrop: [...new Set([...(CapabilityDrop ?? []).filter((name) => !added.includes(name)), ...dropped])],
+  });
+  const Lifetime = (flags.detach || flags.name) && !flags.rm ? "kept" : flags.detach ? "command" : undefined;
+  const asked = {
+    Name: flags.name,
+    Lifetime,
+    Labels: flags.label && Object.keys(labels),
+    Ports: ports ? true : flags["service-ports"],
+    Aliases: flags["use-aliases"],
+  };
+  return { Spec, Container: Object.values(asked).some(Boolean) ? asked : undefined };
 }
 
 /** Resolves with the service as `up` would deploy it, or with undefined after a dry run. */
 async function deployDependencies(key: string, call: ComposeCall<typeof runFlags>) {
   const { flags, client } = call;
+  const volumes = [...(flags.volume ?? []), ...(flags.volumes ?? [])];
   // Stdout belongs to the command, which may write a dump there.
   const io = { ...call.io, stdout: flags.quiet ? { ...call.io.stderr, write: () => {} } : call.io.stderr };
-  if (
-    client.address.kind !== "unix" &&
-    flags.volume?.some((mount) => /^[./~].*:/.test(mount) && !mount.endsWith(":ro"))
-  )
+  if (client.address.kind !== "unix" && volumes.some((mount) => /^[./~].*:/.test(mount) && !mount.endsWith(":ro")))
     io.stderr.write(
       "WARNING: files that the command writes to a bind mount stay on its node, and do not reach this machine\n",
     );
-  const overrides = new Map(flags.volume ? [[key, { volumes: flags.volume }]] : []);
+  const overrides = new Map(volumes.length > 0 ? [[key, { volumes }]] : []);
   const done = await deployProject("run", { ...call, args: [key], io: flags["dry-run"] ? call.io : io }, overrides);
   if (done === undefined) return undefined;
   const { name, oneOffSpec, auth } = serviceOperations(done.plan).find(({ goal }) => goal === "one-off") ?? {};
   if (oneOffSpec === undefined) throw new CliError(`no such service: ${key}`);
-  return { name, spec: withPayloadIds(oneOffSpec, done.applied.payloadIds), auth };
+  return { name, spec: withPayloadIds(oneOffSpec, done.applied.payloadIds), auth, project: done.project };
 }

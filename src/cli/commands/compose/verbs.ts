@@ -1,7 +1,8 @@
 // The commands of `skep compose` that share the code of a deploy. The others are loaded separately.
 export { config, version } from "./config.js";
 export { down, rm } from "./down.js";
-export { build, pull } from "./images.js";
+export { build, pull, push } from "./images.js";
 export { run } from "./run.js";
 export { kill, restart, start, stop } from "./state.js";
-export { up } from "./up.js";
+export { scale, up } from "./up.js";
+export { wait } from "./wait.js";

@@ -5,7 +5,7 @@ import { oneOffLeaseMs } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, ignoreCliError } from "../../errors.js";
 import { retryDuringOutage, shortPollMs } from "../../progress/wait.js";
-import { connectionLostCode, ExecInterrupted, type NewExec, runExec } from "./exec-streams.js";
+import { connectionLostCode, ExecInterrupted, execPath, type NewExec, runExec } from "./exec-streams.js";
 
 /** @limit Requests: timeout for a `service run` container to start, including the pull */
 const startWaitMaxMs = 30 * 60_000;
@@ -26,6 +26,10 @@ interface CreatedRun {
   readonly hasTty: boolean;
   /** Whether the command has data that it cannot change. */
   readonly mayDiscard?: boolean;
+  /** The session ends once the command has started. */
+  readonly detaches?: boolean | undefined;
+  /** The container stays after its command has exited. */
+  readonly isKept?: boolean;
 }
 
 export class RunSession {
@@ -51,11 +55,13 @@ export class RunSession {
       this.#over.abort();
       void this.#remove();
     }, ["SIGINT", "SIGTERM", "SIGHUP"]);
+    let stays = false;
     try {
       await this.#untilReady();
       const code = await this.#attach(this.#run.hasInput).catch((error: unknown) =>
         error instanceof ExecInterrupted ? this.#resume(error) : Promise.reject(notStarted(messageOf(error))),
       );
+      stays = Boolean(this.#run.detaches || this.#run.isKept);
       if (this.#run.mayDiscard) await this.#warnOfDiscarded().catch(ignoreCliError);
       return this.#over.signal.aborted ? codes.interrupted : code;
     } catch (error) {
@@ -64,7 +70,7 @@ export class RunSession {
     } finally {
       forget();
       this.#over.abort();
-      await this.#remove();
+      await (stays ? this.#removal : this.#remove());
     }
   }
 
@@ -96,6 +102,17 @@ export class RunSession {
     }
   }
 
+  /** Waits for the node's report, so that the next command finds the task running. It may be removed by then. */
+  async #untilStarted(): Promise<void> {
+    const { io } = this.#context;
+    const startMs = io.monotonic();
+    for (let waitedMs = 0; waitedMs < endWaitMaxMs; waitedMs = io.monotonic() - startMs) {
+      const { State } = (await this.#renew().catch(ignoreCliError)) ?? {};
+      if (State !== "ready" && State !== "waiting") return;
+      await io.sleep(shortPollMs(waitedMs), this.#over.signal);
+    }
+  }
+
   /** The node reports the writes with the end of the task, a moment after the exit code has arrived. */
   async #warnOfDiscarded(): Promise<void> {
     const { client, io } = this.#context;
@@ -116,8 +133,13 @@ export class RunSession {
   async #attach(hasInput: boolean): Promise<number> {
     const { client, io } = this.#context;
     const { rows: h, columns: w } = io.terminal.size();
-    const query = { h, w, stdin: hasInput };
+    const query = { h, w, stdin: hasInput && !this.#run.detaches };
     const created = await client.post<NewExec>(`${this.#run.path}/attach`, { query });
+    if (this.#run.detaches) {
+      await client.stream(`${execPath(created)}/start`, { isEndless: true, signal: this.#over.signal }, "POST");
+      await this.#untilStarted();
+      return 0;
+    }
     return runExec({ ...created, hasInput, hasTty: this.#run.hasTty }, this.#context, (signal) => this.#read(signal));
   }
 

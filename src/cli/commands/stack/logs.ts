@@ -5,7 +5,7 @@ import type { Service } from "../../../docker/index.js";
 import type { CallOptions, Client } from "../../client.js";
 import { type CommandContext, someArguments, verb } from "../../command.js";
 import { listStackObjects, objectName } from "../../deploy/read/members.js";
-import { CliError } from "../../errors.js";
+import { CliError, isNotFound } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { untilInterrupted } from "../../interrupt.js";
 import type { Io } from "../../io.js";
@@ -47,7 +47,15 @@ export const logs = verb({
 interface LogStyle extends Pick<LineOptions, "prefixOf"> {
   /** Takes the lines of both streams. */
   readonly stream?: Line["stream"];
-  readonly until?: AbortSignal | undefined;
+  /**
+   * The logs are followed while it runs, and it may add services. Afterwards, their remaining lines are printed.
+   * `broken` aborts once every log has failed.
+   */
+  readonly during?:
+    | ((signal: AbortSignal, add: (service: Service) => void, broken: AbortSignal) => Promise<void>)
+    | undefined;
+  /** Chooses lines by the ID of their task. */
+  readonly showsTask?: ((id: string) => Promise<boolean>) | undefined;
 }
 
 /** Resolves with the exit code. */
@@ -65,26 +73,39 @@ export async function printLogs(
     ioClock(io),
   );
   let exitCode = 0;
-  await untilInterrupted(io, async (interrupted) => {
-    const signal = style.until ? AbortSignal.any([interrupted, style.until]) : interrupted;
+  await untilInterrupted(io, async (signal) => {
     // The logs of a large stack would take all shared connections, and leave none to look up names.
     const call = { query, signal, headers: { Connection: "close" } };
-    const readings = services.map((service) =>
-      merged.attach(service.ID, serviceLogLines(service, call, client)).catch(({ message }: Error) => {
-        if (signal.aborted) return;
-        io.stderr.write(`${objectName(service)}: ${message}\n`);
-        exitCode = 1;
-      }),
-    );
-    merged.finish();
+    const ended = new AbortController();
+    const broken = new AbortController();
+    let failures = 0;
+    const read = (service: Service): Promise<void> =>
+      merged
+        .attach(
+          service.ID,
+          style.during ? linesUntil(ended.signal, service, call, client) : serviceLogLines(service, call, client),
+        )
+        .catch(({ message }: Error) => {
+          if (signal.aborted) return;
+          io.stderr.write(`${objectName(service)}: ${message}\n`);
+          exitCode = 1;
+          if (++failures === readings.length) broken.abort();
+        });
+    const readings = services.map(read);
+    const adding = style.during?.(signal, (service) => void readings.push(read(service)), broken.signal);
+    void Promise.allSettled([adding]).then(() => {
+      ended.abort();
+      merged.finish();
+    });
     const lines = new LogLines({ ...lineOptions(flags, 1), prefixOf: style.prefixOf }, client);
     for await (const batch of merged.read(signal)) {
       for (const { stream, timestamp, text } of batch) {
+        if (style.showsTask && !(await style.showsTask(taskIdIn(text)))) continue;
         const line = flags.timestamps === true ? `${timestamp} ${text}` : text;
         io[style.stream ?? stream].write(`${flags.raw === true ? line : await lines.format(line)}\n`);
       }
     }
-    await Promise.all(readings);
+    await Promise.all([adding, ...readings]);
   });
   return exitCode;
 }
@@ -98,6 +119,45 @@ async function chosenServices(stack: string, names: readonly string[], client: C
     return service;
   });
   return names.length === 0 ? all : [...new Set(chosen)];
+}
+
+const taskIdIn = (text: string): string => /com\.docker\.swarm\.task\.id=(\w+)/.exec(text)?.[1] ?? "";
+
+/** A followed log has no end. So once `ended` aborts, a second request fetches the lines that were still under way. */
+async function* linesUntil(
+  ended: AbortSignal,
+  service: Service,
+  call: CallOptions & { readonly signal: AbortSignal },
+  client: Client,
+): AsyncGenerator<readonly Line[]> {
+  const newest = new Map<string, string>();
+  const sourceOf = ({ stream, text }: Line): string => stream + taskIdIn(text);
+  try {
+    for await (const lines of serviceLogLines(
+      service,
+      { ...call, signal: AbortSignal.any([call.signal, ended]) },
+      client,
+    )) {
+      for (const line of lines) newest.set(sourceOf(line), line.timestamp);
+      yield lines;
+    }
+  } catch (error) {
+    if (!ended.aborted) throw error;
+  }
+  if (!ended.aborted) return;
+  // Of several replicas, one may not have sent any line yet.
+  const [oldest] = service.Spec.Mode.Replicated?.Replicas === 1 ? [...newest.values()].sort() : [];
+  const since = oldest && { since: (Date.parse(oldest) / 1000).toFixed(3) };
+  try {
+    for await (const lines of serviceLogLines(
+      service,
+      { ...call, query: { ...call.query, ...since, follow: false } },
+      client,
+    ))
+      yield lines.filter((line) => line.timestamp > (newest.get(sourceOf(line)) ?? ""));
+  } catch (error) {
+    if (!isNotFound(error)) throw error;
+  }
 }
 
 async function* serviceLogLines(

@@ -23,7 +23,7 @@ export interface Applied {
 export async function applyPlan(
   plan: ProjectPlan,
   context: CommandContext,
-  waiting?: Pick<DeployRequest, "until" | "timeoutMs" | "isQuiet">,
+  waiting?: Pick<DeployRequest, "command" | "until" | "timeoutMs" | "isQuiet">,
   lost?: AbortSignal,
 ): Promise<Applied> {
   const { name: stack } = plan;
@@ -44,6 +44,7 @@ export async function applyPlan(
       send: (operation: ServiceOperation) => sendService(operation, context, plan.warnings),
       detaches: waiting.until === "submitted",
       suffices: waiting.until === "started" ? hasStarted : undefined,
+      failsWithDependency: waiting.command !== "stack deploy",
       timeoutMs: waiting.timeoutMs,
       isQuiet: waiting.isQuiet,
     },

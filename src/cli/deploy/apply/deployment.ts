@@ -2,7 +2,7 @@
 
 import type { Dependency } from "../../../compose/index.js";
 import { type Convergence, stableMs, stallLimitMs } from "../../../docker/index.js";
-import { httpRoutes } from "../../../model/index.js";
+import { httpRoutes, isExitError, stoppedLabel } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
@@ -28,6 +28,8 @@ export interface DeploymentOptions<Change> {
   readonly detaches: boolean;
   readonly isQuiet: boolean;
   readonly timeoutMs: number | undefined;
+  /** Follows Compose, which does not wait for a dependency to be restarted. */
+  readonly failsWithDependency?: boolean;
   /** Ends the wait before convergence, once it holds for every service. The leader then evaluates the release. */
   readonly suffices?: ((convergence: Convergence) => boolean) | undefined;
 }
@@ -39,10 +41,13 @@ interface Member<Change = DeployedChange> {
   convergence?: Convergence;
   /** Whether a line has shown the service short of its goal. */
   wasOpen?: boolean;
+  /** Whether the service has been without an error during this command, so that a present one is new. */
+  wasClean?: boolean;
 }
 
 /** `service_started` holds a service back at most this long after the last progress of its dependency. */
 const startWaitMaxMs = 10_000;
+const uncheckedStartMs = 2_000;
 const interruptedCode = 130;
 
 const isAwaited = ({ goal = "running" }: DeployedChange): boolean => goal === "running";
@@ -101,9 +106,11 @@ export class Deployment<Change extends DeployedChange> {
     while (!(this.#options.detaches && this.#allMembers.every(({ sent }) => sent))) {
       this.#record(await retryDuringOutage(() => poller.poll(signal), io, signal));
       for (const { convergence } of this.#allMembers) if (convergence) warn(convergence);
+      const exited = this.#exitedDependency();
+      if (exited) throw await this.#failure(`failed, because the dependency ${exited} exited with an error`);
       await this.#sendReady();
       const { suffices = isDeployed } = this.#options;
-      if (this.#allMembers.every(({ convergence }) => convergence && suffices(convergence))) {
+      if (this.#allMembers.every(({ convergence }) => convergence && suffices(convergence)) && !this.#awaitsJob()) {
         this.#show(true);
         this.#printHints();
         await this.#awaitSites(poller, startMs);
@@ -180,6 +187,28 @@ export class Deployment<Change extends DeployedChange> {
     }
   }
 
+  /** As in Compose, a job that a service needs must succeed, even if that service runs already. */
+  #awaitsJob(): boolean {
+    return this.#allMembers.some(({ change }) =>
+      change.dependencies.some(({ service, condition, isRequired }) => {
+        const job = this.#members.get(service);
+        return job && isRequired && condition === "service_completed_successfully" && !isDeployed(job.convergence);
+      }),
+    );
+  }
+
+  /** Finds a service without `restart` that has failed while another one waits for its health. */
+  #exitedDependency(): string | undefined {
+    return this.#allMembers
+      .filter(({ sent }) => !sent && this.#options.failsWithDependency)
+      .flatMap(({ change }) => change.dependencies)
+      .find(({ service, condition, isRequired }) => {
+        const { change, convergence, wasClean } = this.#members.get(service) ?? {};
+        const hasExited = wasClean && isExitError(convergence?.Error) && change?.spec.Labels?.[stoppedLabel];
+        return hasExited && isRequired && condition === "service_healthy";
+      })?.service;
+  }
+
   #awaitedBy(change: DeployedChange): readonly string[] {
     // Sites need their ports for good, and the update that frees them may still roll back.
     const hasSites = change.spec.Labels?.[httpRoutes.name] !== undefined;
@@ -208,6 +237,8 @@ export class Deployment<Change extends DeployedChange> {
     return dependencies.flatMap((dependency) => {
       const other = this.#members.get(dependency.service);
       if (dependency.isOwner) return other && !other.sent && gate === "closed" ? [dependency.service] : [];
+      if (other && this.#options.failsWithDependency && dependency.condition === "service_healthy" && isUnproven(other))
+        return gate === "closed" ? [dependency.service] : [];
       return other && dependencyGate(dependency, other.convergence) === gate ? [dependency.service] : [];
     });
   }
@@ -225,6 +256,7 @@ export class Deployment<Change extends DeployedChange> {
       }
       if (convergence.Reason === "stopped")
         throw new StoppedMeanwhile(`service ${change.name} was stopped by another command`);
+      member.wasClean ||= change.present === undefined || convergence.Error === undefined;
       const update = convergence.Update?.State;
       if (update === "rollback_completed" && change.action !== "keep")
         member.convergence = { ...convergence, State: "failed" };
@@ -327,6 +359,12 @@ function onlyCrashLoopsRemain(all: readonly (Convergence | undefined)[], open: t
   const isStuck = (convergence: Convergence | undefined): boolean =>
     convergence?.CrashLoop !== undefined || convergence?.Reason === "unschedulable";
   return loops.length > 0 && open.every(isStuck) && loops.every(({ FailedAgoMs }) => FailedAgoMs + stableMs <= idleMs);
+}
+
+/** Without a health check, a task counts as running even if its program fails at once. */
+function isUnproven({ change, convergence }: Member): boolean {
+  if (convergence?.State !== "verifying" || change.spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test) return false;
+  return convergence.Tasks.some(({ AgeMs }) => AgeMs < uncheckedStartMs);
 }
 
 /** `waived`: the condition does not hold, but the dependent service starts. A task runs only once it is healthy. */

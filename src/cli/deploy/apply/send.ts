@@ -26,6 +26,7 @@ export async function sendService(
     body: withClientLabel(spec),
     headers,
     ...(change.goal === "stopped" && { query: { stopped: true } }),
+    ...(change.renewsVolumes && { query: { renewVolumes: true, stopped: change.goal === "stopped" } }),
   };
   const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
     Warnings?.filter((text) => !said.includes(text)).forEach((text) => io.stderr.write(`${text}\n`));

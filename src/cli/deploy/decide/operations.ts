@@ -53,6 +53,8 @@ export interface ServiceOperation extends Trial {
   readonly goal: "running" | "stopped" | "one-off";
   /** For the goal `one-off`: the spec of that task. */
   readonly oneOffSpec?: ServiceSpec;
+  /** The service is created with new anonymous volumes. */
+  readonly renewsVolumes?: boolean;
   /** The replicas do not come from the file, so automatic deploys keep them. */
   readonly isScaledManually: boolean;
   readonly mounts: readonly PlannedMount[];

@@ -1,7 +1,7 @@
 // The planner of a deploy: turns the selection, the snapshot and the leader's dry runs into operations. Pure.
 
 import { mountsOf, type Service, type ServiceSpec, withContainer } from "../../../docker/index.js";
-import { sidecarLabel } from "../../../model/index.js";
+import { renewedLabel, sidecarLabel } from "../../../model/index.js";
 import { manualScaleOf } from "../../commands/releases/manual.js";
 import type { Prepared } from "../prepare/prepare.js";
 import type { Answers } from "../prepare/questions.js";
@@ -17,7 +17,7 @@ import type { Selection } from "./select.js";
 export function planDeploy(
   selection: Selection,
   request: DeployRequest,
-  { members }: Pick<Snapshot, "members">,
+  { members, record }: Pick<Snapshot, "members"> & Partial<Pick<Snapshot, "record">>,
   prepared: Prepared,
   answers: Answers,
 ): ProjectPlan {
@@ -26,6 +26,7 @@ export function planDeploy(
   const services = trials.flatMap((trial) => serviceOperation(trial, request, prepared) ?? []);
   const pruned = request.prunes ? orphans : [];
   const staying = request.prunes ? [] : orphans.filter((orphan) => isWorthNaming(orphan, request));
+  const renews = request.flags["renew-anon-volumes"];
   const existing = new Set(members.map(objectName));
   const changed = new Set(services.map(({ name }) => name));
   const operations: readonly Operation[] = [
@@ -40,7 +41,9 @@ export function planDeploy(
       const reasons = [`not in the Compose file: use ${pruneFlagOf(request)} to remove it`];
       return { type: "leave service", name: objectName(orphan), reasons } as const;
     }),
-    ...services.map((service) => ({ ...service, reasons: reasonsOf(service) })),
+    ...(renews
+      ? withNewVolumes(services, request)
+      : services.map((service) => ({ ...service, reasons: reasonsOf(service) }))),
     ...file.services.flatMap(({ name, dependencies }) => {
       const after = dependencies.flatMap(({ service, isRequired }) => (isRequired ? service : []));
       const reasons = ["the command leaves it alone"];
@@ -48,6 +51,7 @@ export function planDeploy(
     }),
   ];
   const refusals = [
+    renews && !record?.CanRenewVolumes ? "--renew-anon-volumes needs a newer Skep version on every node" : undefined,
     request.until === "submitted" ? undefined : missingImagesError(services, !isCompose(request)),
     request.flags.force ? undefined : capacityLossError(services, pruned),
   ].flatMap((text) => text ?? []);
@@ -98,6 +102,29 @@ function serviceOperation(
   return isChanged
     ? { ...operation, spec: { ...spec, Mode: present.Spec.Mode }, isScaledManually, goal: "running" }
     : undefined;
+}
+
+/**
+ * For `--renew-anon-volumes`. A volume is renewed only while no container uses it, so the services are removed first, in
+ * the reverse of their order. A service's first `pre_start` step renews its volumes, or the step's work would be lost.
+ */
+function withNewVolumes(services: readonly ServiceOperation[], { targets }: DeployRequest): readonly Operation[] {
+  const deployed = services.filter(
+    ({ role, key }) => role === "deploy" && (targets.length === 0 || targets.includes(key)),
+  );
+  const reasons = ["it gets new anonymous volumes"];
+  const removals = deployed
+    .toReversed()
+    .flatMap(({ name, present }, wave) =>
+      present ? ({ type: "remove service", name, id: present.ID, wave, reasons } as const) : [],
+    );
+  const creations = services.map((each): Operation => {
+    if (!deployed.includes(each)) return { ...each, reasons: reasonsOf(each) };
+    const renewsVolumes = deployed.find(({ key }) => key === each.key) === each;
+    const spec = each.precedes ? each.spec : { ...each.spec, Labels: { ...each.spec.Labels, [renewedLabel]: "true" } };
+    return { ...each, spec, action: "create", present: undefined, renewsVolumes, reasons };
+  });
+  return [...removals, ...creations];
 }
 
 /** For `--no-recreate`, which still scales a service, and runs a finished one again. */

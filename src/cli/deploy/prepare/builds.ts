@@ -13,13 +13,16 @@ import {
 } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import type { buildFlags } from "../../commands/stack/deploy-flags.js";
-import { CliError } from "../../errors.js";
+import { CliError, ignoreCliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
 import { type Io } from "../../io.js";
 import type { ReadStack } from "../read/files.js";
 import { objectName } from "../read/members.js";
 
-type BuildValues = FlagValues<typeof buildFlags> & { readonly quiet?: boolean | undefined };
+type BuildValues = FlagValues<typeof buildFlags> & {
+  readonly quiet?: boolean | undefined;
+  readonly namesImages?: boolean;
+};
 
 /** The part of a spec that a build decides. */
 interface Built {
@@ -96,12 +99,34 @@ export async function withBuiltImages(
 ): Promise<ReadStack> {
   const { buildImages, DockerCli } = await import("../../images/index.js");
   const docker = await DockerCli.open({ buildHost: flags["build-host"], swarmHost: context.client.host }, context.io);
+  // A separate builder also works without an engine.
+  const isNamed = flags.namesImages && (await docker.output(["docker", "version"]).catch(ignoreCliError))?.code === 0;
+  const all = stack.builds.map((build) =>
+    isNamed
+      ? {
+          ...build,
+          engineNames: engineNamesOf(stack.name, build.key, stack.outline.services.get(build.key)?.builtImage),
+        }
+      : build,
+  );
   const targets = new Map<string, StackBuild[]>();
   for (const { build, platforms } of planned)
-    for (const platform of new Set(platforms)) append(targets, platform, build);
-  const request = { stack: stack.name, targets, all: stack.builds, isQuiet: flags.quiet === true };
+    for (const platform of new Set(platforms))
+      append(targets, platform, all.find(({ key }) => key === build.key) ?? build);
+  const request = { stack: stack.name, targets, all, isQuiet: flags.quiet === true };
   const stored = await buildImages(request, docker, context);
+  if (flags.namesImages && !flags.quiet)
+    for (const { build } of planned) context.io.stderr.write(`${build.key}  Built\n`);
   return withImages(stack, new Map([...stored].map(([{ service }, image]) => [service, builtFrom(image)])));
+}
+
+/**
+ * The name that Docker Compose gives a build, if it is a valid tag. The second name keeps the image from other stacks'
+ * deployers for as long as it has the first, also after the file has moved on to another tag.
+ */
+export function engineNamesOf(stack: string, key: string, image = ""): readonly string[] {
+  if (!/^([\w.-]+(:\d+)?\/)?[a-z0-9]+((\.|__?|-+|\/)[a-z0-9]+)*(:\w[\w.-]*)?$/.test(image)) return [];
+  return [image, `${storedRepository(stack, key)}:as-${image.replace(/[^\w.-]/g, "-").slice(-120)}`];
 }
 
 /**

@@ -1,0 +1,96 @@
+// Presents the tasks of a project as Compose's containers: one for each replica.
+
+import { groupBy } from "../../../base/index.js";
+import { containerNameOf, isJob, type PortConfig, type Service, type Task } from "../../../docker/index.js";
+import type { Client } from "../../client.js";
+import { chooseMembers, keyOf, type Outline } from "../../deploy/decide/keys.js";
+import { byName, listStackObjects } from "../../deploy/read/members.js";
+import { CliError } from "../../errors.js";
+
+export interface Container {
+  readonly name: string;
+  readonly key: string;
+  /** Counts from 1, also in a job. It is 0 in a global service. */
+  readonly number: number;
+  readonly service: Service;
+  readonly task: Task;
+  /** The replica's other tasks, newest first. */
+  readonly earlier: readonly Task[];
+}
+
+/** The containers of these keys, or of the whole project. Those of `run` come last, and only if they have a name. */
+export async function listContainers(
+  project: Outline,
+  keys: readonly string[],
+  client: Client,
+): Promise<readonly Container[]> {
+  const [all, tasks] = await Promise.all([
+    listStackObjects(project.name, "services", client, { status: true }),
+    listStackObjects(project.name, "tasks", client),
+  ]);
+  const services = byName(all)
+    .filter(({ OneOffOf, Spec }) => !OneOffOf || containerNameOf(Spec.TaskTemplate.ContainerSpec?.Labels, 1))
+    .sort((a, b) => Number(Boolean(a.OneOffOf)) - Number(Boolean(b.OneOffOf)));
+  return (keys.length > 0 ? chooseMembers(project, services, keys) : services).flatMap((each) =>
+    containersOf(each, tasks),
+  );
+}
+
+/** The containers that one key and `--index` select, running ones first. @throws CliError if there is none */
+export async function findContainers(
+  project: Outline,
+  key: string,
+  { index, mayHaveExited }: { readonly index?: number | undefined; readonly mayHaveExited?: boolean },
+  client: Client,
+): Promise<readonly [Container, ...Container[]]> {
+  const [first, ...rest] = (await listContainers(project, [], client))
+    .filter((each) => each.key === key && (!index || (each.number === index && !each.service.OneOffOf)))
+    .filter(({ task }) => isRunning(task) || (mayHaveExited && task.Status.ContainerStatus?.ContainerID))
+    .sort((a, b) => Number(isRunning(b.task)) - Number(isRunning(a.task)));
+  if (first === undefined) throw notRunning(key, index);
+  return [first, ...rest];
+}
+
+export function notRunning(key: string, index?: number): CliError {
+  return new CliError(`service "${key}" is not running${index ? ` container #${index}` : ""}`);
+}
+
+function containersOf(service: Service, tasks: readonly Task[]): readonly Container[] {
+  const { ID, Stopped, Spec, CreatedAt } = service;
+  const isUp = ({ Status, DesiredState }: Task) => Number(Status.State === "running" && DesiredState !== "shutdown");
+  const own = tasks
+    .filter(({ ServiceID, DesiredState }) => ServiceID === ID && DesiredState !== "remove")
+    .sort((a, b) => isUp(b) - isUp(a) || Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
+  // After `create`, a service has no task yet.
+  if (Stopped && own.length === 0)
+    own.push({ CreatedAt, Spec: Spec.TaskTemplate, Status: { State: "new", Timestamp: CreatedAt } } as Task);
+  return [...groupBy(own, (task) => task.Slot ?? (Spec.Mode.ReplicatedJob ? 0 : task.NodeID)).values()]
+    .flatMap(([task, ...earlier]) => {
+      if (task === undefined) return [];
+      const number = (task.Slot ?? 0) + Number(isJob(Spec));
+      const name = containerNameOf(task.Spec.ContainerSpec?.Labels, number) ?? `${Spec.Name}.${number}`;
+      return { name, key: keyOf(Spec), number, service, task, earlier };
+    })
+    .sort((a, b) => a.number - b.number);
+}
+
+/** A task stays in the state "starting" until its container is healthy. */
+export function isRunning({ Status: { State, ContainerStatus } }: Task): boolean {
+  return State === "running" || (State === "starting" && Boolean(ContainerStatus?.ContainerID));
+}
+
+/** `SERVICE.SLOT`, for the routes of `service exec`. */
+export function targetOf({ service, task }: Container): string {
+  return `${service.ID}.${task.Slot ?? (service.Spec.Mode.ReplicatedJob ? 0 : task.NodeID)}`;
+}
+
+/** Only the task knows the number that its node has chosen for a host port. */
+export function portsOf({ service, task }: Container): readonly PortConfig[] {
+  const chosen = task.Status.PortStatus?.Ports ?? [];
+  const isOnHost = ({ PublishMode }: PortConfig): boolean => PublishMode === "host";
+  const inMesh = service.Endpoint?.Ports?.filter((port) => !isOnHost(port)) ?? [];
+  return [...inMesh, ...(service.Spec.EndpointSpec?.Ports?.filter(isOnHost) ?? [])].map((port) => {
+    const own = chosen.find(({ TargetPort, Protocol }) => TargetPort === port.TargetPort && Protocol === port.Protocol);
+    return { ...port, PublishedPort: port.PublishedPort || (own?.PublishedPort ?? 0) };
+  });
+}

@@ -1,0 +1,65 @@
+// Watches the containers of a project exit, for an attached `up` and for `wait`.
+
+import { stateProgress, type Task } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
+import type { Outline } from "../../deploy/decide/keys.js";
+import { retryDuringOutage } from "../../progress/wait.js";
+import { type Container, isRunning, listContainers } from "./containers.js";
+
+export interface Exit extends Container {
+  readonly code: number;
+}
+
+export const exitPollMs = 500;
+
+export class ExitWatcher {
+  readonly #project: Outline;
+  readonly #context: CommandContext;
+  /** The IDs of the tasks whose end is no news. */
+  #ended = new Set<string>();
+  /** By task ID, as of the last poll. */
+  #running = new Map<string, Container>();
+
+  constructor(project: Outline, context: CommandContext) {
+    this.#project = project;
+    this.#context = context;
+  }
+
+  /** Call it before a deploy. Neither earlier exits nor the tasks that the deploy replaces are reported. */
+  async skipPast(): Promise<void> {
+    await this.poll();
+    this.#running.clear();
+  }
+
+  /** Resolves with the exits since the last call, oldest first. */
+  async poll(
+    signal?: AbortSignal,
+  ): Promise<{ readonly containers: readonly Container[]; readonly exits: readonly Exit[] }> {
+    const { client, io } = this.#context;
+    const listed = await retryDuringOutage(() => listContainers(this.#project, [], client), io, signal);
+    const containers = listed.filter(({ service }) => !service.OneOffOf);
+    const all = containers.flatMap((each) => [each.task, ...each.earlier].map((task) => ({ ...each, task })));
+    const ids = new Set(all.map(({ task }) => task.ID));
+    const ended = all.filter(({ task }) => hasEnded(task));
+    const exits = ended
+      .filter(({ task }) => !this.#ended.has(task.ID))
+      .filter(({ task, service }) => task.Status.State !== "shutdown" || service.Stopped || this.#running.has(task.ID))
+      .sort((a, b) => Date.parse(a.task.Status.Timestamp) - Date.parse(b.task.Status.Timestamp))
+      .concat([...this.#running.values()].filter(({ task }) => !ids.has(task.ID)));
+    this.#ended = new Set(ended.map(({ task }) => task.ID));
+    this.#running = new Map(
+      all
+        .filter(({ task }) => isRunning(task) && (task.DesiredState !== "shutdown" || this.#running.has(task.ID)))
+        .map((each) => [each.task.ID, each]),
+    );
+    return { containers, exits: exits.map((each) => ({ ...each, code: exitCodeOf(each.task) })) };
+  }
+}
+
+export const hasEnded = ({ Status }: Task): boolean => stateProgress(Status.State) > 1;
+
+/** A task that was rejected, lost or removed has no code of its own, and must not look like a success. */
+export function exitCodeOf({ Status: { State, ContainerStatus } }: Task): number {
+  const isClean = State === "complete" || (State === "shutdown" && Boolean(ContainerStatus?.ContainerID));
+  return Math.max(0, ContainerStatus?.ExitCode ?? 0) || Number(!isClean);
+}

@@ -1,0 +1,44 @@
+// `skep compose wait`
+
+import { chooseMembers } from "../../deploy/decide/keys.js";
+import { listMembers } from "../../deploy/read/members.js";
+import { CliError } from "../../errors.js";
+import { type Container, targetOf } from "./containers.js";
+import { down } from "./down.js";
+import { ExitWatcher, exitCodeOf, exitPollMs, hasEnded } from "./exits.js";
+import type { ComposeCall, waitForExitFlags } from "./flags.js";
+import { findProject } from "./project.js";
+
+/** Exits with the code of a container that has failed, also if it did so before the command started. */
+export async function wait(call: ComposeCall<typeof waitForExitFlags>): Promise<number> {
+  const { flags, args, client, io } = call;
+  const project = await findProject(call);
+  const ids = chooseMembers(project, await listMembers(project.name, client), args).map(({ ID }) => ID);
+  const watcher = new ExitWatcher(project, call);
+  const chosen = (await watcher.poll()).containers.filter(({ service, task }) => task.ID && ids.includes(service.ID));
+  if (chosen.length === 0) throw new CliError(`no containers for project "${project.name}"`);
+  const awaited = new Map(chosen.map((each) => [targetOf(each), each]));
+  let code = 0;
+  const report = (container: Container): void => {
+    if (!awaited.delete(targetOf(container))) return;
+    const { task, name } = container;
+    io.stdout.write(
+      `container "${task.Status.ContainerStatus?.ContainerID ?? name}" exited with status code ${exitCodeOf(task)}\n`,
+    );
+    code ||= exitCodeOf(task);
+  };
+  for (const each of chosen) {
+    // A task that is delayed stands for the restart of one that has exited.
+    const task =
+      (each.task.DesiredState === "ready" && each.earlier.find(({ Status }) => Status.State === "failed")) || each.task;
+    if (hasEnded(task)) report({ ...each, task });
+  }
+  while (awaited.size > 0) {
+    await io.sleep(exitPollMs);
+    const { containers, exits } = await watcher.poll();
+    const present = new Set(containers.map(targetOf));
+    for (const each of [...exits, ...chosen.filter((each) => !present.has(targetOf(each)))]) report(each);
+  }
+  if (flags["down-project"]) await down({ ...call, args: [], flags: { ...flags, "remove-orphans": true } });
+  return code;
+}
