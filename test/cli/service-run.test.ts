@@ -52,6 +52,34 @@ test("a run has nothing that attracts traffic, waits for its client, and goes wi
   expect(jobs()).toEqual([]);
 });
 
+test("a detached run outlives its client and a stop of its service, and a kept one also its command", async () => {
+  const { cluster, post, pass, jobs, skep } = await deployed(["web: {image: a}"]);
+  const [{ Spec }] = JSON.parse((await skep("service inspect shop_web")).out);
+  const names = () =>
+    jobs()
+      .map((job) => specOf(cluster.store, job).task?.container?.labels["skep.stack.container-name"])
+      .sort();
+  const create = (Name: string, Lifetime: string) =>
+    post("services/shop_web/run-spec", { Cmd: ["sleep", "60"], Spec, Container: { Name, Lifetime } });
+  await create("unstarted", "kept");
+  for (const lifetime of ["command", "kept"]) {
+    const { ID } = await create(lifetime, lifetime);
+    await pass(3_000);
+    const [task] = cluster.store.table("task").by("service", ID);
+    const { engine } = cluster.host(cluster.store.table("node").get(task?.nodeId ?? "")?.description?.hostname ?? "");
+    // A simulated node cannot attach.
+    await cluster.do(engine.start(task?.status?.container?.containerId ?? "", new AbortController().signal));
+  }
+  await skep("compose -p shop stop web");
+  await pass(32_000);
+  expect([names(), (await create("kept", "kept")).ID]).toEqual([["command", "kept"], undefined]);
+  await pass(40_000);
+  expect(names()).toEqual(["kept"]);
+  expect([(await create("kept", "kept")).Name, names()]).toEqual(["kept", ["kept"]]);
+  await skep("service rm shop_web");
+  expect(names()).toEqual([]);
+});
+
 test("a run is ready without waiting for the next batch of statuses", async () => {
   const { post, pass } = await deployed(["web: {image: a}"]);
   const { ID } = await post("services/shop_web/run", { Cmd: ["sh"] });

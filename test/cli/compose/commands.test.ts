@@ -402,6 +402,13 @@ test("a deployer's run cannot ask for more than its service may have", async () 
     TaskTemplate: { ContainerSpec: { Image: "db", ...more } },
   });
   expect(await runSpec(specIn("shop"))).toBe(201);
+  expect(await runSpec(specIn("shop"), { Name: "shop-trial", Lifetime: "kept" })).toBe(201);
+  expect(
+    await runSpec(
+      { ...specIn("shop"), EndpointSpec: { Ports: [{ TargetPort: 22, PublishedPort: 22 }] } },
+      { Ports: true },
+    ),
+  ).toBe(403);
   expect(await runSpec(specIn("blog"))).toBe(400);
   for (const more of [
     { Mounts: [{ Type: "bind", Source: "/etc", Target: "/e" }] },

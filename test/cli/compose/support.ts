@@ -43,12 +43,12 @@ export async function startProject(...lines: readonly string[]) {
       const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
       const caller = { kind: "remote", address: "10.0.0.9", name: stack, credentialId: credential.id } as const;
       const transport = transportOf(cluster, false, caller);
-      const runSpec = async (Spec: object) => {
+      const runSpec = async (Spec: object, Container?: object) => {
         const call = {
           method: "POST",
           path: "/skep/v1/services/shop_db/run-spec",
           headers: { "Content-Type": "application/json" },
-          body: JSON.stringify({ Cmd: ["sh"], Spec }),
+          body: JSON.stringify({ Cmd: ["sh"], Spec, Container }),
         };
         return (await cluster.do(transport({ kind: "unix", path: "" }, call))).status;
       };

@@ -51,7 +51,9 @@ export async function images(call: ComposeCall<typeof imagesFlags>): Promise<num
     const [Repository = "", Tag = "latest"] = name.replace(/@.*/, "").split(/:(?=[^/]*$)/);
     const image = await new ContainerFiles(targetOf(each), call)
       .read<EngineImage>({ operation: "image" })
-      .catch(({ message }: Error) => void io.stderr.write(`${each.name}: ${message}\n`));
+      .catch(({ message }: Error): undefined => {
+        io.stderr.write(`${each.name}: ${message}\n`);
+      });
     const { Id: ID = "", Size = 0, Created = "" } = image ?? {};
     const Platform = image ? `${image.Os}/${image.Architecture}` : "";
     return { ID, ContainerName: each.name, Repository, Tag, Platform, Size, Created };
