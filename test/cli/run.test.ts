@@ -62,9 +62,9 @@ describe("an unknown command or flag", () => {
     ["--hots x info", ["(Did you mean --host?)"]],
     ["service --hlep", ["(Did you mean --help?)"]],
     ["ps", ["(Did you mean one of compose ps, node ps, service ps, stack ps?)", docker("ps")]],
-    ["scale web=3", ["(Did you mean service scale?)"]],
+    ["scale web=3", ["(Did you mean one of compose scale, service scale?)"]],
     ["run nginx", ["(Did you mean one of backup run, compose run, job run, service run?)", docker("run")]],
-    ["images", ["(Did you mean image?)", docker("images")]],
+    ["images", ["(Did you mean one of compose images, image?)", docker("images")]],
     ["exec -it web sh", ["(Did you mean one of compose exec, service exec?)", docker("exec")]],
     ["system df", [docker("system df")]],
     [
