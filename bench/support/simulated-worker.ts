@@ -38,6 +38,8 @@ export class SimulatedWorker {
         listCopies: ({ number }, { answer }) =>
           answer({ number, copies: [], error: "", removedMarks: [], keepsData: false, copyObstacle: "" }),
         pruneVolumes: () => {},
+        listLayers: () => undefined,
+        signalTasks: () => undefined,
         listPaths: () => undefined,
         measureLatency: ({ number }, { answer }) => answer({ number, latency: { atLeastMs: 0, atMostMs: 0 } }),
         countTraffic: () => undefined,

@@ -12,8 +12,10 @@ import { type Call, type HandlerResult, passToEngine, type SharedState } from ".
 import { type Caller, decodeCaller } from "./caller.js";
 import { logAction, withChangeLog } from "./changes.js";
 import { fetchText } from "./collect.js";
+import { changeHold, heldActions } from "./container-hold.js";
 import { findNamedContainer } from "./container-names.js";
 import { describesContainers, withSwarmNames } from "./container-networks.js";
+import { Recreations } from "./container-recreation.js";
 import { stateHandler } from "./container-state.js";
 import { Query } from "./decode/query.js";
 import { enginePath } from "./engine-path.js";
@@ -77,6 +79,7 @@ export class Api {
       modules,
       engineProbe,
       aliases: new NetworkAliases(modules),
+      recreations: new Recreations(modules, (request, path) => this.#remote.ask(request, path)),
       registryLookups: new RegistryLookups(modules),
       search,
       forwarded,
@@ -107,7 +110,8 @@ export class Api {
     if (kind === "exec" && name.startsWith(remoteExecPrefix))
       return Promise.resolve((request) => this.#remote.exec(request, name, action));
     if (kind !== "containers" || /^(json|create|prune)$/.test(name)) return undefined;
-    return findNamedContainer(name, this.#modules).then((found) => {
+    const changesState = method === "POST" && heldActions.includes(action);
+    return findNamedContainer(name, this.#modules, changesState).then((found) => {
       if (found === undefined) return path;
       if (found === "ambiguous")
         return async () =>
@@ -122,32 +126,38 @@ export class Api {
       const { node, clock } = this.#modules;
       const view = method === "POST" && (node.control() ?? node.localControl())?.view;
       const resolved = `${version}/containers/${containerId}${action && `/${action}`}`;
-      const relay = isLocal ? (request: ApiRequest) => this.#relay({ ...request, path: resolved }) : undefined;
+      const relay = isLocal
+        ? (request: ApiRequest) => this.#relay({ ...request, path: resolved }, containerId, action)
+        : undefined;
       const handler =
         view && stateHandler(action, serviceId, { view, clock, relay, ask: (...args) => this.#remote.ask(...args) });
       if (handler) return handler;
       if (containerId === "") return path;
       const needsSwarm = !isLocal || (method === "POST" && action === "exec" && caller.kind !== "local");
       if (task && needsSwarm) return (request) => this.#remote.container(request, name, action, task.id);
-      return resolved;
+      return changesState && relay && node.setHold ? relay : resolved;
     });
   }
 
-  /** Sends a request without a body to the engine, if the caller may. */
-  async #relay(request: ApiRequest): Promise<ApiResponse> {
+  /** Stops or starts a container of this node, if the caller may. */
+  async #relay(request: ApiRequest, containerId: string, action: string): Promise<ApiResponse> {
     const { method, path, query } = request;
     const destination = this.destination(method, path);
     const refused = destination ? this.admit(destination, request) : pageNotFound();
     if (refused) return refused;
-    try {
+    const toEngine = async (sent: string): Promise<ApiResponse> => {
       const { status, text } = await fetchText(this.#modules.engine, {
         method,
-        path: this.enginePath(path),
+        path: this.enginePath(path.replace(/\w+$/, sent)),
         query,
         signal: request.closed(),
       });
-      this.passed(request, status);
-      return jsonText(text.trim(), status);
+      return text.trim() === "" ? done(status) : jsonText(text.trim(), status);
+    };
+    try {
+      const response = await changeHold({ action, containerId, request }, toEngine, this.#modules);
+      this.passed(request, response.status);
+      return response;
     } catch (error) {
       return this.#errorToResponse(request, error);
     }

@@ -3,6 +3,7 @@
 import type { ApiVersion } from "../docker/index.js";
 import type { Rights } from "../gen/skep/v1/access.js";
 import type { Control } from "../manager/control/index.js";
+import { type Recreations } from "./container-recreation.js";
 import type { Query } from "./decode/query.js";
 import type { EngineProbe } from "./engine-probe.js";
 import type { SwarmEvents } from "./events/log.js";
@@ -21,6 +22,7 @@ export interface SharedState {
   readonly redactedRows: RowJsonCache;
   readonly engineProbe: EngineProbe;
   readonly aliases: NetworkAliases;
+  readonly recreations: Recreations;
   readonly registryLookups: RegistryLookups;
   /** For calls that look for a leader, and `forwarded` for those that wait for a leader's answer. */
   readonly search: LeaderWatch;

@@ -16,6 +16,7 @@ interface Listed {
   readonly Id: string;
   readonly Names?: readonly string[];
   readonly State: string;
+  readonly ImageID?: string;
   readonly Labels: Labels;
 }
 
@@ -27,7 +28,7 @@ interface ComposeService {
 }
 
 export interface NamedContainer {
-  /** Absent on a worker, for a container's ID, and for a replica that the service does not have. */
+  /** Absent on a worker, and for a replica that the service does not have. */
   readonly serviceId?: string;
   /** Empty: the service has no container. */
   readonly containerId: string;
@@ -40,12 +41,13 @@ const taskNameLabel = "com.docker.swarm.task.name";
 const listTimeoutMs = 10_000;
 
 /**
- * Takes a name, or the ID of a running container. A container that really has the name wins.
+ * Takes a name, or the ID of a replica's current container. A container that really has the name wins.
  * "foreign": only services that may not have the name claim it.
  */
 export async function findNamedContainer(
   name: string,
   modules: Modules,
+  changesState = false,
 ): Promise<NamedContainer | "ambiguous" | "foreign" | undefined> {
   const { node } = modules;
   const state = node.state();
@@ -53,7 +55,11 @@ export async function findNamedContainer(
   const view = (node.control() ?? node.localControl())?.view;
   const describe = (task: Task | undefined): NamedContainer | undefined =>
     task && { containerId: task.status?.container?.containerId ?? "", isLocal: task.nodeId === state.nodeId, task };
-  if (/^[0-9a-f]{12,}$/.test(name)) return describe(view && taskWithId(view, name));
+  if (/^[0-9a-f]{12,}$/.test(name)) {
+    if (!view) return changesState ? localWithId(await listTasks(modules), name) : undefined;
+    const found = describe(taskWithId(view, name));
+    return found?.task && { ...found, serviceId: found.task.serviceId };
+  }
   const claimants = view ? servicesNamed(view, name) : [];
   const local = view ? [] : (await listTasks(modules)).filter(({ Labels }) => composeNameOf(Labels) === name);
   const claims = view
@@ -83,9 +89,20 @@ function composeServices(view: View): readonly ComposeService[] {
 const isUp = (task: Task): boolean => stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.STARTING;
 
 function taskWithId(view: View, prefix: string): Task | undefined {
-  return composeServices(view)
-    .flatMap(({ id }) => [...view.table("task").by("service", id)])
-    .find((task) => isUp(task) && task.status?.container?.containerId.startsWith(prefix));
+  const matches = (task: Task | undefined) =>
+    task?.status?.container?.containerId.startsWith(prefix) || task?.identity?.hostname === prefix;
+  for (const service of composeServices(view)) {
+    const tasks = [...view.table("task").by("service", service.id)].filter(matches);
+    const best =
+      tasks.find(isUp) ?? (tasks[0] && bestTask(view, service, containerNameOf(service.labels, tasks[0].slot) ?? ""));
+    if (matches(best)) return best;
+  }
+  return undefined;
+}
+
+function localWithId(containers: readonly Listed[], prefix: string): NamedContainer | undefined {
+  const found = containers.find(({ Id }) => Id.startsWith(prefix));
+  return found && { containerId: found.Id, isLocal: true };
 }
 
 const slotsIn = (name: string): readonly number[] => [1, Number(/\d+$/.exec(name)?.[0] ?? 1)];
@@ -142,8 +159,10 @@ function localClaims(containers: readonly Listed[]): readonly NamedContainer[] {
 /** Adds the engine's names of the tasks that a `name` filter selects. Of a pattern, only ^ and $ are understood. */
 export async function engineNameFilter(values: readonly string[], modules: Modules): Promise<readonly string[]> {
   const texts = values.map((value) => value.replace(/^\^\/?\??/, "/"));
-  const names = (await listTasks(modules)).flatMap(({ Labels }) =>
-    texts.some((text) => `/${composeNameOf(Labels)}$`.includes(text)) ? (Labels?.[taskNameLabel] ?? []) : [],
+  const names = (await listTasks(modules)).flatMap(({ Labels, Names }) =>
+    texts.some((text) => `/${composeNameOf(Labels)}$`.includes(text))
+      ? (Names?.[0]?.slice(1) ?? Labels?.[taskNameLabel] ?? [])
+      : [],
   );
   return [...values, ...names];
 }
@@ -153,13 +172,19 @@ export function withComposeNames(text: string): string {
   if (!text.includes(containerNameLabel) || !text.includes(taskNameLabel)) return text;
   const containers = [JSON.parse(text)].flat() as readonly { Labels?: Labels; Config?: { Labels?: Labels } }[];
   const names = new Map(
-    containers.map(({ Config, Labels = Config?.Labels }) => [Labels?.[taskNameLabel], composeNameOf(Labels)]),
+    containers.map(({ Config, Labels = Config?.Labels }) => [
+      slotIn(Labels?.[taskNameLabel] ?? ""),
+      composeNameOf(Labels),
+    ]),
   );
   return text.replace(/("Name":|"Names":\[)"\/([\w.-]+)"/g, (whole, key: string, own: string) => {
-    const name = names.get(own);
+    const name = names.get(slotIn(own));
     return name === undefined ? whole : `${key}${JSON.stringify(`/${name}`)}${key.endsWith("[") ? `,"/${own}"` : ""}`;
   });
 }
+
+/** A task that adopts a container puts its own ID into the name, but cannot change the labels. */
+const slotIn = (taskName: string): string => taskName.replace(/\.[a-z0-9]{25}$/, ".");
 
 function composeNameOf(labels: Labels): string | undefined {
   const name = containerNameOf(labels, Number(labels?.[taskNameLabel]?.split(".").at(-2)) || 1);
@@ -167,7 +192,7 @@ function composeNameOf(labels: Labels): string | undefined {
   return stack === undefined || startsWithStack(name ?? "", stack) ? name : undefined;
 }
 
-const listTasks = (modules: Modules) => list({ label: [taskNameLabel, containerNameLabel] }, modules);
+export const listTasks = (modules: Modules) => list({ label: [taskNameLabel, containerNameLabel] }, modules);
 
 /** Empty if the engine fails, which the client's own request then reports. */
 function list(filters: object, modules: Modules): Promise<readonly Listed[]> {

@@ -1,11 +1,11 @@
-// Serves `docker start NAME` and `docker stop NAME` by starting or stopping the container's service. The swarm would
+// Serves `docker start` and `docker stop` by starting or stopping the container's service. The swarm would
 // replace a container that only the engine had stopped, and `compose create` makes none that the engine could start.
 
 import { type Clock, sleep } from "../base/index.js";
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { specOf, type View } from "../manager/control/index.js";
-import { isJob, isOnNode, isStopped, replicasOf, stackOf, stateOf } from "../model/index.js";
+import { canOverrideStops, specOf, type View } from "../manager/control/index.js";
+import { isJob, isOnNode, isStopped, isWanted, keepsContainers, replicasOf, stackOf, stateOf } from "../model/index.js";
 import { type ApiRequest, type ApiResponse, bytesOf, done, errorResponse } from "./http.js";
 
 /** @limit Stacks: time that `docker start` and `docker stop` wait for a service's container */
@@ -31,8 +31,9 @@ export function stateHandler(action: string, serviceId: string, { view, clock, a
   const spec = specOf(view, service);
   const tasks = () => [...view.table("task").by("service", serviceId)];
   const starts = (action === "start" || action === "restart") && isStopped(service);
+  const reruns = (action === "start" || action === "restart") && !starts && hasFinished(spec, tasks());
   const stops = action === "stop" && !isJob(spec) && replicasOf(spec) === 1;
-  if (!stackOf(spec) || !(starts || stops)) return undefined;
+  if (!stackOf(spec) || !(starts || stops || reruns)) return undefined;
   const earlier = new Set(tasks().map(({ id }) => id));
   const outcome = (): ApiResponse | undefined => {
     if (stops) return tasks().some(isOnNode) ? undefined : done(204);
@@ -41,9 +42,10 @@ export function stateHandler(action: string, serviceId: string, { view, clock, a
       : startOutcome(tasks().filter(({ id }) => !earlier.has(id)));
   };
   return async (request: ApiRequest): Promise<ApiResponse> => {
-    // The swarm knows only the service's own signal and grace period, so the engine must act first.
+    // An older node knows only the service's own signal and grace period, so the engine must act first. @compat 0.7
     if (
       stops &&
+      !canOverrideStops(view, tasks()) &&
       tasks().some((task) => isOnNode(task) && task.status?.container?.containerId) &&
       overridesStop(request.query, spec, relay !== undefined)
     ) {
@@ -53,14 +55,20 @@ export function stateHandler(action: string, serviceId: string, { view, clock, a
     const body = bytesOf(JSON.stringify({ Services: [service.name] }));
     const headers = { ...request.headers, "content-type": "application/json" };
     const sent = await ask(
-      { ...request, query: "", headers, body },
-      `/skep/v1/stacks/${stackOf(spec)}/${starts ? "start" : "stop"}`,
+      { ...request, query: reruns ? "inPlace=1" : request.query, headers, body },
+      reruns
+        ? `/skep/v1/services/${serviceId}/restart`
+        : `/skep/v1/stacks/${stackOf(spec)}/${starts ? "start" : "stop"}`,
     );
     if (sent.status !== 200) return sent;
     const endMs = clock.monotonic() + waitMaxMs;
     while (!outcome() && clock.monotonic() < endMs && !request.closed().aborted) await sleep(clock, pollMs);
     return outcome() ?? errorResponse(500, `the ${action} timed out: see 'skep service explain ${service.name}'`);
   };
+}
+
+function hasFinished(spec: ServiceSpec, tasks: readonly Task[]): boolean {
+  return keepsContainers(spec) && replicasOf(spec) === 1 && tasks.length > 0 && !tasks.some(isWanted);
 }
 
 /** On another node, a shorter timeout yields to the grace period. A negative one has no end. */

@@ -26,8 +26,9 @@ import {
   type Usage,
   type UsageHistory,
 } from "../docker/index.js";
+import { type SignalRequest, type WrittenLayer } from "../gen/skep/v1/dispatcher.js";
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
-import type { Node, Service } from "../gen/skep/v1/objects.js";
+import { type Node, type Service, type Task } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
 import type { Control, ServiceEvaluator, ServiceRequest, StackRequest, View } from "../manager/control/index.js";
 import {
@@ -169,6 +170,8 @@ export interface SwarmNode {
   leading(): Partial<LeaderParts> | undefined;
   /** Addresses for plain containers, while this node is a member with a real engine. */
   attacher(): NetworkAttacher | undefined;
+  /** Keeps a Compose container of this node from being restarted, or starts it again. False: nothing has changed. */
+  setHold?(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean>;
   /** The connection to the leader, while another node is known to lead. */
   leader(): LeaderProxy | undefined;
   /** The refusal of all requests to the leader, while the swarm has managers of a release that is too old. */
@@ -212,6 +215,10 @@ export interface LeaderParts {
   readonly volumes: NodeVolumes;
   readonly accessLogs: { read(query: AccessLogQuery): Promise<SiteLog> };
   readonly nodeImages: { find(image: string): Promise<ImagePresence> };
+  readonly containers: {
+    signal(tasks: readonly Task[], request: Pick<SignalRequest, "action" | "signal">): Promise<void>;
+    writtenLayers(node: Node): Promise<readonly WrittenLayer[]>;
+  };
   readonly nodePaths: { list(node: Node): Promise<readonly NodePath[]> };
   readonly mover: VolumeMoves;
   readonly archives: VolumeArchives;

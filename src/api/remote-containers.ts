@@ -3,6 +3,7 @@
 
 import { frameOf, messageOf, readFrames, tryParseJson } from "../base/index.js";
 import type { Task } from "../docker/index.js";
+import { manualStopError } from "../model/index.js";
 import type { HandlerResult } from "./call.js";
 import { bodyChunks, collect } from "./collect.js";
 import { readBody } from "./decode/body.js";
@@ -37,7 +38,16 @@ export class RemoteContainers {
     if (found.status !== 200) return found;
     const { ServiceID, Slot, NodeID, Status, Spec, CreatedAt } = JSON.parse(await collect(found.body)) as Task;
     if (request.method === "POST" && action === "exec") return this.#create(request, `${ServiceID}.${Slot ?? NodeID}`);
-    if (request.method === "POST" && action === "start" && Status.State === "running") return done(304);
+    if (request.method === "POST" && action === "start" && Status.State === "running" && Status.Err !== manualStopError)
+      return done(304);
+    if (
+      request.method === "POST" &&
+      (/^(kill|pause|unpause)$/.test(action) || (action === "start" && Status.Err === manualStopError))
+    ) {
+      const query = `action=${action}&task=${taskId}&${request.query}`;
+      const sent = await this.ask({ ...request, query }, `/skep/v1/services/${ServiceID}/signal`);
+      return sent.status === 200 ? done(204) : sent;
+    }
     if (request.method !== "GET" || action !== "json")
       return errorResponse(
         409,

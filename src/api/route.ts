@@ -58,6 +58,7 @@ export const actions = {
   stop: "stopped",
   start: "started",
   restart: "restarted",
+  signal: "signalled",
   promote: "promoted",
   pause: "paused",
   resume: "resumed",

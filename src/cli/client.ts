@@ -63,6 +63,12 @@ export class Client {
     return this.options.host;
   }
 
+  /** The `--timeout` that this client's requests give the tasks that they stop. */
+  get stopTimeoutMs(): number {
+    const seconds = Number(this.options.writeQuery?.["t"] ?? 0);
+    return seconds < 0 ? Number.POSITIVE_INFINITY : seconds * 1000;
+  }
+
   /** A client for the same daemon. Its calls end with this signal, unless they have their own. */
   until(signal: AbortSignal): Client {
     const transport: Io["transport"] = (address, request) => this.io.transport(address, { signal, ...request });
@@ -71,7 +77,7 @@ export class Client {
 
   /** A client for the same daemon, which adds these parameters to each request that may write. */
   withWriteQuery(writeQuery: Query): Client {
-    const client = new Client({ ...this.options, writeQuery }, this.io);
+    const client = new Client({ ...this.options, writeQuery: { ...this.options.writeQuery, ...writeQuery } }, this.io);
     client.handshake = this.handshake;
     return client;
   }

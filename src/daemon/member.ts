@@ -191,6 +191,10 @@ export class Member {
     return stored && !stored.overlay ? undefined : this.#worker.attacher;
   }
 
+  setHold(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean> {
+    return this.#worker.setHold(containerId, isHeld, signal);
+  }
+
   get identity(): NodeIdentity {
     return this.#modules.identity;
   }

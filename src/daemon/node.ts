@@ -133,6 +133,10 @@ export class LocalNode implements SwarmNode {
     return this.member?.attacher;
   }
 
+  async setHold(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean> {
+    return (await this.member?.setHold(containerId, isHeld, signal)) ?? false;
+  }
+
   leader(): LeaderProxy | undefined {
     return this.#leaderRoute.to(this.member?.supervisor.runtime);
   }

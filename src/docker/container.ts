@@ -99,6 +99,19 @@ const ulimit = table("container.Ulimit", {
   Soft: int("soft", { shown: true }),
 });
 
+const lifecycleHook = table("swarm.LifecycleHook", {
+  Command: texts("command"),
+  User: text("user"),
+  Dir: text("dir"),
+  Env: texts("env"),
+  Privileged: flag("privileged"),
+});
+
+const lifecycleHooks = table("swarm.LifecycleHooks", {
+  PostStart: objects("postStart", lifecycleHook),
+  PreStop: objects("preStop", lifecycleHook),
+});
+
 export const containerSpec = table(
   "swarm.ContainerSpec",
   {
@@ -145,6 +158,7 @@ export const containerSpec = table(
       ignoredBefore("1.46"),
     ),
     ShmSize: omitZeroCount("shmSize", skepOnly),
+    Hooks: object("hooks", lifecycleHooks, skepOnly),
     HostAccess: object("hostAccess", hostAccess, skepOnly),
   },
   // Credentials come in a header of their own, and are never shown.

@@ -127,7 +127,17 @@ export interface VolumeOverview extends VolumeRecord, WithSeverity {
 }
 
 /** The effect of a drain, or of another change, on the tasks of a node. */
+/** The files that a container has written outside its mounts. */
+export interface LeftFiles {
+  readonly Service: string;
+  readonly Count: number;
+  /** The first few. */
+  readonly Paths: readonly string[];
+}
+
 export interface DrainPlan extends PlannedData {
+  /** Only for an admin's drain, and only for Compose projects. */
+  readonly LeftFiles?: readonly LeftFiles[];
   readonly Services: readonly DrainedService[];
   /** Tasks that were not placed on trial. */
   readonly LeftOut: number;

@@ -175,6 +175,12 @@ export interface Container {
   readonly lastCheck?: { readonly endMs: number; readonly intervalMs: number };
   /** Absent: the container can write no anonymous volume, or only a list has shown it. */
   readonly anonymous?: AnonymousMounts;
+  /** The keys under which the engine knows the container's networks. Only an inspection has these three fields. */
+  readonly networks?: readonly string[];
+  /** The names of the mounted volumes. */
+  readonly volumes?: readonly string[];
+  /** The ID of the container whose namespaces it joins. */
+  readonly ownerId?: string | undefined;
 }
 
 /** The anonymous volumes of a container, with the container's times by the engine's clock. */
@@ -246,6 +252,7 @@ export interface ContainerSummary {
 export interface ContainerEvent {
   readonly containerId: string;
   readonly action: "create" | "start" | "kill" | "die" | "destroy" | "oom" | "health" | "other";
+  /** They include the event's attributes, such as the container's `name`. */
   readonly labels: Readonly<Record<string, string>>;
 }
 
@@ -381,6 +388,9 @@ export interface Engine {
    * container is not an error.
    */
   stop(id: string, graceSeconds: number | undefined, signal: AbortSignal): Promise<void>;
+  /** The paths that a container has added or changed outside its mounts. Absent: containers have no files. */
+  writtenFiles?(id: string, signal: AbortSignal): Promise<readonly string[]>;
+  rename(id: string, name: string, signal: AbortSignal): Promise<void>;
   /** Freezes all processes. Fails unless the container runs. */
   pause(id: string, signal: AbortSignal): Promise<void>;
   /** A container that is missing or not paused is not an error. */
@@ -433,6 +443,8 @@ export interface Engine {
   attached?(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]>;
   /** Disconnects the running containers of a network, and returns their ids. Absent: there are no plain containers. */
   disconnectAll?(networkId: string, signal: AbortSignal): Promise<readonly string[]>;
+  /** Disconnects a stopped container from one of its `networks`, which may no longer exist. */
+  disconnect(containerId: string, network: string, signal: AbortSignal): Promise<void>;
   /** Connects a stopped container to one more network. */
   connect(containerId: string, networkId: string, endpoint: EndpointConfig, signal: AbortSignal): Promise<void>;
 }

@@ -7,6 +7,7 @@ export interface ExecConfig {
   /** Empty means the container's own setting. */
   readonly user: string;
   readonly dir: string;
+  readonly isPrivileged?: boolean;
   readonly hasInput: boolean;
   readonly terminal: ExecSize | undefined;
   /** The process has no streams, and counts as ended once it has started. */

@@ -22,7 +22,7 @@ import {
   VersionReaper,
 } from "./control/index.js";
 import { Dispatcher, findOnNodes, taskAssignment } from "./dispatcher/index.js";
-import { ExecBroker, OneOffReaper } from "./exec/index.js";
+import { ExecBroker, OneOffReaper, TaskContainers } from "./exec/index.js";
 import type { ManagerFiles, ManagerHost } from "./host-modules.js";
 import { ImageKeeper, type ImageReplica, Intake } from "./images/index.js";
 import { listPaths, publicProblems, releaseEvaluator } from "./insight/index.js";
@@ -71,6 +71,7 @@ export class LeaderRuntime {
   readonly volumes: NodeVolumes;
   readonly accessLogs: AccessLogs;
   readonly nodeImages: { find(image: string): ReturnType<typeof findOnNodes> };
+  readonly containers: TaskContainers;
   readonly nodePaths: { list(node: Node): ReturnType<typeof listPaths> };
   readonly ca: Ca;
   readonly members: Members;
@@ -110,6 +111,7 @@ export class LeaderRuntime {
     this.volumes = this.dispatcher.volumes;
     const proxies = this.dispatcher.sites;
     this.nodeImages = { find: (image) => findOnNodes(modules.store, this.dispatcher.calls, image) };
+    this.containers = new TaskContainers(modules.store, this.dispatcher.calls);
     this.nodePaths = { list: (node) => listPaths(modules.store, this.dispatcher.calls, node) };
     this.accessLogs = new AccessLogs(this.dispatcher.calls, proxies);
     this.transfers = new TransferJobs({ ...modules, calls: this.dispatcher.calls });

@@ -5,6 +5,7 @@ import { type Network, type Node, type Task, TaskState } from "../gen/skep/v1/ob
 import { EndpointMode, type Mount, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.js";
 import { strictPortsOf } from "./networks/client-address.js";
 import { parseConstraints, satisfiesAll } from "./placement/constraints.js";
+import { defaultsLabel } from "./services/compose-defaults.js";
 import { effectiveRestartPolicy } from "./services/policy.js";
 import { routedPortsOf } from "./sites/sites.js";
 import { stateOf } from "./tasks/task.js";
@@ -43,6 +44,7 @@ export function isDirty(input: DirtyInput): boolean {
   const differences = differencesOf(taskSpec, current);
   return (
     differences.rest ||
+    (differences.hooks && !predatesHooks(input)) ||
     (differences.placement && !nodeStillFits(input)) ||
     (differences.auth && !(task.desiredState <= TaskState.RUNNING && hasImage(task))) ||
     (differences.createdSources && !hasContainer(task)) ||
@@ -62,6 +64,7 @@ interface Differences {
   /** Whether the engine creates the missing source of a bind mount. */
   readonly createdSources: boolean;
   readonly aliases: boolean;
+  readonly hooks: boolean;
   readonly rest: boolean;
 }
 
@@ -83,6 +86,7 @@ function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
     auth: differs(({ task }) => task?.container?.registryAuth),
     createdSources: differs((spec) => mountsOf(spec).map(({ bind }) => bind?.createMountpoint === true)),
     aliases: differs(({ task }) => task?.networks.map(({ aliases }) => aliases)),
+    hooks: differs(({ task }) => task?.container?.hooks),
     rest:
       differs(normalizedTaskSpec) ||
       differs(normalizedEndpoint) ||
@@ -99,6 +103,7 @@ function normalizedTaskSpec(spec: ServiceSpec): unknown {
     ...task.container,
     image: parseImage(task.container.image) ?? task.container.image,
     registryAuth: "",
+    hooks: undefined,
     mounts: mountsOf(spec).map(normalizedMount),
     secrets: sorted(task.container.secrets, ({ file }) => file?.name ?? ""),
     configs: sorted(task.container.configs, ({ file }) => file?.name ?? ""),
@@ -126,6 +131,13 @@ function normalizedEndpoint({ endpoint }: ServiceSpec): unknown {
 
 function sorted<T>(items: readonly T[], keyOf: (item: T) => string): readonly T[] {
   return items.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : Number(keyOf(a) > keyOf(b))));
+}
+
+/** Versions before 0.8 ignored the hooks of a Compose file, whose next deploy must not replace their tasks. */
+function predatesHooks({ task, taskSpec }: DirtyInput): boolean {
+  return (
+    !task.identity && !taskSpec.task?.container?.hooks && taskSpec.annotations?.labels[defaultsLabel] !== undefined
+  );
 }
 
 /** Whether the task has its image and has not ended. Then new registry credentials make no difference. */

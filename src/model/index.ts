@@ -133,6 +133,7 @@ export { engineCrashedTwiceError, hasCrashedEngine } from "./tasks/engine-crashe
 export * from "./tasks/errors.js";
 export * from "./tasks/exec.js";
 export { crashesEngine, validateHealthTest } from "./tasks/health.js";
+export * from "./tasks/identity.js";
 export { byTimestamp, LogSearch, withoutFilter } from "./tasks/log-search.js";
 export {
   type LogPart,
@@ -151,6 +152,7 @@ export {
   healthFaultIn,
   healthPrefixes,
   keepsUnhealthy,
+  manualStopError,
   type Probe,
   type ProbeTarget,
   pausedError,
@@ -167,6 +169,7 @@ export {
   recordAfterDeploy,
   restartRecordAfterExit,
 } from "./tasks/restarts.js";
+export { isSignal } from "./tasks/signals.js";
 export * from "./tasks/starting.js";
 export * from "./tasks/task.js";
 export { expandContainer, expandSource, type TemplateFacts } from "./tasks/templates.js";

@@ -284,7 +284,12 @@ export class ClusterState {
   }
 
   #addWaiting(task: Task): void {
-    if (this.#hasData(task) || mayFollowUnnamed(this.#view, task) || this.#isGrouped(task))
+    if (
+      this.#hasData(task) ||
+      task.identity?.containerId ||
+      mayFollowUnnamed(this.#view, task) ||
+      this.#isGrouped(task)
+    )
       this.localDataQueue.add(task.id);
     else this.enqueue(task);
   }

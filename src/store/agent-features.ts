@@ -21,6 +21,7 @@ export const firstLevels = {
   composeTools: 8,
   deployedFiles: 8,
   moveDirectories: 8,
+  lifecycle: 8,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
@@ -41,6 +42,7 @@ const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: Servi
   { feature: "sidecars", part: "volumes_from", isUsed: (spec) => volumesFrom.of(spec) !== undefined },
   { feature: "composeDefaults", part: "skep.unhealthy=serve", isUsed: ({ task }) => servesUnhealthy(task?.container) },
   { feature: "composeDefaults", part: "skep.client-address=strict", isUsed: (spec) => strictPortsOf(spec).length > 0 },
+  { feature: "lifecycle", part: "post_start and pre_stop", isUsed: ({ task }) => task?.container?.hooks !== undefined },
 ];
 
 /** The part that needs the newest agent; undefined: any agent will do. */

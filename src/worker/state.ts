@@ -31,6 +31,12 @@ export interface LocalTask {
 
 /** The facts about a task's container that the next daemon cannot get from the engine. */
 export interface ContainerMemo {
+  /** Absent: the task has created its container. */
+  readonly adoption?: Adoption | undefined;
+  /** `again`: the hooks have succeeded in this container under an earlier task, and are due once more. */
+  readonly postStart?: "done" | "again" | undefined;
+  /** When the process began that a user has stopped through this node's socket. */
+  readonly heldStart?: string | undefined;
   /** The host's IDs of the user that the task runs as. Only a task with project files has them. */
   readonly owner?: { readonly uid: number; readonly gid: number };
   /** The order of the task's claim on its synced directories. */
@@ -43,6 +49,15 @@ export interface ContainerMemo {
   readonly hadLiveRestore?: boolean;
   /** The process that began at `startedAt` got its stop signal at the wall time `atMs`. */
   readonly stop?: { readonly startedAt: string; readonly atMs: number } | undefined;
+}
+
+/** A task's use of the container of an earlier task. */
+export interface Adoption {
+  readonly containerId: string;
+  /** The task that created the container. The container's labels and mounted paths contain this ID. */
+  readonly creatorId: string;
+  /** True until this task has started the container. Until then, its exit code is that of an earlier task. */
+  readonly isPending: boolean;
 }
 
 /** An overlay network as a leader last described it. */

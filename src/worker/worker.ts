@@ -27,6 +27,7 @@ import { SiteFirewall } from "./sites/firewall.js";
 import { Sites } from "./sites/sites.js";
 import type { LocalState } from "./state.js";
 import type { Leftover } from "./tasks/other-containers.js";
+import { setHold } from "./tasks/requests.js";
 import type { TaskSummary } from "./tasks/summary.js";
 import { Tasks, type TasksOptions } from "./tasks/tasks.js";
 import { Visitors } from "./tasks/visitors.js";
@@ -152,6 +153,7 @@ export class Worker {
         visitors,
         lateAddress: () => this.#networks.kernelProbed.then(() => lostAddressIn(this.#networks.ability)),
         setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
+        deriveMacs: (...args) => this.#attachments.deriveMacs(...args),
         publishPorts: (container, signal) => this.#attachments.publishPorts(container, signal),
         joining: async (task, signal) => {
           if (task.nodeLocalNetworks.length === 0) return this.#networks.joining(task.addresses, signal, task);
@@ -179,6 +181,7 @@ export class Worker {
       isEngineShared,
       names: modules.names,
       dnsClients: {
+        creatorIds: () => this.#tasks.creatorIds,
         tasks: () => this.#tasks.assignments,
         plain: () => this.#attachments.containers,
         engineVersion: () => this.#engineWatch.info?.version,
@@ -208,7 +211,8 @@ export class Worker {
       warnings: this.#warnings,
       report: (report) => this.#agent.reportSites(report),
     });
-    this.#logs = new LogReaders(options, { ...modules, failedLogs: this.#failedLogs });
+    const creatorOf = (taskId: string) => this.#tasks.find(taskId)?.creatorId;
+    this.#logs = new LogReaders(options, { ...modules, creatorOf, failedLogs: this.#failedLogs });
     const { payloads } = this.#tasks;
     const loader = new DumpLoader({
       ...modules,
@@ -234,6 +238,7 @@ export class Worker {
           anonymous,
           running: () => this.#tasks.running,
           paths: () => this.#networks.paths,
+          findTask: (taskId) => this.#tasks.find(taskId),
           latency: (request, signal) => this.#networks.latencyTo(request, signal),
         },
         this.#transfers,
@@ -285,6 +290,11 @@ export class Worker {
   /** Whether this node has a session that a leader accepted. */
   get isConnected(): boolean {
     return this.#agent.isConnected;
+  }
+
+  /** Keeps a Compose container from being restarted after the engine has stopped it, or ends that. False: no change. */
+  setHold(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean> {
+    return setHold(containerId, isHeld, { ...this.#modules, findTask: (id) => this.#tasks.find(id) }, signal);
   }
 
   /** Undefined: the engine has no plain containers. */

@@ -75,7 +75,6 @@ describe("braces", () => {
 });
 
 test.each([
-  ["post_start: [{command: a}]", "", "services.web.post_start"],
   ["runtime: runsc", "", "services.web.runtime"],
   ["networks: {default: {mac_address: '02:00:00:00:00:01'}}", "", "default.mac_address"],
   ["networks: {default: {ipv4_address: 10.0.0.5}}", "", "no user-configured IPv4 subnet"],

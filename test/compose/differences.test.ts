@@ -137,6 +137,19 @@ const cases: readonly (readonly [string, Situation, ...Partial<Situation>[]])[] 
     { replaced: [0] },
   ],
   [
+    "the hostname of a replica with data",
+    { history: steps(namedStore), seen: ["hostname", "(its id)", "0123456789ab"] },
+    { history: steps({}) },
+    { seen: ["hostname", "given", "0123456789ab"] },
+  ],
+  [
+    "a stopped container that only Compose recreates",
+    { history: after("compose stop >&2"), seen: ["container after compose up -d", "new", "kept"] },
+    { seen: ["container after compose up -d", "kept", "new"] },
+    { seen: ["identity after compose start web", "new", "kept"] },
+    { history: after("compose rm -fs >&2") },
+  ],
+  [
     "a task that stays",
     { history: needing(true), seen: byCompose, replaced: [] },
     { replaced: [1] },

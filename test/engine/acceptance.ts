@@ -145,6 +145,8 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
         state: { kind: "created" },
         ports: [],
         endpoints: [],
+        networks: expect.any(Array),
+        volumes: [],
       });
       expect(await engine.inspect(nameOf("made"), signal)).toMatchObject({ id });
     });

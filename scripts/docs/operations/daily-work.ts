@@ -7,6 +7,13 @@ interface CreatedExec {
   CanStream?: boolean;
 }
 
+interface StopQuery {
+  /** The seconds until the containers are killed, instead of their grace period. */
+  t?: number;
+  /** Replaces their stop signal. */
+  signal?: string;
+}
+
 interface StackSelection {
   /** The names of some services. By default, all services change at once. */
   Services?: string[];
@@ -15,7 +22,7 @@ interface StackSelection {
 declare module "../operations.js" {
   interface Operations {
     /** Stops the tasks and schedules of a stack, without changing its service specs. */
-    "POST /stacks/{id}/stop": { body: StackSelection; status: 200 };
+    "POST /stacks/{id}/stop": { query: StopQuery; body: StackSelection; status: 200 };
     /** Starts the stopped services of a stack. */
     "POST /stacks/{id}/start": { body: StackSelection; status: 200 };
     /** Starts a rolling restart of a stack's services. Jobs are not rerun. */
@@ -82,7 +89,14 @@ declare module "../operations.js" {
       answer: CreatedExec;
       status: 201;
     };
-    /** Starts a rolling restart of a service. */
-    "POST /services/{id}/restart": { status: 200 };
+    /** Starts a rolling restart of a service. With `inPlace`, even a site of a Compose project keeps its containers. */
+    "POST /services/{id}/restart": { query: StopQuery & { inPlace?: boolean }; status: 200 };
+    /** Returns the newest level of the stored format that every node supports. Workers that are down do not count. */
+    "GET /format": { answer: { Level: number } };
+    /** Signals, pauses or unpauses the containers of a service or of one task. `start` undoes a node's `docker stop`. */
+    "POST /services/{id}/signal": {
+      query: { action?: "kill" | "pause" | "unpause" | "start"; signal?: string; task?: string };
+      status: 200;
+    };
   }
 }

@@ -14,7 +14,7 @@ import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { collect } from "../collect.js";
 import { type EngineContainer, type EngineEndpoint, engineContainer, isTask } from "../engine-container.js";
 import { asSwarmNetwork, namedBridge, relayToEngine } from "../engine-networks.js";
-import { type ApiResponse, textBody } from "../http.js";
+import { type ApiResponse, done, textBody } from "../http.js";
 import { delegating, type Route } from "../route.js";
 import { containerWithAddresses, endpointWithAddress, type ReservedAddress, requestedEndpoints } from "./bodies.js";
 import { reserveAddress } from "./reserve.js";
@@ -37,6 +37,8 @@ const endpointMacSince = "1.44";
 
 async function create(call: Call): Promise<HandlerResult> {
   const requested = parseBodyOrEmpty(call);
+  const recreated = await call.shared.recreations.create(call.request, requested);
+  if (recreated) return recreated;
   const body = await withoutInheritedPayloads(call, requested);
   const addresses = new Map<string, ReservedAddress>();
   try {
@@ -81,6 +83,7 @@ function prepareStart({ shared, id }: Call): Promise<boolean | undefined> {
 async function connect(call: Call): Promise<HandlerResult> {
   const body = parseBodyOrEmpty(call);
   const name = containerIn(body);
+  if (call.shared.recreations.isRecent(name)) return done();
   const container = await engineContainer(call, name);
   const bridge = container && (await namedBridge(call, call.id));
   const before = bridge && endpointIn(container, bridge);
@@ -137,6 +140,7 @@ async function replaceEndpoint(
 }
 
 async function disconnect(call: Call): Promise<HandlerResult> {
+  if (call.shared.recreations.isRecent(containerIn(parseBodyOrEmpty(call)))) return done();
   const bridge = await namedBridge(call, call.id);
   if (!bridge) return passToEngine;
   const body = parseBodyOrEmpty(call);

@@ -35,6 +35,7 @@ import { userOf } from "../audit/record.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { type ApiResponse, jsonText } from "../http.js";
+import { leftFilesOf } from "../left-files.js";
 import { seesService, viewWithPublicErrors } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
 import { validateServiceData } from "../volumes/validation.js";
@@ -155,14 +156,13 @@ function planDrain(call: LeaderCall): Promise<ApiResponse> {
   return planNode(call, NodeSpec.fromPartial({ ...spec, availability: NodeAvailability.DRAIN }));
 }
 
-async function planNode({ control, id, shared }: LeaderCall, spec: NodeSpec): Promise<ApiResponse> {
+async function planNode(call: LeaderCall, spec: NodeSpec): Promise<ApiResponse> {
+  const { control, id, shared } = call;
   const { clock } = shared.modules;
   const insight = await shared.modules.insight();
-  return jsonText(
-    JSON.stringify(
-      await insight.planNode(control, { node: id, spec }, clock.now(), shared.modules.node.leading()?.volumes),
-    ),
-  );
+  const plan = await insight.planNode(control, { node: id, spec }, clock.now(), shared.modules.node.leading()?.volumes);
+  const LeftFiles = await leftFilesOf(call, plan);
+  return jsonText(JSON.stringify({ ...plan, ...(LeftFiles.length > 0 && { LeftFiles }) }));
 }
 
 function decodeServiceChange({ control, version }: LeaderCall, body: Reader, nowMs: number): ServiceRequest {

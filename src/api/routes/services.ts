@@ -48,6 +48,7 @@ import { type Call, type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
 import { decodeRegistryAuth } from "../decode/registry-auth.js";
+import { decodeStopOptions } from "../decode/stop-options.js";
 import { Filters } from "../filters.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { listResponse, objectResponse } from "../list.js";
@@ -181,6 +182,8 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const spec = isDockerCli(request) ? withoutBlankSettings(whole, stored) : whole;
   const options = {
     ...updateOptions(query, shared.modules.clock.now()),
+    isRestart: query.flag("restart"),
+    stop: decodeStopOptions(query),
     bindsAuthToRegistry: isDeployer(rights),
     deploySince: deploySinceOf(call, spec),
     isStopped: asksForStop(call, spec),
@@ -219,7 +222,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
 }
 
 async function remove({ control, id, query, request }: LeaderCall): Promise<ApiResponse> {
-  await control.services.remove(request.id, id, query.flag("releaseVolumes"));
+  await control.services.remove(request.id, id, query.flag("releaseVolumes"), decodeStopOptions(query));
   return done();
 }
 

@@ -1,12 +1,15 @@
-// Stops, starts and restarts a stack, and restarts a service. Docker has no such calls.
+// Stops, starts and restarts a stack, and restarts or signals a service. Docker has no such calls.
 
-import { Stack } from "../../manager/control/index.js";
-import { type DeployerRule, startsTasks } from "../access/deployer-rules.js";
-import type { LeaderCall } from "../call.js";
+import { findService, Stack } from "../../manager/control/index.js";
+import { changesService, type DeployerRule, startsTasks } from "../access/deployer-rules.js";
+import { type LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { decodeName } from "../decode/releases.js";
+import { decodeSignal, decodeStopOptions } from "../decode/stop-options.js";
 import { type ApiResponse, done } from "../http.js";
 import { atLeader, type Route } from "../route.js";
+import { invalid } from "../texts.js";
+import { leaderPart } from "../to-leader.js";
 
 /** Each request needs the rights to all services, so that a refusal leaves no stack half stopped. */
 const stopsStack: DeployerRule = {
@@ -31,6 +34,7 @@ export const stackStateRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/stacks/{id}/start", ["start", "stack", "deploy", startsStack], change("start")),
   atLeader("POST", "/skep/v1/stacks/{id}/restart", ["restart", "stack", "deploy", startsStack], change("restart")),
   atLeader("POST", "/skep/v1/services/{id}/restart", ["restart", "service", "deploy", startsTasks], restart),
+  atLeader("POST", "/skep/v1/services/{id}/signal", ["signal", "service", "deploy", changesService], signal),
 ];
 
 function namesIn({ request }: LeaderCall): readonly string[] {
@@ -41,12 +45,28 @@ function namesIn({ request }: LeaderCall): readonly string[] {
 function change(verb: "stop" | "start" | "restart"): (call: LeaderCall) => Promise<ApiResponse> {
   return async (call) => {
     const selection = { stack: decodeName("stack", call.id), services: namesIn(call), token: call.query.get("lock") };
-    await call.control.stacks[verb](call.request.id, selection);
+    await call.control.stacks[verb](call.request.id, {
+      ...selection,
+      stop: verb === "stop" ? decodeStopOptions(call.query) : undefined,
+    });
     return done();
   };
 }
 
-async function restart({ control, request, id }: LeaderCall): Promise<ApiResponse> {
-  await control.services.restart(request.id, id);
+async function restart({ control, request, id, query }: LeaderCall): Promise<ApiResponse> {
+  await control.services.restart(request.id, id, query.flag("inPlace"), decodeStopOptions(query));
+  return done();
+}
+
+const signalActions = ["kill", "pause", "unpause", "start"];
+
+async function signal(call: LeaderCall): Promise<ApiResponse> {
+  const { control, id, query } = call;
+  const action = query.get("action") || "kill";
+  if (!signalActions.includes(action)) throw invalid(`action: must be one of ${signalActions.join(", ")}`);
+  const request = { action, signal: decodeSignal(query) || "SIGKILL" };
+  const tasks = [...control.view.table("task").by("service", findService(control.view, id).id)];
+  const chosen = tasks.filter((task) => [task.id, ""].includes(query.get("task")));
+  await leaderPart(call, "containers").signal(chosen, request);
   return done();
 }

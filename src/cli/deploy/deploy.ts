@@ -1,5 +1,6 @@
 // A deploy from start to end: read the swarm, prepare, decide and apply. `stack deploy`, `stack plan`, and `up`,
 // `create` and `run` of `skep compose` differ only in their request. Start here, and at remove.ts for removals.
+
 import type { CommandContext } from "../command.js";
 import { unlessSkipped } from "../commands/releases/auto.js";
 import { warn } from "../commands/volumes/words.js";
@@ -11,6 +12,7 @@ import { planDeploy } from "./decide/plan.js";
 import { preflight } from "./decide/preflight.js";
 import { select } from "./decide/select.js";
 import { type PlannedBuild } from "./prepare/builds.js";
+import { withUsableHooks } from "./prepare/hooks.js";
 import { prepareImages, prepareServices } from "./prepare/prepare.js";
 import { confirmNewDefaults, Questions } from "./prepare/questions.js";
 import type { ReadStack } from "./read/files.js";
@@ -40,11 +42,12 @@ export async function deployStack(
 
 /** The plan of a deploy, with the builds that a dry run has left out. A refusal that ends a step is thrown. */
 export async function makePlan(
-  file: ReadStack,
+  given: ReadStack,
   request: DeployRequest,
   context: CommandContext,
 ): Promise<{ readonly plan: ProjectPlan; readonly builds: readonly PlannedBuild[] }> {
-  const first = await readSnapshot(file, request, context.client);
+  const first = await readSnapshot(given, request, context.client);
+  const file = await withUsableHooks(given, first, context);
   const selected = select(file, request, first.members);
   accept(preflight(selected, request, first), context);
   const questions = new Questions(selected.stack, request, first, context.io);

@@ -30,10 +30,7 @@ export async function convertContainer(key: string, service: Value, scope: Scope
       scope.defaults === "compose" || scope.reading.quirks?.has("hostname")
         ? service.at("hostname").text
         : convertHostname(key, service),
-    Env: service
-      .at("environment")
-      .entries.map(([name, { tree }]) => (scalarText(tree) === undefined ? name : `${name}=${scalarText(tree)}`))
-      .sort(),
+    Env: convertEnvironment(service),
     Dir: service.at("working_dir").text,
     User: service.at("user").text,
     Groups: service.at("group_add").texts,
@@ -63,9 +60,37 @@ export async function convertContainer(key: string, service: Value, scope: Scope
     CapabilityDrop: dropped,
     Ulimits: sortedBy(service.at("ulimits").entries.map(convertUlimit), ({ Name }) => Name),
     OomScoreAdj: service.at("oom_score_adj").number,
+    Hooks:
+      scope.defaults === "compose"
+        ? definedFieldsIfAny({
+            PostStart: convertHooks(service.at("post_start")),
+            PreStop: convertHooks(service.at("pre_stop")),
+          })
+        : undefined,
     ShmSize: service.at("shm_size").bytes ?? 0,
     HostAccess: await convertHostAccess(service, scope),
   });
+}
+
+function convertEnvironment(owner: Value): readonly string[] {
+  return owner
+    .at("environment")
+    .entries.map(([name, { tree }]) => (scalarText(tree) === undefined ? name : `${name}=${scalarText(tree)}`))
+    .sort();
+}
+
+function convertHooks({ items }: Value) {
+  const hooks = items.filter((hook) => hook.at("command").texts?.length || hook.ignore("the hook has no command"));
+  if (hooks.length === 0) return undefined;
+  return hooks.map((hook) =>
+    definedFields({
+      Command: hook.at("command").texts,
+      User: hook.at("user").text,
+      Dir: hook.at("working_dir").text,
+      Env: convertEnvironment(hook),
+      Privileged: hook.at("privileged").flag,
+    }),
+  );
 }
 
 export const convertSecrets = (service: Value, scope: Scope) =>

@@ -125,7 +125,7 @@ function withOwnKeys(step: Value, service: ContainerSpec, scope: Scope): Contain
 }
 
 function stepContainer(step: Value, service: ContainerSpec, Labels: Labels): ContainerSpec {
-  const { Command: _, Args: __, Dir, ...inherited } = service;
+  const { Command: _, Args: __, Hooks: _hooks, Dir, ...inherited } = service;
   const Image = step.at("image").text ?? service.Image;
   const { Command, Args } = step.at("entrypoint").exists
     ? convertCommand(step)

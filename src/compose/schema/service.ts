@@ -146,8 +146,13 @@ const restart = single("one of no, always, unless-stopped, on-failure, on-failur
 
 const cpuTuning = ignored("tasks share all CPUs of a node. Set cpus, or deploy.resources.reservations.cpus");
 const engineDefault = ignored("the default of each node's engine applies");
-const hooks = (advice: string): Shape =>
-  ignored(`this hook is not supported. ${advice}`, setOf(struct({}, { isOpen: true })));
+const hooks = sometimesIgnored(
+  "hooks run only in a project of 'skep compose'",
+  setOf(
+    struct({ command, environment: pairs, privileged: flag, user: text, working_dir: text }, { isOpen: true }),
+    ({ place }) => `${placeText(place)} ${place.key}`,
+  ),
+);
 
 /** The same step may come twice. */
 const preStart = setOf(
@@ -245,9 +250,9 @@ export const service = struct({
   pids_limit: integer(-1),
   platform: text,
   ports,
-  post_start: hooks("Put it into the entrypoint"),
+  post_start: hooks,
   pre_start: preStart,
-  pre_stop: hooks("Handle the stop signal in the container"),
+  pre_stop: hooks,
   privileged: flag,
   profiles: texts,
   provider: ignored("provider services are not supported. Create the resource before you deploy the stack"),

@@ -29,7 +29,16 @@ export function parseContainer(value: unknown): Container {
     ...lastFailedCheck(object(json["State"])["Health"]),
     ...lastCheck(object(json["State"])["Health"], config["Healthcheck"]),
     ...parseAnonymous(json),
+    networks: Object.keys(object(network["Networks"])),
+    volumes: items(json["Mounts"]).flatMap((mount) => text(object(mount)["Name"]) || []),
+    ownerId: namespaceOwnerOf(json["HostConfig"]),
   };
+}
+
+/** Returns the container that a HostConfig names in a mode such as `container:ID`. */
+export function namespaceOwnerOf(hostConfig: unknown): string | undefined {
+  const modes = ["NetworkMode", "PidMode", "IpcMode"].map((key) => text(object(hostConfig)[key]));
+  return modes.find((mode) => mode.startsWith("container:"))?.slice("container:".length);
 }
 
 /** Finds the anonymous volumes. A volume is anonymous if the container's configuration does not name it, or only Skep does. */
@@ -100,6 +109,20 @@ export function parseContainerSummary(value: unknown): ContainerSummary {
       .filter((mount) => mount["RW"] === true && (mount["Type"] === "volume" || mount["Type"] === "bind"))
       .map((mount) => text(mount[mount["Type"] === "volume" ? "Name" : "Source"])),
   };
+}
+
+const deletedKind = 2;
+
+/** The engine's list of changes also has their parent directories, and the mount points that it has created. */
+export function parseWrittenFiles(changes: unknown, inspected: unknown): readonly string[] {
+  const all = items(changes).map(object);
+  const { Mounts, HostConfig } = object(inspected);
+  const skipped = new Set([
+    ...all.map(({ Path }) => posix.dirname(text(Path))),
+    ...items(Mounts).map((mount) => text(object(mount)["Destination"])),
+    ...Object.keys(object(object(HostConfig)["Tmpfs"])),
+  ]);
+  return all.flatMap(({ Kind, Path }) => (Kind === deletedKind || skipped.has(text(Path)) ? [] : text(Path)));
 }
 
 function withoutSlash(name: string): string {

@@ -32,7 +32,7 @@ import type { ImageStore } from "../images.js";
 import { EngineApi, ignoreNotFound, labelFilter } from "./api.js";
 import { attach } from "./attach.js";
 import { withCreatingBinds } from "./binds.js";
-import { eventNames, parseContainer, parseContainerSummary, parseEvent } from "./container.js";
+import { eventNames, parseContainer, parseContainerSummary, parseEvent, parseWrittenFiles } from "./container.js";
 import { startCopy } from "./copy.js";
 import { rejectUnsupportedOptions } from "./create.js";
 import { RemovalInProgress, unreachable } from "./errors.js";
@@ -50,6 +50,7 @@ import {
   connect,
   createdNetworks,
   createNetwork,
+  disconnect,
   disconnectAll,
   listAttached,
   listNetworks,
@@ -107,6 +108,7 @@ export class DockerEngine implements Engine {
   readonly createdNetworks: Required<Engine>["createdNetworks"] = (...args) => createdNetworks(this.#api, ...args);
   readonly attached: Required<Engine>["attached"] = (...args) => listAttached(this.#api, ...args);
   readonly connect: Engine["connect"] = (...args) => connect(this.#api, ...args);
+  readonly disconnect: Engine["disconnect"] = (...args) => disconnect(this.#api, ...args);
   readonly disconnectAll: Required<Engine>["disconnectAll"] = (...args) => disconnectAll(this.#api, ...args);
 
   ping(signal: AbortSignal): Promise<void> {
@@ -216,6 +218,18 @@ export class DockerEngine implements Engine {
       { ...this.#api.execCalls(signal), stream: (...call) => this.#api.stream(...call) },
       signal,
     );
+  }
+
+  async writtenFiles(id: string, signal: AbortSignal): Promise<readonly string[]> {
+    const request = { what: `list the changes of ${id}`, signal, boundMs: bounds.workMs };
+    const read = async (part: string) =>
+      tryParseJson((await this.#api.send("GET", path`/containers/${id}/${part}`, request)).body);
+    return parseWrittenFiles(await read("changes"), await read("json"));
+  }
+
+  async rename(id: string, name: string, signal: AbortSignal): Promise<void> {
+    const request = { what: `rename ${id}`, signal, query: { name }, boundMs: bounds.workMs };
+    await this.#api.send("POST", path`/containers/${id}/rename`, request);
   }
 
   async pause(id: string, signal: AbortSignal): Promise<void> {

@@ -32,6 +32,7 @@ export async function startExec(config: ExecConfig, calls: ExecCalls, signal: Ab
     AttachStdout: !detaches,
     AttachStderr: !detaches,
     ...tty,
+    ...(config.isPrivileged && { Privileged: true }),
   };
   const created = await calls.send("POST", path`/containers/${containerId}/exec`, { ...call, body });
   const id = text(object(tryParseJson(created.body))["Id"]);

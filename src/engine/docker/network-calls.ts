@@ -96,6 +96,17 @@ export async function connect(
   await api.send("POST", path`/networks/${networkId}/connect`, { what, signal, body, boundMs: bounds.workMs });
 }
 
+export async function disconnect(
+  api: EngineApi,
+  containerId: string,
+  network: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const body = { Container: containerId, Force: true };
+  const what = `disconnect ${containerId} from network ${network}`;
+  await api.send("POST", path`/networks/${network}/disconnect`, { what, signal, body, boundMs: bounds.workMs });
+}
+
 export async function disconnectAll(
   api: EngineApi,
   networkId: string,

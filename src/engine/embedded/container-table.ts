@@ -2,6 +2,7 @@
 // events are recorded here.
 
 import { type Clock, SwarmError, type Timer } from "../../base/index.js";
+import { namespaceOwnerOf } from "../docker/container.js";
 import type { CreateContainer, LogLine } from "../engine.js";
 import {
   type ClockReading,
@@ -71,7 +72,15 @@ export class ContainerTable {
   /** Makes a container that is stored only by `add`. Refuses what Docker would refuse. */
   build(id: string, name: string, config: CreateContainer): EmbeddedContainer {
     this.#validateName(name);
-    return newContainer(id, name, config, this.now());
+    const ownerId = this.find(namespaceOwnerOf(config.HostConfig) ?? "")?.container.id;
+    return { ...newContainer(id, name, config, this.now()), ownerId };
+  }
+
+  rename({ container }: ContainerEntry, name: string): void {
+    this.#validateName(name);
+    this.#idByName.delete(container.name);
+    this.#idByName.set(name, container.id);
+    this.set({ ...container, name });
   }
 
   add(container: EmbeddedContainer): void {

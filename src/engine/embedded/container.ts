@@ -35,6 +35,8 @@ export interface EmbeddedContainer {
   readonly program: Program;
   readonly healthcheck: HealthcheckConfig | undefined;
   readonly phase: Phase;
+  /** The container whose namespaces it joins. */
+  readonly ownerId?: string | undefined;
 }
 
 export type Phase = { readonly kind: "created" } | Running | Exited;
@@ -187,6 +189,11 @@ export function withNetwork(
 ): EmbeddedContainer {
   const endpoints = { ...container.config.NetworkingConfig?.EndpointsConfig, [networkId]: endpoint };
   return { ...container, config: { ...container.config, NetworkingConfig: { EndpointsConfig: endpoints } } };
+}
+
+export function withoutNetwork(container: EmbeddedContainer, networkId: string): EmbeddedContainer {
+  const { [networkId]: _, ...EndpointsConfig } = container.config.NetworkingConfig?.EndpointsConfig ?? {};
+  return { ...container, config: { ...container.config, NetworkingConfig: { EndpointsConfig } } };
 }
 
 const sigkill = 9;

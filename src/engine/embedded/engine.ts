@@ -29,6 +29,7 @@ import {
   publishedPorts,
   withKillAt,
   withNetwork,
+  withoutNetwork,
   withSignal,
 } from "./container.js";
 import { ContainerTable } from "./container-table.js";
@@ -141,6 +142,12 @@ export class EmbeddedEngine implements Engine {
     this.#maybeDropResponse();
   }
 
+  async rename(id: string, name: string, signal: AbortSignal): Promise<void> {
+    await this.#process.enter(signal);
+    this.#containerTable.rename(this.#containerTable.get(id), name);
+    this.#maybeDropResponse();
+  }
+
   async pause(id: string, signal: AbortSignal): Promise<void> {
     await this.#process.enter(signal);
     const entry = this.#containerTable.get(id);
@@ -189,6 +196,9 @@ export class EmbeddedEngine implements Engine {
       state: containerState(container),
       ports: publishedPorts(container),
       endpoints: containerEndpoints(container),
+      networks: Object.keys(config.NetworkingConfig?.EndpointsConfig ?? {}),
+      volumes: config.HostConfig.Mounts?.flatMap(({ Type, Source }) => (Type === "volume" && Source) || []) ?? [],
+      ownerId: container.ownerId,
     };
     return { id, name, image: config.Image, labels: config.Labels, ...details };
   }
@@ -272,6 +282,12 @@ export class EmbeddedEngine implements Engine {
   async connect(containerId: string, networkId: string, endpoint: EndpointConfig, signal: AbortSignal): Promise<void> {
     await this.#process.enter(signal);
     this.#containerTable.set(withNetwork(this.#containerTable.get(containerId).container, networkId, endpoint));
+    this.#maybeDropResponse();
+  }
+
+  async disconnect(containerId: string, network: string, signal: AbortSignal): Promise<void> {
+    await this.#process.enter(signal);
+    this.#containerTable.set(withoutNetwork(this.#containerTable.get(containerId).container, network));
     this.#maybeDropResponse();
   }
 

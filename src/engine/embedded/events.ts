@@ -29,7 +29,11 @@ export function eventForChange(
 }
 
 export function toContainerEvent({ container, action }: EngineEvent): ContainerEvent {
-  return { containerId: container.id, action: parseAction(action), labels: container.config.Labels };
+  return {
+    containerId: container.id,
+    action: parseAction(action),
+    labels: { ...container.config.Labels, name: container.name },
+  };
 }
 
 /** Whether all `wanted` labels exist; "" accepts any value. */

@@ -81,7 +81,8 @@ export { openRouteWarnings, plannedRouteWarnings, routeWarnings } from "./sites/
 export { fillProtection } from "./sites/protection-filler.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
-export { hasOlderManagers, requireStorableSpec } from "./storable.js";
+export { canOverrideStops, type StopOptions } from "./stop-options.js";
+export { commonLevel, hasOlderManagers, requireStorableSpec } from "./storable.js";
 export { unpairedWarning } from "./unpairing.js";
 export type { UpdateOptions } from "./update.js";
 export { adoptDirectories, findUnhomedDirectories } from "./volumes/adoption.js";

@@ -2,7 +2,9 @@
 
 import { SwarmError } from "../../base/index.js";
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.js";
+import { UpdateOrder } from "../../gen/skep/v1/specs.js";
 import {
+  effectiveUpdateConfig,
   fallbackRevisionOf,
   isJob,
   isScheduled,
@@ -17,13 +19,15 @@ import { canRollBack, revisionOf, specOf, type Transaction, type View } from "..
 import { isMinor, releaseChanges } from "./releases/stack.js";
 import { putSpec } from "./update.js";
 
-export function restartService(tx: Transaction, service: Service): void {
+/** `isInPlace`: a Compose project keeps its containers even if it starts first by default, as a site does. */
+export function restartService(tx: Transaction, service: Service, isInPlace = false): void {
   const refusal = refusalOf(tx, service);
   if (refusal) throw new SwarmError("FailedPrecondition", refusal);
   const spec = specOf(tx, service);
   const task = spec.task && { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 };
+  const isRestart = isInPlace || effectiveUpdateConfig(spec, false).order !== UpdateOrder.START_FIRST;
   // The same spec needs no trial.
-  putSpec(tx, service, spec, { ...spec, task }, undefined, { hasCanaries: false });
+  putSpec(tx, service, spec, { ...spec, task }, undefined, { hasCanaries: false, isRestart });
 }
 
 function refusalOf(view: View, service: Service): string | undefined {

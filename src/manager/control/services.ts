@@ -33,6 +33,7 @@ import { restartService } from "./restart.js";
 import { putRevision } from "./revisions.js";
 import { recordRoutes } from "./sites/protection.js";
 import { withCheckedEndpoint } from "./sites/sites.js";
+import { overrideStops, type StopOptions } from "./stop-options.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
 import { keepUnnamedVolumes, releaseUnnamedVolumes, renewUnnamedVolumes } from "./volumes/unnamed.js";
@@ -98,6 +99,7 @@ export class Services {
     await this.#modules.writes.once(requestId, (tx) => {
       updateService(tx, id, version, named, options);
       if (options.isStopped) this.#stop(tx, id);
+      overrideStops(tx, id, options.stop);
       lookAgainAtSites(tx, id, this.#modules.clock.now());
       return "";
     });
@@ -161,19 +163,22 @@ export class Services {
     });
   }
 
-  async restart(requestId: string, input: string): Promise<void> {
+  async restart(requestId: string, input: string, isInPlace = false, stop?: StopOptions): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
-      restartService(tx, findService(tx, input));
+      const service = findService(tx, input);
+      restartService(tx, service, isInPlace);
+      overrideStops(tx, service.id, stop);
       return "";
     });
   }
 
   /** Deletes the service's row at once. The orchestrator then ends its tasks and deletes its revisions. */
-  async remove(requestId: string, input: string, releasesVolumes = false): Promise<void> {
+  async remove(requestId: string, input: string, releasesVolumes = false, stop?: StopOptions): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
       const service = findService(tx, input);
       const spec = specOf(tx, service);
       removeService(tx, service, releasesVolumes);
+      overrideStops(tx, service.id, stop);
       if (releasesVolumes) releaseUnnamedVolumes(tx, spec, this.#now());
       return "";
     });

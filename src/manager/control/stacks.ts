@@ -8,6 +8,7 @@ import { requireUnlocked } from "./releases/lock.js";
 import { resumeRelease, suspendRelease } from "./releases/record.js";
 import { Stack } from "./releases/stack.js";
 import { restartService } from "./restart.js";
+import { overrideStops, type StopOptions } from "./stop-options.js";
 import { requireNoSuccessor } from "./volumes/stopped-writers.js";
 import type { PartModules } from "./write.js";
 
@@ -17,6 +18,7 @@ export interface StackSelection {
   readonly services: readonly string[];
   /** The token of the deploy that asks; empty for a user's own request. */
   readonly token: string;
+  readonly stop?: StopOptions | undefined;
 }
 
 export class Stacks {
@@ -36,8 +38,10 @@ export class Stacks {
       const stays = (run: Service) => selection.services.length > 0 && oneOffLifetimeOf(stack.specOf(run)) !== "client";
       for (const run of [...tx.table("service").all()])
         if (ids.has(run.oneOffOf ?? "") && !stays(run)) tx.delete("service", run.id);
-      for (const service of services.filter((each) => !isStopped(each)))
+      for (const service of services.filter((each) => !isStopped(each))) {
         tx.put("service", { ...withStop(service, stack.specOf(service), nowMs), specVersion: tx.version + 1 });
+        overrideStops(tx, service.id, selection.stop);
+      }
     });
   }
 

@@ -1,5 +1,6 @@
 // Refuses specs that an older manager of the swarm could not keep.
 
+import { NodeState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { clientAddress, newerLabels, unhealthyAction, validateLabels } from "../../model/index.js";
 import {
@@ -7,6 +8,7 @@ import {
   heldSpecOf,
   nameKey,
   newestLevel,
+  nodeLevel,
   requireAllFieldsWritable,
   requireLevel,
   type View,
@@ -33,4 +35,10 @@ function requireValidLabels(view: View, asked: ServiceSpec): void {
     if (stored && label.textIn(stored) === label.textIn(asked)) continue;
     requireLevel(view, label.level, `the label ${label.name}`);
   }
+}
+
+/** The newest level of the stored format that all managers, and all workers that are up, support. */
+export function commonLevel(view: View): number {
+  const up = [...view.table("node").all()].filter(({ status }) => status?.state === NodeState.READY);
+  return Math.min(clusterLevel(view.cluster), ...up.map(nodeLevel));
 }

@@ -2,15 +2,17 @@
 
 import { millis, parseImage, rpcError, SwarmError, type WallTime, wallTime } from "../../base/index.js";
 import { type Service, UpdateState, type UpdateStatus } from "../../gen/skep/v1/objects.js";
-import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import {
   acceptFindings,
   checkServiceLimits,
   deepEqual,
+  effectiveUpdateConfig,
   hasDerivedReplicas,
   isJob,
   isUpdating,
   keepingStoredReplicas,
+  keepsContainers,
   newUpdateStatus,
   notesAfterUpdate,
   replacesAllTasks,
@@ -43,6 +45,7 @@ import { staysOnRollback } from "./releases/unsent.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { recordRoutes } from "./sites/protection.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
+import { type StopOptions } from "./stop-options.js";
 import { withPairing } from "./unpairing.js";
 import { checkVersion } from "./version.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
@@ -62,6 +65,9 @@ export interface UpdateOptions {
   readonly hasFileReplicas?: boolean;
   /** Whether the same transaction stops the service, so that no task starts. */
   readonly isStopped?: boolean;
+  /** Whether a forced update only restarts the tasks, so that a Compose project keeps its containers. */
+  readonly isRestart?: boolean;
+  readonly stop?: StopOptions | undefined;
   /** The time of the request. */
   readonly nowMs: number;
   readonly data?: DataValidation | undefined;
@@ -114,6 +120,8 @@ export function updateService(
     withJobState(tx, { ...started, scaledFrom, isPlaceholder: undefined }, spec, options.nowMs),
     current,
     spec,
+    undefined,
+    { isRestart: options.isRestart === true },
   );
   recordSpec(tx, { before: service.isPlaceholder ? undefined : current, after: spec }, options.nowMs);
 }
@@ -142,12 +150,13 @@ export function putSpec(
   current: ServiceSpec,
   asked: ServiceSpec,
   updateStatus?: UpdateStatus,
-  { hasCanaries = true } = {},
+  { hasCanaries = true, isRestart = false } = {},
 ): void {
   const stored = revisionOf(tx, service.id, service.revision).spec;
   const spec = withTaskSocket(keepingStoredReplicas(withPin(asked, stored), stored), stored);
   const autoscaledReplicas = hasDerivedReplicas(spec) ? service.autoscaledReplicas : undefined;
-  const touched = { ...service, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
+  const restartedFrom = restartedFromAfter(service, stored, spec, isRestart);
+  const touched = { ...service, restartedFrom, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
   const put = (row: Service): void =>
     tx.put("service", withRunningUpdate(tx, service, hasCanaries ? withRollout(tx, service, row) : row));
   keepUnnamedVolumes(tx, service.id, spec);
@@ -158,6 +167,16 @@ export function putSpec(
   const notes = notesAfterUpdate(service, current, spec);
   const revised = { ...touched, ...previous, notes, revision, lastRevision: revision, rolledBack: undefined };
   put(withLastGood(tx, service, revised));
+}
+
+function restartedFromAfter({ restartedFrom }: Service, before: ServiceSpec, after: ServiceSpec, isRestart: boolean) {
+  const count = before.task?.forceUpdate ?? 0;
+  if (after.task?.forceUpdate === count) return restartedFrom;
+  // A file that asks for start-first wants no downtime, which takes a second container.
+  const { order, isDefaultOrder } = effectiveUpdateConfig(after, false);
+  return isRestart && keepsContainers(after) && (isDefaultOrder || order !== UpdateOrder.START_FIRST)
+    ? Math.min(count, restartedFrom ?? count)
+    : undefined;
 }
 
 function rollBack(tx: Transaction, service: Service, now: WallTime): void {

@@ -69,7 +69,10 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
   const mark = serviceConfinement(view, task.serviceId);
   const stacks = mark && withPreviews(view, mark).stacks;
   const isOfDeployer = stacks !== undefined;
-  const resolved = withResolvedMounts(view, task, spec);
+  const networks = networkNames(view, task);
+  // In the host's network, a container has the host's name.
+  const hostname = networks.includes("host") ? undefined : task.identity?.hostname;
+  const resolved = withHostname(withResolvedMounts(view, task, spec), hostname);
   const taskSpec = isOfDeployer ? withTaggedImage(resolved) : resolved;
   const confinement = isOfDeployer ? confinementOf(view, task.serviceId, spec) : undefined;
   return {
@@ -87,7 +90,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     },
     logDriver: spec.task?.logDriver ?? view.cluster?.spec?.taskDefaults?.logDriver,
     assignedGeneric: task.assignedGeneric,
-    networks: networkNames(view, task),
+    networks,
     status: task.status,
     addresses: taskAddresses(view, task),
     nodeLocalNetworks: task.networkIds
@@ -96,6 +99,8 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     restart: task.restart?.backoffMs ? task.restart : undefined,
     data: taskData(view, task, spec),
     files: filesOf(view, task),
+    ...(task.identity?.nodeId === task.nodeId && { adoptedContainerId: task.identity.containerId }),
+    ...(hasStopOverride(view, task) && { stopOverride: task.stopOverride }),
     ...(roleOf(task) === "canary" && { isCanary: true }),
     ...(keepsUnnamed(spec) && { keepsUnnamed: true }),
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),
@@ -111,6 +116,16 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
       },
     }),
   };
+}
+
+function withHostname(spec: TaskSpec | undefined, hostname: string | undefined): TaskSpec | undefined {
+  return hostname && spec?.container ? { ...spec, container: { ...spec.container, hostname } } : spec;
+}
+
+function hasStopOverride(view: View, task: Task): boolean {
+  if (task.stopOverride === undefined || isWanted(task)) return false;
+  const service = view.table("service").get(task.serviceId);
+  return service === undefined || service.specVersion === task.stopOverride.specVersion;
 }
 
 /** To a node, retained volumes are ordinary mounts. */

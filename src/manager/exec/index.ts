@@ -11,4 +11,5 @@
  * Start at broker.ts. target.ts chooses the task, and relay.ts relays one command.
  */
 export { ExecBroker } from "./broker.js";
+export { TaskContainers } from "./containers.js";
 export { OneOffReaper } from "./one-off-reaper.js";

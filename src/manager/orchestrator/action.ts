@@ -22,6 +22,7 @@ import {
   withoutNote,
 } from "../../model/index.js";
 import { autoscaledReplicasAfterRollback, revisionOf, type Transaction } from "../../store/index.js";
+import { withIdentity } from "./restart/identity.js";
 
 export type Action =
   | { readonly kind: "create"; readonly task: Task }
@@ -114,7 +115,7 @@ export function tasksAfter(slot: readonly Task[], step: Step): readonly Task[] {
 function applyAction(tx: Transaction, action: Action): void {
   switch (action.kind) {
     case "create":
-      return tx.put("task", action.task);
+      return tx.put("task", withIdentity(tx, action.task));
     case "delete":
       return tx.delete("task", action.taskId);
     case "desire": {

@@ -2,7 +2,13 @@
 // stay. Commands are hidden, also those of healthchecks and of labels, because stack files put passwords into them.
 
 import type { Cluster, Network, Payload } from "../../gen/skep/v1/objects.js";
-import type { ContainerSpec, LogDriver, Mount, ServiceSpec } from "../../gen/skep/v1/specs.js";
+import {
+  type ContainerSpec,
+  type LifecycleHook,
+  type LogDriver,
+  type Mount,
+  type ServiceSpec,
+} from "../../gen/skep/v1/specs.js";
 import { backupDump, backupLoad } from "../labels/backups.js";
 
 /** Stands for any hidden value, so it tells neither the length nor whether two values are equal. */
@@ -31,7 +37,7 @@ function redactLabels(labels: Options): Options {
 }
 
 function redactContainer(container: ContainerSpec): ContainerSpec {
-  const { healthcheck, privileges } = container;
+  const { healthcheck, privileges, hooks } = container;
   const credentials = privileges?.credentialSpec;
   return {
     ...container,
@@ -40,6 +46,7 @@ function redactContainer(container: ContainerSpec): ContainerSpec {
     env: container.env.map(redactVariable),
     healthcheck: healthcheck && { ...healthcheck, test: redactHealthTest(healthcheck.test) },
     mounts: container.mounts.map(redactMount),
+    hooks: hooks && { postStart: hooks.postStart.map(redactHook), preStop: hooks.preStop.map(redactHook) },
     privileges: privileges && {
       ...privileges,
       credentialSpec: credentials && {
@@ -50,6 +57,10 @@ function redactContainer(container: ContainerSpec): ContainerSpec {
     },
     registryAuth: "",
   };
+}
+
+function redactHook(hook: LifecycleHook): LifecycleHook {
+  return { ...hook, command: redactCommand(hook.command), env: hook.env.map(redactVariable) };
 }
 
 export function redactCommand(words: readonly string[]): string[] {

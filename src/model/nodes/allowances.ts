@@ -1,7 +1,7 @@
 // The kinds of host access that a node must allow before it runs a task with them. A new node allows none.
 
 import type { Node } from "../../gen/skep/v1/objects.js";
-import type { DeviceRequest, HostAccess, ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { type DeviceRequest, type HostAccess, type LifecycleHooks, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 
 export const allowances = ["privileged", "devices", "gpus", "security-opt", "pid", "ipc"] as const;
 export type Allowance = (typeof allowances)[number];
@@ -20,8 +20,13 @@ const isNeeded: Readonly<Record<Allowance, (access: HostAccess) => boolean>> = {
 
 /** The allowances that the tasks of this spec need. */
 export function allowancesOf(spec: ServiceSpec): readonly Allowance[] {
-  const access = spec.task?.container?.hostAccess;
-  return access === undefined ? [] : allowances.filter((allowance) => isNeeded[allowance](access));
+  const { hostAccess: access, hooks } = spec.task?.container ?? {};
+  const needed = access === undefined ? [] : allowances.filter((allowance) => isNeeded[allowance](access));
+  return hooks && hasPrivilegedHook(hooks) && !access?.privileged ? ["privileged", ...needed] : needed;
+}
+
+export function hasPrivilegedHook({ postStart, preStop }: LifecycleHooks): boolean {
+  return [...postStart, ...preStop].some(({ privileged }) => privileged);
 }
 
 /** The needed allowances that the node does not give. */

@@ -15,10 +15,12 @@ export const nodeRequests = {
   countTraffic: { answer: "traffic" },
   findImage: { answer: "imageFound" },
   listCopies: { answer: "copies" },
+  listLayers: { answer: "layers", feature: "lifecycle" },
   listPaths: { answer: "paths" },
   measureLatency: { answer: "latency", feature: "measureLatency" },
   pruneVolumes: { answer: "volumesPruned" },
   readAccessLog: { answer: "accessLog" },
+  signalTasks: { answer: "signalled", feature: "lifecycle" },
   transfer: { answer: "transfer" },
 } as const satisfies { readonly [K in ToAgent["$case"]]?: { answer: ToLeader["$case"]; feature?: string } };
 

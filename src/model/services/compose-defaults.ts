@@ -1,5 +1,5 @@
-// The label of a service whose file was read with Docker Compose's defaults. Only deploys act on it: the defaults
-// themselves are explicit settings of the spec.
+// The label of a service whose file was read with Docker Compose's defaults. It makes replicas keep their containers.
+// All other defaults are settings of their own.
 
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 

@@ -92,6 +92,7 @@ export function servesUnhealthy(container: ContainerSpec | undefined): boolean {
 export const healthPrefixes = { unhealthy: "unhealthy: ", unknown: "health unknown: " } as const;
 
 export const pausedError = `${healthPrefixes.unhealthy}the container is paused`;
+export const manualStopError = `${healthPrefixes.unhealthy}the container was stopped: 'docker start' or 'skep compose start' starts it`;
 
 export type HealthFault = keyof typeof healthPrefixes;
 

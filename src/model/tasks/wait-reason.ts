@@ -14,10 +14,20 @@ import { createdAtMs, isOnNode, isWanted, stateOf, statusAtMs } from "./task.js"
 const stopWaitMaxMs = 60_000;
 
 /** The total wait for a task made from this spec. Docker waits a minute, however long the grace period is. */
-export function stopTimeoutMs(taskSpec: ServiceSpec | undefined): number {
+export function stopTimeoutMs(taskSpec: ServiceSpec | undefined, task?: Task): number {
   const container = taskSpec?.task?.container;
-  return stopWaitMaxMs + longDrainMs(taskSpec) + millis(container?.stopGracePeriod ?? defaultStopGracePeriod);
+  const graceMs = millis(container?.stopGracePeriod ?? defaultStopGracePeriod);
+  const hooksMs = container?.hooks?.preStop.length ? hooksTimeoutMs : 0;
+  return (
+    stopWaitMaxMs +
+    longDrainMs(taskSpec) +
+    hooksMs +
+    Math.max(graceMs, 1000 * (task?.stopOverride?.timeoutSeconds ?? 0))
+  );
 }
+
+/** @limit Services: time for all `post_start` hooks of a container, and for all its `pre_stop` hooks */
+export const hooksTimeoutMs = 10 * 60_000;
 
 /** The scheduler's reason for a task that needs no node yet. */
 export const replacingReason = "waiting for the task it replaces to stop";
@@ -81,7 +91,10 @@ export function predecessorWait(task: Task, predecessor: Predecessor | undefined
   return {
     stage: "predecessor",
     reason: `the task it replaces, ${predecessor.task.id}${at}, is stopping`,
-    untilMs: Math.max(toldAtMs + stopTimeoutMs(predecessor.taskSpec), millis(task.restart?.notBefore)),
+    untilMs: Math.max(
+      toldAtMs + stopTimeoutMs(predecessor.taskSpec, predecessor.task),
+      millis(task.restart?.notBefore),
+    ),
   };
 }
 

@@ -18,6 +18,9 @@ export function validateContainer(container: ContainerSpec | undefined): void {
   validateReferences(container);
   if (container.healthcheck) validateHealth(container.healthcheck);
   if (container.hostAccess) validateHostAccess(container.hostAccess);
+  const { postStart = [], preStop = [] } = container.hooks ?? {};
+  if ([...postStart, ...preStop].some(({ command }) => command.length === 0))
+    throw invalid("Hooks: a hook needs a Command");
   if (isNegative(container.stopGracePeriod)) throw invalid("StopGracePeriod cannot be negative");
 }
 

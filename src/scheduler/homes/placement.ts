@@ -7,6 +7,7 @@ import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
 import {
   dataName,
   hasChosenPrefer,
+  hasFailed,
   isBindFolder,
   isCopyLost,
   isGlobal,
@@ -158,6 +159,10 @@ function signatureOf(view: View, user: DataUser): string {
   const trees = treesOf(view, user).map((tree) => [treeNodeIds(tree).toSorted(), tree.homes.some(isSwitching)]);
   const isLeaving = volumesToMove(view, user.spec, user).length > 0;
   return JSON.stringify([user.policy, isLeaving, rows, trees]);
+}
+
+function hasFailedToStart(task: Task | undefined): boolean {
+  return task !== undefined && hasFailed(task) && !task.status?.container?.exitCode;
 }
 
 function isSwitching({ move }: Volume): boolean {
@@ -472,10 +477,13 @@ class Decision {
     const { nodes, group, nowMs } = this.#context;
     const holders = [...this.inputs.locations.values()].filter(({ isShared }) => !isShared).map((each) => each.holders);
     const ownerTask = ownerTaskOf(this.#context.view, this.#user.serviceId);
-    const lastId = ownerTask?.nodeId ?? (this.#isRebalanced() ? undefined : this.#last?.nodeId);
+    const containerNode = this.#context.task?.identity?.nodeId || undefined;
+    const lastId = ownerTask?.nodeId ?? containerNode ?? (this.#isRebalanced() ? undefined : this.#last?.nodeId);
     const last = lastId === undefined ? undefined : nodes.get(lastId);
     const penalties = nodes.failures.penalties(group.key, nowMs);
-    if (last !== undefined && !penalties.has(last)) {
+    // A program's own crashes are no reason to leave its container behind.
+    const isBound = containerNode !== undefined && !hasFailedToStart(this.#last);
+    if (last !== undefined && (isBound || !penalties.has(last))) {
       const failed = this.#failedFilter(last);
       if (failed === undefined) return { kind: "node", info: last };
       this.watched.push(last.id);

@@ -1,9 +1,8 @@
 // The containers of a cluster's tasks, from its engines. All checks compare with these.
 
 import type { CreateContainer, CreateNetwork } from "../../engine/index.js";
+import { taskOfContainer } from "./container-task.js";
 import type { SimHost } from "./host.js";
-
-const taskLabel = "com.docker.swarm.task.id";
 
 export interface SimContainer {
   /** Name of the host. */
@@ -60,9 +59,10 @@ function containersOn(host: SimHost): readonly SimContainer[] {
   const bridges = new Map(host.engine.localNetworks.map(({ id, config }) => [id, vniOf(config)]));
   const down = downAddresses.get(host) ?? new Set();
   downAddresses.set(host, down);
+  const nameOf = (id: string): string => host.engine.containers.find((each) => each.id === id)?.name ?? id;
   return host.engine.containers.flatMap((machine) => {
     const labels = machine.config.Labels;
-    const taskId = labels[taskLabel];
+    const taskId = taskOfContainer(machine.name, labels);
     // A task of Docker's own swarm has no cluster.
     if (taskId === undefined || !("skep.cluster.id" in labels)) return [];
     const isUnhealthy = machine.phase.kind === "running" && machine.phase.health?.status === "unhealthy";
@@ -78,7 +78,7 @@ function containersOn(host: SimHost): readonly SimContainer[] {
         image: machine.config.Image,
         serviceName: labels["com.docker.swarm.service.name"] ?? "",
         sidecar: labels["skep.sidecar"],
-        networkMode: machine.config.HostConfig.NetworkMode,
+        networkMode: machine.config.HostConfig.NetworkMode?.replace(/[0-9a-f]{64}$/, nameOf),
         hasStarted: machine.phase.kind !== "created",
         isRunning: machine.phase.kind === "running",
         isUnhealthy,

@@ -34,6 +34,7 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
     create: (name, config, signal) => change("create", name, () => engine.create(name, config, signal)),
     start: (id, signal) => change("start", id, () => engine.start(id, signal)),
     stop: (id, graceSeconds, signal) => change("stop", id, () => engine.stop(id, graceSeconds, signal)),
+    rename: (id, name, signal) => program.call(() => engine.rename(id, name, signal)),
     pause: (id, signal) => program.call(() => engine.pause(id, signal)),
     unpause: (id, signal) => program.call(() => engine.unpause(id, signal)),
     kill: (id, signalName, signal) => change("kill", id, () => engine.kill(id, signalName, signal)),
@@ -52,6 +53,7 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
     removeNetwork: (id, signal) => program.call(() => engine.removeNetwork(id, signal)),
     networks: (labels, signal) => program.call(() => engine.networks(labels, signal)),
     removedNetworks: (signal) => program.stream(engine.removedNetworks(signal)),
+    disconnect: (id, network, signal) => program.call(() => engine.disconnect(id, network, signal)),
     connect: (id, networkId, endpoint, signal) => program.call(() => engine.connect(id, networkId, endpoint, signal)),
   };
 }

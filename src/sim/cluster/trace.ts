@@ -100,6 +100,10 @@ function agentText(message: AgentMessageBody): string | undefined {
       return `has the image: ${message.value.hasImage}`;
     case "latency":
       return `latency of at most ${message.value.latency?.atMostMs ?? "unknown"} ms`;
+    case "signalled":
+      return `signalled, with ${message.value.errors.length} errors`;
+    case "layers":
+      return `${message.value.layers.length} written layers`;
     case "paths":
       return `${message.value.paths.length} paths`;
     case "accessLog":
@@ -155,6 +159,10 @@ function managerText(message: ManagerMessageBody): string | undefined {
       return `find the image ${message.value.image}`;
     case "measureLatency":
       return `measure the latency to ${message.value.host}`;
+    case "signalTasks":
+      return `${message.value.action} ${message.value.taskIds.length} tasks`;
+    case "listLayers":
+      return "list layers";
     case "listPaths":
       return "list paths";
     case "readAccessLog":

@@ -11,6 +11,7 @@ import {
 } from "../../model/index.js";
 import { AccessLog } from "../sites/access-log.js";
 import { type SitesModules } from "../sites/sites.js";
+import { listLayers, signalTasks, type TaskRequestModules } from "../tasks/requests.js";
 import { type CountModules, countTraffic } from "../traffic/count.js";
 import { listCopies } from "../volumes/copies.js";
 import { pruneVolumes } from "../volumes/remove.js";
@@ -32,6 +33,7 @@ export type RequestHandlers = { readonly [K in RequestKind]: Handler<RequestOf<K
 type Modules = Parameters<typeof listCopies>[1] &
   Parameters<typeof pruneVolumes>[1] &
   CountModules &
+  TaskRequestModules &
   Pick<SitesModules, "proxy"> & {
     readonly paths?: () => readonly NodePath[];
     readonly latency?: (request: LatencyRequest, signal: AbortSignal) => Promise<Latency | undefined>;
@@ -57,6 +59,7 @@ export function requestHandlers(
       hasImage: await engine.hasImage(image, signal).catch(() => undefined),
     })),
     listCopies: once(listCopies),
+    listLayers: once(listLayers),
     listPaths: ({ number }, { answer }) => answer({ number, paths: modules.paths?.().slice(0, pathsMax) ?? [] }),
     measureLatency: once(async (request, { latency }, signal) => ({
       number: request.number,
@@ -64,6 +67,7 @@ export function requestHandlers(
     })),
     pruneVolumes: once(pruneVolumes),
     readAccessLog: (request, { answer }) => answer((modules.proxy?.accessLog ?? new AccessLog()).read(request)),
+    signalTasks: once(signalTasks),
     transfer: (order, { answer, pipe }) => transfers.ordered(order, { report: answer, pipe }),
   };
 }

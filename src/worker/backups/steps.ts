@@ -12,7 +12,7 @@ import {
   type RestoreCall,
   type SnapshotFacts,
 } from "../../model/index.js";
-import { taskLabel } from "../container/names.js";
+import { taskIdOf, taskLabel } from "../container/names.js";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../volumes/transfer/files.js";
 import type { DumpLoader } from "./dump-loader.js";
 import { sizeChecked } from "./dump-size.js";
@@ -216,7 +216,9 @@ export class BackupSteps {
     const { taskId = "", argv = [] } = order.dump ?? {};
     if (taskId === "" || argv.length === 0) throw new SwarmError("InvalidArgument", "the request specifies no dump");
     if (engine.exec === undefined) throw new SwarmError("Unimplemented", "its engine cannot run a dump");
-    const container = (await engine.list({ [taskLabel]: taskId }, signal)).find(({ state }) => state === "running");
+    const container = (await engine.list({ [taskLabel]: "" }, signal)).find(
+      (each) => each.state === "running" && taskIdOf(each) === taskId,
+    );
     if (container === undefined) throw new SwarmError("FailedPrecondition", `task ${taskId} is not running`);
     const config = {
       containerId: container.id,

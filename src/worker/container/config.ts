@@ -52,7 +52,7 @@ export function containerConfig(task: TaskAssignment, node: NodeFacts, joining: 
  */
 export function stopGraceSeconds(task: TaskAssignment): number | undefined {
   const grace = task.spec?.container?.stopGracePeriod;
-  return grace && grace.seconds + Math.ceil(grace.nanos / 1e9);
+  return task.stopOverride?.timeoutSeconds ?? (grace && grace.seconds + Math.ceil(grace.nanos / 1e9));
 }
 
 /** Converts the command. Swarm's command replaces the image's entrypoint, its args replace the image's command. */

@@ -13,6 +13,7 @@ const serviceIdLabel = "com.docker.swarm.service.id";
 const serviceNameLabel = "com.docker.swarm.service.name";
 
 type Labels = Readonly<Record<string, string>>;
+type Named = { readonly name: string; readonly labels: Labels };
 
 /**
  * `web.1.<task id>`, or with the node's id instead of the number in a global service. It is the container's name, so a
@@ -33,8 +34,18 @@ export function ownLabels(node: Pick<NodeFacts, "nodeId" | "clusterId">): Readon
 }
 
 /** False for a plain container that has the labels from its image, which was committed from a task's container. */
-export function hasTaskName({ name, labels }: { readonly name: string; readonly labels: Labels }): boolean {
-  return name === labels[nameLabel];
+export function hasTaskName(container: Named): boolean {
+  return container.name === container.labels[nameLabel] || taskInName(container) !== undefined;
+}
+
+/** The task that has the container. Labels cannot change, so a task that adopts a container shows only in its name. */
+export function taskIdOf(container: Named): string {
+  return taskInName(container) ?? container.labels[taskLabel] ?? "";
+}
+
+function taskInName({ name, labels }: Named): string | undefined {
+  const [, slot, taskId] = /^(.+)\.([a-z0-9]{25})$/.exec(name) ?? [];
+  return labels[nameLabel] === `${slot}.${labels[taskLabel]}` ? taskId : undefined;
 }
 
 /** The node that made a container. */

@@ -13,9 +13,9 @@ import { type ApiSocket, hasStaleSocket, withSocketFile } from "./api-socket.js"
 /** The sockets of this node's tasks. Each socket has a folder of its own, which outlasts the daemon. */
 export interface RoleSockets {
   /** Serves the task's socket, unless it is served already. */
-  open(taskId: string, name: string): Promise<ApiSocket>;
-  /** Ends the socket's connections, and removes its folder. Never rejects. */
-  remove(taskId: string): Promise<void>;
+  open(taskId: string, name: string, folder?: string): Promise<ApiSocket>;
+  /** Ends the socket's connections, and removes its folder unless another task uses it. Never rejects. */
+  remove(taskId: string, isInUse?: (folder: string) => boolean): Promise<void>;
   /** Removes the folders of tasks that the node no longer has. Never rejects. */
   removeStrays(hasTask: (taskId: string) => boolean): Promise<void>;
 }
@@ -27,20 +27,28 @@ const engineMounts = ["/dev", "/proc", "/sys"];
 /** The longest path in a plain tar header. */
 const linkBytesMax = 100;
 
+interface SocketTask {
+  readonly id: string;
+  readonly name: string;
+  /** Names the directory that the container mounts. */
+  readonly creatorId?: string;
+}
+
 interface Modules {
+  readonly neighbours?: { usesFilesOf(creatorId: string): boolean };
   readonly engine: Pick<Engine, "link">;
   /** Undefined: the engine is on another host. */
   readonly roleSockets: RoleSockets | undefined;
 }
 
 export class RoleSocket {
-  readonly #task: { readonly id: string; readonly name: string };
+  readonly #task: SocketTask;
   readonly #modules: Modules;
   /** Empty: the container mounts the socket's file. */
   readonly #links: readonly string[];
   #state: ApiSocket | "closed" | "failed" | "removed" = "closed";
 
-  constructor(task: { readonly id: string; readonly name: string }, spec: ContainerSpec, modules: Modules) {
+  constructor(task: SocketTask, spec: ContainerSpec, modules: Modules) {
     this.#task = task;
     this.#modules = modules;
     this.#links = modules.engine.link ? linkPaths(spec) : [];
@@ -77,14 +85,17 @@ export class RoleSocket {
   async remove(): Promise<void> {
     if (this.#state === "removed") return;
     this.#state = "removed";
-    await this.#modules.roleSockets?.remove(this.#task.id);
+    await this.#modules.roleSockets?.remove(
+      this.#task.id,
+      (folder) => this.#modules.neighbours?.usesFilesOf(folder) ?? false,
+    );
   }
 
   async #open(): Promise<ApiSocket> {
     const { roleSockets } = this.#modules;
     try {
       if (roleSockets === undefined) throw new Error("the engine is on another host");
-      this.#state = await roleSockets.open(this.#task.id, this.#task.name);
+      this.#state = await roleSockets.open(this.#task.id, this.#task.name, this.#task.creatorId);
       return this.#state;
     } catch (cause) {
       this.#state = "failed";

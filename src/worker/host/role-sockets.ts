@@ -22,26 +22,32 @@ export class HostRoleSockets implements RoleSockets {
   readonly #options: TmpfsFolderOptions;
   readonly #serverFor: (taskId: string, name: string) => Server;
   readonly #served = new Map<string, Promise<Served>>();
+  /** By task ID. */
+  readonly #folders = new Map<string, string>();
 
   constructor(options: TmpfsFolderOptions, serverFor: (taskId: string, name: string) => Server) {
     this.#options = options;
     this.#serverFor = serverFor;
   }
 
-  open(taskId: string, name: string): Promise<ApiSocket> {
+  async open(taskId: string, name: string, folder = taskId): Promise<ApiSocket> {
+    if ((this.#folders.get(taskId) ?? folder) !== folder) await this.remove(taskId);
+    this.#folders.set(taskId, folder);
     return getOrInsert(this.#served, taskId, () =>
-      this.#listen(taskId, name).catch((error: unknown) => {
+      this.#listen(taskId, name, folder).catch((error: unknown) => {
         this.#served.delete(taskId);
         throw error;
       }),
     );
   }
 
-  async remove(taskId: string): Promise<void> {
+  async remove(taskId: string, isInUse?: (folder: string) => boolean): Promise<void> {
+    const folder = this.#folders.get(taskId) ?? taskId;
+    this.#folders.delete(taskId);
     await this.#stop(taskId);
     await this.#root()
       .then(requirePrivate)
-      .then((root) => rm(join(root, taskId), { recursive: true, force: true }))
+      .then((root) => (isInUse?.(folder) ? undefined : rm(join(root, folder), { recursive: true, force: true })))
       .catch(() => undefined);
   }
 
@@ -57,10 +63,10 @@ export class HostRoleSockets implements RoleSockets {
     await Promise.all([...this.#served.keys()].map((taskId) => this.#stop(taskId)));
   }
 
-  async #listen(taskId: string, name: string): Promise<Served> {
+  async #listen(taskId: string, name: string, folderName: string): Promise<Served> {
     const root = await this.#root();
     await makeFolders(root, 0o700);
-    const folder = join(await requirePrivate(root), taskId);
+    const folder = join(await requirePrivate(root), folderName);
     const path = join(folder, socketFileName);
     if (Buffer.byteLength(path) > pathBytesMax) throw new Error(`${path} is too long: use a shorter --secrets-dir`);
     await makeFolders(folder);

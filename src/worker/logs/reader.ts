@@ -3,8 +3,8 @@
 import { MergedStream, messageOf, type Random, SwarmError, secondsAfter } from "../../base/index.js";
 import type { ContainerSummary, LogOptions } from "../../engine/index.js";
 import type { LogBatch, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.js";
-import { LogSearch, withoutFilter } from "../../model/index.js";
-import { taskLabel } from "../container/names.js";
+import { LogSearch, logTimestamp, withoutFilter } from "../../model/index.js";
+import { taskIdOf, taskLabel } from "../container/names.js";
 import type { EngineModules } from "../engine-modules.js";
 import { ContainerWatch } from "../tasks/container-watch.js";
 import { itemBytes, type LogItem, toBatches } from "./batches.js";
@@ -34,6 +34,8 @@ export interface LogReaderModules extends EngineModules {
   /** The labels of this node's containers. */
   readonly labels: Readonly<Record<string, string>>;
   readonly readers: Readers;
+  /** Returns the task that created a task's container. All tasks of a container share its log. */
+  readonly creatorOf?: (taskId: string) => string | undefined;
 }
 
 interface Container {
@@ -80,7 +82,10 @@ export class LogReader {
 
   async #find(signal: AbortSignal): Promise<void> {
     const { serviceId, taskId } = this.#subscription;
-    const which = serviceId === "" ? { [taskLabel]: taskId } : { "com.docker.swarm.service.id": serviceId };
+    const which =
+      serviceId === ""
+        ? { [taskLabel]: this.#modules.creatorOf?.(taskId) ?? taskId }
+        : { "com.docker.swarm.service.id": serviceId };
     const labels = { ...this.#modules.labels, ...which };
     if (this.#options.follow) return this.#follow(labels, signal);
     try {
@@ -115,14 +120,15 @@ export class LogReader {
   #scanContainers(containers: readonly ContainerSummary[], signal: AbortSignal): void {
     const isFirst = !this.#hasScanned;
     this.#hasScanned = true;
-    for (const { id, labels, state } of containers) {
+    for (const { id, name, labels, state } of containers) {
       const known = this.#containers.get(id);
       if (state === "created" || known?.isRead || (known && state !== "running")) continue;
       if (this.#modules.readers.count >= containersMax) return this.#emitError("", tooManyReadersError());
       const container = known ?? { isRead: true, last: undefined };
       container.isRead = true;
       this.#containers.set(id, container);
-      void this.#read(id, labels[taskLabel] ?? "", container, isFirst, signal);
+      const taskId = this.#subscription.serviceId === "" ? this.#subscription.taskId : taskIdOf({ name, labels });
+      void this.#read(id, taskId, container, isFirst, signal);
     }
   }
 
@@ -136,6 +142,8 @@ export class LogReader {
       ...(isFirst && tail !== undefined && { tail }),
       ...(from !== "" && { since: from }),
     };
+    // The lines that `tail` leaves out must not come after a restart either.
+    if (options.tail === 0) container.last ??= logTimestamp(this.#modules.clock.now());
     this.#modules.readers.count += 1;
     await this.#stream.attach(id, this.#lines(id, taskId, container, options, signal));
     this.#modules.readers.count -= 1;

@@ -5,7 +5,7 @@ import type { LogBatch, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { ownLabels } from "../container/names.js";
 import type { EngineModules } from "../engine-modules.js";
 import type { FailedLogs } from "./failed-logs.js";
-import { LogReader, type Readers } from "./reader.js";
+import { LogReader, type LogReaderModules, type Readers } from "./reader.js";
 
 /** The maximum number of subscriptions read at once. A leader asks for no more, either. */
 const readingsMax = 100;
@@ -20,7 +20,7 @@ export interface LogReadersOptions {
   readonly clusterId: string;
 }
 
-export interface LogReadersModules extends EngineModules {
+export interface LogReadersModules extends EngineModules, Pick<LogReaderModules, "creatorOf"> {
   readonly random: Random;
   readonly failedLogs?: FailedLogs | undefined;
 }

@@ -66,6 +66,8 @@ export interface HostNetwork {
 
 /** The containers of this node, as far as their DNS settings matter. */
 export interface DnsClients {
+  /** The tasks whose resolv.conf files are mounted. */
+  readonly creatorIds?: () => readonly string[];
   readonly tasks: () => readonly TaskAssignment[];
   /** Undefined: the engine has not listed them yet. */
   readonly plain: () => readonly AttachedContainer[] | undefined;
@@ -159,7 +161,7 @@ export class Names {
     };
     const text = task && this.#shadowing.resolvConfFor(task, offer);
     if (!task || text === undefined) return offer;
-    const assigned = () => new Set(dnsClients?.tasks().map(({ id }) => id));
+    const assigned = () => new Set(dnsClients?.creatorIds?.());
     return { ...offer, resolvConf: await host.writeResolvConf(task.id, text, assigned) };
   }
 

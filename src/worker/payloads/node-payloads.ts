@@ -1,7 +1,8 @@
 // Hands the secrets and configs that the leader sends to the tasks of this node. They never reach the node's disk.
 
 import type { AssignedPayload, PayloadDelivery, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
-import { usesPayloads } from "../../model/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { isTerminal, usesPayloads } from "../../model/index.js";
 import type { PayloadsById } from "./files.js";
 import { type PayloadModules, removeFiles, TaskPayloads } from "./task-payloads.js";
 
@@ -21,9 +22,11 @@ export class NodePayloads {
   }
 
   /** Undefined: the task has no secret and no config. */
-  of(task: TaskAssignment): TaskPayloads | undefined {
+  of(task: TaskAssignment, state: TaskState = TaskState.ASSIGNED, folder = task.id): TaskPayloads | undefined {
     if (!usesPayloads(task.spec?.container)) return undefined;
-    return new TaskPayloads({ task, hasFiles: this.#inherited.delete(task.id) }, this.#modules);
+    // The tasks of one container share a directory, which belongs to the one that may be running.
+    const mayHaveFiles = !isTerminal(state) && (folder === task.id || state >= TaskState.STARTING);
+    return new TaskPayloads({ task, folder, hasFiles: mayHaveFiles && this.#inherited.delete(folder) }, this.#modules);
   }
 
   /** Returns the payloads for the tasks of the same message. */
@@ -35,10 +38,10 @@ export class NodePayloads {
   }
 
   /** Removes the files that belong to no task. Call it when the node knows all its tasks. Never rejects. */
-  async removeStrays(): Promise<void> {
+  async removeStrays(isInUse = (_taskId: string): boolean => false): Promise<void> {
     for (const taskId of this.#inherited) {
       this.#inherited.delete(taskId);
-      await removeFiles(taskId, this.#modules);
+      if (!isInUse(taskId)) await removeFiles(taskId, this.#modules);
     }
   }
 }

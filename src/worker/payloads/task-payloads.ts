@@ -21,9 +21,16 @@ export class TaskPayloads {
   readonly #delivered = new Wake();
   #payloads: PayloadsById | undefined;
   #hasFiles: boolean;
+  /** The ID of the task that created the container. */
+  #folder: string;
+  #removal: Promise<void> | undefined;
 
-  constructor(options: { readonly task: TaskAssignment; readonly hasFiles: boolean }, modules: PayloadModules) {
+  constructor(
+    options: { readonly task: TaskAssignment; readonly folder: string; readonly hasFiles: boolean },
+    modules: PayloadModules,
+  ) {
     this.#task = options.task;
+    this.#folder = options.folder;
     this.#hasFiles = options.hasFiles;
     this.#modules = modules;
   }
@@ -64,9 +71,17 @@ export class TaskPayloads {
   /** Removes the task's files. The task has ended. Never rejects. */
   async release(): Promise<void> {
     this.#payloads = undefined;
-    if (!this.#hasFiles) return;
+    if (this.#hasFiles) this.#removal = removeFiles(this.#folder, this.#modules);
     this.#hasFiles = false;
-    await removeFiles(this.#task.id, this.#modules);
+    if (this.#removal) await this.#removal;
+  }
+
+  /** Makes the next start write the files where the container of this task mounts them. */
+  async moveTo(creatorId: string): Promise<void> {
+    if (creatorId === this.#folder) return;
+    if (this.#hasFiles) await removeFiles(this.#folder, this.#modules);
+    this.#hasFiles = false;
+    this.#folder = creatorId;
   }
 
   async #content(signal: AbortSignal): Promise<TaskContent> {
@@ -80,7 +95,7 @@ export class TaskPayloads {
   }
 
   async #write({ files }: TaskContent): Promise<readonly string[]> {
-    const paths = await this.#modules.folder.write(this.#task.id, files);
+    const paths = await this.#modules.folder.write(this.#folder, files);
     this.#hasFiles = true;
     return paths;
   }

@@ -8,9 +8,12 @@ import { connectionDrainingStep } from "./connection-draining.js";
 import { failedLogsStep } from "./failed-logs.js";
 import { healthAfterPauseStep } from "./health-after-pause.js";
 import { healthReportStep } from "./health-report.js";
+import { hooksStep } from "./hooks.js";
 import { hostPortsStep } from "./host-ports.js";
 import { lateAddressStep } from "./late-address.js";
 import { localRestartStep } from "./local-restart.js";
+import { macAddressesStep } from "./mac-addresses.js";
+import { manualStopStep } from "./manual-stop.js";
 import { newDirectoriesStep } from "./new-directories.js";
 import { oneOffStep } from "./one-off.js";
 import { ownerStep } from "./owner.js";
@@ -33,6 +36,8 @@ import { volumesFromStep } from "./volumes-from.js";
 import { writeGateStep } from "./write-gate.js";
 
 export const taskSteps: readonly MakeTaskStep[] = [
+  macAddressesStep,
+  manualStopStep,
   sidecarStep,
   lateAddressStep,
   quiesceStep,
@@ -57,6 +62,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   runOverlaysStep,
   canaryStep,
   connectionDrainingStep,
+  hooksStep,
   localRestartStep,
   healthAfterPauseStep,
   closedPortsStep,

@@ -11,7 +11,7 @@ const pauseGraceMs = 15_000;
 
 export const pauseReportStep: MakeTaskStep = (task, { clock, quiesced, log }) => {
   // A probe finds a pause by itself.
-  if (probeOf(task.assignment.spec?.container)) return undefined;
+  const hasProbe = probeOf(task.assignment.spec?.container) !== undefined;
   let timer: Timer | undefined;
   let hasLasted = false;
 
@@ -49,8 +49,8 @@ export const pauseReportStep: MakeTaskStep = (task, { clock, quiesced, log }) =>
         forget();
         if (status.err === pausedError && state.kind === "running" && state.health !== "unhealthy") report(undefined);
       } else if (status.container?.health === undefined) {
-        if (hasLasted) report("unhealthy");
-        else lookLater();
+        if (hasLasted || task.isPauseRequested) report("unhealthy");
+        else if (!hasProbe) lookLater();
       }
     },
     release: forget,

@@ -56,7 +56,8 @@ export const sidecarStep: MakeTaskStep = (task, { neighbours, engine, clock }) =
     async prepare(config) {
       for (; ; await task.wake.wait(task.waits)) {
         const owner = currentOwner()?.task;
-        if (owner && owner.status.state >= TaskState.READY) return inNamespacesOf(owner.name, sidecar.options, config);
+        if (owner && owner.status.state >= TaskState.READY)
+          return inNamespacesOf(owner.memo.adoption?.containerId ?? owner.name, sidecar.options, config);
       }
     },
     /** Managers assume that a STARTING task may have changed its data, so the first wait comes before that state. */

@@ -41,7 +41,7 @@ export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock 
     for (; ; await task.wake.waitAtMost(clock, absentMaxMs, task.waits)) {
       const other = taskOf(source);
       if (other && other.status.state < TaskState.READY) continue;
-      const container = other && (await engine.inspect(other.name, task.waits));
+      const container = other && (await engine.inspect(other.memo.adoption?.containerId ?? other.name, task.waits));
       if (container) return container;
       task.announce({
         message: `waiting for a container of ${source.serviceName}`,

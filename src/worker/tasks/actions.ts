@@ -5,10 +5,11 @@ import type { PullProgress } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { engineCrashedTwiceError, isTerminal } from "../../model/index.js";
 import { containerConfig } from "../container/config.js";
+import { taskLabel } from "../container/names.js";
 import { pullOf } from "../images/pull.js";
-import type { TaskStep } from "../task-steps/task-step.js";
+import { type StepModules, type TaskStep } from "../task-steps/task-step.js";
+import { adopt, planAdoption, recallAdoption } from "./adoption.js";
 import type { LocalTask } from "./local-task.js";
-import type { TaskModules } from "./modules.js";
 import { TaskOutages } from "./outages.js";
 import { PullProgressThrottle, withAnonymousVolumes } from "./status.js";
 import { hasEnded, isRunning, killedError, messages, type Report, type Step, toFailure } from "./step.js";
@@ -20,12 +21,12 @@ const oomEventWaitMs = 250;
 export class TaskActions {
   readonly #task: LocalTask;
   readonly #steps: readonly TaskStep[];
-  readonly #modules: TaskModules;
+  readonly #modules: StepModules;
   readonly #outages: TaskOutages;
   readonly #pullReports = new PullProgressThrottle();
   #hasWaitedForOomEvent = false;
 
-  constructor(task: LocalTask, steps: readonly TaskStep[], modules: TaskModules) {
+  constructor(task: LocalTask, steps: readonly TaskStep[], modules: StepModules) {
     this.#task = task;
     this.#steps = steps;
     this.#modules = modules;
@@ -65,6 +66,8 @@ export class TaskActions {
     const task = this.#task;
     await task.container.inspect(signal);
     const { observed } = task.container;
+    if (!task.memo.adoption && "id" in observed && observed.labels[taskLabel] !== task.id)
+      await recallAdoption(task, observed);
     if (isRunning(observed)) task.markResumed();
     this.#noteLiveRestore();
     const completed = withAnonymousVolumes(task.status, observed);
@@ -114,6 +117,7 @@ export class TaskActions {
       async () => {
         let config = plain;
         for (const step of this.#steps) if (step.prepare) config = await step.prepare(config);
+        if (task.assignment.adoptedContainerId && (await planAdoption(task, config, this.#modules))) return;
         await task.container.create(config, task.waits, task.calls);
       },
     );
@@ -129,7 +133,8 @@ export class TaskActions {
 
   async #start(signal: AbortSignal): Promise<void> {
     const task = this.#task;
-    const mayRecreate = task.container.isFresh && this.#steps.every((step) => step.canPrepare?.() ?? true);
+    const mayRecreate =
+      task.container.isFresh && !task.memo.adoption && this.#steps.every((step) => step.canPrepare?.() ?? true);
     await this.#startContainer().catch(async (error: unknown) => {
       // A prune on the engine's socket may have deleted the container, or the bridge that it names.
       if (!mayRecreate || !isKind(error, "NotFound") || task.assignment.addresses.length === 0) throw error;
@@ -140,7 +145,7 @@ export class TaskActions {
     task.markStarted();
     for (const step of this.#steps) if (step.afterStart) await step.afterStart(signal);
     await this.#inspect(signal);
-    task.container.checkMacAddresses();
+    if (!task.memo.adoption) task.container.checkMacAddresses();
     if (task.status.state !== TaskState.RUNNING) return;
     // For users the task was RUNNING all the time, although its process is new.
     task.report({ state: TaskState.RUNNING, message: messages[TaskState.RUNNING] });
@@ -149,7 +154,11 @@ export class TaskActions {
   async #startContainer(): Promise<void> {
     const task = this.#task;
     // After a reboot the kernel has none of the networks' entries yet.
-    await this.#modules.joining(task.assignment, task.waits);
+    const networks = await this.#modules.joining({ ...task.assignment, id: task.creatorId }, task.waits);
+    if (task.memo.adoption?.isPending) {
+      const config = containerConfig(task.assignment, this.#modules.node(), networks);
+      if (!(await adopt(task, config, this.#modules))) await this.#prepare();
+    }
     for (const step of this.#steps) if (step.beforeStart) await step.beforeStart();
     task.setOomEvent(false);
     task.setKillEvent(false);

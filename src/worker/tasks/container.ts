@@ -4,9 +4,9 @@ import { isKind, SwarmError } from "../../base/index.js";
 import type { Container, ContainerSummary, CreateContainer } from "../../engine/index.js";
 import { macOf } from "../../model/index.js";
 import { mayNeedLogBound, withLogBound } from "../container/log-bound.js";
-import { taskLabel } from "../container/names.js";
+import { hasTaskName, taskIdOf } from "../container/names.js";
 import type { TaskModules } from "./modules.js";
-import type { ObservedContainer } from "./step.js";
+import { isRunning, type ObservedContainer } from "./step.js";
 
 const unknown: ObservedContainer = { kind: "unknown" };
 const absent: ObservedContainer = { kind: "absent" };
@@ -25,6 +25,8 @@ export interface TaskContainerOptions {
   /** Absent until the container was created. */
   readonly id: string | undefined;
   readonly order: number;
+  /** Whether the task has yet to start an adopted container. */
+  readonly isAdopting: () => boolean;
 }
 
 export class TaskContainer {
@@ -32,6 +34,8 @@ export class TaskContainer {
   readonly #modules: TaskModules;
   #id: string | undefined;
   #observed: ObservedContainer = unknown;
+  /** Once another task may have the container, only its name shows that it is still this one's. */
+  #isReleased = false;
   /** Counts hints of changes: an answer that is older than the last hint is not used. */
   #generation = 0;
   readonly #evaluators: HealthEvaluator[] = [];
@@ -43,7 +47,7 @@ export class TaskContainer {
   }
 
   get observed(): ObservedContainer {
-    const observed = this.#observed;
+    const observed = this.#options.isAdopting() ? this.#asCreated : this.#observed;
     if (this.#evaluators.length === 0 || "kind" in observed) return observed;
     const { state } = observed;
     if (state.kind !== "running" && state.kind !== "paused") return observed;
@@ -64,6 +68,28 @@ export class TaskContainer {
   /** Whether the container has never run, so that it holds no data. */
   get isFresh(): boolean {
     return !("kind" in this.#observed) && this.#observed.state.kind === "created";
+  }
+
+  /** To its next task, a stopped container is like a new one. It has no ID until the task has renamed it. */
+  get #asCreated(): ObservedContainer {
+    const observed = this.#observed;
+    if (observed === unknown || isRunning(observed)) return observed;
+    const id = "kind" in observed ? "" : observed.id;
+    return {
+      id,
+      name: this.#options.name,
+      image: "",
+      labels: {},
+      ports: [],
+      endpoints: [],
+      state: { kind: "created" },
+    };
+  }
+
+  /** Lets another task adopt the container. Later calls of this task cannot reach it under its new name. */
+  release(): void {
+    this.#isReleased = true;
+    this.invalidate();
   }
 
   /** Has the container inspected again. The known state may be out of date. */
@@ -94,6 +120,7 @@ export class TaskContainer {
     if (generation !== this.#generation) return;
     this.#observed = this.#isOurs(found) ? found : absent;
     if (this.#isOurs(found)) this.#id = found.id;
+    else if (found) this.#isReleased = true;
   }
 
   /**
@@ -130,6 +157,14 @@ export class TaskContainer {
     } catch (error) {
       if (!isKind(error, "NotFound")) throw error;
     }
+  }
+
+  /** A container that has exited meanwhile is no error. */
+  async kill(signalName: string, signal: AbortSignal): Promise<void> {
+    await this.#modules.engine.kill(this.#ref, signalName, signal).catch(async (error: unknown) => {
+      await this.inspect(signal);
+      if (isRunning(this.#observed)) throw error;
+    });
   }
 
   async remove(signal: AbortSignal): Promise<void> {
@@ -184,10 +219,12 @@ export class TaskContainer {
   }
 
   #isOurs(found: Container | undefined): found is Container {
-    return found?.labels[taskLabel] === this.#options.taskId;
+    if (found === undefined) return false;
+    // A user may have renamed it.
+    return taskIdOf(found) === this.#options.taskId || (found.id === this.#id && !hasTaskName(found));
   }
 
   get #ref(): string {
-    return this.#id ?? this.#options.name;
+    return (this.#isReleased ? undefined : this.#id) ?? this.#options.name;
   }
 }

@@ -44,6 +44,8 @@ export class LocalTask {
   probed: { readonly reason: string | undefined; readonly isUnknown: boolean } | undefined;
   /** Runs before each stop signal. It returns nothing if no sidecar runs. */
   stopSidecars: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
+  /** Whether a user has paused the container through the swarm. */
+  isPauseRequested = false;
   /** Whether the container of this sidecar is being started. */
   isJoining = false;
   readonly #modules: TaskModules;
@@ -73,7 +75,8 @@ export class LocalTask {
     const id = status.container?.containerId || undefined;
     // The anonymous volumes of a `service run` go with it, as with `docker run --rm`.
     const own = assignment.spec?.isOneOff ? { ...modules, anonymous: undefined } : modules;
-    this.container = new TaskContainer({ taskId: this.id, name: this.name, id, order }, own);
+    const isAdopting = (): boolean => this.isWanted && this.#memo.adoption?.isPending === true;
+    this.container = new TaskContainer({ taskId: this.id, name: this.name, id, order, isAdopting }, own);
     if (options.isInterrupted) this.markInterrupted();
     this.updateIdle();
   }
@@ -89,6 +92,11 @@ export class LocalTask {
 
   get memo(): ContainerMemo {
     return this.#memo;
+  }
+
+  /** The task that created the container. */
+  get creatorId(): string {
+    return this.#memo.adoption?.creatorId ?? this.id;
   }
 
   get isConfirmed(): boolean {
@@ -177,6 +185,8 @@ export class LocalTask {
 
   /** The container runs again. */
   markResumed(): void {
+    const { adoption } = this.#memo;
+    if (adoption?.isPending) this.note({ adoption: { ...adoption, isPending: false } });
     this.#setInterrupted(false);
   }
 

@@ -1,4 +1,5 @@
 import type { Random } from "../../base/index.js";
+import { type Container } from "../../engine/index.js";
 import type { PrePull, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { TaskStatus } from "../../gen/skep/v1/objects.js";
 import type { LeaderContact } from "../agent/leader-contact.js";
@@ -33,6 +34,9 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly joining: (task: TaskAssignment, signal: AbortSignal) => Promise<Joining>;
   /** Resolves once the kernel's rules match the host ports that the container has or asks for. */
   readonly publishPorts: ((container: string, signal: AbortSignal) => Promise<void>) | undefined;
+  readonly deriveMacs?:
+    | ((id: string, endpoints: Container["endpoints"], signal: AbortSignal) => Promise<void>)
+    | undefined;
   /** Undefined: tasks do not wait for their connections. */
   readonly connections: CountConnections | undefined;
   /** Whether the ingress network leads to a task of this service. */

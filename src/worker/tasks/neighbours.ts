@@ -1,6 +1,7 @@
 // Lets the tasks of this node that depend on each other find and wake each other.
 
-import { sidecarIn } from "../../model/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { isTerminal, sidecarIn } from "../../model/index.js";
 import type { LocalTask } from "./local-task.js";
 
 export interface Neighbour {
@@ -25,6 +26,18 @@ export class Neighbours {
     this.#all.delete(task.id);
     this.#dependents.delete(task);
     this.changed(task);
+  }
+
+  find(taskId: string): LocalTask | undefined {
+    return this.#all.get(taskId)?.task;
+  }
+
+  /** Whether a started task has adopted the container that this task created, and so mounts its files. */
+  usesFilesOf(creatorId: string): boolean {
+    return [...this.#all.values()].some(
+      ({ task: { memo, status } }) =>
+        memo.adoption?.creatorId === creatorId && status.state >= TaskState.STARTING && !isTerminal(status.state),
+    );
   }
 
   ownerOf({ assignment }: LocalTask): Neighbour | undefined {

@@ -5,7 +5,7 @@
 import { isKind, messageOf } from "../../base/index.js";
 import type { ContainerSummary } from "../../engine/index.js";
 import type { NodeStandings } from "../../gen/skep/v1/dispatcher.js";
-import { hasTaskName, nodeFromLabels, taskLabel } from "../container/names.js";
+import { hasTaskName, nodeFromLabels, taskIdOf } from "../container/names.js";
 import type { RemovalModules } from "../engine-modules.js";
 import { type Writer, type WriterState, writerOfContainer } from "../volumes/write-conflicts.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
@@ -116,7 +116,7 @@ export class OtherContainers {
   }
 
   #hasTask(container: ContainerSummary): boolean {
-    return this.isOwn(container) && this.#modules.hasTask(container.labels[taskLabel] ?? "");
+    return this.isOwn(container) && this.#modules.hasTask(taskIdOf(container));
   }
 
   #otherNodeOf({ labels }: ContainerSummary): string | undefined {
@@ -132,7 +132,8 @@ export class OtherContainers {
     const isFirst = !this.#removalFailed.has(id);
     if (isFirst) log.info(`container of ${owner} is removed`, { container: name });
     try {
-      await abortFanOut.withSignal((signal) => this.#stopAndRemove(id, signal));
+      await abortFanOut.withSignal((signal) => this.#stopAndRemove(name, signal));
+      this.#listed?.delete(id);
       this.#removalFailed.delete(id);
     } catch (error) {
       if (abortFanOut.hasEnded) return;
@@ -145,15 +146,15 @@ export class OtherContainers {
     }
   }
 
-  async #stopAndRemove(id: string, signal: AbortSignal): Promise<void> {
+  /** It goes by the name, because a task may have adopted the container since the list. */
+  async #stopAndRemove(name: string, signal: AbortSignal): Promise<void> {
     const { engine, stops } = this.#modules;
     try {
-      await stops.run(0, () => engine.stop(id, undefined, signal), signal);
+      await stops.run(0, () => engine.stop(name, undefined, signal), signal);
     } catch (error) {
       if (!isKind(error, "NotFound")) throw error;
     }
-    if (this.#modules.anonymous) await this.#modules.anonymous.setAside(id, signal);
-    await engine.remove(id, signal);
-    this.#listed?.delete(id);
+    if (this.#modules.anonymous) await this.#modules.anonymous.setAside(name, signal);
+    await engine.remove(name, signal);
   }
 }

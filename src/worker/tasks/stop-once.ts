@@ -20,7 +20,13 @@ export async function stopOnce(task: LocalTask, clock: Clock, signal: AbortSigna
   if (await endsByEarlierStop(task, clock, signal)) return;
   const onSend = (): void => task.note({ stop: startedAt ? { startedAt, atMs: clock.now() } : undefined });
   try {
-    await task.container.stop(stopGraceSeconds(task.assignment), onSend, signal);
+    const ownSignal = task.assignment.stopOverride?.signal;
+    if (ownSignal) {
+      onSend();
+      await task.container.kill(ownSignal, signal);
+      if (await endsByEarlierStop(task, clock, signal)) return;
+    }
+    await task.container.stop(ownSignal ? 0 : stopGraceSeconds(task.assignment), onSend, signal);
   } catch (error) {
     // The engine may not have sent the signal, so the next try must not wait.
     if (!signal.aborted) task.note({ stop: undefined });

@@ -1,7 +1,7 @@
 // Compares the tasks that should run on this node with the engine's containers. It needs no leader. Pure.
 
 import type { ContainerSummary } from "../../engine/index.js";
-import { taskLabel } from "../container/names.js";
+import { taskIdOf } from "../container/names.js";
 
 export interface DesiredTask {
   readonly id: string;
@@ -17,7 +17,7 @@ export interface TaskSummary {
 }
 
 export function summarizeTasks(wanted: readonly DesiredTask[], containers: readonly ContainerSummary[]): TaskSummary {
-  const running = new Set(containers.filter(({ state }) => state === "running").map(({ labels }) => labels[taskLabel]));
+  const running = new Set(containers.filter(({ state }) => state === "running").map(taskIdOf));
   const notRunning = wanted.filter(({ id }) => !running.has(id));
   return { running: wanted.length - notRunning.length, notRunning };
 }

@@ -6,7 +6,7 @@ import type { Assignments, KnownAssignment, TaskAssignment } from "../../gen/ske
 import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.js";
 import { usagePeriodMs } from "../../model/index.js";
 import type { Reporter } from "../agent/reporter.js";
-import { clusterLabel, ownLabels, taskLabel } from "../container/names.js";
+import { clusterLabel, ownLabels, taskIdOf } from "../container/names.js";
 import type { EngineWatch } from "../engine-watch.js";
 import type { ImageCollector } from "../images/collector.js";
 import { PrePuller } from "../images/pre-pulls.js";
@@ -56,6 +56,7 @@ export interface TasksOptions {
 export interface TasksModules extends Environment {
   readonly engine: Engine;
   readonly joining: TaskModules["joining"];
+  readonly deriveMacs?: TaskModules["deriveMacs"];
   readonly publishPorts?: TaskModules["publishPorts"];
   readonly connections?: TaskModules["connections"];
   readonly readSockets?: TaskModules["readSockets"];
@@ -189,6 +190,15 @@ export class Tasks {
     return [...this.#runs.values()].flatMap(({ task }) => (task.isRemoved ? [] : task.assignment));
   }
 
+  /** The tasks that created the present containers. Their files on the host are still mounted. */
+  get creatorIds(): readonly string[] {
+    return [...this.#runs.values()].map(({ task }) => task.creatorId);
+  }
+
+  find(taskId: string): TaskRun["task"] | undefined {
+    return this.#runs.get(taskId)?.task;
+  }
+
   /** Asks the engine which of the tasks run. */
   async taskSummary(signal: AbortSignal): Promise<TaskSummary> {
     const containers = await this.#modules.engine.list(ownLabels(this.#options), signal);
@@ -278,6 +288,7 @@ export class Tasks {
       projectFiles: this.#modules.projectFiles,
       marks: this.#modules.marks,
       joining,
+      deriveMacs: this.#modules.deriveMacs,
       publishPorts: this.#modules.publishPorts,
       connections: this.#modules.connections,
       readSockets: this.#modules.readSockets,
@@ -360,7 +371,7 @@ export class Tasks {
     flags: Pick<LocalTaskOptions, "isConfirmed" | "isInterrupted" | "memo">,
   ): TaskRun {
     this.#order += 1;
-    const payloads = this.payloads.of(assignment);
+    const payloads = this.payloads.of(assignment, status.state, flags.memo?.adoption?.creatorId);
     const run = new TaskRun({ assignment, status, payloads, order: this.#order, ...flags }, this.#taskModules);
     this.#runs.set(run.task.id, run);
     return run;
@@ -394,8 +405,10 @@ export class Tasks {
   #confirm(): void {
     this.#hasFirstSet = true;
     for (const run of this.#runs.values()) run.task.confirm();
-    void this.payloads.removeStrays();
-    void this.#modules.roleSockets?.removeStrays((taskId) => this.#runs.has(taskId));
+    void this.payloads.removeStrays((taskId) => this.#taskModules.neighbours.usesFilesOf(taskId));
+    void this.#modules.roleSockets?.removeStrays(
+      (taskId) => this.#runs.has(taskId) || this.creatorIds.includes(taskId),
+    );
     this.#resume();
     this.#containers.refresh();
   }
@@ -414,7 +427,7 @@ export class Tasks {
 
   /** Passes an event to its task. Events of this daemon's own creates and starts bring nothing new. */
   #onContainerEvent({ action, containerId, labels }: ContainerEvent): void {
-    const run = this.#runs.get(labels[taskLabel] ?? "");
+    const run = this.#runs.get(taskIdOf({ name: labels["name"] ?? "", labels }));
     switch (action) {
       case "create":
       case "other":
@@ -438,7 +451,7 @@ export class Tasks {
 
   #onContainerList(containers: readonly ContainerSummary[]): void {
     const own = containers.filter((container) => this.others.isOwn(container));
-    const byTask = new Map(own.map((container) => [container.labels[taskLabel] ?? "", container]));
+    const byTask = new Map(own.map((container) => [taskIdOf(container), container]));
     for (const run of this.#runs.values()) run.listed(byTask.get(run.task.id));
     this.others.listed(containers, this.#hasFirstSet);
   }

@@ -5,7 +5,7 @@ import type { ContainerSummary } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { expandSource, holdsData, isDataMount, withPlainSlashes } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
-import { taskFromLabels, taskName } from "../container/names.js";
+import { taskFromLabels, taskIdOf, taskName } from "../container/names.js";
 import { templateFacts } from "../container/templates.js";
 
 /** The container of a task, on this engine. */
@@ -81,7 +81,13 @@ export function writerOfTask(task: TaskAssignment, node: NodeFacts): Writer {
 }
 
 export function writerOfContainer({ name, labels, writable }: ContainerSummary): Writer {
-  return { ...taskFromLabels(labels), name, data: dataSources(writable), succeeds: [] };
+  return {
+    ...taskFromLabels(labels),
+    taskId: taskIdOf({ name, labels }),
+    name,
+    data: dataSources(writable),
+    succeeds: [],
+  };
 }
 
 function writableSources(task: TaskAssignment): readonly string[] {

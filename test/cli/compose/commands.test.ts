@@ -56,7 +56,7 @@ describe("up", () => {
     ["y", ["web"]],
     ["n", []],
   ])("asks on a terminal, and follows the answer %s", async (stdin, created) => {
-    const { skep, services } = await startProject("web: {image: app, post_start: [{command: setup}]}");
+    const { skep, services } = await startProject("web: {image: app, domainname: shop.test}");
     const { err } = await skep("compose up -d", { stdin, isInteractive: true });
     expect([err, services()]).toEqual([expect.stringContaining("Start it anyway? [y/N]"), created]);
   });
@@ -150,10 +150,10 @@ describe("up", () => {
   });
 
   test("stops before it creates a service with an unsupported key, and remembers the answer", async () => {
-    const { skep, ok, services } = await startProject(db, "web: {image: app, post_start: [{command: setup}]}");
+    const { skep, ok, services } = await startProject(db, "web: {image: app, domainname: shop.test}");
     expect(await skep("compose up -d")).toMatchObject({
       exit: 1,
-      err: expect.stringMatching(/services.web.post_start.*--ignore-unsupported/s),
+      err: expect.stringMatching(/services.web.domainname.*--ignore-unsupported/s),
     });
     expect(services()).toEqual([]);
     await ok("up -d db", "up -d --ignore-unsupported", "down", "up -d");
@@ -437,8 +437,7 @@ test("wrong and unsupported command lines exit with 1, and say what to do", asyn
     "--dry-run stop": "'skep compose stop --dry-run' is not supported",
     "pull --dry-run": "'skep compose pull --dry-run' is not supported",
     "build --print": "docker compose",
-    pause: "Use 'skep compose stop'",
-    "kill -s HUP db": "kill -s SIGNAL 1",
+    "kill -s NOPE db": "invalid signal",
   }))
     expect(await skep(`compose ${line}`)).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
   expect(services()).toEqual([]);

@@ -1,12 +1,14 @@
 // A Compose project named shop on a cluster in memory.
 import { expect } from "vitest";
 import { AccessRole } from "../../../src/gen/skep/v1/access.js";
-import { SimCluster } from "../../../src/sim/cluster/index.js";
+import { SimCluster, type SimClusterOptions } from "../../../src/sim/cluster/index.js";
 import { type CommandOptions, commandLineOf, transportOf } from "../support/cluster.js";
 import { answer } from "../support/io.js";
 
-export async function startProject(...lines: readonly string[]) {
-  const cluster = await SimCluster.start({ hosts: 2, areManagersHosts: true, isSilent: true });
+export const startProject = (...lines: readonly string[]) => startProjectOn({}, ...lines);
+
+export async function startProjectOn(options: SimClusterOptions, ...lines: readonly string[]) {
+  const cluster = await SimCluster.start({ hosts: 2, areManagersHosts: true, isSilent: true, ...options });
   /** `build`: the one that the registry has under every tag. */
   const state = { build: "1", lines };
   const registry = () => answer(200, { Descriptor: { digest: `sha256:${state.build.repeat(64)}` } });

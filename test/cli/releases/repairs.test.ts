@@ -152,6 +152,7 @@ const withoutRow: Readonly<Record<string, string>> = {
   "removes only what no service uses": "image prune, network prune, network rm, volume prune, volume rm",
   "changes data or images, which no deploy restores":
     "exec, cp, service run, compose build, compose pull, compose push, image push, volume dismiss, volume forget, volume restore",
+  "acts on running processes, and sets nothing": "compose pause, compose unpause",
   "ends one deploy, and sets nothing": "stack cancel",
   "needs real directories, and updates the mounts as `service update` does": "volume convert",
 };

@@ -36,6 +36,21 @@ onRealHosts(...needs(["docker-compose-2", "git"], "Skep beside Docker Compose"),
     expect(report).toMatch(/^created$.*www\/old\nrestore-web-1\nexit 0.*^index.html\nexit 0/ms);
   });
 
+  test.concurrent("a container keeps its files and runs its hooks as under Compose", async ({ expect }) => {
+    const hook = (word: string) => [{ command: `sh -c 'echo ${word} >> /own'`, user: "root" }];
+    const project = { ...plainProject({ keys: { post_start: hook("up"), pre_stop: hook("down") } }), name: "again" };
+    const commands = [
+      ...project.commands,
+      "compose stop -t 0 >&2 && compose start >&2",
+      "compose pause >&2; docker inspect -f {{.State.Status}} again-web-1; compose unpause >&2",
+      "compose kill -s KILL >&2; docker wait again-web-1; compose start >&2",
+      "compose exec web cat /own",
+    ];
+    const { faults, report } = await compare(hosts(), [{ project: { ...project, commands }, edits: [] }]);
+    expect(faults, report).toEqual([]);
+    expect(report).toMatch(/^paused$.*^137$.*^up\ndown\nup\nup$/ms);
+  });
+
   test.concurrent("a service in the host's network reaches a fixed address, which stays closed to others", async ({
     expect,
   }) => {

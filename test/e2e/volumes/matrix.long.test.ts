@@ -1,9 +1,10 @@
 // The operations of the matrix in a seeded order. matrix.test.ts runs all of them in a fixed order.
 
-import { test } from "vitest";
+import { expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { needs } from "../../support/programs.js";
 import { operations, perform } from "../support/matrix/operations.js";
+import { keepsOwnFiles } from "../support/matrix/rows.js";
 import { Shop } from "../support/matrix/shop.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { scaled } from "../support/scale.js";
@@ -11,6 +12,20 @@ import { scaled } from "../support/scale.js";
 const seed = Number(process.env["SKEP_MATRIX_SEED"] ?? 1);
 
 onRealHosts(...needs(["git", "restic", "weed", "rsync"], "the operations matrix"), () => {
+  test("holds for the own files of a Compose project's containers", { timeout: 1_200_000 }, async () => {
+    const shop = await Shop.start();
+    await using _ = shop.swarm.hosts;
+    shop.hasComposeDefaults = true;
+    await perform(shop, "deploy");
+    for (const [name, isKept] of Object.entries(keepsOwnFiles)) {
+      const services = ["shop_portable", ...(shop.hasAddedRows ? ["shop_sidecar"] : [])];
+      for (const service of services) await shop.inTasks(service, "touch /tmp/own");
+      await perform(shop, name);
+      for (const service of services)
+        expect(await shop.inTasks(service, "ls /tmp"), `${service}: ${name}`).toEqual([isKept ? "own\n" : ""]);
+    }
+  });
+
   test(`holds in the order of seed ${seed}`, { timeout: 1_200_000 }, async () => {
     const random = new SeededRandom(seed);
     const drawn = Object.keys(operations).map((name) => ({ name, place: random.next() }));

@@ -7,11 +7,12 @@ import { unlessSkipped } from "../releases/auto.js";
 import { printDryRun } from "./deploy.js";
 import type { ComposeCall, downFlags, rmFlags } from "./flags.js";
 import { untagBuilds } from "./images.js";
-import { findProject, warnOfTimeout } from "./project.js";
+import { findProject } from "./project.js";
+import { withStopTimeout } from "./timeout.js";
 
-export async function down(call: ComposeCall<typeof downFlags>): Promise<void> {
+export async function down(given: ComposeCall<typeof downFlags>): Promise<void> {
+  const call = await withStopTimeout(given);
   const { flags, args, io } = call;
-  warnOfTimeout(flags.timeout, io);
   const project = await findProject(call);
   const request: RemovalRequest = {
     command: "down",

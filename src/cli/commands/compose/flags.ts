@@ -40,7 +40,7 @@ export const projectFlags = {
 const parallelToggle = flag({ label: "", bare: "true", parse: (value) => Number(parseBool(value)) }, noEffect);
 const index = uint("Replica to use, if the service has several");
 const quiet = toggle("Hide the progress output", { short: "q" });
-const timeout = int("Ignored with a warning: set stop_grace_period in the Compose file", { short: "t" });
+const timeout = int("Seconds until a stopping container is killed, instead of its stop_grace_period", { short: "t" });
 const removeOrphans = toggle("Remove services that are not in the Compose file");
 const prefixFlags = {
   "no-color": toggle(noEffect),
@@ -145,6 +145,7 @@ export const rmFlags = {
 };
 
 export const startFlags = waitFlags;
+export const killFlags = { signal: text("Signal to send to the containers", { short: "s" }) };
 export const stopFlags = { timeout };
 export const restartFlags = { "no-deps": toggle("Do not restart dependent services"), timeout };
 

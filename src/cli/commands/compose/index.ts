@@ -126,9 +126,23 @@ const verbs = [
     ...forServices,
     name: "kill",
     about: "Stop services at once, ignoring their dependency order",
-    details: "Each container still gets its stop signal, and is killed after its stop_grace_period.",
-    flags: {},
+    details: "Without --signal, each container gets its stop signal, and is killed after its stop_grace_period.",
+    flags: flags.killFlags,
     run: async (call) => (await load()).kill(call),
+  }),
+  verb({
+    ...forServices,
+    name: "pause",
+    about: "Freeze all processes of the services",
+    flags: {},
+    run: async (call) => (await load()).setPaused("pause", call),
+  }),
+  verb({
+    ...forServices,
+    name: "unpause",
+    about: "Resume all processes of the services",
+    flags: {},
+    run: async (call) => (await load()).setPaused("unpause", call),
   }),
   verb({
     ...forServices,
@@ -233,9 +247,6 @@ const verbs = [
 
 const alternatives = [
   [["attach"], "Use 'skep compose logs -f' or 'skep compose exec'"],
-  [["kill --signal", "kill -s"], "Use 'skep compose exec SERVICE kill -s SIGNAL 1', or 'docker kill' on the node"],
-  [["pause"], "Use 'skep compose stop'"],
-  [["unpause"], "Use 'skep compose start'"],
   [["commit"], "Use the docker CLI on the container's node"],
   [["publish", "bridge", "build --check", "build --print"], "Use 'docker compose', which needs no swarm for this"],
   [["watch", "up --watch", "up -w"], "Run 'skep compose up -d --build' after each change"],

@@ -90,10 +90,3 @@ function describe(project: Project) {
   const { services, volumes, externalObjects } = outlineOf(project);
   return { name, services, volumes, externalObjects, isSet, lookup: reading.lookup };
 }
-
-export function warnOfTimeout(timeout: number | undefined, io: Io): void {
-  if (timeout !== undefined)
-    io.stderr.write(
-      "WARNING: --timeout is ignored. Each task gets the stop_grace_period of its service, 10s by default\n",
-    );
-}

@@ -1,37 +1,74 @@
-// `skep compose stop`, `kill`, `start` and `restart`
+// `skep compose stop`, `kill`, `pause`, `unpause`, `start` and `restart`
 
 import { isJob, modelOf, type Service } from "../../../docker/index.js";
-import { writtenDataOf } from "../../../model/index.js";
+import { isSignal, manualStopError, writtenDataOf } from "../../../model/index.js";
+import { type Query } from "../../client.js";
 import { Deployment } from "../../deploy/apply/deployment.js";
 import { untilServicesStop } from "../../deploy/apply/removal.js";
 import { updateService } from "../../deploy/apply/send.js";
 import { chooseMembers, closureOf, keyOf } from "../../deploy/decide/keys.js";
 import { withForceUpdate } from "../../deploy/decide/specs.js";
 import { hasFinished, hasStarted, isRepeatable } from "../../deploy/decide/started.js";
-import { listMembers, objectName } from "../../deploy/read/members.js";
-import { CliError } from "../../errors.js";
+import { listMembers, listStackObjects, objectName } from "../../deploy/read/members.js";
+import { hasOlderNodes } from "../../deploy/read/versions.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
 import { allInOrder } from "../../parallel.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { membersOf, send, stopInOrder } from "../stack/state.js";
-import type { ComposeCall, restartFlags, startFlags, stopFlags } from "./flags.js";
-import { findProject, type ProjectOutline, warnOfTimeout } from "./project.js";
+import { type ComposeCall, type killFlags, type restartFlags, type startFlags, type stopFlags } from "./flags.js";
+import { findProject, type ProjectOutline } from "./project.js";
 import { type ProjectRecord, readRecord } from "./record.js";
+import { withStopTimeout } from "./timeout.js";
 
-export async function stop(call: ComposeCall<typeof stopFlags>): Promise<void> {
-  warnOfTimeout(call.flags.timeout, call.io);
+export async function stop(given: ComposeCall<typeof stopFlags>): Promise<void> {
+  const call = await withStopTimeout(given);
   const project = await findProject(call);
   const chosen = chooseMembers(project, await listMembers(project.name, call.client), call.args);
   if (chosen.length > 0) await stopInOrder(project.name, call, chosen.map(objectName));
 }
 
-export async function kill(call: ComposeCall): Promise<void> {
+/** As in Docker, a container stays stopped after SIGKILL or its stop signal. */
+export async function kill(call: ComposeCall<typeof killFlags>): Promise<void> {
+  const {
+    flags: { signal },
+    client,
+  } = call;
+  if (signal !== undefined && !isSignal(signal)) throw new CliError(`invalid signal: ${signal}`);
+  // @compat 0.7
+  if (signal !== undefined && (await hasOlderNodes(client)))
+    throw new CliError("kill --signal needs Skep 0.8 on every node");
   const project = await findProject(call);
-  const chosen = chooseMembers(project, await listMembers(project.name, call.client), call.args);
+  const all = chooseMembers(project, await listMembers(project.name, client), call.args);
+  const stops = ({ Spec }: Service): boolean =>
+    signal === undefined ||
+    ["KILL", signalName(Spec.TaskTemplate.ContainerSpec?.StopSignal ?? "TERM")].includes(signalName(signal));
+  // A service that is already stopping gets no second stop request.
+  const signalled = all.filter((each) => signal !== undefined && (each.Stopped || !stops(each)));
+  await signalAll(signalled, "Signalling", { signal }, call);
+  const chosen = all.filter(stops);
   if (chosen.length === 0) return;
-  await send("stop", project.name, chosen.map(objectName), call);
+  await send("stop", project.name, chosen.map(objectName), { ...call, client: client.withWriteQuery({ signal }) });
   for (const each of chosen) call.io.stdout.write(`Stopping service ${objectName(each)}\n`);
   const ids = chosen.map(({ ID }) => ID);
   await untilServicesStop(project.name, ids, call);
+}
+
+function signalName(signal: string): string {
+  return { 2: "INT", 3: "QUIT", 9: "KILL", 15: "TERM" }[Number(signal)] ?? signal.toUpperCase().replace(/^SIG/, "");
+}
+
+export async function setPaused(action: "pause" | "unpause", call: ComposeCall): Promise<void> {
+  const project = await findProject(call);
+  const chosen = chooseMembers(project, await listMembers(project.name, call.client), call.args);
+  await signalAll(chosen, action === "pause" ? "Pausing" : "Unpausing", { action }, call);
+}
+
+async function signalAll(services: readonly Service[], verb: string, query: Query, { client, io }: ComposeCall) {
+  const signalOne = (service: Service) => {
+    if (!service.Stopped) io.stdout.write(`${verb} service ${objectName(service)}\n`);
+    return client.post(`/skep/v1/services/${service.ID}/signal`, { query }).catch(needsNewerManagers("this command"));
+  };
+  await allInOrder(services.map(signalOne));
 }
 
 export async function start(call: ComposeCall<typeof startFlags>): Promise<void> {
@@ -43,11 +80,15 @@ export async function start(call: ComposeCall<typeof startFlags>): Promise<void>
     const subject = idle === undefined ? `project "${project.name}"` : `service "${idle}"`;
     throw new CliError(`${subject} has no container to start: use 'skep compose up -d'`);
   }
+  const tasks = await listStackObjects(project.name, "tasks", call.client);
+  const isHeld = ({ ID }: Service) =>
+    tasks.some((task) => task.ServiceID === ID && task.Status.Err === manualStopError);
+  await signalAll(chosen.filter(isHeld), "Starting", { action: "start" }, call);
   await bringUp("start", project, chosen, call);
 }
 
-export async function restart(call: ComposeCall<typeof restartFlags>): Promise<void> {
-  warnOfTimeout(call.flags.timeout, call.io);
+export async function restart(given: ComposeCall<typeof restartFlags>): Promise<void> {
+  const call = await withStopTimeout(given);
   const project = await readRunning(call);
   const dependents = (key: string) =>
     [...project.declared].flatMap(([other, { restartsWith }]) => (restartsWith.includes(key) ? other : []));
@@ -133,7 +174,7 @@ async function bringUp(
     if (action === "update")
       await (isJob(spec)
         ? updateService(present.ID, { body: withForceUpdate(spec) }, client)
-        : client.post(`/skep/v1/services/${present.ID}/restart`));
+        : client.post(`/skep/v1/services/${present.ID}/restart`, { query: { inPlace: true } }));
     return present.ID;
   };
   const timeoutMs = flags["wait-timeout"] ? flags["wait-timeout"] * 1000 : undefined;

@@ -1,10 +1,11 @@
 // `skep compose up`, `create` and `scale`
+
 import { CliError } from "../../errors.js";
 import type { Io } from "../../io.js";
 import { AttachedUp, abortFlags, interruptedCode } from "./attached.js";
 import { deployProject } from "./deploy.js";
 import { type ComposeCall, isScale, type scaleFlags, type upFlags } from "./flags.js";
-import { warnOfTimeout } from "./project.js";
+import { withStopTimeout } from "./timeout.js";
 
 type UpFlag = keyof typeof upFlags;
 
@@ -19,13 +20,13 @@ const conflicts: readonly (readonly [readonly UpFlag[], readonly UpFlag[]])[] = 
   [["attach"], ["attach-dependencies"]],
 ];
 
-export async function up(call: ComposeCall<typeof upFlags>): Promise<number> {
+export async function up(given: ComposeCall<typeof upFlags>): Promise<number> {
+  const call = await withStopTimeout(given);
   const { flags, io } = call;
   for (const sides of conflicts) {
     const [left, right] = sides.map((names) => names.find((name) => flags[name]));
     if (left && right) throw new CliError(`--${left} and --${right} are incompatible`);
   }
-  warnOfTimeout(flags.timeout, io);
   const scales = (flags.scale ?? []).map((pair) => pair.split("="));
   const overrides = new Map(scales.map(([key = "", replicas = ""]) => [key, { deploy: { replicas } }]));
   if (flags["no-start"] || flags.detach || flags.wait) {

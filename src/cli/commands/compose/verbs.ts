@@ -3,6 +3,6 @@ export { config, version } from "./config.js";
 export { down, rm } from "./down.js";
 export { build, pull, push } from "./images.js";
 export { run } from "./run.js";
-export { kill, restart, start, stop } from "./state.js";
+export { kill, restart, setPaused, start, stop } from "./state.js";
 export { scale, up } from "./up.js";
 export { wait } from "./wait.js";

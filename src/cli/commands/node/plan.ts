@@ -1,5 +1,5 @@
 // What a change of a node does to its tasks and its data.
-import { plural } from "../../../base/index.js";
+import { escapeControls, plural } from "../../../base/index.js";
 import type { DrainedService, DrainPlan, Node, NodeSpec, VolumeRecord } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { DaemonError } from "../../errors.js";
@@ -10,12 +10,27 @@ export function fetchNodePlan(client: Client, { ID }: Node, spec: NodeSpec): Pro
 }
 
 /** Empty: no task and no data is concerned. */
-export function nodePlanLines({ Services, LeftOut, Data = [], DataLeftOut = 0 }: DrainPlan): readonly string[] {
+export function nodePlanLines({
+  Services,
+  LeftOut,
+  Data = [],
+  DataLeftOut = 0,
+  LeftFiles,
+}: DrainPlan): readonly string[] {
   return [
     ...Services.flatMap((service) => [...serviceLines(service)]),
     ...(LeftOut === 0 ? [] : [`Not shown in this plan: ${plural(LeftOut, "task")}.`]),
     ...stepLines(Data, DataLeftOut, "would"),
+    ...leftFileLines(LeftFiles, "would"),
   ];
+}
+
+function leftFileLines(all: DrainPlan["LeftFiles"], verb: "will" | "would"): readonly string[] {
+  return (all ?? []).map(({ Service, Count, Paths }) =>
+    escapeControls(
+      `${Service} ${verb} leave behind ${plural(Count, "file")} outside its volumes: ${Paths.join(", ")}${Count > Paths.length ? ", …" : ""}`,
+    ),
+  );
 }
 
 function* serviceLines({ Name, Stopped, RunsAtMostOnce, Placed, Unplaced, Reason }: DrainedService): Generator<string> {
@@ -29,8 +44,12 @@ function* serviceLines({ Name, Stopped, RunsAtMostOnce, Placed, Unplaced, Reason
 /** The data that a change of the node concerns. Ask before the change. */
 export async function dataNotes(client: Client, node: Node, spec: NodeSpec): Promise<readonly string[]> {
   if (!(await client.negotiate()).isSkep) return [];
-  const { Data = [], DataLeftOut = 0 } = (await fetchNodePlan(client, node, spec).catch(ignoreDaemonError)) ?? {};
-  return stepLines(Data, DataLeftOut, "will");
+  const {
+    Data = [],
+    DataLeftOut = 0,
+    LeftFiles,
+  } = (await fetchNodePlan(client, node, spec).catch(ignoreDaemonError)) ?? {};
+  return [...stepLines(Data, DataLeftOut, "will"), ...leftFileLines(LeftFiles, "will")];
 }
 
 /** The data that a removed node took with it. `name`: its hostname, or a prefix of its id. */

@@ -311,7 +311,9 @@ export class Deployment<Change extends DeployedChange> {
     if (onlyCrashLoopsRemain(convergences, open)) return "failed, because tasks keep failing";
     // The progress of any service may still help the stalled ones.
     const idleMs = Math.min(...convergences.map((convergence) => convergence?.IdleMs ?? 0));
-    const isStalled = idleMs >= stallLimitMs && open.every((convergence) => convergence?.State === "stalled");
+    const isStalled =
+      idleMs >= stallLimitMs + this.#context.client.stopTimeoutMs &&
+      open.every((convergence) => convergence?.State === "stalled");
     return isStalled ? `made no progress for ${humanDuration(idleMs)}` : undefined;
   }
 

@@ -1,6 +1,8 @@
 // Removes the objects of a stack, and waits for its tasks to stop.
+
 import { plural } from "../../../base/index.js";
 import { type Node, stateProgress, type Task } from "../../../docker/index.js";
+import { hooksTimeoutMs } from "../../../model/index.js";
 import type { Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { pruneVolumes } from "../../commands/stack/prune-volumes.js";
@@ -107,7 +109,7 @@ export async function untilStopped(
       return;
     }
     if (left.length < fewest) [fewest, movedAtMs] = [left.length, io.monotonic()];
-    if (io.monotonic() - movedAtMs > stopWaitMs + longestGraceMs(left)) {
+    if (io.monotonic() - movedAtMs > stopWaitMs + longestGraceMs(left) + client.stopTimeoutMs) {
       throw new CliError(`${plural(left.length, "task")} of ${stack} did not stop. See 'skep stack ps ${stack}'.`);
     }
     await io.sleep(shortPollMs(io.monotonic() - startMs));
@@ -115,5 +117,8 @@ export async function untilStopped(
 }
 
 function longestGraceMs(tasks: readonly Task[]): number {
-  return tasks.reduce((most, { Spec }) => Math.max(most, (Spec.ContainerSpec?.StopGracePeriod ?? 0) / 1e6), 0);
+  const hooksMs = tasks.some(({ Spec }) => Spec.ContainerSpec?.Hooks?.PreStop) ? hooksTimeoutMs : 0;
+  return (
+    hooksMs + tasks.reduce((most, { Spec }) => Math.max(most, (Spec.ContainerSpec?.StopGracePeriod ?? 0) / 1e6), 0)
+  );
 }

@@ -10,6 +10,7 @@ import type { Client, Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { stackPath } from "../../commands/releases/path.js";
 import { hasCode } from "../../errors.js";
+import { recreateCause } from "../decide/draft.js";
 import { type ServiceOperation } from "../decide/operations.js";
 import { wholeSpecPrefix, withClientLabel } from "../decide/specs.js";
 import { withErrorOrigin } from "../origin.js";
@@ -25,8 +26,10 @@ export async function sendService(
   const request = {
     body: withClientLabel(spec),
     headers,
-    ...(change.goal === "stopped" && { query: { stopped: true } }),
-    ...(change.renewsVolumes && { query: { renewVolumes: true, stopped: change.goal === "stopped" } }),
+    query: {
+      ...(change.goal === "stopped" && { stopped: true }),
+      ...(change.renewsVolumes ? { renewVolumes: true } : isRestart(change) && { restart: true }),
+    },
   };
   const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
     Warnings?.filter((text) => !said.includes(text)).forEach((text) => io.stderr.write(`${text}\n`));
@@ -59,6 +62,11 @@ export async function sendService(
   );
   warn(answer);
   return answer.ID;
+}
+
+function isRestart({ spec, present, causes }: ServiceOperation): boolean {
+  const isForced = present !== undefined && present.Spec.TaskTemplate.ForceUpdate !== spec.TaskTemplate.ForceUpdate;
+  return isForced && !causes.includes(recreateCause);
 }
 
 /**

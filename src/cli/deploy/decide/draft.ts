@@ -58,6 +58,9 @@ export interface DraftFacts extends Provided {
   readonly earlier: ReadonlyMap<string, Trial>;
 }
 
+/** The only forced update of a deploy that gives a Compose project new containers. */
+export const recreateCause = "a flag asks for new tasks";
+
 /** With its suffix, the name of a trial has the 63 characters that a name may have. */
 const trialNameLength = 57;
 
@@ -151,7 +154,7 @@ function restartCauses({ present, key, dependencies }: Candidate, facts: DraftFa
   const { targets, flags } = facts.request;
   const convergence = facts.convergences.get(present.ID);
   const isNamed = targets.length === 0 || targets.includes(key);
-  if (flags[isNamed ? "force-recreate" : "always-recreate-deps"]) return [...causes, "a flag asks for new tasks"];
+  if (flags[isNamed ? "force-recreate" : "always-recreate-deps"]) return [...causes, recreateCause];
   if (isCompose(facts.request) && hasFinished(present, convergence))
     return [...causes, "it has finished, and runs again"];
   const hasGivenUp = !isJob(present.Spec) && convergence?.Outcome === "failed";

@@ -20,6 +20,7 @@ import {
   Node,
   NodeDescription,
   RestartRecord,
+  StopOverride,
   TaskState,
   TaskStatus,
 } from "./objects.js";
@@ -115,6 +116,8 @@ export interface AgentMessage {
     | { readonly $case: "imageFound"; readonly value: ImageFound }
     | { readonly $case: "paths"; readonly value: PathList }
     | { readonly $case: "latency"; readonly value: LatencyAnswer }
+    | { readonly $case: "signalled"; readonly value: SignalAnswer }
+    | { readonly $case: "layers"; readonly value: LayersAnswer }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -315,6 +318,8 @@ export interface ManagerMessage {
     | { readonly $case: "findImage"; readonly value: FindImage }
     | { readonly $case: "listPaths"; readonly value: PathsRequest }
     | { readonly $case: "measureLatency"; readonly value: LatencyRequest }
+    | { readonly $case: "signalTasks"; readonly value: SignalRequest }
+    | { readonly $case: "listLayers"; readonly value: LayersRequest }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -584,12 +589,53 @@ export interface TaskAssignment {
     | undefined;
   /** The versions that the task claims for its synced directories. Empty: its own, in the order of the tasks' starts. */
   readonly files: readonly DeployedFiles[];
+  /** The container of an earlier task of the slot, which this task starts again. */
+  readonly adoptedContainerId?: string | undefined;
+  readonly stopOverride?: StopOverride | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface TaskAssignment_ServiceLabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Signals, pauses or unpauses running containers. */
+export interface SignalRequest {
+  readonly number: number;
+  readonly taskIds: readonly string[];
+  /** `kill`, `pause`, `unpause` or `start` */
+  readonly action: string;
+  /** Only for `kill`. */
+  readonly signal: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Asks for the files that tasks have written outside their mounts. */
+export interface LayersRequest {
+  readonly number: number;
+  readonly taskIds: readonly string[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface LayersAnswer {
+  readonly number: number;
+  readonly layers: readonly WrittenLayer[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface WrittenLayer {
+  readonly taskId: string;
+  readonly count: number;
+  /** The first few. */
+  readonly paths: readonly string[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface SignalAnswer {
+  readonly number: number;
+  readonly errors: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1029,6 +1075,12 @@ export const AgentMessage = {
       case "latency":
         LatencyAnswer.encode(message.message.value, writer.uint32(6810).fork()).ldelim();
         break;
+      case "signalled":
+        SignalAnswer.encode(message.message.value, writer.uint32(7522).fork()).ldelim();
+        break;
+      case "layers":
+        LayersAnswer.encode(message.message.value, writer.uint32(7530).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -1195,6 +1247,20 @@ export const AgentMessage = {
 
           message.message = { $case: "latency", value: LatencyAnswer.decode(reader, reader.uint32()) };
           continue;
+        case 940:
+          if (tag !== 7522) {
+            break;
+          }
+
+          message.message = { $case: "signalled", value: SignalAnswer.decode(reader, reader.uint32()) };
+          continue;
+        case 941:
+          if (tag !== 7530) {
+            break;
+          }
+
+          message.message = { $case: "layers", value: LayersAnswer.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1293,6 +1359,14 @@ export const AgentMessage = {
     }
     if (object.message?.$case === "latency" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "latency", value: LatencyAnswer.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "signalled" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "signalled", value: SignalAnswer.fromPartial(object.message.value) };
+    }
+    if (object.message?.$case === "layers" && object.message?.value !== undefined && object.message?.value !== null) {
+      message.message = { $case: "layers", value: LayersAnswer.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -2649,6 +2723,12 @@ export const ManagerMessage = {
       case "measureLatency":
         LatencyRequest.encode(message.message.value, writer.uint32(6810).fork()).ldelim();
         break;
+      case "signalTasks":
+        SignalRequest.encode(message.message.value, writer.uint32(7522).fork()).ldelim();
+        break;
+      case "listLayers":
+        LayersRequest.encode(message.message.value, writer.uint32(7530).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -2822,6 +2902,20 @@ export const ManagerMessage = {
 
           message.message = { $case: "measureLatency", value: LatencyRequest.decode(reader, reader.uint32()) };
           continue;
+        case 940:
+          if (tag !== 7522) {
+            break;
+          }
+
+          message.message = { $case: "signalTasks", value: SignalRequest.decode(reader, reader.uint32()) };
+          continue;
+        case 941:
+          if (tag !== 7530) {
+            break;
+          }
+
+          message.message = { $case: "listLayers", value: LayersRequest.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2931,6 +3025,16 @@ export const ManagerMessage = {
       object.message?.value !== null
     ) {
       message.message = { $case: "measureLatency", value: LatencyRequest.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "signalTasks" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "signalTasks", value: SignalRequest.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "listLayers" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "listLayers", value: LayersRequest.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -4457,6 +4561,8 @@ function createBaseTaskAssignment(): TaskAssignment {
     takesOver: undefined,
     ties: undefined,
     files: [],
+    adoptedContainerId: undefined,
+    stopOverride: undefined,
   };
 }
 
@@ -4536,6 +4642,12 @@ export const TaskAssignment = {
     }
     for (const v of message.files) {
       DeployedFiles.encode(v!, writer.uint32(7202).fork()).ldelim();
+    }
+    if (message.adoptedContainerId !== undefined) {
+      writer.uint32(7522).string(message.adoptedContainerId);
+    }
+    if (message.stopOverride !== undefined) {
+      StopOverride.encode(message.stopOverride, writer.uint32(7530).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4726,6 +4838,20 @@ export const TaskAssignment = {
 
           message.files.push(DeployedFiles.decode(reader, reader.uint32()));
           continue;
+        case 940:
+          if (tag !== 7522) {
+            break;
+          }
+
+          message.adoptedContainerId = reader.string();
+          continue;
+        case 941:
+          if (tag !== 7530) {
+            break;
+          }
+
+          message.stopOverride = StopOverride.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4788,6 +4914,10 @@ export const TaskAssignment = {
     message.takesOver = object.takesOver ?? undefined;
     message.ties = (object.ties !== undefined && object.ties !== null) ? TaskTies.fromPartial(object.ties) : undefined;
     message.files = object.files?.map((e) => DeployedFiles.fromPartial(e)) || [];
+    message.adoptedContainerId = object.adoptedContainerId ?? undefined;
+    message.stopOverride = (object.stopOverride !== undefined && object.stopOverride !== null)
+      ? StopOverride.fromPartial(object.stopOverride)
+      : undefined;
     return message;
   },
 };
@@ -4846,6 +4976,329 @@ export const TaskAssignment_ServiceLabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseSignalRequest(): SignalRequest {
+  return { number: 0, taskIds: [], action: "", signal: "" };
+}
+
+export const SignalRequest = {
+  encode(message: SignalRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.taskIds) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.action !== "") {
+      writer.uint32(26).string(message.action);
+    }
+    if (message.signal !== "") {
+      writer.uint32(34).string(message.signal);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SignalRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSignalRequest() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.taskIds.push(reader.string());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.action = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.signal = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<SignalRequest>): SignalRequest {
+    return SignalRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SignalRequest>): SignalRequest {
+    const message = createBaseSignalRequest() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.taskIds = object.taskIds?.map((e) => e) || [];
+    message.action = object.action ?? "";
+    message.signal = object.signal ?? "";
+    return message;
+  },
+};
+
+function createBaseLayersRequest(): LayersRequest {
+  return { number: 0, taskIds: [] };
+}
+
+export const LayersRequest = {
+  encode(message: LayersRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.taskIds) {
+      writer.uint32(18).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LayersRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLayersRequest() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.taskIds.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LayersRequest>): LayersRequest {
+    return LayersRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LayersRequest>): LayersRequest {
+    const message = createBaseLayersRequest() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.taskIds = object.taskIds?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseLayersAnswer(): LayersAnswer {
+  return { number: 0, layers: [] };
+}
+
+export const LayersAnswer = {
+  encode(message: LayersAnswer, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.layers) {
+      WrittenLayer.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LayersAnswer {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLayersAnswer() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.layers.push(WrittenLayer.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LayersAnswer>): LayersAnswer {
+    return LayersAnswer.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LayersAnswer>): LayersAnswer {
+    const message = createBaseLayersAnswer() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.layers = object.layers?.map((e) => WrittenLayer.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseWrittenLayer(): WrittenLayer {
+  return { taskId: "", count: 0, paths: [] };
+}
+
+export const WrittenLayer = {
+  encode(message: WrittenLayer, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.taskId !== "") {
+      writer.uint32(10).string(message.taskId);
+    }
+    if (message.count !== 0) {
+      writer.uint32(16).uint64(message.count);
+    }
+    for (const v of message.paths) {
+      writer.uint32(26).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): WrittenLayer {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseWrittenLayer() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.taskId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.count = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.paths.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<WrittenLayer>): WrittenLayer {
+    return WrittenLayer.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<WrittenLayer>): WrittenLayer {
+    const message = createBaseWrittenLayer() as any;
+    copyUnknown(object, message);
+    message.taskId = object.taskId ?? "";
+    message.count = object.count ?? 0;
+    message.paths = object.paths?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseSignalAnswer(): SignalAnswer {
+  return { number: 0, errors: [] };
+}
+
+export const SignalAnswer = {
+  encode(message: SignalAnswer, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.errors) {
+      writer.uint32(18).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SignalAnswer {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSignalAnswer() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.errors.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<SignalAnswer>): SignalAnswer {
+    return SignalAnswer.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SignalAnswer>): SignalAnswer {
+    const message = createBaseSignalAnswer() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.errors = object.errors?.map((e) => e) || [];
     return message;
   },
 };

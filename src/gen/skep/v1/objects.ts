@@ -482,7 +482,11 @@ export interface Service {
     | number
     | undefined;
   /** `compose run` created the service without replicas, to own its task. It belongs to no release. */
-  readonly isPlaceholder?: boolean | undefined;
+  readonly isPlaceholder?:
+    | boolean
+    | undefined;
+  /** Every forced update since this count was a restart, which keeps the containers. */
+  readonly restartedFrom?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -708,7 +712,34 @@ export interface Task {
     | string
     | undefined;
   /** Counts the node changes of the task's group. The members follow the task with the highest count. */
-  readonly groupEpoch?: number | undefined;
+  readonly groupEpoch?:
+    | number
+    | undefined;
+  /** Only with Compose's defaults. */
+  readonly identity?: ReplicaIdentity | undefined;
+  readonly stopOverride?: StopOverride | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** What a task inherits from the earlier tasks of its slot. */
+export interface ReplicaIdentity {
+  /** Empty: the spec's hostname, or else the container's ID. */
+  readonly hostname: string;
+  /** The container that the task starts again if it is placed on `node_id`. Empty: the task creates one. */
+  readonly containerId: string;
+  readonly nodeId: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The options of the request that stops a task. */
+export interface StopOverride {
+  readonly timeoutSeconds?:
+    | number
+    | undefined;
+  /** Empty: the container's stop signal. */
+  readonly signal: string;
+  /** The service's `spec_version` after that request. A later change cancels the override. */
+  readonly specVersion: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3165,6 +3196,7 @@ function createBaseService(): Service {
     onlyReadVersion: undefined,
     scaledFrom: undefined,
     isPlaceholder: undefined,
+    restartedFrom: undefined,
   };
 }
 
@@ -3247,6 +3279,9 @@ export const Service = {
     }
     if (message.isPlaceholder !== undefined) {
       writer.uint32(7200).bool(message.isPlaceholder);
+    }
+    if (message.restartedFrom !== undefined) {
+      writer.uint32(7520).uint64(message.restartedFrom);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3441,6 +3476,13 @@ export const Service = {
 
           message.isPlaceholder = reader.bool();
           continue;
+        case 940:
+          if (tag !== 7520) {
+            break;
+          }
+
+          message.restartedFrom = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3504,6 +3546,7 @@ export const Service = {
     message.onlyReadVersion = object.onlyReadVersion ?? undefined;
     message.scaledFrom = object.scaledFrom ?? undefined;
     message.isPlaceholder = object.isPlaceholder ?? undefined;
+    message.restartedFrom = object.restartedFrom ?? undefined;
     return message;
   },
 };
@@ -4794,6 +4837,8 @@ function createBaseTask(): Task {
     neverStarted: undefined,
     ownerTaskId: undefined,
     groupEpoch: undefined,
+    identity: undefined,
+    stopOverride: undefined,
   };
 }
 
@@ -4873,6 +4918,12 @@ export const Task = {
     }
     if (message.groupEpoch !== undefined) {
       writer.uint32(6568).uint64(message.groupEpoch);
+    }
+    if (message.identity !== undefined) {
+      ReplicaIdentity.encode(message.identity, writer.uint32(7522).fork()).ldelim();
+    }
+    if (message.stopOverride !== undefined) {
+      StopOverride.encode(message.stopOverride, writer.uint32(7530).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -5060,6 +5111,20 @@ export const Task = {
 
           message.groupEpoch = longToNumber(reader.uint64() as Long);
           continue;
+        case 940:
+          if (tag !== 7522) {
+            break;
+          }
+
+          message.identity = ReplicaIdentity.decode(reader, reader.uint32());
+          continue;
+        case 941:
+          if (tag !== 7530) {
+            break;
+          }
+
+          message.stopOverride = StopOverride.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5108,6 +5173,150 @@ export const Task = {
     message.neverStarted = object.neverStarted ?? undefined;
     message.ownerTaskId = object.ownerTaskId ?? undefined;
     message.groupEpoch = object.groupEpoch ?? undefined;
+    message.identity = (object.identity !== undefined && object.identity !== null)
+      ? ReplicaIdentity.fromPartial(object.identity)
+      : undefined;
+    message.stopOverride = (object.stopOverride !== undefined && object.stopOverride !== null)
+      ? StopOverride.fromPartial(object.stopOverride)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseReplicaIdentity(): ReplicaIdentity {
+  return { hostname: "", containerId: "", nodeId: "" };
+}
+
+export const ReplicaIdentity = {
+  encode(message: ReplicaIdentity, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.hostname !== "") {
+      writer.uint32(10).string(message.hostname);
+    }
+    if (message.containerId !== "") {
+      writer.uint32(18).string(message.containerId);
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(26).string(message.nodeId);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReplicaIdentity {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReplicaIdentity() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.hostname = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.containerId = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.nodeId = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReplicaIdentity>): ReplicaIdentity {
+    return ReplicaIdentity.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplicaIdentity>): ReplicaIdentity {
+    const message = createBaseReplicaIdentity() as any;
+    copyUnknown(object, message);
+    message.hostname = object.hostname ?? "";
+    message.containerId = object.containerId ?? "";
+    message.nodeId = object.nodeId ?? "";
+    return message;
+  },
+};
+
+function createBaseStopOverride(): StopOverride {
+  return { timeoutSeconds: undefined, signal: "", specVersion: 0 };
+}
+
+export const StopOverride = {
+  encode(message: StopOverride, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.timeoutSeconds !== undefined) {
+      writer.uint32(8).uint64(message.timeoutSeconds);
+    }
+    if (message.signal !== "") {
+      writer.uint32(18).string(message.signal);
+    }
+    if (message.specVersion !== 0) {
+      writer.uint32(24).uint64(message.specVersion);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): StopOverride {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseStopOverride() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.timeoutSeconds = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.signal = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.specVersion = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<StopOverride>): StopOverride {
+    return StopOverride.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<StopOverride>): StopOverride {
+    const message = createBaseStopOverride() as any;
+    copyUnknown(object, message);
+    message.timeoutSeconds = object.timeoutSeconds ?? undefined;
+    message.signal = object.signal ?? "";
+    message.specVersion = object.specVersion ?? 0;
     return message;
   },
 };

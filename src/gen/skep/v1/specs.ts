@@ -436,6 +436,7 @@ export interface ContainerSpec {
   readonly hostAccess?: HostAccess | undefined;
   readonly secrets: readonly PayloadReference[];
   readonly configs: readonly PayloadReference[];
+  readonly hooks?: LifecycleHooks | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -448,6 +449,22 @@ export interface ContainerSpec_LabelsEntry {
 export interface ContainerSpec_SysctlsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface LifecycleHooks {
+  readonly postStart: readonly LifecycleHook[];
+  readonly preStop: readonly LifecycleHook[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A command that runs in the task's container. An empty user or directory means the container's own. */
+export interface LifecycleHook {
+  readonly command: readonly string[];
+  readonly user: string;
+  readonly dir: string;
+  readonly env: readonly string[];
+  readonly privileged: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3328,6 +3345,7 @@ function createBaseContainerSpec(): ContainerSpec {
     hostAccess: undefined,
     secrets: [],
     configs: [],
+    hooks: undefined,
   };
 }
 
@@ -3425,6 +3443,9 @@ export const ContainerSpec = {
     }
     for (const v of message.configs) {
       PayloadReference.encode(v!, writer.uint32(410).fork()).ldelim();
+    }
+    if (message.hooks !== undefined) {
+      LifecycleHooks.encode(message.hooks, writer.uint32(7522).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -3660,6 +3681,13 @@ export const ContainerSpec = {
 
           message.configs.push(PayloadReference.decode(reader, reader.uint32()));
           continue;
+        case 940:
+          if (tag !== 7522) {
+            break;
+          }
+
+          message.hooks = LifecycleHooks.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3724,6 +3752,9 @@ export const ContainerSpec = {
       : undefined;
     message.secrets = object.secrets?.map((e) => PayloadReference.fromPartial(e)) || [];
     message.configs = object.configs?.map((e) => PayloadReference.fromPartial(e)) || [];
+    message.hooks = (object.hooks !== undefined && object.hooks !== null)
+      ? LifecycleHooks.fromPartial(object.hooks)
+      : undefined;
     return message;
   },
 };
@@ -3840,6 +3871,155 @@ export const ContainerSpec_SysctlsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseLifecycleHooks(): LifecycleHooks {
+  return { postStart: [], preStop: [] };
+}
+
+export const LifecycleHooks = {
+  encode(message: LifecycleHooks, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.postStart) {
+      LifecycleHook.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    for (const v of message.preStop) {
+      LifecycleHook.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LifecycleHooks {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLifecycleHooks() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.postStart.push(LifecycleHook.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.preStop.push(LifecycleHook.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LifecycleHooks>): LifecycleHooks {
+    return LifecycleHooks.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LifecycleHooks>): LifecycleHooks {
+    const message = createBaseLifecycleHooks() as any;
+    copyUnknown(object, message);
+    message.postStart = object.postStart?.map((e) => LifecycleHook.fromPartial(e)) || [];
+    message.preStop = object.preStop?.map((e) => LifecycleHook.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseLifecycleHook(): LifecycleHook {
+  return { command: [], user: "", dir: "", env: [], privileged: false };
+}
+
+export const LifecycleHook = {
+  encode(message: LifecycleHook, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.command) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.user !== "") {
+      writer.uint32(18).string(message.user);
+    }
+    if (message.dir !== "") {
+      writer.uint32(26).string(message.dir);
+    }
+    for (const v of message.env) {
+      writer.uint32(34).string(v!);
+    }
+    if (message.privileged !== false) {
+      writer.uint32(40).bool(message.privileged);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LifecycleHook {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLifecycleHook() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.command.push(reader.string());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.user = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.dir = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.env.push(reader.string());
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.privileged = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LifecycleHook>): LifecycleHook {
+    return LifecycleHook.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LifecycleHook>): LifecycleHook {
+    const message = createBaseLifecycleHook() as any;
+    copyUnknown(object, message);
+    message.command = object.command?.map((e) => e) || [];
+    message.user = object.user ?? "";
+    message.dir = object.dir ?? "";
+    message.env = object.env?.map((e) => e) || [];
+    message.privileged = object.privileged ?? false;
     return message;
   },
 };

@@ -2,13 +2,7 @@
 
 import type { Node, Task } from "../../../gen/skep/v1/objects.js";
 import type { ContainerSpec, ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { expandContainer, shownSlot, taskName } from "../../../model/index.js";
-
-/**
- * This many characters of a container's id are one of its names. They are also its hostname, unless the spec sets
- * another.
- */
-const shortIdLength = 12;
+import { expandContainer, shortIdLength, shownSlot, taskName } from "../../../model/index.js";
 
 /** The names of a task's container. The container's own name comes first. */
 export function containerNames(
@@ -19,7 +13,7 @@ export function containerNames(
   const name = taskName(annotations?.name ?? "", task);
   const shortId = task.status?.container?.containerId.slice(0, shortIdLength) ?? "";
   const hostname = taskSpec?.container ? hostnameOf(taskSpec.container, { task, annotations, name, node }) : "";
-  return [...new Set([name, shortId, hostname])].filter((each) => each !== "");
+  return [...new Set([name, shortId, task.identity?.hostname || hostname])].filter((each) => each !== "");
 }
 
 interface Facts {

@@ -173,7 +173,7 @@ export const serviceKinds = {
   "tasks-not-stopping": {
     about: "A task is still running a minute after the end of its stop grace period.",
     find({ service, tasks }, { view, nowMs }) {
-      const dueMs = (task: Task): number => millis(task.meta?.updatedAt) + stopTimeoutMs(taskSpecOf(view, task));
+      const dueMs = (task: Task): number => millis(task.meta?.updatedAt) + stopTimeoutMs(taskSpecOf(view, task), task);
       const isKept = (task: Task): boolean =>
         isUnhealthy(task) && view.table("node").get(task.nodeId)?.status?.state !== NodeState.DOWN;
       const task = tasks.find(
@@ -426,7 +426,7 @@ function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
   const old = predecessorOf(view, task)?.task;
   const handoverMs = lastHandoverMs(old ? [old] : []);
   const isStopping = old && !isWanted(old) && isOnNode(old);
-  const stepMs = isStopping ? stopTimeoutMs(taskSpecOf(view, old)) : 0;
+  const stepMs = isStopping ? stopTimeoutMs(taskSpecOf(view, old), old) : 0;
   if (Math.abs(nowMs - handoverMs) <= stepMs + refillMs) return false;
   // A task keeps its state for a moment after such a wait has ended.
   const freedMs = Math.max(millis(task.meta?.updatedAt), millis(task.restart?.notBefore), old ? statusAtMs(old) : 0);

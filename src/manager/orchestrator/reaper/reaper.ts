@@ -1,7 +1,7 @@
 // The loop that deletes: removed tasks that have stopped, history beyond the limit, and revisions that are not needed.
 
 import { type Revision, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
-import { isOnNode, isTerminal, isWanted, stateOf, tasksMax } from "../../../model/index.js";
+import { isOnNode, isTerminal, isWanted, keepsContainers, stateOf, tasksMax } from "../../../model/index.js";
 import {
   isReleased,
   LeaderLoop,
@@ -11,6 +11,7 @@ import {
   specOf,
   type Transaction,
 } from "../../../store/index.js";
+import { holderIn } from "../restart/identity.js";
 import { take, takeEntries } from "../take.js";
 import { excessHistory, excessRunHistory, historyLimit, isHistory } from "./history.js";
 import { unusedRevisions } from "./revisions.js";
@@ -117,14 +118,17 @@ class ReapBatch {
     const service = this.#tx.table("service").get(serviceId);
     if (service === undefined) return;
     const isFull = this.#tx.table("task").size >= tasksMax;
-    const limit = historyLimit(this.#tx.cluster, specOf(this.#tx, service), isFull);
+    const spec = specOf(this.#tx, service);
+    const limit = historyLimit(this.#tx.cluster, spec, isFull);
     const tasks = [...this.#tx.table("task").by("slot", key)];
     this.rowsRead += 1 + tasks.length;
     const { schedule } = service;
     const nowMs = this.#nowMs;
     const excess =
       schedule && !isFull ? excessRunHistory(tasks, schedule, limit, nowMs) : excessHistory(tasks, limit, nowMs);
-    for (const task of excess) this.#delete("task", task.id);
+    // A node removes a container with its task.
+    const holder = keepsContainers(spec) ? holderIn(tasks) : undefined;
+    for (const task of excess) if (task !== holder) this.#delete("task", task.id);
   }
 
   revisions(serviceId: string): void {
@@ -159,6 +163,7 @@ function lifecycleChanged(row: Task, previous: Task): boolean {
   return (
     isTerminal(stateOf(row)) !== isTerminal(stateOf(previous)) ||
     isWanted(row) !== isWanted(previous) ||
+    (row.identity !== undefined && stateOf(row) !== stateOf(previous)) ||
     row.desiredState !== previous.desiredState
   );
 }

@@ -2,8 +2,15 @@
 
 import type { Task } from "../../../gen/skep/v1/objects.js";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
-import { effectiveUpdateConfig, isWanted, updatesReaders } from "../../../model/index.js";
-import { isRollingBack, mayStay, type ServiceContext } from "../service-context.js";
+import {
+  effectiveUpdateConfig,
+  isOnNode,
+  isWanted,
+  keepsContainers,
+  sharesContainer,
+  updatesReaders,
+} from "../../../model/index.js";
+import { isRollingBack, isTaskDirty, mayStay, type ServiceContext } from "../service-context.js";
 
 /** False if two tasks of the slot would write to its only copy. */
 export function mayOverlap(context: ServiceContext, slot: readonly Task[]): boolean {
@@ -14,7 +21,18 @@ export function mayOverlap(context: ServiceContext, slot: readonly Task[]): bool
 export function startsFirst(context: ServiceContext, slot: readonly Task[], isRollback = false): boolean {
   return (
     effectiveUpdateConfig(context.spec, isRollback, updatesReaders(context.service)).order ===
-      UpdateOrder.START_FIRST && mayOverlap(context, slot)
+      UpdateOrder.START_FIRST &&
+    mayOverlap(context, slot) &&
+    !isRestarting(context, slot)
+  );
+}
+
+/** Whether the slot's next task needs the container of a present one. */
+function isRestarting(context: ServiceContext, slot: readonly Task[]): boolean {
+  const { service, spec } = context;
+  if (service.restartedFrom === undefined || !keepsContainers(spec)) return false;
+  return slot.some(
+    (task) => isOnNode(task) && isTaskDirty(context, task) && sharesContainer(service, context.specOfTask(task), spec),
   );
 }
 

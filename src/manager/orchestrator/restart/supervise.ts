@@ -184,7 +184,7 @@ function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[
   if (handover) return isPrepared(context, handover) ? { step: [] } : monitorTask(context, task, true);
   const stopping = mayHurry(context, task, slot) ? [] : slot.filter((other) => isStopping(context, other));
   // This is called even during the restart delay, so that both waits pass at the same time.
-  const waits = stopping.map((other) => context.waitLeftMs(other, stopTimeoutMs(context.specOfTask(other))));
+  const waits = stopping.map((other) => context.waitLeftMs(other, stopTimeoutMs(context.specOfTask(other), other)));
   const waitMs = Math.max(remainingDelayMs(context, task.restart), ...waits);
   if (waitMs > 0) return { step: [], requeueAfterMs: waitMs };
   if (stateOf(task) < TaskState.ASSIGNED && delaysUnplaced(context, slot)) return monitorTask(context, task, true);

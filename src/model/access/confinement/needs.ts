@@ -21,7 +21,7 @@ import {
   type Ulimit,
   type VolumeOptions,
 } from "../../../gen/skep/v1/specs.js";
-import { type Allowance, allowancesOf, onlyRestricts } from "../../nodes/allowances.js";
+import { type Allowance, allowancesOf, hasPrivilegedHook, onlyRestricts } from "../../nodes/allowances.js";
 import { mtuOption, type NetworkRequest } from "../../validation/network.js";
 import { dockerSocketPaths } from "../socket-paths.js";
 import { isReplacedBySocket } from "../task-socket.js";
@@ -228,6 +228,7 @@ const containerFields: Decisions<ContainerSpec> = {
   oomScoreAdj: (score) => needIf(score < 0, "a negative OOM score", "privileged"),
   isolation: harmless,
   shmSize: harmless,
+  hooks: (hooks) => needIf(hasPrivilegedHook(hooks), "a privileged hook", "privileged"),
   hostAccess: (access, context) => decide(hostAccessFields, access, context),
   // Control decides on the objects that these name. A template reads only the task's own secrets and configs.
   secrets: harmless,

@@ -4,6 +4,7 @@
 import { type Clock, wallTime } from "../../../base/index.js";
 import type { EmbeddedEngine } from "../../../engine/embedded/index.js";
 import type { HostFiles, VolumeMarks } from "../../../worker/index.js";
+import { taskOfContainer } from "../container-task.js";
 
 export interface Content {
   readonly count: number;
@@ -135,12 +136,12 @@ export class VolumeDisk {
     this.#seenChanges = changes;
     this.#mounted = new Map();
     for (const { name: volume, containers: users } of namedVolumes.describe(containers)) {
-      for (const { id, state, labels } of users) {
+      for (const { id, name, state, labels } of users) {
         const folder = this.#find(volume);
         if (folder === undefined || (state !== "running" && state !== "paused")) continue;
         const mounts = containers.find((each) => each.id === id)?.config.HostConfig.Mounts ?? [];
         const isWriter = mounts.some(({ Source, ReadOnly }) => Source === volume && !ReadOnly);
-        const taskId = labels["com.docker.swarm.task.id"] ?? "";
+        const taskId = taskOfContainer(name, labels) ?? "";
         this.#mounted.set(id, { host: this.#host, taskId, volume, folder, isWriter, isPaused: state === "paused" });
       }
     }

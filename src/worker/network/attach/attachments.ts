@@ -2,7 +2,7 @@
 // containers, and the requests under way. So an address that nothing uses ends by itself, also after a crash.
 
 import { type ErrorKind, httpStatusOf, newId, type Random, SwarmError, sleep } from "../../../base/index.js";
-import { type AttachedContainer, attachmentOption } from "../../../engine/index.js";
+import { type AttachedContainer, attachmentOption, type Container } from "../../../engine/index.js";
 import type { AttachmentRefusals, AttachmentReport, TaskAddress } from "../../../gen/skep/v1/dispatcher.js";
 import { AttachmentSpec } from "../../../gen/skep/v1/objects.js";
 import {
@@ -158,6 +158,14 @@ export class Attachments implements NetworkAttacher {
     if (!this.#modules.engine.attached) return;
     await this.#containers.read(name, signal);
     await this.#modules.networks.published(signal);
+  }
+
+  /** Gives these endpoints of a running container the MAC addresses that follow from their IP addresses. */
+  async deriveMacs(id: string, endpoints: Container["endpoints"], signal: AbortSignal): Promise<void> {
+    const { engine, containers } = this.#modules;
+    const [container] = (await engine.attached?.(id, signal)) ?? [];
+    if (container?.isRunning && containers)
+      await Promise.all(endpoints.map(({ ip, mac }) => containers.changeMac(container.namespace, mac, macOf(ip))));
   }
 
   /** Finds another container with the same address. */

@@ -15,7 +15,7 @@ import {
 import type { Container, ContainerSummary, EngineVolume } from "../../../engine/index.js";
 import { Quiesce, type TransferResult } from "../../../gen/skep/v1/transfer.js";
 import { isWithin, longPauseError, pauseMsMax } from "../../../model/index.js";
-import { taskLabel } from "../../container/names.js";
+import { taskIdOf } from "../../container/names.js";
 import type { EngineModules } from "../../engine-modules.js";
 import { Semaphore } from "../../tasks/semaphore.js";
 import type { QuiescedVolumes, QuiescibleTask } from "../quiesced.js";
@@ -198,7 +198,7 @@ export class Quiescer {
     const writers = await this.#writers(volumes, signal);
     const tasks = this.#tasksOf(volumes);
     return writers.map(({ name, labels }) => {
-      const task = tasks.find(({ id }) => id === labels[taskLabel]);
+      const task = tasks.find(({ id }) => id === taskIdOf({ name, labels }));
       if (task && !task.isJob) return task;
       const text = task
         ? `the job ${name} writes to volume ${namesOf(volumes)}, and stopping it would run it twice: wait for it to finish`

@@ -6,7 +6,7 @@ import type { Result } from "../process.js";
 import { type Difference, type Explained, explain } from "./differences.js";
 import { publish } from "./images.js";
 import { filesOf, movingTag, type Project } from "./project.js";
-import { composeSide, containersOf, editFiles, type Side, skepSide } from "./sides.js";
+import { composeSide, containersOf, editFiles, type LineResult, type Side, skepSide } from "./sides.js";
 import type { Step } from "./story.js";
 import { type Facts, type View, viewOf } from "./view.js";
 
@@ -55,7 +55,7 @@ export async function compare(hosts: Hosts, story: readonly Step[], plant = (eac
       const earlier = explained;
       const isNew = (id: number) => views[1]?.get(id)?.start !== before[1]?.get(id)?.start;
       const ofDeploy = isUp(skep)
-        ? differencesOfCommands(project, compose, skep)
+        ? [...differencesOfCommands(project, compose, skep), ...differencesOfIdentity(project, compose, skep)]
         : [{ service: project.services[0]?.id ?? 0, fact: "exit", compose: "0", skep: "1" }];
       explained = explain(ofDeploy, { history, earlier, isNew });
       for (let looks = 1; isUp(skep); looks++) {
@@ -102,6 +102,20 @@ function differencesOfCommands(
     const [compose, skep] = sides.map((results) => `${results[at]?.stdout}exit ${results[at]?.code}`);
     return compose === skep ? [] : { service: services[0]?.id ?? 0, fact: `line ${line}`, compose, skep };
   });
+}
+
+/** The guide lets `up` and `run` differ in which changes recreate a container. No other command may differ. */
+function differencesOfIdentity(
+  { commands, services }: Project,
+  ...sides: readonly (readonly LineResult[])[]
+): readonly Difference[] {
+  return commands.flatMap((line, at) =>
+    services.flatMap(({ id, name }) => {
+      const [compose, skep] = sides.map((results) => results[at]?.containers[name]);
+      const fact = `${/compose (up|run) /.test(line) ? "container" : "identity"} after ${line}`;
+      return compose && skep && compose !== skep ? { service: id, fact, compose, skep } : [];
+    }),
+  );
 }
 
 async function viewsOf(side: Side, history: readonly Project[]): Promise<Views> {

@@ -29,7 +29,7 @@ export interface Circumstances {
 export function explain(differences: readonly Difference[], circumstances: Circumstances): readonly Explained[] {
   return differences.map((difference) => {
     const lasting = circumstances.earlier.find(
-      (old) => old.fact !== "container" && isDeepStrictEqual(old, { ...difference, row: old.row }),
+      (old) => !old.fact.startsWith("container") && isDeepStrictEqual(old, { ...difference, row: old.row }),
     );
     const one = caseOf(difference, differences, circumstances);
     return { ...difference, row: lasting?.row ?? allowances.find(({ allows }) => allows(one))?.row };
@@ -178,6 +178,28 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
   },
   {
     row: "restarts",
+    allows: ({ fact, compose, skep = "", service, history }) =>
+      (fact === "hostname" || fact === "variable HOSTNAME") &&
+      compose === "(its id)" &&
+      /^[0-9a-f]{12}$/.test(skep) &&
+      history.some(({ services }) =>
+        services.some(
+          (each) => each.id === service.id && Object.keys(each.mounts).length + unnamedVolumes(each).length > 0,
+        ),
+      ),
+  },
+  {
+    row: "restarts",
+    // Both sides have started a process, so only the container's ID shows that Skep saw no reason for a new one.
+    allows: ({ onlyReplacedBy, subject, fact, service, oldService, project }) =>
+      onlyReplacedBy === "Compose" &&
+      subject === "after" &&
+      !fact.includes("force-recreate") &&
+      !project.commands.some((line) => /down --|rm -fs/.test(line)) &&
+      ["labels", "healthcheck"].every((key) => isDeepStrictEqual(service.keys[key], oldService.keys[key])),
+  },
+  {
+    row: "restarts",
     allows: ({ onlyReplacedBy, service, oldService, isNew, project }) =>
       onlyReplacedBy === "Compose" &&
       !isRestarted(project, service) &&
@@ -187,14 +209,15 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
   },
   {
     row: "restarts",
-    allows: ({ onlyReplacedBy, service, isNew }) => onlyReplacedBy === "Skep" && restartsWith(service).some(isNew),
+    allows: ({ fact, onlyReplacedBy, service, isNew }) =>
+      fact === "container" && onlyReplacedBy === "Skep" && restartsWith(service).some(isNew),
   },
   {
     row: "restarts",
-    // Compose starts the old container again, whose tmpfs then gets the mode of its mount point.
-    allows: ({ fact, compose = "", service, isNew, project }) =>
+    // In a container that starts again, a tmpfs gets the mode of its mount point. Only one side may have kept it.
+    allows: ({ fact, compose = "", skep = "", service, isNew, project }) =>
       fact === "file /scratch" &&
-      compose.startsWith("drwxr-xr-x") &&
+      [compose, skep].some((mode) => mode.startsWith("drwxr-xr-x")) &&
       (restartsWith(service).some(isNew) || isRestarted(project, service)),
   },
 ];

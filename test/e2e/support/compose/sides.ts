@@ -13,13 +13,18 @@ import { join as joinSwarm } from "../swarm.js";
 import { startRegistry } from "./images.js";
 import type { Project } from "./project.js";
 
+export interface LineResult extends Result {
+  /** By each service that runs after the line: whether it has a container that has not run before. */
+  readonly containers: Readonly<Record<string, "new" | "kept">>;
+}
+
 export interface Side {
   /** The hosts of the containers. */
   readonly hosts: readonly Host[];
   /** Where this process finds the project's files. */
   readonly folder: string;
   /** Runs the step's lines in a shell that has `compose` and `docker`. */
-  run(project: Project): Promise<readonly Result[]>;
+  run(project: Project): Promise<readonly LineResult[]>;
   down(project: Project): Promise<unknown>;
 }
 
@@ -49,12 +54,28 @@ export async function prepareSides(hosts: Hosts): Promise<void> {
   for (const host of hosts.all.slice(3)) await joinSwarm(host, hosts.host(3), "worker");
 }
 
-function shellOn(machine: Host, folder: string, program: readonly string[], env: Record<string, string>) {
+function shellOn(
+  machine: Host,
+  folder: string,
+  program: readonly string[],
+  env: Record<string, string>,
+  hosts = [machine],
+) {
+  const seen = new Set<string>();
   const prelude = `cd ${shellQuote(folder)}; compose() { ${program.map(shellQuote).join(" ")} "$@"; }`;
-  return async ({ shell }: Project, lines: readonly string[]): Promise<readonly Result[]> => {
-    const options = { env: { ...shell, ...env, CLIENT: machine.address }, mayFail: true, timeoutMs: 300_000 };
-    const results: Result[] = [];
-    for (const line of lines) results.push(await machine.exec(["sh", "-c", `${prelude}; ${line}`], options));
+  return async (project: Project, lines: readonly string[]): Promise<readonly LineResult[]> => {
+    const options = { env: { ...project.shell, ...env, CLIENT: machine.address }, mayFail: true, timeoutMs: 300_000 };
+    const results: LineResult[] = [];
+    for (const line of lines) {
+      const result = await machine.exec(["sh", "-c", `${prelude}; ${line}`], options);
+      const running = await containersOf({ hosts }, project);
+      const isNew = (name: string) => running.some(({ id, service }) => service === name && !seen.has(id));
+      results.push({
+        ...result,
+        containers: Object.fromEntries(running.map(({ service }) => [service, isNew(service) ? "new" : "kept"])),
+      });
+      for (const { id } of running) seen.add(id);
+    }
     return results;
   };
 }
@@ -82,11 +103,17 @@ export function skepSide(hosts: Hosts, { name, isFromLaptop }: Project): Side {
   const folder = isFromLaptop ? join(hosts.host(1).folder, "laptop", name) : join(host.folder, "projects", name);
   const [machine, seenAs] = isFromLaptop ? [hosts.host(1), join(laptopFolder(hosts), name)] : [host, folder];
   const socket = `unix://${host.daemon.socketPath}`;
-  const shell = shellOn(machine, seenAs, [...skepProgram, "compose"], {
-    SKEP_HOST: socket,
-    DOCKER_HOST: socket,
-    SERVER: host.address,
-  });
+  const shell = shellOn(
+    machine,
+    seenAs,
+    [...skepProgram, "compose"],
+    {
+      SKEP_HOST: socket,
+      DOCKER_HOST: socket,
+      SERVER: host.address,
+    },
+    [...nodes],
+  );
   return {
     hosts: nodes,
     folder,
@@ -99,7 +126,7 @@ export function skepSide(hosts: Hosts, { name, isFromLaptop }: Project): Side {
 }
 
 /** The running containers, found by Compose's labels on both sides. */
-export async function containersOf({ hosts }: Side, { name }: Project) {
+export async function containersOf({ hosts }: Pick<Side, "hosts">, { name }: Project) {
   const lists = hosts.map(async (host) =>
     (await host.containers([`com.docker.compose.project=${name}`])).map(({ id, labels }) => ({
       host,

@@ -141,6 +141,17 @@ export const operations: Readonly<Record<string, (shop: Shop) => Promise<unknown
   },
 };
 
+/** For a stack, these are the same as a deploy. */
+const restarts: typeof operations = {
+  restart: (shop) => shop.swarm.skep(`compose -p shop restart portable${shop.suffix}`),
+
+  async crash(shop) {
+    const host = await shop.swarm.hostOf(shop.nameOf("portable"));
+    for (const id of await shop.containersOf("portable")) await host.crashContainer(id);
+    await expect.poll(() => shop.containersOf("portable")).toEqual([]);
+  },
+};
+
 export async function untilConnected({ swarm }: Shop): Promise<void> {
   for (const host of swarm.hosts.all)
     await swarm.until(
@@ -153,7 +164,7 @@ export async function untilConnected({ swarm }: Shop): Promise<void> {
 }
 
 export async function perform(shop: Shop, name: string): Promise<void> {
-  await operations[name]?.(shop);
+  await (operations[name] ?? restarts[name])?.(shop);
   await shop.check();
   await shop.write(name.replaceAll(" ", "-"));
 }

@@ -91,3 +91,17 @@ export function expectedIn({ name, files, log }: Row, release: number, words: re
     ...Object.entries(all).map(([each, text]) => fileLine(join(name, each), text).trim()),
   ];
 }
+
+/** The row for a container's own files: by operation, whether a Compose project keeps them. */
+export const keepsOwnFiles: Readonly<Record<string, boolean>> = {
+  "edited mounts": false,
+  restart: true,
+  crash: true,
+  "failed pre_start": true,
+  run: true,
+  "stop and start": true,
+  "daemon restart": true,
+  reboot: true,
+  deploy: false,
+  scale: false,
+};

@@ -30,6 +30,7 @@ export class Shop {
   /** The last version that was pushed, successfully or not. */
   pushed = 0;
   hasAddedRows = false;
+  hasComposeDefaults = false;
   /** Ends the name of each service. */
   suffix = "";
   /** What tasks have written. */
@@ -164,7 +165,10 @@ export class Shop {
     // The old task of `pinned` survives a failed update, so no new start can bring its files back.
     const overlaps = role === "pinned" && !isPreview;
     const update = { monitor: "1ms", order: overlaps ? "start-first" : "stop-first" };
-    const labels = overlaps ? { "skep.data.writers": "replicas" } : {};
+    const labels = {
+      ...(overlaps && { "skep.data.writers": "replicas" }),
+      ...(this.hasComposeDefaults && { "skep.stack.defaults": "compose" }),
+    };
     const deploy = { labels, update_config: update, rollback_config: update, restart_policy: { delay: "1s" } };
     return { image: `${role}:1`, stop_signal: "SIGKILL", network_mode: "none", volumes, deploy };
   }

@@ -140,17 +140,20 @@ export class Server implements Side {
 
   /** What the tasks see, how many run, and how many the latest change has started. One that has just exited is left out. */
   async #taskFacts(stack: string): Promise<readonly string[]> {
-    const look = async ({ host, id, labels }: RunningContainer & { readonly host: Host }) => {
+    const look = async ({ host, id, name, labels }: RunningContainer & { readonly host: Host }) => {
       const lines = await viewIn(host, id);
       const service = labels["com.docker.swarm.service.name"]?.slice(stack.length + 1);
-      return lines.length > 0 ? [{ id, service, lines }] : [];
+      return lines.length > 0 ? [{ name, service, lines }] : [];
     };
     const tasks = (await Promise.all((await this.#containersOf(stack)).map(look))).flat();
-    const ids = tasks.map(({ id }) => id);
-    this.#viewed.set(stack, ids);
+    // A container's name ends with the ID of its present task.
+    this.#viewed.set(
+      stack,
+      tasks.map(({ name }) => name),
+    );
     return tasks.flatMap(({ service, lines }) => {
       const replicas = tasks.filter((each) => each.service === service);
-      const started = replicas.filter(({ id }) => !this.#beforeChange.get(stack)?.includes(id));
+      const started = replicas.filter(({ name }) => !this.#beforeChange.get(stack)?.includes(name));
       const counts = [`task running=${replicas.length}`, `task started=${started.length}`];
       return [...lines, ...counts].map((line) => `${service} ${line}`);
     });

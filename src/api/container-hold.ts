@@ -1,0 +1,40 @@
+// Serves `docker stop`, `start` and `restart` for a Compose container of this node whose service cannot be stopped: on a
+// worker, or for one of several replicas. The node holds the task, so that nothing restarts the container meanwhile.
+
+import { sleep } from "../base/index.js";
+import { listTasks } from "./container-names.js";
+import { type ApiRequest, type ApiResponse, done, errorResponse } from "./http.js";
+import type { ApiModules } from "./modules.js";
+
+export const heldActions = ["stop", "start", "restart"];
+
+/** @limit Stacks: time that `docker start` waits for a container that its node has kept stopped */
+const startWaitMs = 2 * 60_000;
+const pollMs = 100;
+
+/** `toEngine` sends the engine an action for the container. The caller must be allowed to do that. */
+export async function changeHold(
+  {
+    action,
+    containerId,
+    request,
+  }: { readonly action: string; readonly containerId: string; readonly request: ApiRequest },
+  toEngine: (action: string) => Promise<ApiResponse>,
+  modules: ApiModules,
+): Promise<ApiResponse> {
+  const { node, clock } = modules;
+  const setHold = async (isHeld: boolean) => node.setHold?.(containerId, isHeld, new AbortController().signal);
+  if (action !== "start" && (await setHold(true))) {
+    const stopped = await toEngine("stop");
+    if (stopped.status >= 400) await setHold(false);
+    if (stopped.status >= 400 || action === "stop") return stopped;
+  }
+  if (action === "stop" || !(await setHold(false))) return toEngine(action);
+  for (
+    const endMs = clock.monotonic() + startWaitMs;
+    clock.monotonic() < endMs;
+    await sleep(clock, pollMs, request.closed())
+  )
+    if ((await listTasks(modules)).some(({ Id, State }) => Id === containerId && State === "running")) return done(204);
+  return errorResponse(500, "the container has not started: see 'skep compose ps'");
+}

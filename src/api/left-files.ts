@@ -1,0 +1,19 @@
+// Finds the files that a drain leaves behind in the writable layers of containers.
+
+import { type DrainPlan, type LeftFiles } from "../docker/index.js";
+import { findNode } from "../manager/control/index.js";
+import type { LeaderCall } from "./call.js";
+import { seesHost } from "./redact/sight.js";
+
+export async function leftFilesOf(
+  { control: { view }, id, rights, shared }: LeaderCall,
+  { Services }: DrainPlan,
+): Promise<readonly LeftFiles[]> {
+  const moved = Services.filter(({ Placed }) => Placed.length > 0).map(({ Name }) => Name);
+  if (moved.length === 0 || !seesHost(rights)) return [];
+  const layers = (await shared.modules.node.leading()?.containers?.writtenLayers(findNode(view, id))) ?? [];
+  return layers.flatMap(({ taskId, count: Count, paths: Paths }) => {
+    const Service = view.table("service").get(view.table("task").get(taskId)?.serviceId ?? "")?.name ?? "";
+    return moved.includes(Service) ? { Service, Count, Paths } : [];
+  });
+}

@@ -1,0 +1,44 @@
+// Leaves out the `post_start` and `pre_stop` hooks that a project has chosen to ignore, or that a node cannot run.
+
+import { withContainer } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
+import { readRecord } from "../../commands/compose/record.js";
+import { warn } from "../../commands/volumes/words.js";
+import type { Snapshot } from "../decide/facts.js";
+import type { ReadStack } from "../read/files.js";
+import { objectName } from "../read/members.js";
+import { hasOlderNodes } from "../read/versions.js";
+
+const fields = [
+  ["post_start", "PostStart"],
+  ["pre_stop", "PreStop"],
+] as const;
+
+export async function withUsableHooks(
+  file: ReadStack,
+  { members, record }: Snapshot,
+  { client, io }: CommandContext,
+): Promise<ReadStack> {
+  const hooked = members.filter(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Hooks).map(objectName);
+  if (hooked.length === 0 && !file.services.some(({ spec }) => spec.TaskTemplate.ContainerSpec?.Hooks)) return file;
+  const { accepted } = record ?? (await readRecord(file.name, client));
+  // @compat 0.7
+  const isTooOld = hooked.length === 0 && (await hasOlderNodes(client));
+  const ignored: string[] = [];
+  const services = file.services.map((service) => {
+    const { Hooks } = service.spec.TaskTemplate.ContainerSpec ?? {};
+    if (!Hooks && !hooked.includes(service.name)) return service;
+    const kept = fields.flatMap(([key, field]) => {
+      const path = `services.${service.key}.${key}`;
+      if (!Hooks?.[field]) return [];
+      if (!isTooOld && !accepted.includes(path)) return [[field, Hooks[field]]];
+      const reason = isTooOld ? "hooks need Skep 0.8 on every node" : "the project was created without this hook";
+      ignored.push(`${file.name}: ${path}: ignored: ${reason}`);
+      return [];
+    });
+    // An absent field would keep its value.
+    return { ...service, spec: withContainer(service.spec, { Hooks: Object.fromEntries(kept) }) };
+  });
+  warn(ignored, io);
+  return { ...file, services, unsupported: [...file.unsupported, ...ignored] };
+}

@@ -1,0 +1,54 @@
+// Acts on the running containers of tasks, on any node.
+
+import { groupBy, SwarmError } from "../../base/index.js";
+import type { SignalRequest, WrittenLayer } from "../../gen/skep/v1/dispatcher.js";
+import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { isOnNode, isWanted, keepsContainers, type NodeCaller, nodeName, stateOf } from "../../model/index.js";
+import { agentCan, taskSpecOf, type View } from "../../store/index.js";
+
+/** @limit Services: timeout for a node to signal or pause containers, or to list the files in their writable layers */
+const withinMs = 20_000;
+
+export class TaskContainers {
+  readonly #view: View;
+  readonly #calls: NodeCaller;
+
+  constructor(view: View, calls: NodeCaller) {
+    this.#view = view;
+    this.#calls = calls;
+  }
+
+  /** Skips the tasks that do not run. Rejects unless all others were reached. */
+  async signal(tasks: readonly Task[], request: Pick<SignalRequest, "action" | "signal">): Promise<void> {
+    const targets = [...groupBy(tasks.filter(hasProcess), ({ nodeId }) => nodeId)].flatMap(([id, own]) => {
+      const node = this.#view.table("node").get(id);
+      const isGivenUp = node?.status?.state === NodeState.DOWN && !own.some(isWanted);
+      return node && !isGivenUp ? { node, taskIds: own.map((task) => task.id) } : [];
+    });
+    // @compat 0.7
+    const old = targets.find(({ node }) => !agentCan(node, "lifecycle"));
+    if (old) throw new SwarmError("FailedPrecondition", `${request.action} needs Skep 0.8 on ${nodeName(old.node)}`);
+    const errorsOf = async ({ node, taskIds }: (typeof targets)[number]) => {
+      const answer = await this.#calls.call(
+        node,
+        { $case: "signalTasks", value: { ...request, taskIds } },
+        { withinMs },
+      );
+      return "kind" in answer ? [`${nodeName(node)}: ${answer.message}`] : answer.errors;
+    };
+    const errors = (await Promise.all(targets.map(errorsOf))).flat();
+    if (errors.length > 0) throw new SwarmError("FailedPrecondition", errors.join("; "));
+  }
+
+  /** The files that the node's Compose containers have outside their mounts. Empty if the node does not respond. */
+  async writtenLayers(node: Node): Promise<readonly WrittenLayer[]> {
+    const taskIds = [...this.#view.table("task").by("node", node.id)]
+      .filter((task) => hasProcess(task) && keepsContainers(taskSpecOf(this.#view, task)))
+      .map(({ id }) => id);
+    if (taskIds.length === 0) return [];
+    const answer = await this.#calls.call(node, { $case: "listLayers", value: { taskIds } }, { withinMs });
+    return "kind" in answer ? [] : answer.layers;
+  }
+}
+
+const hasProcess = (task: Task): boolean => isOnNode(task) && stateOf(task) >= TaskState.STARTING;

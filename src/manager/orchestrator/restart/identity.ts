@@ -1,0 +1,19 @@
+// Passes a replica's container and hostname on to the next task of its slot.
+
+import type { Task } from "../../../gen/skep/v1/objects.js";
+import { containerHolder, inheritedIdentity, keepsContainers } from "../../../model/index.js";
+import { slotKeyOf, taskSpecOf, type View } from "../../../store/index.js";
+import { youngestFirst } from "../service-context.js";
+
+export function withIdentity(view: View, task: Task): Task {
+  const service = view.table("service").get(task.serviceId);
+  const spec = taskSpecOf(view, task);
+  if (service === undefined || !keepsContainers(spec)) return task;
+  const holder = holderIn([...view.table("task").by("slot", slotKeyOf(task))]);
+  const last = holder && { task: holder, spec: taskSpecOf(view, holder) };
+  return { ...task, identity: inheritedIdentity(service, { task, spec }, last) };
+}
+
+export function holderIn(slot: readonly Task[]): Task | undefined {
+  return containerHolder(slot.toSorted(youngestFirst).reverse());
+}

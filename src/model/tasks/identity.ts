@@ -1,0 +1,100 @@
+// With Compose's defaults, a replica outlives its tasks: the next task of a slot inherits the container and the hostname.
+
+import { millis } from "../../base/index.js";
+import { type ReplicaIdentity, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { dockerSocketPaths } from "../access/socket-paths.js";
+import { deepEqual, replacesAllTasks } from "../equal.js";
+import { sidecarIn } from "../labels/groups.js";
+import { roleOf } from "../replacement.js";
+import { defaultsLabel } from "../services/compose-defaults.js";
+import { isJob } from "../services/policy.js";
+import { writtenDataOf } from "../volumes/uses.js";
+import { hasFailed, isLive, isWanted } from "./task.js";
+
+interface TaskWithSpec {
+  readonly task: Task;
+  readonly spec: ServiceSpec;
+}
+
+/** The engine's default hostname has this many characters of the container's ID. */
+export const shortIdLength = 12;
+
+/** Returns what a new task inherits from `last`, the result of `containerHolder`. */
+export function inheritedIdentity(
+  service: Service,
+  next: TaskWithSpec,
+  last: TaskWithSpec | undefined,
+): ReplicaIdentity {
+  const isSame = last !== undefined && sharesContainer(service, last.spec, next.spec);
+  const overlaps = last !== undefined && isLive(last.task) && next.task.desiredState > TaskState.READY;
+  const hostname = hostnameFor(next, last, isSame && !overlaps);
+  if (isSame && !overlaps) return { hostname, containerId: containerIdOf(last.task), nodeId: last.task.nodeId };
+  return { hostname, containerId: "", nodeId: "" };
+}
+
+/** Each attempt of a job starts afresh, and has its own logs. */
+export function keepsContainers(spec: ServiceSpec): boolean {
+  return spec.annotations?.labels[defaultsLabel] === "compose" && !isJob(spec);
+}
+
+/** Whether a task of the spec `to` may start a container that was created for `from`. */
+export function sharesContainer({ restartedFrom }: Service, from: ServiceSpec, to: ServiceSpec): boolean {
+  if (!from.task || !to.task?.container) return false;
+  const { forceUpdate, container } = to.task;
+  if ([container.hostname, ...container.mounts.map(({ source }) => source)].some(namesTask)) return false;
+  if (from.task.container?.hooks && !deepEqual(from.task.container.hooks, container.hooks)) return false;
+  if (from.task.forceUpdate === forceUpdate) return !replacesAllTasks(from, to);
+  if (restartedFrom === undefined || Math.min(from.task.forceUpdate, forceUpdate) < restartedFrom) return false;
+  return !replacesAllTasks({ ...from, task: { ...from.task, forceUpdate } }, to);
+}
+
+/** Returns the task that has the replica's current container. `tasks`: those of one slot, oldest first. */
+export function containerHolder(tasks: readonly Task[]): Task | undefined {
+  return tasks
+    .filter((task) => containerIdOf(task) !== "" && roleOf(task) !== "canary" && mayHaveRun(task))
+    .reduce<Task | undefined>((holder, task) => (holder && hasOutlived(holder, task) ? holder : task), undefined);
+}
+
+function mayHaveRun(task: Task): boolean {
+  const { desiredState, neverStarted } = task;
+  return !neverStarted && desiredState > TaskState.READY && desiredState < TaskState.REMOVE;
+}
+
+/** A start-first replacement that fails or is rolled back leaves the older task in place. */
+function hasOutlived(older: Task, younger: Task): boolean {
+  if (isWanted(younger) || containerIdOf(older) === containerIdOf(younger)) return false;
+  const wasGivenUp = hasFailed(younger) || younger.revision !== older.revision;
+  return isWanted(older) || (wasGivenUp && millis(older.meta?.updatedAt) > millis(younger.meta?.updatedAt));
+}
+
+/**
+ * Programs such as RabbitMQ name their data after the hostname. So a replica with data never changes it, and derives the
+ * first one from its name, which also holds when the data is restored into a new project.
+ */
+function hostnameFor({ task, spec }: TaskWithSpec, last: TaskWithSpec | undefined, isRestart: boolean): string {
+  if (!hasDefaultHostname(spec)) return "";
+  const previous =
+    last && hasDefaultHostname(last.spec)
+      ? last.task.identity?.hostname || containerIdOf(last.task).slice(0, shortIdLength)
+      : "";
+  if (writtenDataOf(spec).length === 0) return isRestart ? previous : "";
+  return previous || hashOf(`${spec.annotations?.name}.${task.slot || task.nodeId}`);
+}
+
+/** A tool with Docker's socket finds its own container by the hostname, which must therefore be the ID. */
+function hasDefaultHostname(spec: ServiceSpec): boolean {
+  const container = spec.task?.container;
+  if (container?.hostname !== "" || sidecarIn(container)?.options.includes("network")) return false;
+  return !container.mounts.some(({ source }) => dockerSocketPaths.includes(source));
+}
+
+/** FNV-1a, in the form of a short container ID. Users' data depends on the result, so it must never change. */
+function hashOf(text: string): string {
+  let hash = 0xcbf29ce484222325n;
+  for (const byte of new TextEncoder().encode(text)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  return hash.toString(16).padStart(shortIdLength, "0").slice(-shortIdLength);
+}
+
+const namesTask = (template: string): boolean => /\.Task\.(ID|Name)/.test(template);
+const containerIdOf = ({ status }: Task): string => status?.container?.containerId ?? "";

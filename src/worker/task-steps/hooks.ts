@@ -1,0 +1,82 @@
+// Runs the `post_start` and `pre_stop` hooks of a Compose service in its container.
+
+import { isKind, messageOf, SwarmError, within } from "../../base/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import type { LifecycleHook } from "../../gen/skep/v1/specs.js";
+import { hooksTimeoutMs } from "../../model/index.js";
+import type { ContainerMemo } from "../state.js";
+import type { LocalTask } from "../tasks/local-task.js";
+import { isRunning, toFailure } from "../tasks/step.js";
+import { endTask, startOf } from "../tasks/stop-once.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+const retryMs = 1_000;
+
+export const hooksStep: MakeTaskStep = (task, { engine, clock, log }) => {
+  const { container, isOneOff } = task.assignment.spec ?? {};
+  const exec = engine.exec?.bind(engine);
+  if (!container?.hooks || isOneOff || !exec) return undefined;
+  const { postStart, preStop } = container.hooks;
+  let hasRunPreStop = false;
+
+  /** The output may contain secrets, so it is dropped. */
+  const runAll = (hooks: readonly LifecycleHook[], outer: AbortSignal): Promise<void> => {
+    const run = async (signal: AbortSignal): Promise<void> => {
+      for (const [at, { command: argv, privileged: isPrivileged, ...rest }] of hooks.entries()) {
+        const config = { ...rest, containerId: task.name, argv, isPrivileged, hasInput: false, terminal: undefined };
+        const started = await exec(config, signal);
+        for await (const _ of started.output) continue;
+        const code = await started.exitCode();
+        if (code !== 0) throw new SwarmError("Unknown", `hook ${at + 1} exited with status ${code}`);
+      }
+    };
+    return within(clock, hooksTimeoutMs, run, outer);
+  };
+
+  const warn = (hook: string, error: unknown): void =>
+    // @log A hook of the Compose file failed. The container is stopped or restarted all the same.
+    log.warn("lifecycle hook failed", { task: task.name, hook, error: messageOf(error) });
+
+  const runPostStart = async (signal: AbortSignal): Promise<void> => {
+    try {
+      await runAll(postStart, task.waits);
+    } catch (error) {
+      signal.throwIfAborted();
+      task.container.invalidate();
+      if (!task.isWanted) return;
+      if (isKind(error, "Unavailable")) return task.wake.waitAtMost(clock, retryMs, signal);
+      await task.container.inspect(signal).catch(() => signal.throwIfAborted());
+      // The container's own exit is the better explanation.
+      if (!isRunning(task.container.observed)) return;
+      if (task.memo.postStart === undefined)
+        return endTask(task, toFailure(task.status, `post_start failed: ${messageOf(error)}`), clock, signal);
+      warn("post_start", error);
+    }
+    task.note({ postStart: "done" });
+  };
+
+  const isPostStartDue = (): boolean =>
+    postStart.length > 0 &&
+    task.memo.postStart !== "done" &&
+    task.isWanted &&
+    task.status.state === TaskState.STARTING &&
+    isRunning(task.container.observed);
+
+  return {
+    follow: (signal) => (isPostStartDue() ? runPostStart(signal) : undefined),
+    async beforeStop(_cause, signal) {
+      const hasBeenSignalled = task.memo.stop?.startedAt === startOf(task);
+      if (hasRunPreStop || hasBeenSignalled || task.assignment.stopOverride?.signal) return;
+      hasRunPreStop = true;
+      await runAll(preStop, signal).catch((error: unknown) => {
+        signal.throwIfAborted();
+        warn("pre_stop", error);
+      });
+    },
+  };
+};
+
+/** As in Compose, a command runs the hooks again in an existing container, and a crash does not. */
+export function inheritedPostStart({ memo, status }: LocalTask): ContainerMemo["postStart"] {
+  return memo.postStart && (status.state === TaskState.FAILED ? memo.postStart : "again");
+}

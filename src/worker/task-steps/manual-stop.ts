@@ -1,0 +1,58 @@
+// Keeps a Compose container stopped after a `docker stop` on this node's socket, until `docker start`. A backup tool
+// relies on that. A worker may not stop a service, so the task stays, and is reported as unhealthy meanwhile.
+
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { defaultsLabel, manualStopError } from "../../model/index.js";
+import type { LocalTask } from "../tasks/local-task.js";
+import { startOf } from "../tasks/stop-once.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+export const manualStopStep: MakeTaskStep = (task) => {
+  if (!canHold(task)) return undefined;
+  const isHeld = (): boolean => task.memo.heldStart !== undefined;
+  const report = (err: string): void => {
+    const { status } = task;
+    const container = status.container && { ...status.container, health: err ? "unhealthy" : undefined };
+    if (status.err !== err)
+      task.report({ state: status.state, message: status.message }, { ...status, err, container });
+  };
+  return {
+    follow() {
+      const { observed } = task.container;
+      // Nothing can start a container that was removed, so its task must fail.
+      if (isHeld() && "kind" in observed && observed.kind === "absent") task.note({ heldStart: undefined });
+      const startedAt = startOf(task);
+      if (startedAt === undefined || startedAt === task.memo.heldStart) return;
+      releaseHold(task);
+      if (task.status.err === manualStopError) report("");
+    },
+    async restartsAfter() {
+      if (isHeld()) task.markInterrupted();
+      return isHeld();
+    },
+    guardStart(start, signal) {
+      if (!isHeld()) return start();
+      report(manualStopError);
+      return task.wake.wait(signal);
+    },
+    whyNotRunning: () => (isHeld() ? "stopped by docker stop" : undefined),
+  };
+};
+
+/** Call it before the engine stops the process that began at `startedAt`. */
+export function hold(task: LocalTask, startedAt: string): void {
+  if (canHold(task)) task.note({ heldStart: startedAt });
+}
+
+export function releaseHold(task: LocalTask): void {
+  if (task.memo.heldStart === undefined) return;
+  task.note({ heldStart: undefined });
+  // The task may not have noticed the stop yet.
+  task.markInterrupted();
+  task.container.invalidate();
+  task.wake.notify();
+}
+
+function canHold({ assignment: { serviceLabels, desiredState } }: LocalTask): boolean {
+  return serviceLabels[defaultsLabel] === "compose" && desiredState <= TaskState.RUNNING;
+}

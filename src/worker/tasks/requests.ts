@@ -1,0 +1,66 @@
+// Handles requests about the containers of single tasks. The handlers of the leader's requests never reject.
+
+import { messageOf } from "../../base/index.js";
+import type { Engine } from "../../engine/index.js";
+import type { LayersAnswer, LayersRequest, SignalAnswer, SignalRequest } from "../../gen/skep/v1/dispatcher.js";
+import { taskIdOf } from "../container/names.js";
+import { hold, releaseHold } from "../task-steps/manual-stop.js";
+import type { LocalTask } from "./local-task.js";
+
+export interface TaskRequestModules {
+  readonly engine: Engine;
+  readonly findTask?: (taskId: string) => LocalTask | undefined;
+}
+
+const pathsShownMax = 3;
+/** Nobody expects these files to last. The last two are those that the engine and Skep add. */
+const disposable =
+  /^(\/var)?\/(tmp|run|cache|log|lock)(\/|$)|\/(__pycache__|\.cache)(\/|$)|\.pid$|\/docker-init$|^\/\.skep-socket/;
+
+export async function signalTasks(
+  { number, taskIds, action, signal: name }: SignalRequest,
+  { engine, findTask }: TaskRequestModules,
+  signal: AbortSignal,
+): Promise<SignalAnswer> {
+  const act = async (task: LocalTask): Promise<void> => {
+    if (action === "start") return releaseHold(task);
+    const { id = "", state } = (await engine.inspect(task.name, signal)) ?? {};
+    if (state?.kind !== "running" && state?.kind !== "paused") return;
+    if (action === "kill") return task.container.kill(name, signal);
+    if (action === "unpause") await engine.unpause(id, signal);
+    else if (state.kind === "running") await engine.pause(id, signal);
+    task.isPauseRequested = action === "pause";
+    task.container.invalidate();
+    task.wake.notify();
+  };
+  const results = await Promise.allSettled(taskIds.flatMap((id) => findTask?.(id) ?? []).map(act));
+  return { number, errors: results.flatMap((each) => (each.status === "rejected" ? messageOf(each.reason) : [])) };
+}
+
+export async function setHold(
+  containerId: string,
+  isHeld: boolean,
+  { engine, findTask }: TaskRequestModules,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const container = await engine.inspect(containerId, signal);
+  const task = container && findTask?.(taskIdOf(container));
+  if (!task?.isWanted) return false;
+  const before = task.memo.heldStart;
+  if (!isHeld) releaseHold(task);
+  else if (container && "startedAt" in container.state) hold(task, container.state.startedAt);
+  return task.memo.heldStart !== before;
+}
+
+export async function listLayers(
+  { number, taskIds }: LayersRequest,
+  { engine, findTask }: TaskRequestModules,
+  signal: AbortSignal,
+): Promise<LayersAnswer> {
+  const layerOf = async ({ id: taskId, name }: LocalTask) => {
+    const written = (await engine.writtenFiles?.(name, signal).catch(() => undefined)) ?? [];
+    const paths = written.filter((path) => !disposable.test(path)).sort();
+    return paths.length === 0 ? [] : { taskId, count: paths.length, paths: paths.slice(0, pathsShownMax) };
+  };
+  return { number, layers: (await Promise.all(taskIds.flatMap((id) => findTask?.(id) ?? []).map(layerOf))).flat() };
+}

@@ -1,0 +1,162 @@
+// In a Compose project, a replica keeps its container and its hostname.
+import { expect, test } from "vitest";
+import { startProject } from "./support.js";
+
+async function start(...lines: readonly string[]) {
+  const project = await startProject(...lines);
+  const { cluster, ok } = project;
+  await ok("up --wait");
+  const containers = (key: string) =>
+    cluster
+      .running(`shop_${key}`)
+      .flatMap(({ host, containerId }) => cluster.host(host).engine.containers.filter(({ id }) => id === containerId));
+  return {
+    ...project,
+    containers,
+    ids: (...keys: readonly string[]) =>
+      keys
+        .flatMap(containers)
+        .map(({ id }) => id)
+        .sort(),
+    hostnames: (key: string) => containers(key).map(({ config, id }) => config.Hostname ?? id.slice(0, 12)),
+  };
+}
+
+test("restart, stop and start, and a crash loop keep the containers, even without a task history", async () => {
+  const { cluster, skep, ok, ids } = await start(
+    "web: {image: a, deploy: {restart_policy: {delay: 100ms}, labels: {skep.http: 'http://a.test:80'}}}",
+    "side: {image: a, network_mode: 'service:web'}",
+    "trio: {image: a, scale: 3}",
+    "port: {image: a, ports: [{target: 1, published: 81, mode: host}], deploy: {restart_policy: {delay: 100ms}, placement: {constraints: [node.id!=x]}}}",
+    "agent: {image: a, deploy: {mode: global}}",
+  );
+  await skep("swarm update --task-history-limit 0");
+  const all = () => ids("web", "side", "trio", "port", "agent");
+  const before = all();
+  for (const commands of [["restart"], ["restart web"], ["stop", "start"], ["kill", "up -d"]]) {
+    await ok(...commands);
+    await cluster.advance(3_000);
+    expect(all(), commands.join()).toEqual(before);
+  }
+  for (let crashes = 0; crashes < 6; crashes++) {
+    for (const key of ["web", "port"]) cluster.killContainer(`shop_${key}`);
+    await cluster.advance(1_000);
+    await cluster.eventually("all run again", () => all().length === before.length, 400_000);
+    expect(all()).toEqual(before);
+  }
+  expect(cluster.containers()).toHaveLength(before.length);
+});
+
+test("a change, --force-recreate, rm and down give a new container, with the hostname of its data", async () => {
+  const { ok, state, ids, hostnames } = await start("db: {image: a, volumes: ['data:/d']}");
+  const seen = ids("db");
+  state.lines = ["db: {image: b, volumes: ['data:/d']}"];
+  for (const commands of [
+    ["up --wait"],
+    ["restart", "up --wait --force-recreate"],
+    ["rm -fs", "up --wait"],
+    ["down", "up --wait"],
+  ]) {
+    await ok(...commands);
+    seen.push(...ids("db"));
+    expect(hostnames("db")).toEqual(["fb4feb186771"]);
+  }
+  expect(new Set(seen).size).toBe(5);
+});
+
+test("a drain keeps the hostname, except for a tool that finds its container by it", async () => {
+  const { cluster, skep, ids, hostnames } = await start(
+    "web: {image: a}",
+    "tool: {image: a, volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']}",
+  );
+  const before = { ids: ids("web"), hostnames: hostnames("web") };
+  await skep(`node update --availability drain ${cluster.running("shop_web")[0]?.host}`);
+  await cluster.advance(60_000);
+  expect(ids("web")).not.toEqual(before.ids);
+  expect(hostnames("web")).toEqual(before.hostnames);
+  expect(hostnames("tool")).toEqual([ids("tool")[0]?.slice(0, 12)]);
+});
+
+test("a stack still gets a new container at each restart", async () => {
+  const { cluster, skep } = await startProject("web: {image: a}");
+  await skep("stack deploy -c compose.yaml shop");
+  await skep("stack restart shop");
+  expect(cluster.containers()).toHaveLength(2);
+});
+
+test("order: start-first keeps a restart free of downtime", async () => {
+  const { ok, ids } = await start("web: {image: a, deploy: {update_config: {order: start-first}}}");
+  const before = ids("web");
+  await ok("restart");
+  expect(ids("web")).not.toEqual(before);
+});
+
+test("a failed start-first update leaves the replica its container", async () => {
+  const order = "deploy: {update_config: {order: start-first, failure_action: rollback}}";
+  const { cluster, skep, ok, state, ids } = await start(`web: {image: a, ${order}}`);
+  const before = ids("web");
+  state.lines = [`web: {image: a, command: 'false', ${order}}`];
+  await skep("compose up --wait");
+  await cluster.advance(60_000);
+  await ok("stop", "start");
+  expect(ids("web")).toEqual(before);
+});
+
+test("up runs a finished service again in its container", async () => {
+  const { cluster, ok, allTasks } = await startProject("seed: {image: a, command: 'true'}");
+  for (let runs = 0; runs < 2; runs++) {
+    await ok("up -d");
+    await cluster.advance(20_000);
+  }
+  expect([allTasks("seed").length, cluster.containers().length]).toEqual([2, 1]);
+});
+
+test("--timeout applies to one stop", async () => {
+  const { cluster, ok } = await start("web: {image: a, stop_grace_period: 7s}");
+  const graces: unknown[] = [];
+  for (const { engine } of cluster.hosts) {
+    const stop = engine.stop.bind(engine);
+    engine.stop = (id, seconds, signal) => {
+      graces.push(seconds);
+      return stop(id, seconds, signal);
+    };
+  }
+  await ok(
+    "stop -t 20",
+    "start",
+    "restart -t 0",
+    "restart -t 330",
+    "up -d -t 1",
+    "restart",
+    "up -d --force-recreate -t 2",
+    "down -t 3",
+  );
+  expect(graces).toEqual([20, 0, 330, 7, 2, 3]);
+});
+
+test("pause, unpause and kill --signal reach the container", async () => {
+  const { cluster, skep, ok, containers, ids } = await start("web: {image: a}");
+  const before = ids("web");
+  await ok("pause");
+  await cluster.advance(60_000);
+  expect(containers("web")).toMatchObject([{ phase: { isPaused: true } }]);
+  await ok("unpause", "kill -s HUP");
+  expect(containers("web")).toMatchObject([{ phase: { isPaused: false } }]);
+  expect((await skep("compose kill -s NOPE")).exit).toBe(1);
+  await ok("kill -s 9");
+  await cluster.advance(60_000);
+  expect(await ok("ps -a --format {{.ExitCode}}")).toBe("137\n");
+  await ok("start");
+  expect(ids("web")).toEqual(before);
+});
+
+test("adding or removing a hook replaces the task, and one without a command is ignored", async () => {
+  const { ok, state, tasks } = await start("web: {image: a}");
+  const seen = tasks("web");
+  for (const hooks of ["[{command: flush}]", "[{command: flush}, {user: root}]", "[]"]) {
+    state.lines = [`web: {image: a, pre_stop: ${hooks}}`];
+    await ok("up --wait");
+    seen.push(...tasks("web"));
+  }
+  expect(seen.map((id) => seen.indexOf(id))).toEqual([0, 1, 1, 3]);
+});

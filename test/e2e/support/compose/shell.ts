@@ -1,0 +1,20 @@
+// A Compose project named shop in a directory of h1, which scripts drive as a user would.
+
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { shellQuote } from "../../../../src/base/index.js";
+import type { Host } from "../host.js";
+import type { Hosts } from "../hosts.js";
+
+/** Returns a function that runs a script on a host, where `skep` and `docker` use that host's Skep socket. */
+export function projectShell(hosts: Hosts, file: string) {
+  const folder = join(hosts.run.path, "shop");
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, "compose.yaml"), file);
+  return async (script: string, host: Host = hosts.host(1)): Promise<string> => {
+    const prelude = `cd "$0"; skep() { ${host.daemon.program.map(shellQuote).join(" ")} "$@"; }`;
+    const socket = `unix://${host.daemon.socketPath}`;
+    const env = { SKEP_HOST: socket, DOCKER_HOST: socket, PASSWORD: "hunter2" };
+    return (await host.exec(["sh", "-ec", `${prelude}\n${script}`, folder], { env, timeoutMs: 200_000 })).stdout;
+  };
+}
