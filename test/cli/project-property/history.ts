@@ -48,6 +48,8 @@ export class History {
     if (isDryRun) return;
     if (exit !== 0) return isDeploy ? this.#noteDrift("a refusal", services) : undefined;
     if (verb === "create" || verb === "service rollback" || deletesVolumes) return this.#forget();
+    // A command that names some services, and changes none, makes no release of another service's manual change.
+    if (isDeploy && command.names.length > 0 && !hasChanged && this.#hasDrifted) return this.#forget();
     if (isDeploy || verb === "rollback") return this.#noteRelease(verb, services);
     if (verb === "run") return void (this.#hasDrifted ||= hasChanged);
     if (verb === "down" && command.names.length === 0 && Object.keys(services).length === 0) this.#isDown = true;

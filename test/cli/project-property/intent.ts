@@ -102,8 +102,9 @@ function stateIntent(situation: Situation): Intent | undefined {
   const hasOwner = keys.includes("vpn") || isRunning(find("vpn"));
   if (verb !== "stop" && keys.includes("client") && !hasOwner) return undefined;
   const hasTwoDatabases = verb !== "stop" && find("db") !== undefined && find("postgres") !== undefined;
+  const hasNoContainer = chosenMembers(situation, names).length === 0;
   return {
-    verdict: keys.length === 0 || namesUnknown(situation) || hasTwoDatabases ? "either" : "succeeds",
+    verdict: hasNoContainer || namesUnknown(situation) || hasTwoDatabases ? "either" : "succeeds",
     fates: fatesOf(keys, () => ({ isStopped: verb === "stop", getsNewContainer: verb === "restart" })),
   };
 }
