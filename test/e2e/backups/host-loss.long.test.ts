@@ -91,6 +91,10 @@ onRealHosts(...needs([...galleryPrograms, "restic", "rclone"], "a project that l
     const saved = await start({ count: 3, managers: 3, home: 3, survivor: 1 });
     await hosts.host(3).shutDown("power cut");
     await until("the tasks wait for their data", async () => (await objectsWith("data-unavailable")).length === 2);
+    await until(
+      "the nodes know that their peer is down",
+      async () => (await objectsWith("network-warning")).length === 0,
+    );
     const [status, restore] = exampleOf("recovery").steps;
     const output = await skep("system status");
     expect([missingLines(status?.shown ?? [], output), restore?.shown]).toEqual([[], volumes]);

@@ -2,8 +2,11 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import { SwarmError } from "../../../src/base/index.js";
+import { statusText } from "../../../src/cli/commands/system/status.js";
 import { withoutParts } from "../../../src/cli/problems.js";
+import type { SystemStatus } from "../../../src/docker/index.js";
 import { TransferStep } from "../../../src/gen/skep/v1/transfer.js";
+import { summarizeData } from "../../../src/manager/insight/index.js";
 import { TransferJobs } from "../../../src/manager/volumes/transfer/index.js";
 import { longPauseError } from "../../../src/model/index.js";
 import { type BackedUpGroup, rows, startGroup, uploads } from "../../support/backed-up-group.js";
@@ -15,6 +18,14 @@ afterEach(() => {
 const lastOf = ({ cluster }: BackedUpGroup, id: string) => cluster.store.table("backup").get(id)?.last;
 const homesOf = ({ cluster }: BackedUpGroup) =>
   new Set([rows, uploads].map((id) => cluster.store.table("volume").get(id)?.home));
+
+function statusOf({ cluster, problems }: BackedUpGroup): string {
+  const { summary: Data, warnings: Warnings } = summarizeData(cluster.store) ?? expect.unreachable();
+  return statusText(
+    { Node: { Engine: {} }, Data, Warnings, Problems: problems() } as SystemStatus,
+    cluster.clock.now(),
+  );
+}
 
 function beforeStep(act: (order: Parameters<TransferJobs["run"]>[1]) => void): void {
   const run = Reflect.get(TransferJobs.prototype, "run");
@@ -62,6 +73,7 @@ test("a dead home is one problem, which names the command that solves it", async
   expect(new Set(w.kinds())).toEqual(new Set(["node-not-ready", "data-unavailable", "volume-lost"]));
   const [only, ...others] = withoutParts(w.problems());
   expect([only?.Kind, others]).toEqual(["volume-lost", []]);
+  expect(statusOf(w).match(/^WARNING/gm)).toHaveLength(1);
   expect(only?.Message).toMatch(/\d+ seconds ago/);
   const [, command] = /'skep (.*?)'/.exec(only?.Remedies[0] ?? "") ?? [];
   expect(await w.skep(`${command} -y`)).toMatchObject({
@@ -133,6 +145,28 @@ test("an only manager starts its tasks if the target is silent, or an unrelated 
     expect(w.running()).toHaveLength(2);
   }
   expect(w.problems()).toMatchObject([{ Kind: "backups-suspended", Severity: "warning" }]);
+});
+
+test("a replaced manager does not advise to take the backup target back", async () => {
+  const w = await startGroup({ isOnManager: true });
+  await w.claimTarget(w.cluster.store.cluster?.id ?? "");
+  await w.rebootHome();
+  expect(w.problems()).toMatchObject([{ Kind: "backups-suspended", Severity: "failure" }]);
+  expect(statusOf(w)).not.toContain("backup init");
+});
+
+test("a group's dump runs before its files are copied, and a failed dump costs the files no backup", async () => {
+  const w = await startGroup();
+  await w.skep("service update -d --label-add skep.backup.dump=dump db");
+  const before = lastOf(w, uploads)?.id;
+  const steps = new Set<TransferStep>();
+  beforeStep(({ step }) => {
+    if (step === TransferStep.DUMP || step === TransferStep.SNAPSHOT) steps.add(step);
+    if (step === TransferStep.DUMP) throw new SwarmError("Unknown", "the dump failed");
+  });
+  expect(await w.skep("backup run")).toMatchObject({ exit: 1 });
+  expect([...steps]).toEqual([TransferStep.DUMP, TransferStep.SNAPSHOT]);
+  expect(lastOf(w, uploads)?.id).not.toBe(before);
 });
 
 test.each([

@@ -42,6 +42,8 @@ export function statusText(status: SystemStatus, nowMs: number): string {
   const more = distinct.length + ProblemsLeftOut - shown.length;
   const covered = Problems.filter((each) => shown.includes(each) || !distinct.includes(each));
   const own = status.Warnings.filter((each) => !repeatsProblem(each, covered));
+  // On a replaced manager, `backup init` would take the target from the live swarm.
+  const isSuspended = Problems.some(({ Kind }) => Kind === "backups-suspended");
   const lines = [
     `swarm   ${placeText(status)}`,
     ...(status.Swarm?.Managers.Unreachable ?? []).map(
@@ -50,7 +52,7 @@ export function statusText(status: SystemStatus, nowMs: number): string {
     ),
     ...(status.Tasks === undefined ? [] : [`tasks   ${tasksText(status.Tasks, nowMs)}${staleText(status)}`]),
     ...(status.Data === undefined ? [] : [`data    ${dataText(status.Data)}${staleText(status)}`]),
-    ...(status.Data?.BackupsOn === false
+    ...(status.Data?.BackupsOn === false && !isSuspended
       ? ["        backups are off: run 'skep backup init TARGET' to enable them"]
       : []),
     `this node   ${nodeText(status.Node)}`,
