@@ -45,22 +45,17 @@ export interface Group {
   readonly users: readonly VolumeConsumer[];
 }
 
-/** The volume, and all data on its home that is tied to it through a chain of slots. It reads every service. */
-export function moveGroupOf(view: View, first: Volume): Group {
-  return groupOf(view, first, (user) => user.ids);
-}
-
-/** The same with the slots that mount a parent or a child of its directories, which would be left without the files. */
+/**
+ * The volume, and all data on its home that is tied to it through a chain of slots. That includes the slots that mount a
+ * parent or a child of its directories, which would be left without the files. It reads every service.
+ */
 export function groupToMove(view: View, first: Volume): Group {
-  return groupOf(view, first, ({ service, spec, slot, task, ids }) => {
+  const idsOf = ({ service, spec, slot, task, ids }: VolumeConsumer): readonly string[] => {
     const user = dataUserForSpec(view, { serviceId: service.id, slot }, spec);
     const nodeId = task?.nodeId || homedVolumesOf(view, user)[0]?.home || first.home;
     const nested = nodeId === first.home ? nestedHomesOf(view, user) : [];
     return [...ids, ...nested.map(({ id }) => id)];
-  });
-}
-
-function groupOf(view: View, first: Volume, idsOf: (user: VolumeConsumer) => Iterable<string>): Group {
+  };
   const usersById = new Map<string, VolumeConsumer[]>();
   for (const service of view.table("service").all()) {
     for (const consumer of consumersOf(view, service)) {
