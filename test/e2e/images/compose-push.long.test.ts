@@ -1,0 +1,59 @@
+// What a CI job does with the image of `compose build`.
+
+import { dirname, join, resolve } from "node:path";
+import { expect, test } from "vitest";
+import { needs, programPath } from "../../support/programs.js";
+import { writeTree } from "../../support/project-files.js";
+import { hostEnv } from "../support/daemon.js";
+import { startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { startSwarm } from "../support/swarm.js";
+
+const image = "127.0.0.1:5000/tool:1";
+
+onRealHosts(...needs(["docker-buildx"], "a build of skep compose"), () => {
+  test("has its Compose name until down --rmi, and push sends the newest one", { timeout: 480_000 }, async ({
+    onTestFinished,
+  }) => {
+    const hosts = await startHosts(1);
+    onTestFinished(() => hosts.end());
+    await startSwarm(hosts);
+    const host = hosts.host(1);
+    const directory = join(host.folder, "shop");
+    const registry = [
+      process.execPath,
+      resolve("test/e2e/support/registry-server.mjs"),
+      "5000",
+      `${directory}-registry`,
+      "",
+    ];
+    await host.start(registry, `${directory}.log`);
+    writeTree(directory, {
+      "compose.yaml": `services: { tool: { image: "${image}", build: . } }`,
+      Dockerfile: "FROM busybox\nARG BUILD=default\nLABEL build=$BUILD",
+      ".env": "BUILD=dotenv",
+    });
+    const options = {
+      env: { PATH: `${dirname(programPath("docker-buildx"))}:${hostEnv["PATH"]}` },
+      timeoutMs: 200_000,
+    };
+    const compose = (line: string) =>
+      host.skep(["compose", "--project-directory", directory, ...line.split(" ")], options);
+    const pull = () => host.docker(["pull", image], { to: "engine" });
+    const inEngine = async () =>
+      (
+        await host.docker(["image", "inspect", "-f", "{{.Config.Labels.build}}", image], {
+          to: "engine",
+          mayFail: true,
+        })
+      ).stdout.trim();
+
+    await compose("build --push --build-arg BUILD");
+    await pull();
+    expect(await inEngine()).toBe("dotenv");
+    for (const line of ["create --build", "push", "down --rmi all"]) await compose(line);
+    expect(await inEngine()).toBe("");
+    await pull();
+    expect(await inEngine()).toBe("default");
+  });
+});
