@@ -47,7 +47,7 @@ async function list(call: Call): Promise<HandlerResult> {
 
 /** Spares the containers of Compose projects, which a stopped replica needs for its next start. */
 function prune(call: Call): HandlerResult {
-  const filters = readFilters(call.query.get("filters"));
+  const filters = readFilters(call.query.get("filters").replace(/^(null)?$/, "{}"));
   // The engine spares only a container that has all these labels, so another one would weaken the client's filter.
   if (filters["label!"]) return passToEngine;
   return { passToEngine: true, query: queryWith(call, { ...filters, "label!": [containerNameLabel] }) };
