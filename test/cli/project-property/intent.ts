@@ -18,6 +18,7 @@ export interface Fate {
   readonly settings?: Partial<Settings>;
   readonly isStopped?: boolean | "either";
   readonly getsNewContainer?: boolean;
+  readonly restarts?: boolean;
 }
 
 export interface Situation {
@@ -105,7 +106,7 @@ function stateIntent(situation: Situation): Intent | undefined {
   const hasNoContainer = chosenMembers(situation, names).length === 0;
   return {
     verdict: hasNoContainer || namesUnknown(situation) || hasTwoDatabases ? "either" : "succeeds",
-    fates: fatesOf(keys, () => ({ isStopped: verb === "stop", getsNewContainer: verb === "restart" })),
+    fates: fatesOf(keys, () => ({ isStopped: verb === "stop", restarts: verb === "restart" })),
   };
 }
 
@@ -117,7 +118,7 @@ function serviceIntent(situation: Situation): Intent | undefined {
     verb === "service update"
       ? { settings: { value: String(n) } }
       : verb === "service restart"
-        ? { getsNewContainer: true }
+        ? { restarts: true }
         : verb === "service pin"
           ? {}
           : { becomes: verb === "service rm" ? "removed" : "any" };

@@ -50,11 +50,12 @@ function* fateViolations(name: string, fate: Fate | undefined, { before, after }
   if (fate?.isStopped !== "either")
     yield* differences(rule, `${name}.isStopped`, now.isStopped, fate?.isStopped ?? old?.isStopped);
   if (!old || !isRunning(old) || !isRunning(now)) return;
-  const isReplaced = idOf(old) !== idOf(now);
-  const hasNewOwner = isSidecar(name) && idOf(before.services[owner]) !== idOf(after.services[owner]);
+  const isReplaced = taskOf(old) !== taskOf(now);
+  const hasNewOwner = isSidecar(name) && taskOf(before.services[owner]) !== taskOf(after.services[owner]);
   const hasChanged = fate && !isDeepStrictEqual(specOf(old), specOf(now));
-  if (fate?.getsNewContainer && !isReplaced) yield { rule, detail: `${name} has kept its container` };
-  if (isReplaced && !fate?.getsNewContainer && !hasChanged && !hasNewOwner)
+  if (fate?.getsNewContainer && idOf(old) === idOf(now)) yield { rule, detail: `${name} has kept its container` };
+  if (fate?.restarts && !isReplaced) yield { rule, detail: `${name} was not restarted` };
+  if (isReplaced && !fate?.getsNewContainer && !fate?.restarts && !hasChanged && !hasNewOwner)
     yield { rule: "nothing else changes", detail: `the container of ${name} was replaced` };
 }
 
@@ -76,6 +77,7 @@ export const specOf = ({ settings, image, rest }: SeenService) => ({ settings, i
 
 const owner = "shop_vpn";
 const isSidecar = (name: string): boolean => name === "shop_client";
+const taskOf = (service: SeenService | undefined) => service?.containers[0]?.name;
 const idOf = (service: SeenService | undefined) => service?.containers[0]?.id;
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;
 const shown = (value: unknown): string => (JSON.stringify(value) ?? "absent").replace(/sha256:0+/g, "build ");

@@ -14,6 +14,8 @@ export type Swarm = Awaited<ReturnType<typeof startSwarm>>;
 
 export interface Container {
   readonly id: string;
+  /** It changes with each task of the container. */
+  readonly name: string;
   readonly service: string;
   /** With its digest. */
   readonly image: string;
@@ -42,11 +44,12 @@ export async function startSwarm() {
   const commandLine = commandLineOf(cluster, { registry: lookUp, onRequest });
   const texts = new Map<string, string>();
 
-  const describe = ({ id, config, phase }: (typeof host.engine.containers)[number]): Container => {
+  const describe = ({ id, name, config, phase }: (typeof host.engine.containers)[number]): Container => {
     const mounts = config.HostConfig.Mounts ?? [];
     const binds = mounts.filter(({ Type }) => Type === "bind");
     return {
       id,
+      name,
       service: config.Labels["com.docker.swarm.service.name"] ?? "",
       image: config.Image,
       env: config.Env ?? [],

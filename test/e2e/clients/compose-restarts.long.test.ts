@@ -48,9 +48,9 @@ onRealHosts("the containers of a Compose project", () => {
     soon(async () => {
       expect(await idsOf()).toEqual(ids);
       const seen = await sh(`docker exec shop-db-1 cat /run/secrets/password
-        docker exec shop-side-1 wget -qO- -T2 127.0.0.1:8000
-        docker exec shop-client-1 sh -c 'test -S /tmp/docker.sock && wget -qO- -T2 db:8000'
-        docker exec shop-far-1 wget -qO- -T2 tasks.shop_db:8000
+        docker exec shop-side-1 timeout 5 wget -qO- 127.0.0.1:8000
+        docker exec shop-client-1 sh -c 'test -S /tmp/docker.sock && timeout 5 wget -qO- db:8000'
+        docker exec shop-far-1 timeout 5 wget -qO- tasks.shop_db:8000
         curl -sm2 ${worker.address}:8080
         skep compose ps db --format {{.Health}}`);
       expect(seen).toBe("hunter2own\nown\nown\nown\nhealthy\n");
