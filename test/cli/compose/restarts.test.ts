@@ -140,6 +140,7 @@ test("pause, unpause and kill --signal reach the container", async () => {
   await ok("pause");
   await cluster.advance(60_000);
   expect(containers("web")).toMatchObject([{ phase: { isPaused: true } }]);
+  expect(await ok("ps --format {{.State}}")).toBe("paused\n");
   await ok("unpause", "kill -s HUP");
   expect(containers("web")).toMatchObject([{ phase: { isPaused: false } }]);
   expect((await skep("compose kill -s NOPE")).exit).toBe(1);

@@ -221,7 +221,7 @@ export const psFlags = {
   "no-trunc": toggle("Do not truncate output"),
   quiet: toggle("Only display container IDs", { short: "q" }),
   services: toggle("Only display service names"),
-  status: list('Only show containers in this state ("created", "running", "restarting", "exited")'),
+  status: list('Only show containers in this state ("created", "running", "paused", "restarting", "exited")'),
 };
 
 export const lsFlags = {

@@ -12,7 +12,7 @@ import {
   stateProgress,
   type Task,
 } from "../../../docker/index.js";
-import { healthPrefixes, withReplicaLabels } from "../../../model/index.js";
+import { healthPrefixes, manualStopError, pausedError, withReplicaLabels } from "../../../model/index.js";
 import { filtersParam } from "../../client.js";
 import { chooseMembers } from "../../deploy/decide/keys.js";
 import { listMembers } from "../../deploy/read/members.js";
@@ -97,7 +97,8 @@ function containerRow(container: Container, nodes: readonly Node[], nowMs: numbe
   const node = nodes.find(({ ID }) => ID === task.NodeID);
   const age = (time: string) => humanDuration(nowMs - Date.parse(time));
   const isUp = isRunning(task);
-  const live = isUp ? "running" : previous?.Status.State === "failed" ? "restarting" : "created";
+  const started = Err === pausedError ? "paused" : Err === manualStopError ? "exited" : "running";
+  const live = isUp ? started : previous?.Status.State === "failed" ? "restarting" : "created";
   const State = stateProgress(state) > 1 ? "exited" : node?.Status.State === "down" ? "unknown" : live;
   const isChecked = State === "running" && (Healthcheck?.Test?.[0] ?? "NONE") !== "NONE";
   const Health =
@@ -112,6 +113,7 @@ function containerRow(container: Container, nodes: readonly Node[], nowMs: numbe
   const reason = Err ?? task.Wait?.Reason;
   const texts = {
     running: `Up ${age(Timestamp)}${Health && (Health === "starting" ? " (health: starting)" : ` (${Health})`)}`,
+    paused: `Up ${age(Timestamp)} (Paused)`,
     restarting: `Restarting (${ExitCode}) ${age(task.CreatedAt)} ago`,
     exited: state === "rejected" ? `Rejected (${reason})` : `Exited (${ExitCode}) ${age(Timestamp)} ago`,
     created: reason ? `Created (${reason})` : "Created",
