@@ -2,7 +2,7 @@
 // had content, and a shared folder serves only the nodes that mount it. Pure.
 
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
-import type { Node, Task } from "../../gen/skep/v1/objects.js";
+import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { type Volume } from "../../gen/skep/v1/volume.js";
 import {
   asksForOneHome,
@@ -24,8 +24,10 @@ import {
   groupVolumesOf,
   homedVolumesOf,
   nodeNameById,
+  syncsOneFile,
   type View,
 } from "../../store/index.js";
+import { hasBeenOn } from "./history.js";
 import { filledFolderText, sharedFolderText } from "./waits.js";
 
 /** By the id of each node that answered. Undefined: the node has no such folder. */
@@ -90,8 +92,13 @@ function holderOf(view: View, query: FolderQuery): string | undefined {
 
 /** Whether the slot's data has moved away from unmodified project files, which its new home gets from the managers. */
 function isResent(view: View, { user, path, answers }: FolderQuery, last: Task): boolean {
-  if (isOnNode(last) || !answers.get(last.nodeId)?.laid?.isUnchanged || !syncsFilesTo(user.spec, path)) return false;
-  return [...homedVolumesOf(view, user), ...groupVolumesOf(view, user)].some(({ home }) => home !== last.nodeId);
+  const isUnchanged = !isOnNode(last) && answers.get(last.nodeId)?.laid?.isUnchanged;
+  // A single file has no backup, so after a restore the project's version is the only one.
+  const isLost = (view.table("node").get(last.nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
+  if (!(isLost ? syncsOneFile(view, user.spec, path) : isUnchanged && syncsFilesTo(user.spec, path))) return false;
+  return [...homedVolumesOf(view, user), ...groupVolumesOf(view, user)].some(
+    (row) => row.home !== last.nodeId && (!view.table("node").get(last.nodeId) || hasBeenOn(row, last.nodeId)),
+  );
 }
 
 /** Whether a node's folder counts. On a node that the constraints exclude, it does only if the slot ran there. */
@@ -115,7 +122,9 @@ export function adoptsFolder(view: View, user: DataUser, node: Node, answers: Fo
     (lastNameOf(id) === lastNameOf(copy.name) || isWithin(copy.name, id)) &&
     service === user.serviceName &&
     !user.data.some((data) => data.id === id);
-  return isBlankFolder(copy) || [...view.table("volume").by("home", node.id)].some(isFormerPath);
+  // A task that mounts a path inside a synced directory may have started first.
+  const isSynced = copy.laid !== undefined && syncsFilesTo(user.spec, copy.name);
+  return isBlankFolder(copy) || isSynced || [...view.table("volume").by("home", node.id)].some(isFormerPath);
 }
 
 export function writtenFolderOf({ id, isWritten }: LocalData): string | undefined {

@@ -37,3 +37,8 @@ export function successorNode(view: View, { successor }: Volume): string | undef
   const task = view.table("task").get(successor);
   return task !== undefined && isWanted(task) && isOnNode(task) ? task.nodeId : undefined;
 }
+
+/** Whether the node is the data's home, or was until a move or a restore. */
+export function hasBeenOn({ home, stale, oldCopies }: Volume, nodeId: string): boolean {
+  return home === nodeId || stale.includes(nodeId) || oldCopies.some((each) => each.nodeId === nodeId);
+}

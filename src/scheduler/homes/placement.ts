@@ -45,9 +45,9 @@ import type { NodeSet } from "../decide/node-set.js";
 import { type Group, mayExceedLimit } from "../decide/place.js";
 import { comparator } from "../decide/scorers.js";
 import { type FolderAnswers, type FolderNeed, folderNeedOf, writtenFolderOf } from "./folders.js";
-import { lastPlacedTask, successorNode } from "./history.js";
+import { hasBeenOn, lastPlacedTask, successorNode } from "./history.js";
 import { rejoinedNodes } from "./rejoin.js";
-import { hasBeenOn, treeNeedOf, treeNodeIds, treesOf } from "./trees.js";
+import { treeNeedOf, treeNodeIds, treesOf } from "./trees.js";
 import {
   type Blocker,
   blockerAt,

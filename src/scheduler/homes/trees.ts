@@ -12,6 +12,7 @@ import {
   type View,
 } from "../../store/index.js";
 import type { FolderAnswers, FolderNeed } from "./folders.js";
+import { hasBeenOn } from "./history.js";
 import { homesText } from "./waits.js";
 
 /** A bind mount without a home, and where the rest of its tree is. */
@@ -63,9 +64,4 @@ export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: Tree
   const where = homes.length > 0 ? homesText(view, homes.slice(0, 1)) : `${neighbours[0]?.service} mounts it too`;
   const text = `${where}, and no suitable node has those files of ${path}`;
   return { id: path, path, text, isMetBy: ({ id }) => nodeIds.includes(id) };
-}
-
-/** Whether the node is the data's home, or was until a move or a restore. */
-export function hasBeenOn({ home, stale, oldCopies }: Volume, nodeId: string): boolean {
-  return home === nodeId || stale.includes(nodeId) || oldCopies.some((each) => each.nodeId === nodeId);
 }

@@ -85,10 +85,16 @@ export class ProjectFiles {
     return [...new Set(conflicts.flat())];
   }
 
-  /** Creates missing directories for a non-root user. The engine would create them for root. */
-  async createDirectories(paths: readonly string[], owner: Owner): Promise<void> {
-    if (isSameOwner(owner, this.#root)) return;
-    for (const path of paths.toSorted()) await this.#modules.syncedDirectories?.create(path, owner);
+  async isUnclaimed(path: string): Promise<boolean> {
+    return (await this.#modules.syncedDirectories?.isUnclaimed?.(path)) ?? false;
+  }
+
+  /** `writer`: the task's user, if the task may write there. Root writes without being the owner, unless it is confined. */
+  async createDirectory(path: string, task: TaskAssignment, writer: Owner | undefined): Promise<void> {
+    const isConfined =
+      task.spec?.container?.capabilityDrop.some((name) => /^(CAP_)?(ALL|DAC_OVERRIDE)$/i.test(name)) ?? false;
+    const claims = writer !== undefined && (!isSameOwner(writer, this.#root) || isConfined);
+    await this.#modules.syncedDirectories?.create(path, writer ?? this.#root, claims);
   }
 
   async #syncPath(path: string, own: string, { task, owner, onlyIf, signal }: TaskSync): Promise<readonly string[]> {

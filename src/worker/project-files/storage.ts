@@ -18,8 +18,10 @@ export interface SentCopies {
 export interface SyncedDirectories {
   /** Resolves with the conflicts: paths that changed in the project, but keep a change made on the node. */
   sync(request: SyncRequest): Promise<readonly string[]>;
-  /** Creates a directory unless the path exists. */
-  create(path: string, owner: Owner): Promise<void>;
+  /** Creates a directory unless the path exists. With `claims`, the owner also gets a directory that is unclaimed. */
+  create(path: string, owner: Owner, claims: boolean): Promise<void>;
+  /** Whether the node created the directory, and no task has needed to own it so far. */
+  isUnclaimed?(path: string): Promise<boolean>;
 }
 
 export interface SyncRequest {

@@ -1,26 +1,35 @@
-// Creates the missing source of a stack's writable bind mount for the task's user, so that a non-root image can write it.
+// Creates the missing sources of a stack's bind mounts, so that a non-root image can write them. The engine would create
+// them for root, and a task that started earlier would decide their owner.
 
-import { isDataMount, stackIn } from "../../model/index.js";
+import { type EngineMount } from "../../engine/index.js";
+import { holdsData, isDataMount, stackIn } from "../../model/index.js";
+import type { Owner } from "../project-files/ownership.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 export const newDirectoriesStep: MakeTaskStep = (task, { projectFiles, files }) => {
   if (!projectFiles || !files || stackIn(task.assignment.serviceLabels) === undefined) return undefined;
-  const mounts = task.assignment.spec?.container?.mounts ?? [];
-  const created = mounts.filter((mount) => mount.bind?.createMountpoint && isDataMount(mount));
-  const isMissing = (path: string): Promise<boolean> =>
-    files.look(path).then(
-      (facts) => facts === undefined,
-      () => false,
-    );
+  const { container, isOneOff } = task.assignment.spec ?? {};
+  const created = container?.mounts.filter(({ bind, source }) => bind?.createMountpoint && holdsData(source)) ?? [];
+  const isDue = async (path: string, mayClaim: boolean): Promise<boolean> =>
+    (await files.look(path)) === undefined || (mayClaim && projectFiles.isUnclaimed(path));
   return {
     async prepare(config) {
-      const missing: string[] = [];
+      let owner: Owner | undefined;
       // The config has the sources with their templates filled in.
-      for (const { Source = "", Target } of config.HostConfig.Mounts ?? [])
-        if (created.some(({ target }) => target === Target) && (await isMissing(Source))) missing.push(Source);
-      if (missing.length > 0)
-        await projectFiles.createDirectories(missing, await projectFiles.ownerOf(task.assignment, task.waits));
+      for (const { Source = "", Target } of outerFirst(config.HostConfig.Mounts ?? [])) {
+        const mount = created.find(({ target }) => target === Target);
+        if (mount === undefined) continue;
+        const writes = isDataMount(mount);
+        // `service run --user` must not take a directory from the service, and a sync chooses its own owner.
+        if (!(await isDue(Source, writes && !isOneOff && !mount.files).catch(() => false))) continue;
+        if (writes) owner ??= await projectFiles.ownerOf(task.assignment, task.waits);
+        await projectFiles.createDirectory(Source, task.assignment, writes ? owner : undefined);
+      }
       return config;
     },
   };
 };
+
+function outerFirst(mounts: readonly EngineMount[]): readonly EngineMount[] {
+  return mounts.toSorted((a, b) => (a.Source?.length ?? 0) - (b.Source?.length ?? 0));
+}

@@ -1,17 +1,17 @@
 // Syncs the directories of this host, starting from what its records know about them.
 
 import { lstat, opendir, realpath } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../base/index.js";
 import type { LaidFiles } from "../../../gen/skep/v1/copies.js";
-import { deepEqual, sentRootName } from "../../../model/index.js";
-import { hostFolders } from "../../volumes/transfer/host/folders.js";
+import { deepEqual, sentRootName, withParents } from "../../../model/index.js";
 import { isSameOwner, nextOwner, type Owner, type User } from "../ownership.js";
 import type { SyncedDirectories, SyncRequest } from "../storage.js";
+import { CreatedDirectories, createdMode } from "./created.js";
 import { directoryContent, type Entries, entriesOf, ignoring, isFileContent, stampOf } from "./entries.js";
 import { type History, recognize, superseded } from "./history.js";
 import { holdInode, releaseInodes, restoreInode } from "./mounted-file.js";
-import { type SyncRecord, SyncRecords } from "./records.js";
+import { birthOf, PathRecords, type SyncRecord } from "./records.js";
 import { recover, sync } from "./sync.js";
 import { Tree } from "./tree.js";
 
@@ -19,11 +19,13 @@ import { Tree } from "./tree.js";
 const root: User = { uid: 0, gid: 0, service: "", role: "root writer" };
 
 export class HostSyncedDirectories implements SyncedDirectories {
-  readonly #records: SyncRecords;
+  readonly #records: PathRecords<SyncRecord>;
+  readonly #created: CreatedDirectories;
   readonly #log: Log;
 
   constructor(recordsDirectory: string, log: Log) {
-    this.#records = new SyncRecords(recordsDirectory);
+    this.#records = new PathRecords(recordsDirectory);
+    this.#created = new CreatedDirectories(join(recordsDirectory, "created"));
     this.#log = log;
   }
 
@@ -39,26 +41,43 @@ export class HostSyncedDirectories implements SyncedDirectories {
   }
 
   /** If this fails, the engine creates the directory or reports why it cannot. */
-  async create(path: string, owner: Owner): Promise<void> {
+  async create(path: string, owner: Owner, claims = true): Promise<void> {
     try {
-      await hostFolders.make(dirname(path)).catch(ignoring("EEXIST"));
-      await using tree = new Tree(path, owner, () => 0o755);
-      await tree.makeDirectory(sentRootName);
-      await tree.flush();
+      await this.#created.create(path, owner, claims);
     } catch (error) {
       this.#log.debug("creating a bind mount's directory failed", { path, error });
     }
   }
 
+  async isUnclaimed(path: string): Promise<boolean> {
+    return (await this.#created.isUnclaimed(path)) && !(await this.#isSynced(path));
+  }
+
   async describe(path: string): Promise<LaidFiles | undefined> {
     const record = await this.#records.read(path);
+    // A deploy must not take such a directory for a checkout on the node, and leave out its files.
+    if (!record && (await this.#created.isOnlyParent(path, (child) => this.#isSynced(child))))
+      return { isUnchanged: false };
     if (record === undefined || record.birth !== (await birthOf(path))) return undefined;
     return { isUnchanged: await isAsSynced(path, sentRootName, new Map(record.base)).catch(() => false) };
   }
 
   /** Never rejects. */
   async pruneRecords(): Promise<void> {
-    await this.#records.prune().catch((error: unknown) => this.#log.debug("pruning sync records failed", { error }));
+    await Promise.all([this.#records.prune(), this.#created.prune()]).catch((error: unknown) =>
+      this.#log.debug("pruning sync records failed", { error }),
+    );
+  }
+
+  async #isSynced(path: string): Promise<boolean> {
+    return (await this.#records.read(path))?.birth === (await birthOf(path));
+  }
+
+  /** Whether the path exists only because a task with another mount of its tree started first. */
+  async #isFromOtherMount(path: string): Promise<boolean> {
+    if (await this.#created.isUnclaimed(path)) return true;
+    for (const parent of withParents(path).slice(1)) if (await this.#isSynced(parent)) return true;
+    return false;
   }
 
   async #sync(request: SyncRequest): Promise<readonly string[]> {
@@ -70,7 +89,10 @@ export class HostSyncedDirectories implements SyncedDirectories {
     // Emptying a directory resets it, unless the last version had no files.
     const isKnown = record?.birth === birth && (!isEmpty || (birth !== "" && record.base.length === 1));
     if (onlyIf === "filled" && isEmpty && !isKnown) return [];
-    const owner = isEmpty && !isKnown ? user : nextOwner(record?.owner ?? root, user);
+    const isShared = record === undefined && (await this.#isFromOtherMount(path));
+    const owner = (isEmpty && !isKnown) || isShared ? user : nextOwner(record?.owner ?? root, user);
+    if (isEmpty) await this.#created.createParents(path);
+    if (isShared) await this.#claimEntries(request);
     const isCurrent = isKnown && record.source === source && deepEqual(record.owner, owner);
     const state = isKnown ? "known" : isEmpty ? "empty" : "replaced";
     const conflicts = isCurrent ? [] : await this.#update(request, record, state, owner);
@@ -79,6 +101,22 @@ export class HostSyncedDirectories implements SyncedDirectories {
       for (const file of await releaseInodes(path))
         this.#log.warn("edits to a replaced project file kept", { path, file });
     return conflicts;
+  }
+
+  /** Gives root's entries the owner, and created directories the mode, that a first sync would have given them. */
+  async #claimEntries({ path, source, user }: SyncRequest): Promise<void> {
+    await using tree = new Tree(path, user, () => createdMode);
+    for (const [name, { content, mode }] of await entriesOf(source)) {
+      const found = await tree.find(name, false);
+      if (found === undefined) continue;
+      const created =
+        content === directoryContent
+          ? await this.#created.unclaimedRecordOf(path + name.slice(sentRootName.length))
+          : undefined;
+      if (created && found.mode === createdMode) await tree.setMode(name, mode);
+      if (!isSameOwner(found, user)) await tree.takeFrom(created?.owner ?? root, name);
+    }
+    await tree.flush();
   }
 
   async #update(
@@ -144,12 +182,6 @@ export class HostSyncedDirectories implements SyncedDirectories {
       return undefined;
     }
   }
-}
-
-/** A file has none, because programs replace a file to change it. */
-async function birthOf(path: string): Promise<string> {
-  const stats = await lstat(path, { bigint: true }).catch(ignoring("ENOENT"));
-  return stats?.isDirectory() ? String(stats.birthtimeNs || stats.ino) : "";
 }
 
 async function isMissingOrEmpty(path: string): Promise<boolean> {

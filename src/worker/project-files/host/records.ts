@@ -1,4 +1,4 @@
-// Stores what this node has synced into each directory. The records outlive its membership, as the directories do.
+// Stores what this node has done to each directory. The records outlive its membership, as the directories do.
 
 import { lstat, open, readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -27,18 +27,18 @@ export interface SyncRecord {
 /** @limit Stacks: age at which a node forgets a synced directory that no longer exists */
 const forgetAfterMs = 30 * 24 * 3_600_000;
 
-export class SyncRecords {
+export class PathRecords<T> {
   readonly #directory: string;
 
   constructor(directory: string) {
     this.#directory = directory;
   }
 
-  read(path: string): Promise<SyncRecord | undefined> {
+  read(path: string): Promise<T | undefined> {
     return readRecord(this.#fileOf(path));
   }
 
-  async write(path: string, record: SyncRecord): Promise<void> {
+  async write(path: string, record: T): Promise<void> {
     const unfinished = `${this.#fileOf(path)}.tmp`;
     await makeFolders(this.#directory, 0o700);
     await using file = await open(unfinished, "w", 0o600);
@@ -53,7 +53,8 @@ export class SyncRecords {
     for (const name of (await readdir(this.#directory).catch(ignoring("ENOENT"))) ?? []) {
       const file = join(this.#directory, name);
       const isOld = async () => Date.now() - (await lstat(file)).mtimeMs > forgetAfterMs;
-      const path = name.endsWith(".json") && (await isOld()) ? (await readRecord(file))?.path : undefined;
+      const path =
+        name.endsWith(".json") && (await isOld()) ? (await readRecord<{ path?: string }>(file))?.path : undefined;
       // A sync may have recreated the directory meanwhile.
       if (path && !(await lstat(path).catch(ignoring("ENOENT"))) && (await isOld())) await rm(file);
     }
@@ -64,6 +65,12 @@ export class SyncRecords {
   }
 }
 
-async function readRecord(file: string): Promise<SyncRecord | undefined> {
-  return tryParseJson((await readFile(file, "utf8").catch(ignoring("ENOENT"))) ?? "") as SyncRecord | undefined;
+/** A file has none, because programs replace a file to change it. */
+export async function birthOf(path: string): Promise<string> {
+  const stats = await lstat(path, { bigint: true }).catch(ignoring("ENOENT"));
+  return stats?.isDirectory() ? String(stats.birthtimeNs || stats.ino) : "";
+}
+
+async function readRecord<T>(file: string): Promise<T | undefined> {
+  return tryParseJson((await readFile(file, "utf8").catch(ignoring("ENOENT"))) ?? "") as T | undefined;
 }

@@ -5,7 +5,6 @@ import { createHash } from "node:crypto";
 import { constants } from "node:fs";
 import * as fs from "node:fs/promises";
 import { basename, dirname } from "node:path";
-import { makeFolders } from "../../../base/host/index.js";
 import { isWithin, sentBytesMax, sentRootName } from "../../../model/index.js";
 import { isSameOwner, type Owner } from "../ownership.js";
 import { directoryContent, type Entry, fileContent, ignoring, isFileContent, linkContent, stampOf } from "./entries.js";
@@ -23,7 +22,7 @@ interface OpenDirectory extends Owner {
   readonly handle: fs.FileHandle;
 }
 
-/** Names begin with `files`, which stands for the path itself. Calls must not overlap. */
+/** Names begin with `files`, which stands for the path itself. Its parent must exist. Calls must not overlap. */
 export class Tree {
   readonly #path: string;
   readonly #owner: Owner;
@@ -125,10 +124,7 @@ export class Tree {
     const depth = this.#open.findLastIndex((each) => each.name === parentName || isWithin(name, each.name));
     for (const { handle } of this.#open.splice(depth + 1)) await handle.close();
     if (this.#open.at(-1)?.name === name) return this.#open.at(-1);
-    if (name === parentName) {
-      if (creates) await makeFolders(dirname(this.#path), 0o755);
-      return this.#push(name, dirname(this.#path), 0);
-    }
+    if (name === parentName) return this.#push(name, dirname(this.#path), 0);
     const parent = await this.#enter(dirname(name), creates);
     if (parent === undefined) return undefined;
     const path = this.#pathIn(parent, name);

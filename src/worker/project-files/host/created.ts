@@ -1,0 +1,94 @@
+// Creates the sources of bind mounts and their parents, and remembers which of them no task has claimed yet. A later
+// task then gets the owner and the mode that it would have got by starting first.
+
+import { lstat, opendir } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { sentRootName } from "../../../model/index.js";
+import { Semaphore } from "../../tasks/semaphore.js";
+import type { Owner } from "../ownership.js";
+import { ignoring } from "./entries.js";
+import { birthOf, PathRecords } from "./records.js";
+import { Tree } from "./tree.js";
+
+/** The mode that the engine gives a missing directory. */
+export const createdMode = 0o755;
+const hostRoot: Owner = { uid: 0, gid: 0 };
+
+interface CreatedRecord {
+  readonly birth: string;
+  readonly owner: Owner;
+  /** `parent`: no task has mounted it. `unclaimed`: none of its tasks needs to own it. */
+  readonly use: "parent" | "unclaimed" | "claimed";
+}
+
+export class CreatedDirectories {
+  readonly #records: PathRecords<CreatedRecord>;
+  readonly #turns = new Semaphore(() => 1);
+
+  constructor(recordsDirectory: string) {
+    this.#records = new PathRecords(recordsDirectory);
+  }
+
+  createParents(path: string): Promise<void> {
+    return this.#inTurn(() => this.#create(dirname(path), hostRoot, "parent"));
+  }
+
+  create(path: string, owner: Owner, claims: boolean): Promise<void> {
+    return this.#inTurn(() => this.#createOrClaim(path, owner, claims));
+  }
+
+  /** Two mounts may need the same parent. */
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(0, work, new AbortController().signal);
+  }
+
+  async #createOrClaim(path: string, owner: Owner, claims: boolean): Promise<void> {
+    const use = claims ? "claimed" : "unclaimed";
+    const record = await this.unclaimedRecordOf(path);
+    if (record === undefined) return this.#create(path, owner, use);
+    if (!claims) return;
+    await using tree = new Tree(path, owner, () => createdMode);
+    await tree.takeFrom(record.owner, sentRootName);
+    await tree.flush();
+    await this.#records.write(path, { ...record, owner, use });
+  }
+
+  /** Waits for a directory that is being created, because its record comes last. */
+  async isUnclaimed(path: string): Promise<boolean> {
+    return (await this.#inTurn(() => this.unclaimedRecordOf(path))) !== undefined;
+  }
+
+  async unclaimedRecordOf(path: string): Promise<CreatedRecord | undefined> {
+    const record = await this.#read(path);
+    return record?.use === "claimed" ? undefined : record;
+  }
+
+  /** Whether the directory exists only to hold other mounts. */
+  async isOnlyParent(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {
+    if ((await this.#read(path))?.use !== "parent") return false;
+    for await (const { name } of await opendir(path)) {
+      const child = join(path, name);
+      const isMount = ((await this.#read(child))?.use ?? "parent") !== "parent" || (await isSynced(child));
+      if (!isMount && !(await this.isOnlyParent(child, isSynced))) return false;
+    }
+    return true;
+  }
+
+  prune(): Promise<void> {
+    return this.#records.prune();
+  }
+
+  async #create(path: string, owner: Owner, use: CreatedRecord["use"]): Promise<void> {
+    if (await lstat(path).catch(ignoring("ENOENT"))) return;
+    await this.#create(dirname(path), hostRoot, "parent");
+    await using tree = new Tree(path, owner, () => createdMode);
+    await tree.makeDirectory(sentRootName);
+    await tree.flush();
+    await this.#records.write(path, { birth: await birthOf(path), owner, use });
+  }
+
+  async #read(path: string): Promise<CreatedRecord | undefined> {
+    const record = await this.#records.read(path);
+    return record && record.birth === (await birthOf(path)) ? record : undefined;
+  }
+}

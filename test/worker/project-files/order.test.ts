@@ -1,0 +1,88 @@
+// Owners and modes depend neither on which task starts first, nor on the daemon's umask.
+
+import * as fs from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import fc from "fast-check";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { silentLog } from "../../../src/base/index.js";
+import { HostSyncedDirectories } from "../../../src/worker/host/index.js";
+import type { User } from "../../../src/worker/project-files/ownership.js";
+import { newFolder, owner, writeTree } from "../../support/project-files.js";
+
+/** Without root, only the modes can differ. */
+const isRoot = process.getuid?.() === 0;
+const web: User = { ...(isRoot ? { uid: 33, gid: 33 } : owner), service: "web", role: "writer" };
+const db: User = { ...(isRoot ? { uid: 0, gid: 0 } : owner), service: "db", role: "root reader" };
+
+function newNode() {
+  const top = newFolder();
+  const directories = new HostSyncedDirectories(join(top, "records"), silentLog);
+  const at = (name: string) => join(top, "srv/shop", name);
+  writeTree(top, { "app/files/index": "1", "app/files/sql/init": "2", "init/files": "2" });
+  const modes = {
+    "app/files": 0o775,
+    "app/files/index": 0o644,
+    "app/files/sql": 0o750,
+    "app/files/sql/init": 0o644,
+    "init/files": 0o644,
+  };
+  for (const [name, mode] of Object.entries(modes)) fs.chmodSync(join(top, name), mode);
+  const sync = (copy: string, name: string, user: User) =>
+    directories.sync({
+      source: join(top, copy, "files"),
+      path: at(name),
+      user,
+      hasOlderTasks: false,
+      async *otherVersions() {},
+    });
+  const starts = {
+    app: () => sync("app", "app", web),
+    init: () => sync("init", "app/sql/init", db),
+    writer: () => directories.create(at("data"), web, true),
+    reader: () => directories.create(at("data"), db, false),
+    inner: () => directories.create(at("data/logs/db"), db, false),
+  };
+  return { at, starts, directories };
+}
+
+describe.runIf(process.platform === "linux")("nested mounts", () => {
+  test("get the same owners and modes in any order of starts", async () => {
+    const umask = process.umask(0o077);
+    onTestFinished(() => void process.umask(umask));
+    const expected = {
+      "..": [db.uid, 0o755],
+      app: [web.uid, 0o775],
+      "app/index": [web.uid, 0o644],
+      "app/sql": [web.uid, 0o750],
+      "app/sql/init": [web.uid, 0o644],
+      data: [web.uid, 0o755],
+      "data/logs": [db.uid, 0o755],
+    };
+    const orders = fc.shuffledSubarray(["app", "init", "writer", "reader", "inner"] as const, { minLength: 5 });
+    const property = fc.asyncProperty(orders, async (order) => {
+      const { at, starts } = newNode();
+      for (const name of order) await starts[name]();
+      const found = Object.keys(expected).map((name) => [name, fs.statSync(at(name))] as const);
+      expect(Object.fromEntries(found.map(([name, { uid, mode }]) => [name, [uid, mode & 0o777]]))).toEqual(expected);
+    });
+    await fc.assert(property, { seed: 1, numRuns: 12 });
+  });
+
+  test("leave a parent that a deploy may fill, until somebody else puts a file there", async () => {
+    const { at, starts, directories } = newNode();
+    await starts.init();
+    expect(await directories.describe(at("app"))).toBeDefined();
+    writeTree(at("app"), { "sql/own": "1" });
+    expect(await directories.describe(at("app"))).toBeUndefined();
+  });
+
+  test("never take a directory that the host had, or that a task has claimed", async () => {
+    const { at, starts, directories } = newNode();
+    writeTree(at("own"), { a: "1" });
+    await starts.writer();
+    await directories.create(at("own"), web, true);
+    await directories.create(at("data"), db, true);
+    expect(["own", "data"].map((name) => fs.statSync(at(name)).uid)).toEqual([db.uid, web.uid]);
+  });
+});
