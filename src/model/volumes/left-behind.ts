@@ -89,7 +89,10 @@ export function validateLeftData(
         had.includes(use.id) ? [] : (swapOf(change, data, successor, use, facts) ?? []),
       ),
     );
-    const swap = swaps.findLast(({ kind }) => kind === "checkout") ?? swaps.at(-1);
+    const swap =
+      swaps.findLast(({ kind }) => kind === "checkout") ??
+      swaps.at(-1) ??
+      readerSwapOf(change, data, successors, facts);
     const covers = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => isWithin(data.id, id));
     const isSuccessor = successors.some((successor) => nameOf(successor) === data.service);
     const isStillSeen = (
@@ -164,6 +167,21 @@ function swapOf(
   }
   const isMoved = [from, to].every(isBindFolder) && lastNameOf(from) === lastNameOf(to) && !isWithin(to, from);
   return swap(isMoved && isSameService && [data.writer, { spec, use }].every(writesAlone) ? "moved" : "other");
+}
+
+/** A service that now only reads its data from another checkout would find an empty directory there. */
+function readerSwapOf(
+  change: DataChange,
+  data: HeldData,
+  successors: readonly ServiceSpec[],
+  facts: DataFacts,
+): Swap | undefined {
+  return successors
+    .filter((spec) => nameOf(spec) === data.service)
+    .flatMap((spec) =>
+      dataUsesOf(spec).flatMap((use) => (use.kind === "input" && swapOf(change, data, spec, use, facts)) || []),
+    )
+    .find(({ kind, to }) => kind === "checkout" && facts.contentOf(to) !== "files" && facts.isWritten(data.id));
 }
 
 function writesAlone(writer: HeldData["writer"]): boolean {

@@ -45,7 +45,7 @@ test.each([
   ["./data:/d", "data:/d", ["refuse"]],
   ["./data:/d", "/mnt/data:/d", ["refuse"]],
   ["./data:/d", "./other:/d", ["warn"]],
-  ["./data:/d", "'./data:/d:ro'", ["warn"]],
+  ["./data:/d", "'./data:/d:ro'", ["/alice/app/data"]],
   ["./data:/d", "", ["warn"]],
   ["'./html:/d:ro'", "'./html:/d:ro'", []],
   ["./a.conf:/etc/a.conf", "./a.conf:/etc/a.conf", ["/alice/app/a.conf"]],

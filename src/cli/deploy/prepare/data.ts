@@ -1,9 +1,8 @@
 // Asks the leader what a deploy would do to the stack's data. Only this machine knows which paths were relative.
 
 import { listSome } from "../../../base/index.js";
-import type { Stack } from "../../../compose/index.js";
-import { type DataPlan, type Service, type ServiceSpec, toJson, withContainer } from "../../../docker/index.js";
-import { isWithin } from "../../../model/index.js";
+import { type Stack, type StackService } from "../../../compose/index.js";
+import { type DataPlan, mountsOf, type Service, type ServiceSpec, toJson } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { stackPath } from "../../commands/releases/path.js";
@@ -13,6 +12,7 @@ import { ownerKeyOf } from "../decide/keys.js";
 import { type Selection } from "../decide/select.js";
 import { objectName } from "../read/members.js";
 import { type DeployRequest, pruneFlagOf } from "../request.js";
+import { completeKept, unselectedSharers, withKeptDirectories } from "./mounts/kept-directories.js";
 
 type DataPlanFinding = DataPlan["Findings"][number];
 
@@ -44,19 +44,21 @@ export async function validateData<S extends Stack>(
   const removes = scope.Prune && selection.orphans.length > 0;
   if (!removes && !specs.some(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts?.length))
     return { stack, warnings: [] };
-  const first = await requestValidation(stack, scope, client).catch((error: unknown) =>
-    error instanceof DaemonError && error.status === 403 ? error : Promise.reject(error),
-  );
+  const first = await requestValidation(stack, scope, client).catch(asDenial);
   if (first instanceof DaemonError) return { stack, warnings: [], denial: first };
+  // The leader finds an earlier checkout through the writers, which the command may not have selected.
+  const sharers = unselectedSharers(stack, selection.file);
+  const services = [...stack.services, ...sharers.map(withOnlyMounts)];
+  const whole =
+    sharers.length === 0 ? first : await requestValidation({ ...stack, services }, scope, client).catch(asDenial);
+  const { Findings } = whole instanceof DaemonError ? first : whole;
   // A service comes after its pre_start steps, and should give its name to the message.
   const keeping = [
-    ...new Map(first.Findings.flatMap((each) => (each.Keeps ? [[toJson(each.Keeps), each] as const] : []))).values(),
+    ...new Map(Findings.flatMap((each) => (each.Keeps ? [[toJson(each.Keeps), each] as const] : []))).values(),
   ];
-  const kept = keeping.flatMap(({ Keeps }) => Keeps ?? []);
-  const validated = {
-    ...stack,
-    services: stack.services.map((each) => ({ ...each, spec: withSources(each.spec, kept) })),
-  };
+  const query = { stack, file: selection.file, members, kept: keeping.flatMap(({ Keeps }) => Keeps ?? []) };
+  const { kept, warnings: unseen } = await completeKept(query, client);
+  const validated = withKeptDirectories(stack, kept);
   const torn = keeping.flatMap(({ Service, Keeps }) => {
     const other = kept.find(({ To }) => To === Keeps?.To)?.From;
     const Message = `the data of ${Keeps?.To} may be in ${Keeps?.From} or in ${other}. Set the correct path in the Compose file.`;
@@ -65,7 +67,9 @@ export async function validateData<S extends Stack>(
   const last = torn.length === 0 && kept.length > 0 ? await requestValidation(validated, scope, client) : first;
   const findings = torn.length > 0 ? torn : [...keeping, ...last.Findings];
   const dataNodes = new Map(last.Nodes?.map(({ Service, NodeID }) => [Service, NodeID]));
-  const warnings = [...new Set(findings.filter(({ Refuses }) => !Refuses).map(({ Message }) => Message))];
+  const warnings = [
+    ...new Set([...findings.filter(({ Refuses }) => !Refuses).map(({ Message }) => Message), ...unseen]),
+  ];
   const originOf = (name: string) => stack.services.find((each) => each.name === name)?.origin ?? name;
   const refusals = findings
     .filter(({ Refuses }) => Refuses)
@@ -119,12 +123,14 @@ function requestValidation(stack: Stack, scope: ReturnType<typeof scopeOf>, clie
     .catch(needsNewerManagers("a stack with mounts"));
 }
 
-/** Readers follow the writer, also those that mount only a part of its folder. */
-function withSources(spec: ServiceSpec, kept: readonly NonNullable<DataPlanFinding["Keeps"]>[]): ServiceSpec {
-  const Mounts = spec.TaskTemplate.ContainerSpec?.Mounts?.map((mount) => {
-    const { Source = "" } = mount;
-    const folder = kept.find(({ To }) => To === Source) ?? kept.find(({ To }) => isWithin(Source, To));
-    return folder ? { ...mount, Source: folder.From + Source.slice(folder.To.length) } : mount;
-  });
-  return Mounts ? withContainer(spec, { Mounts }) : spec;
+function asDenial(error: unknown): DaemonError {
+  if (error instanceof DaemonError && error.status === 403) return error;
+  throw error;
+}
+
+/** An error in the other keys of an unselected service must not stop the command. */
+function withOnlyMounts(service: StackService): StackService {
+  const { Name, Labels, Mode } = service.spec;
+  const TaskTemplate = { ContainerSpec: { Mounts: mountsOf(service.spec) }, ForceUpdate: 0 };
+  return { ...service, spec: { Name, Labels, Mode, TaskTemplate } as ServiceSpec };
 }

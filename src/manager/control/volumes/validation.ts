@@ -51,7 +51,7 @@ export interface DataValidation {
 export function validateDataChange(view: View, change: DataChange, facts: NodeFacts): readonly DataFinding[] {
   const { cause, before, after } = change;
   const earlierOf = (spec: ServiceSpec) => before.find((old) => nameOf(old) === nameOf(spec));
-  const added = after.filter((spec) => !earlierOf(spec) && writtenDataOf(spec).length > 0);
+  const added = after.filter((spec) => !earlierOf(spec) && dataUsesOf(spec).length > 0);
   const stack = cause === "deploy" ? stackOf(added[0]) : undefined;
   const removed = added.length > 0 && cause !== "rollback" ? leftFoldersOf(view, stack, added.map(nameOf)) : [];
   const withKept = (spec: ServiceSpec) => withKeptVolumes(view, spec);

@@ -18,12 +18,25 @@ export async function locatePaths(
     return [...new Map(lists.map((list) => [list.join("\n"), list])).values()].map((list) => ({ each, list }));
   });
   const Paths = asked.map(({ each, list }) => ({ Name: each.source, Constraints: list, ...(List && { List }) }));
-  const ask = () =>
-    client
-      .post<readonly PathPresence[]>("/skep/v1/folders/locate", { body: { Paths } })
-      .catch(needsNewerManagers("a stack with mounts"));
-  const answers = asked.length === 0 ? [] : await ask();
+  const answers = await locate(Paths, client);
   return (path) => answers.filter((_, at) => asked[at]?.each === path);
+}
+
+/** Asks all nodes about these paths. */
+export async function locateSources(sources: readonly string[], client: Client) {
+  const names = [...new Set(sources)];
+  const answers = await locate(
+    names.map((Name) => ({ Name, Constraints: [] })),
+    client,
+  );
+  return new Map(names.map((name, at) => [name, answers[at]]));
+}
+
+async function locate(Paths: readonly object[], client: Client): Promise<readonly PathPresence[]> {
+  if (Paths.length === 0) return [];
+  return client
+    .post<readonly PathPresence[]>("/skep/v1/folders/locate", { body: { Paths } })
+    .catch(needsNewerManagers("a stack with mounts"));
 }
 
 /** The files that the path's nodes have in this directory. Undefined: a node is down, or older than 0.7. */

@@ -4,7 +4,7 @@ import { posix } from "node:path";
 import { storedRepository } from "../../../../base/index.js";
 import type { Stack, StackService } from "../../../../compose/index.js";
 import { type Mount, mountsOf, type Service, withContainer } from "../../../../docker/index.js";
-import { boundFolderOf, isFolderPath, isWithin } from "../../../../model/index.js";
+import { boundFolderOf, isFolderPath, isWithin, pathsOverlap } from "../../../../model/index.js";
 
 /** A path of the project, with all its mounts. */
 export interface ProjectPath {
@@ -110,10 +110,11 @@ function imageNameOf(shown: string): string {
   return ["files", ...(named.length > 0 ? named : ["project"])].join("/");
 }
 
-function writes(services: readonly StackService[], path: string): boolean {
+/** Whether a service writes the path, or a path inside it or above it. */
+export function writes(services: readonly StackService[], path: string): boolean {
   return services
     .flatMap(({ spec }) => mountsOf(spec).flatMap((mount) => writtenPathOf(mount) ?? []))
-    .some((each) => isWithin(each, path) || isWithin(path, each));
+    .some((each) => pathsOverlap(each, path));
 }
 
 function writtenPathOf({ Type, Source, ReadOnly, VolumeOptions }: Mount): string | undefined {
