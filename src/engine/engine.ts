@@ -165,6 +165,8 @@ export interface Container {
   readonly image: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly state: ContainerState;
+  /** By the engine's clock. Absent: the engine does not tell. */
+  readonly createdMs?: number;
   /** The ports that are actually published, including those that the engine chose. */
   readonly ports: readonly PublishedPort[];
   /** The networks in which the container was given an address. */

@@ -142,7 +142,9 @@ async function homeAfterJoin(event: string, isClone: boolean): Promise<string | 
   if (event === "node rm") await cluster.do(cluster.user.removeNode(original.nodeId, true));
   // The cluster's check knows no rejoins, and would stop at any change of the home.
   await (isClone ? cluster : cluster.clock).advance(25_000);
-  const home = cluster.store.table("volume").get("data")?.home;
+  const { home, warning, stale } = cluster.store.table("volume").get("data") ?? expect.unreachable();
+  if (!isClone && event !== "node rm")
+    expect([warning?.message, stale]).toEqual([expect.stringContaining("clone"), [original.nodeId]]);
   return cluster.hosts.find(({ nodeId }) => nodeId === home)?.name;
 }
 

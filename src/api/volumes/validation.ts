@@ -3,6 +3,7 @@
 import { SwarmError, sleep } from "../../base/index.js";
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import {
+  awaitRecentWrites,
   awaitsFirstStart,
   changeOfService,
   type DataValidation,
@@ -41,14 +42,23 @@ function stillStartingError(service: string, folder = ""): SwarmError {
   return new SwarmError("FailedPrecondition", text, { code: "stack-busy" });
 }
 
+export function learnRecentWrites(
+  { control, shared, request }: LeaderCall,
+  specs: readonly ServiceSpec[],
+): Promise<void> {
+  const { node, clock } = shared.modules;
+  return awaitRecentWrites(control.view, specs, { volumes: node.leading()?.volumes, clock }, request.closed());
+}
+
 /** Validates the create, the update or the rollback of one service. */
-export function validateServiceData(
+export async function validateServiceData(
   call: LeaderCall,
   spec: ServiceSpec,
   before?: ServiceSpec,
   isRollback = false,
 ): Promise<DataValidation> {
   const { view } = call.control;
+  if (before) await learnRecentWrites(call, [before]);
   const change = changeOfService(view, spec, before, isRollback);
   const wouldStartFirst =
     httpRoutes.textIn(spec) !== undefined ||

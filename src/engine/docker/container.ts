@@ -18,12 +18,14 @@ export function parseContainer(value: unknown): Container {
   const json = object(value);
   const config = object(json["Config"]);
   const network = object(json["NetworkSettings"]);
+  const createdMs = Date.parse(text(json["Created"]));
   return {
     id: text(json["Id"]),
     name: withoutSlash(text(json["Name"])),
     image: text(config["Image"]),
     labels: textMap(config["Labels"]),
     state: parseState(json["State"], config["Healthcheck"]),
+    ...(createdMs > 0 && { createdMs }),
     ports: parsePorts(network["Ports"]),
     endpoints: Object.values(object(network["Networks"])).flatMap(parseEndpoint),
     ...lastFailedCheck(object(json["State"])["Health"]),

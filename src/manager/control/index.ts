@@ -90,6 +90,7 @@ export { planConversion } from "./volumes/conversion.js";
 export { NodeFacts } from "./volumes/facts.js";
 export { awaitsFirstStart } from "./volumes/first-start.js";
 export { formerFolderOf } from "./volumes/mounts.js";
+export { awaitRecentWrites } from "./volumes/recent-writes.js";
 export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
 export { directoryNodeOf } from "./volumes/trees.js";
 export { canRenewVolumes, unnamedLosses } from "./volumes/unnamed.js";

@@ -32,6 +32,7 @@ export class VolumeRequests implements NodeVolumes {
     marks,
     asksRoom = false,
     listsFiles,
+    searchesWrites,
     withinMs = volumesTimeoutMs,
   }: CopiesQuery): Promise<readonly NodeCopies[]> {
     const table = this.#modules.store.table("node");
@@ -43,6 +44,7 @@ export class VolumeRequests implements NodeVolumes {
       marks: marks ?? [],
       asksRoom,
       listsFiles,
+      searchesWrites,
     };
     return Promise.all(
       nodes.map(async (node): Promise<NodeCopies> => {

@@ -14,7 +14,9 @@ export function runStatusOf(view: View, job: Service, nowMs: number): RunStatus 
   const state = stateOf(task);
   const { err, message, container } = task.status;
   if (state === TaskState.COMPLETE || isOwnExitError(err)) {
-    const Discarded = container?.unnamed?.volumes.flatMap(({ path, isWritten }) => (isWritten ? path : [])) ?? [];
+    const Discarded = [
+      ...new Set(container?.unnamed?.volumes.flatMap(({ path, isWritten }) => (isWritten ? path : []))),
+    ];
     return { State: "exited", ExitCode: container?.exitCode ?? 0, ...(Discarded.length > 0 && { Discarded }) };
   }
   if (isTerminal(state)) return { State: "failed", Message: err || task.stopReason || "its task was stopped" };

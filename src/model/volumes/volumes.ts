@@ -28,6 +28,8 @@ export interface CopiesQuery {
   readonly asksRoom?: boolean;
   /** Also lists the files in each bind directory. */
   readonly listsFiles?: boolean;
+  /** Also has the tasks search their anonymous volumes among `names` for a first write. */
+  readonly searchesWrites?: boolean;
   /** How long a node may take. Absent: 20 s. */
   readonly withinMs?: number;
 }

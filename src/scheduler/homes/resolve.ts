@@ -217,7 +217,13 @@ function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): Row
   const home = lastWritten(nodeCopies.filter(({ node }) => rejoiners.includes(node)));
   if (home === undefined || row.move !== undefined) return undefined;
   const moved = withHome(view, row, home);
-  return { row: { ...moved, stale: moved.stale.filter((id) => id !== row.home) } };
+  const former = view.table("node").get(row.home)?.status;
+  if (former === undefined || former.hasLeft || former.addr === home.status?.addr)
+    return { row: { ...moved, stale: moved.stale.filter((id) => id !== row.home) } };
+  // Nothing tells a host with a new address from a clone of an older disk. So the former home may have later writes.
+  const at = nodeCopies.find(({ node }) => node === home)?.copy.usage?.lastWrite;
+  const warning = `${dataName(row.id)} now has its home on the ${nodeName(home)} at ${home.status?.addr}, but the one at ${former.addr} never left the swarm. If the new host is a clone, the tasks lack the writes since its snapshot`;
+  return { row: { ...moved, abandoned: [...moved.abandoned, { nodeId: row.home, at }] }, warning };
 }
 
 /** Decides the home again. A copy that turns up later wins only if it was written last and no task is on the home. */

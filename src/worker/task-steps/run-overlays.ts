@@ -37,7 +37,7 @@ export const runOverlaysStep: MakeTaskStep = (task, { engine, files, log }) => {
 
   /** The client warns about these paths. */
   const reportWrites = async (): Promise<void> => {
-    const volumes: UnnamedVolume[] = [];
+    const volumes = [...(task.status.container?.unnamed?.volumes ?? [])];
     for (const mount of mounts) {
       const upper = await describe(layersOf(mount).upper);
       if (upper && (await files.look(upper.mountpoint))?.isEmpty === false)

@@ -8,8 +8,10 @@ import {
   cleanPath,
   dataLabel,
   deepEqual,
+  defaultsLabel,
   isDisposable,
   isKeptMount,
+  isWithin,
   keptMount,
   renewedLabel,
   retainsImageFiles,
@@ -18,13 +20,12 @@ import {
 } from "../../model/index.js";
 import { containerMounts } from "../container/mounts.js";
 import type { LocalTask } from "../tasks/local-task.js";
-import type { TaskModules } from "../tasks/modules.js";
 import { Semaphore } from "../tasks/semaphore.js";
 import { reportedMounts } from "../tasks/status.js";
 import { hasEnded } from "../tasks/step.js";
 import { pathsWithImageFiles } from "../volumes/anonymous/image-files.js";
 import type { AnonymousKeeper } from "../volumes/anonymous/keeper.js";
-import type { MakeTaskStep, TaskStep } from "./task-step.js";
+import { type MakeTaskStep, type StepModules, type TaskStep } from "./task-step.js";
 
 /**
  * The pause is also 100 times as long as the last search took, so a large volume costs little.
@@ -39,14 +40,15 @@ export const unnamedVolumesStep: MakeTaskStep = (task, modules) => {
   if (!anonymous || !engine.imageVolumes) return undefined;
   const step = new UnnamedVolumes(task, { ...modules, anonymous });
   if (!task.assignment.spec?.isOneOff) return step;
-  // A run retains nothing of its own.
+  // A run retains nothing of its own, so its client warns about what it wrote.
   return {
     prepare: (config) => step.renewReleased(config.Image).then(() => config),
     beforeStart: () => step.beforeStart(),
+    follow: (signal) => step.searchAtEnd(signal),
   };
 };
 
-type Modules = TaskModules & { readonly anonymous: AnonymousKeeper };
+type Modules = StepModules & { readonly anonymous: AnonymousKeeper };
 
 class UnnamedVolumes implements TaskStep {
   readonly #task: LocalTask;
@@ -79,6 +81,8 @@ class UnnamedVolumes implements TaskStep {
     if (clash && serviceLabels[dataLabel] !== "prefer") throw clashError(clash);
     await this.renewReleased(config.Image);
     if (serviceLabels[renewedLabel]) await this.#renewUnrecorded(fresh);
+    if (serviceLabels[dataLabel] !== "prefer")
+      for (const path of fresh) await this.#requireNothingHidden(config.Image, path);
     // The config may be older than the assignment, which knows of a first write by now. So each is mounted again.
     const paths = [...kept, ...fresh].filter((path) => !filled.includes(path));
     const isReplaced = ({ Target }: EngineMount): boolean => [...kept, ...paths].includes(cleanPath(Target));
@@ -93,6 +97,26 @@ class UnnamedVolumes implements TaskStep {
       );
     }
     return Mounts.length + kept.length === 0 ? config : { ...config, HostConfig: { ...config.HostConfig, Mounts } };
+  }
+
+  /** Refuses a new VOLUME of the image that would cover written files of a retained volume. The deploy checks mounts. */
+  async #requireNothingHidden(image: string, path: string): Promise<void> {
+    const { engine, anonymous } = this.#modules;
+    const { assignment, calls } = this.#task;
+    const [outer] = (assignment.spec?.container?.mounts ?? [])
+      .filter(({ target }) => isWithin(path, target))
+      .sort((a, b) => b.target.length - a.target.length);
+    if (outer === undefined || !isKeptMount(outer)) return;
+    // An earlier task has had this volume, so the service works without the covered files.
+    const { source } = keptMount(assignment.serviceName, stackIn(assignment.serviceLabels), path);
+    if ((await engine.describeVolumes(calls, source)).length > 0) return;
+    const content = await anonymous.contentAt(outer.source, path.slice(outer.target.length), calls);
+    if (content === "none" || (content === "old" && (await this.#withImageFiles(image, [path], calls)).length > 0))
+      return;
+    throw new SwarmError(
+      "FailedPrecondition",
+      `the image declares a VOLUME at ${path}, which would hide the files that the service has there. To keep them, copy them into a named volume, and mount it at that path. To start without them, set the label ${dataLabel}=prefer`,
+    );
   }
 
   /** The engine fills an empty volume with the image's files. A volume that hides no such files keeps its data, unless a user has asked for a new one. */
@@ -133,24 +157,63 @@ class UnnamedVolumes implements TaskStep {
     }
   }
 
+  /** A Compose container may be started again, so it keeps its files until its slot has another container. */
+  afterStart(): void {
+    const { assignment, status } = this.#task;
+    if (!isCompose(this.#task)) return;
+    for (const other of this.#modules.neighbours.ofService(assignment.serviceId))
+      if (
+        other.assignment.slot === assignment.slot &&
+        other.status.container?.containerId !== status.container?.containerId
+      )
+        this.#setAside(other);
+  }
+
+  /** The task history keeps a stopped container, but the deploy has promised its files in `volume ls` now. */
+  #setAside({ status: { state, container }, name }: LocalTask): void {
+    if (state !== TaskState.SHUTDOWN || !container?.unnamed?.volumes.some(({ isWritten }) => isWritten)) return;
+    this.#modules.anonymous
+      .setAside(container.containerId, this.#task.calls)
+      .catch((error: unknown) =>
+        this.#modules.log.debug("setting a volume aside is left to the container's removal", { task: name, error }),
+      );
+  }
+
+  searchAtEnd(signal: AbortSignal): Promise<void> | undefined {
+    const { container, status } = this.#task;
+    const { observed } = container;
+    if (status.state > TaskState.RUNNING || "kind" in observed || !observed.anonymous) return undefined;
+    if (!hasEnded(observed) || this.#searched === observed) return undefined;
+    this.#container = observed;
+    this.#searched = observed;
+    return this.#search(signal, lastSearchMs);
+  }
+
   follow(signal: AbortSignal): Promise<void> | undefined {
     const { container, status, isRemoved } = this.#task;
     const { observed } = container;
+    if (this.#container && status.state === TaskState.SHUTDOWN && !isRemoved && !isCompose(this.#task)) {
+      this.#container = undefined;
+      this.#setAside(this.#task);
+    }
     if (isRemoved || status.state > TaskState.RUNNING || "kind" in observed || !observed.anonymous) return undefined;
     if (observed.state.kind === "created") return undefined;
     const isNew = this.#container === undefined;
     this.#container = observed;
     for (const { path, name, isDeclared } of this.#unwritten) this.#report({ path, name, isDeclared });
     if (isNew) this.#watch().catch((error: unknown) => (this.#task.waits.aborted ? undefined : Promise.reject(error)));
-    if (!hasEnded(observed) || this.#searched === observed) return undefined;
     // Some programs first write when they stop. The next task must get that too.
-    this.#searched = observed;
-    return this.#search(signal, lastSearchMs);
+    return this.searchAtEnd(signal);
   }
 
   async #watch(): Promise<void> {
-    const { clock } = this.#modules;
+    const { clock, anonymous } = this.#modules;
     const task = this.#task;
+    const searchNow = async (names: readonly string[]): Promise<readonly string[]> => {
+      if (this.#unwritten.some(({ name }) => names.includes(name))) await this.#search(task.waits, lastSearchMs);
+      return task.status.container?.unnamed?.volumes.flatMap(({ name, isWritten }) => (isWritten ? name : [])) ?? [];
+    };
+    using _ = anonymous.addSearch(searchNow);
     while (this.#unwritten.length > 0 && task.status.state <= TaskState.RUNNING) {
       const startMs = clock.monotonic();
       await this.#search(task.waits);
@@ -166,7 +229,10 @@ class UnnamedVolumes implements TaskStep {
         if (!times || !(await this.#modules.anonymous.isWritten(mount, times, signal, withinMs))) continue;
         const { path, name, isKept } = mount;
         // The answer matters only in a stack, and `prepare` has it for the volumes that it named.
-        const asks = !isKept && stackIn(this.#task.assignment.serviceLabels) !== undefined;
+        const asks =
+          !isKept &&
+          !this.#task.assignment.spec?.isOneOff &&
+          stackIn(this.#task.assignment.serviceLabels) !== undefined;
         const filled = asks ? await this.#withImageFiles(image, [path], signal) : [];
         this.#report({ path, name, isWritten: true, hasImageFiles: filled.length > 0 });
       }
@@ -199,6 +265,10 @@ class UnnamedVolumes implements TaskStep {
     const next = { ...status, container: { ...status.container, unnamed: { volumes } } };
     this.#task.report({ state: next.state, message: next.message }, next);
   }
+}
+
+function isCompose({ assignment }: LocalTask): boolean {
+  return assignment.serviceLabels[defaultsLabel] === "compose";
 }
 
 function clashError(path: string): SwarmError {

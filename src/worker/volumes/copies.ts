@@ -57,6 +57,7 @@ interface Modules {
   /** Absent: the engine's volumes end with the daemon. */
   readonly marks?: VolumeMarks | undefined;
   readonly volumeFiles?: Pick<VolumeFiles, "check" | "freeBytes"> | undefined;
+  readonly anonymous?: { searchWrites(names: readonly string[]): Promise<readonly string[]> } | undefined;
 }
 
 /** Never rejects: a failure is part of the answer. */
@@ -91,10 +92,11 @@ async function roomFor(
 }
 
 async function findVolumes(
-  { names, isHome }: CopiesRequest,
-  { engine, files, marks }: Modules,
+  { names, isHome, searchesWrites }: CopiesRequest,
+  { engine, files, marks, anonymous }: Modules,
   signal: AbortSignal,
 ): Promise<VolumeCopy[]> {
+  const written = searchesWrites ? await anonymous?.searchWrites(names) : undefined;
   const wanted = new Set(names);
   const isWanted = ({ name }: EngineVolume): boolean =>
     wanted.size > 0 ? wanted.has(name) : !anonymousVolumeName.test(name);
@@ -105,7 +107,16 @@ async function findVolumes(
     const facts = folder === undefined ? undefined : await files?.look(folder).catch(() => undefined);
     const mark = isHome ? await marks?.ensure(volume) : undefined;
     const containers = volume.containers.map(toCopyUser);
-    found.push({ ...volume, containers, usage: undefined, mark, isShared: facts?.isShared ?? false, isEmpty: false });
+    const isWritten = written?.includes(volume.name);
+    found.push({
+      ...volume,
+      containers,
+      isWritten,
+      usage: undefined,
+      mark,
+      isShared: facts?.isShared ?? false,
+      isEmpty: false,
+    });
   }
   return found;
 }

@@ -33,6 +33,16 @@ test.each([
   expect(await filesAfterUp()).toEqual(files);
 });
 
+test("what a step with its own image wrote is kept, with a warning", async () => {
+  const { filesAfterUp, row } = await afterDown(
+    "pre_start: [{command: 'true', image: tool, environment: [TOUCH=/www/step]}]",
+  );
+  expect([await filesAfterUp(), row().warning?.message]).toEqual([
+    ["v1", "own", "step"],
+    expect.stringContaining("pre_start"),
+  ]);
+});
+
 test("a run that mounts it renews it first", async () => {
   const { ok, skep, filesAfterUp } = await afterDown();
   await ok("create");

@@ -6,6 +6,7 @@ import { addImageVolumes, type Images, type PlantedBugs } from "./image-volumes.
 const images: Images = {
   "blog:1": { "/www": [], "/tmp": [] },
   "blog:2": { "/www": [] },
+  "nested:1": { "/www": [], "/www/media": [] },
   "plain:1": {},
   "filled:1": { "/www": ["index"] },
 };

@@ -42,6 +42,7 @@ function addToHost(
   const folders = new Map<string, Folder>();
   disks.add(folders);
   const anonymous = new Map<string, AnonymousMounts>();
+  const createdTimes = new Map<string, number>();
   const folderOf = (name: string): Folder => getOrInsert(folders, name, () => new Map());
   const folderAt = (path: string): Folder => {
     const [, volume = path, inner] = /([^/]+)\/_data(?:\/(.+))?$/.exec(path) ?? [];
@@ -69,6 +70,7 @@ function addToHost(
       );
       const id = await create(name, { ...config, HostConfig: { ...config.HostConfig, Mounts } }, signal);
       const createdMs = engine.clock.now();
+      createdTimes.set(id, createdMs);
       const mounts = Mounts.flatMap((mount) => {
         const { Type, Source = "", VolumeOptions } = mount;
         const path = cleanPath(mount.Target);
@@ -94,7 +96,13 @@ function addToHost(
     async inspect(idOrName, signal) {
       const container = await inspect(idOrName, signal);
       const mounts = anonymous.get(container?.id ?? "");
-      return container && mounts ? { ...container, anonymous: mounts } : container;
+      return (
+        container && {
+          ...container,
+          createdMs: createdTimes.get(container.id) ?? 0,
+          ...(mounts && { anonymous: mounts }),
+        }
+      );
     },
     async remove(idOrName, signal) {
       const mounts = anonymous.get((await inspect(idOrName, signal))?.id ?? "")?.mounts ?? [];

@@ -165,3 +165,22 @@ test("a first write that a drain overtakes is named as left behind", async () =>
 test("the name of a kept volume stays the same in every release", () => {
   expect(keptMount("blog_wordpress", "blog", "/var/www/html").source).toBe("blog_wordpress.var-www-html.j5a3");
 });
+
+test("a deploy warns of a write in the last moment, and the promised copy is listed when it ends", async () => {
+  const { deploy, write, skep } = await startBlog();
+  await deploy({ image: "filled:1" });
+  await write("upload", { waitMs: 0 });
+  expect((await deploy({ image: "filled:1" })).out).toMatch(/WARNING: blog_app .* \/www/);
+  expect((await skep("volume ls -q")).out).toContain("blog_app-anonymous-www.skep-aside-");
+});
+
+test.each([
+  ["media/photo", 1],
+  ["page", 0],
+])("after a write to %s, an image with a VOLUME at /www/media exits with %i, and hides nothing", async (file, exit) => {
+  const { deploy, write, containersOf } = await startBlog();
+  await deploy();
+  await write(file);
+  expect((await deploy({ image: "nested:1" })).exit).toBe(exit);
+  expect(containersOf("blog_app").flatMap((each) => each.files())).toEqual([`/www/${file}`]);
+});

@@ -113,7 +113,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     await s.until("the task has left", async () => (await s.hostOf("files_app")) === s.h(3));
   });
 
-  test("a drain leaves a task running with the folder that Skep created for it", async () => {
+  test("a drain moves the directory that Skep created only with --move-directories", async () => {
     const input = `services: {app: {image: busybox, command: sleep 9999, stop_signal: KILL, volumes: ["/srv/made:/d"], deploy: {update_config: {monitor: 1ms}}}}`;
     await s.h(1).skep("stack deploy -c - made".split(" "), { input });
     const home = await s.hostOf("made_app");
@@ -121,6 +121,13 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     expect((await drain(home)).text).toContain(`--move-directories ${home.name}`);
     await s.until("the drain is a problem", async () => (await s.record("/srv/made"))?.Problems.length === 1);
     expect(await idsOf("made_app")).toEqual(old);
+    await s.skep("service exec made_app touch /d/upload");
+    await s.skep(`node update --move-directories ${home.name}`);
+    await s.until("the old copy is set aside", () =>
+      home.exec(["sh", "-c", "ls /srv/made.skep-aside-*/upload && ! ls /srv/made"]),
+    );
+    expect(await s.hostOf("made_app")).toBe(s.besides(home));
+    await s.skep("service exec made_app mv /d/upload /d/seen");
   });
 
   const binding = (name: string, folder: string) =>

@@ -196,7 +196,8 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
   test("an old record is removed only with its directory", async () => {
     const node = newNode();
     await node.sync({ a: "1" });
-    const remaining = () => node.directories.pruneRecords().then(() => fs.readdirSync(node.records));
+    const remaining = () =>
+      node.directories.pruneRecords().then(() => fs.readdirSync(node.records).filter((name) => name.endsWith(".json")));
     for (const name of await remaining()) fs.utimesSync(join(node.records, name), 1, 1);
     expect(await remaining()).toHaveLength(1);
     fs.rmSync(node.path, { recursive: true });

@@ -35,7 +35,7 @@ import { atLeader, type Route, streamAtLeader } from "../../route.js";
 import { invalid } from "../../texts.js";
 import { leaderPart } from "../../to-leader.js";
 import { requireNodeVolumes } from "../../volumes/nodes.js";
-import { withNodeFacts } from "../../volumes/validation.js";
+import { learnRecentWrites, withNodeFacts } from "../../volumes/validation.js";
 
 /** @limit Volumes: directories that one deploy compares with their earlier paths */
 const namesMax = 1_000;
@@ -98,6 +98,7 @@ async function planData(call: LeaderCall): Promise<ApiResponse> {
     orphans: { names: body.texts("Orphans"), pruneFlag, oneOff: body.text("OneOff") },
   };
   const change = { cause: "deploy", before, after, staying: body.flag("Prune") ? [] : others, ends, ...named } as const;
+  if (body.flag("Prune")) await learnRecentWrites(call, others);
   const answer = await withNodeFacts(call, (facts): DataPlan => {
     const Nodes = after.flatMap((spec) => {
       const Service = spec.annotations?.name ?? "";

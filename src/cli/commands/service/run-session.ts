@@ -122,8 +122,9 @@ export class RunSession {
       const { State, Discarded } = await client.post<RunStatus>(`${this.#run.path}/renew`, { signal });
       if (Discarded)
         io.stderr.write(
-          `WARNING: what the command wrote to ${escapeControls(Discarded.join(", "))} was discarded, because a running ` +
-            "service writes there. To keep it, stop that service first, or use --share-data if concurrent writes are safe.\n",
+          `WARNING: what the command wrote to ${escapeControls(Discarded.join(", "))} was discarded, because the service does ` +
+            "not share that anonymous volume. To keep it, mount a named volume there. If the service runs, also stop it first, " +
+            "or use --share-data if concurrent writes are safe.\n",
         );
       if (State === "exited" || State === "failed") return;
       await io.sleep(shortPollMs(waitedMs), signal);

@@ -41,7 +41,7 @@ export const run = verb({
       .catch(needsNewerManagers("service run"));
     if (command.Tty) io.stderr.write(readOnlyNotice(ReadOnly));
     const created = { path: `/skep/v1/runs/${ID}`, hasInput: command.AttachStdin, hasTty: command.Tty };
-    const code = await new RunSession({ ...created, mayDiscard: ReadOnly.length > 0 }, { client, io }).run();
+    const code = await new RunSession({ ...created, mayDiscard: true }, { client, io }).run();
     if (code !== 0 && !command.Tty) io.stderr.write(readOnlyNotice(ReadOnly));
     return code;
   },

@@ -50,7 +50,11 @@ export interface AnonymousKeeperModules extends EngineModules {
   readonly marks?: VolumeMarks | undefined;
 }
 
+/** Has a task search those of the volumes that are its own, and report a first write. Resolves with its written volumes. */
+type WriteSearch = (names: readonly string[]) => Promise<readonly string[]>;
+
 export class AnonymousKeeper {
+  readonly #searches = new Set<WriteSearch>();
   readonly #modules: AnonymousKeeperModules;
   readonly #copies: Counter;
   readonly #turns = new Semaphore(() => 1);
@@ -72,7 +76,7 @@ export class AnonymousKeeper {
     }
   }
 
-  /** Call it before a container's removal. If it rejects, as on a full disk, the container must stay for another try. */
+  /** Call it before a container's removal at the latest. If it rejects, as on a full disk, the container must stay for another try. */
   async setAside(containerId: string, signal: AbortSignal): Promise<void> {
     const container = await this.#modules.engine.inspect(containerId, signal);
     const anonymous = container?.anonymous;
@@ -96,6 +100,14 @@ export class AnonymousKeeper {
     const usage = await this.#measure(mount.folder, signal, withinMs);
     return usage !== undefined && wasWritten(usage, times);
   }
+
+  addSearch(search: WriteSearch): Disposable {
+    this.#searches.add(search);
+    return { [Symbol.dispose]: () => this.#searches.delete(search) };
+  }
+
+  readonly searchWrites: WriteSearch = async (names) =>
+    (await Promise.all([...this.#searches].map((search) => search(names).catch(() => [])))).flat();
 
   /** Empty folders and a `.gitkeep` do not count. */
   async hasFiles(folder: string, signal: AbortSignal): Promise<boolean> {
@@ -141,6 +153,7 @@ export class AnonymousKeeper {
     const volume = await this.holderOf(name, signal);
     if (!volume) return true;
     if (volume.containers.map(toCopyUser).some(({ isRunning }) => isRunning)) return false;
+    if (await this.#isWrittenSince(volume, releasedMs, signal)) return false;
     // A container that never started may have refilled the volume with names that the first copy has.
     for (const ms of [releasedMs, clock.now()]) {
       const aside = copyName(name, "aside", compactTime(ms));
@@ -151,6 +164,28 @@ export class AnonymousKeeper {
       return true;
     }
     return false;
+  }
+
+  /** What the volume has at `subpath`, which starts with a slash. `old` files are older than the volume, as an image's are. */
+  async contentAt(name: string, subpath: string, signal: AbortSignal): Promise<"none" | "old" | "new"> {
+    const { engine, files } = this.#modules;
+    const [volume] = await engine.describeVolumes(signal, name);
+    if (volume === undefined) return "none";
+    const path = ((await files.look(volume.mountpoint))?.realPath ?? volume.mountpoint) + subpath;
+    // A task controls the symlinks in its volume, and must not learn about the host's files through them.
+    if ((await files.look(path))?.realPath || !(await this.hasFiles(path, signal))) return "none";
+    const usage = await this.#measure(path, signal);
+    return !usage?.isPartial && millis(usage?.lastWrite) < Date.parse(volume.createdAt) ? "old" : "new";
+  }
+
+  /** A `pre_start` step with its own image runs before the renewal, and its container stays. */
+  async #isWrittenSince(volume: EngineVolume, releasedMs: number, signal: AbortSignal): Promise<boolean> {
+    const ended = volume.containers.filter(({ state }) => state === "exited");
+    const containers = await Promise.all(ended.map(({ id }) => this.#modules.engine.inspect(id, signal)));
+    const times = containers.flatMap((each) => each?.createdMs ?? []).filter((ms) => ms >= releasedMs);
+    if (times.length === 0) return false;
+    const usage = await this.#measure(volume.mountpoint, signal);
+    return usage !== undefined && (usage.isPartial || millis(usage.lastChange) >= Math.min(...times));
   }
 
   async #measure(folder: string, signal: AbortSignal, withinMs = measureMs): Promise<CopyUsage | undefined> {

@@ -1,0 +1,38 @@
+// A node scans an anonymous volume for its first write only now and then. A change must know of the latest writes too.
+
+import { type Clock, sleep } from "../../../base/index.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import type { NodeVolumes } from "../../../model/index.js";
+import { nameKey, startedTasksOf, unnamedVolumesOf, type View } from "../../../store/index.js";
+
+/** @limit Volumes: time that a change waits for the nodes to report recent writes to anonymous volumes */
+const waitMaxMs = 5_000;
+const pollMs = 20;
+
+/** Resolves once the statuses of the services' tasks show the writes until now. */
+export async function awaitRecentWrites(
+  view: View,
+  specs: readonly ServiceSpec[],
+  { volumes, clock }: { readonly volumes: Pick<NodeVolumes, "list"> | undefined; readonly clock: Clock },
+  signal: AbortSignal,
+): Promise<void> {
+  const services = specs.flatMap(({ annotations }) => [
+    ...view.table("service").by("name", nameKey(annotations?.name ?? "")),
+  ]);
+  const unwritten = () =>
+    services
+      .flatMap(({ id }) => startedTasksOf(view, id))
+      .flatMap((task) =>
+        unnamedVolumesOf(task).flatMap(({ name, isWritten }) => (isWritten ? [] : { name, nodeId: task.nodeId })),
+      );
+  const asked = unwritten();
+  if (asked.length === 0 || volumes === undefined) return;
+  const endMs = clock.monotonic() + waitMaxMs;
+  const query = { names: asked.map(({ name }) => name), nodeIds: asked.map(({ nodeId }) => nodeId) };
+  const answers = await volumes.list({ ...query, searchesWrites: true, withinMs: waitMaxMs });
+  const written = new Set(
+    answers.flatMap(({ copies = [] }) => copies.flatMap(({ name, isWritten }) => (isWritten ? name : []))),
+  );
+  while (unwritten().some(({ name }) => written.has(name)) && clock.monotonic() < endMs)
+    await sleep(clock, pollMs, signal);
+}
