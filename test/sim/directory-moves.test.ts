@@ -58,12 +58,24 @@ test.each([
   expect(cluster.node(home).spec?.movesDirectories).toBeUndefined();
 });
 
-test("a drain leaves a path that every host has", async () => {
+test("a drain leaves a user's home directory, and a path that every host has", async () => {
   const { cluster, skep, compose, disk, hostOf } = await startWithDirectories();
   for (const host of ["w1", "w2"]) disk(host).files.set("/var/log/syslog", 1);
-  await compose("/srv/shop", { web: "volumes: [/var/log:/l]" });
+  disk("w1").files.set("/home/ana/.ssh/authorized_keys", 1);
+  await compose("/srv/shop", { web: "volumes: [/var/log:/l, /home/ana:/h]" });
   await skep(`node update --availability drain --move-directories ${hostOf("shop_web")}`);
   expect(cluster.store.table("volume").size).toBe(0);
+});
+
+test("a drain does not take a clone's .gitkeep for the data", async () => {
+  const { cluster, skep, disk, home, other, containers } = await start({ web: shop.web }, [`${uploads}/old`]);
+  disk(other).files.set(`${uploads}/.gitkeep`, 1);
+  disk(other).facts.set(uploads, { hasOnlyPlaceholders: true });
+  await cluster.advance(15_000);
+  const before = containers();
+  await skep(`node update --availability drain ${home}`);
+  await cluster.advance(15_000);
+  expect(containers()).toEqual(before);
 });
 
 test("a move that would replace or split files stops no task", async () => {

@@ -35,12 +35,24 @@ test("a reader follows a writer whose directory has no home", async () => {
   expect(seenBy("backup_app")).toEqual(["/shop/old", "/shop/shop_app"]);
 });
 
+test("a reader of the parent keeps running on a drained node, until it moves with the data", async () => {
+  const { cluster, compose, skep, hostOf, otherThan, disk, seenBy } = await startWithDirectories();
+  await compose("/shop", project("/srv/apps/shop:/d"));
+  await compose("/backup", project("/srv/apps:/d:ro"));
+  const home = hostOf("shop_app");
+  disk(otherThan(home)).directories.add("/srv/apps");
+  await skep(`node update --availability drain ${home}`);
+  await cluster.throughout("it stays", () => hostOf("backup_app") === home, 15_000);
+  await skep(`node update --move-directories ${home}`);
+  await cluster.eventually("it has moved", () => hostOf("backup_app") === otherThan(home));
+  expect(seenBy("backup_app")).toEqual(["/shop/shop_app"]);
+});
+
 test("a reader of the parent waits while the home is down", async () => {
   const { cluster, compose, hostOf } = await startWithDirectories();
   await compose("/shop", project("/srv/apps/shop:/d"));
   cluster.host(hostOf("shop_app")).powerOff();
   await cluster.advance(20_000);
-  await compose("/backup", { app: "volumes: ['/srv/apps:/d:ro']" }, "create");
   await compose("/backup", { app: "volumes: ['/srv/apps:/d:ro']" }, "up -d --wait --wait-timeout 20");
   expect(cluster.tasks("backup_app").map(({ nodeId }) => nodeId)).toEqual([""]);
 });

@@ -71,7 +71,10 @@ export function folderNeedOf(view: View, query: FolderQuery): FolderNeed | undef
   const holder = data.id === path ? holderOf(view, query) : undefined;
   if (holder === undefined) return undefined;
   const text = filledFolderText(path, nodeNameById(view, holder));
-  return needOf(text, ({ isEmpty }) => !(data.isOnlyCopy || query.user.spec.task?.isOneOff) || !isEmpty);
+  const held = answers.get(holder);
+  // A clone on another node has only the directory's `.gitkeep`.
+  const isFilled = (copy: VolumeCopy) => (held && !isBlankFolder(held) ? !isBlankFolder(copy) : !copy.isEmpty);
+  return needOf(text, (copy) => !(data.isOnlyCopy || query.user.spec.task?.isOneOff) || isFilled(copy));
 }
 
 /** A node on which the slot had the folder with content. An only copy may also be left from a task that is gone. */

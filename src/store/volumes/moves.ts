@@ -10,6 +10,7 @@ import {
   isBindFolder,
   isCopyLost,
   isJob,
+  isOnNode,
   isWithin,
   localDataOf,
   placementConstraints,
@@ -71,6 +72,7 @@ function ownVolumesToMove(
   if (policy === "pin" || hasChosenPrefer(spec, view.cluster)) return [];
   const user = dataUserForSpec(view, { serviceId, slot }, spec);
   const volumes = homedVolumesOf(view, user);
+  if (volumes.length === 0) return drainedTreeOf(view, user);
   const home = view.table("node").get(volumes[0]?.home ?? "");
   if (home === undefined || home.status?.state === NodeState.DOWN) return [];
   if (volumes.some((volume) => volume.home !== home.id || volume.isUnverified || isCopyLost(volume))) return [];
@@ -79,6 +81,14 @@ function ownVolumesToMove(
   if (mayStay || volumes.some(({ id }) => isBindFolder(id))) return [];
   const decides = (volume: Volume): boolean => decidesPlace(view, user, volume);
   return volumes.some(decides) && volumes.every((volume) => decides(volume) || !hasOwner(view, volume)) ? volumes : [];
+}
+
+/** The directories above or below the mounts of the slot's task on a drained node. The task stays until they have moved. */
+function drainedTreeOf(view: View, user: DataUser): readonly Volume[] {
+  const task = [...view.table("task").by("slot", slotKey(user.serviceId, user.slot, ""))].find(isOnNode);
+  const node = view.table("node").get(task?.nodeId ?? "");
+  if (node?.spec?.availability !== NodeAvailability.DRAIN || node.status?.state === NodeState.DOWN) return [];
+  return nestedHomesOf(view, user).filter(({ home }) => home === node.id);
 }
 
 /**

@@ -29,7 +29,9 @@ export async function findUnhomedDirectories(
     const own = found.find(({ isHome }) => isHome)?.copy;
     if (!own || own.isFile || own.isShared || rows.some((row) => row.id === id && row.home !== home)) return false;
     const others = found.filter(({ isHome }) => !isHome);
-    return id === named || (others.length > 0 && others.every(({ copy }) => !copy || copy.hasOnlyPlaceholders));
+    const isUnique = others.length > 0 && others.every(({ copy }) => !copy || copy.hasOnlyPlaceholders);
+    // Renaming a user's home directory would lock that user out of the host.
+    return id === named || (isUnique && !/^\/home\/[^/]+\/*$/.test(id));
   });
 }
 

@@ -6,8 +6,8 @@ import { NodeAvailability, type NodeSpec } from "../../../gen/skep/v1/specs.js";
 import { type Volume } from "../../../gen/skep/v1/volume.js";
 import { isOnlyAttempt, isOnNode, isWanted } from "../../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet, planPlacement } from "../../../scheduler/index.js";
-import { specOf, taskSpecOf, type View } from "../../../store/index.js";
-import { adoptDirectories, type Control, findNode, findUnhomedDirectories } from "../../control/index.js";
+import { heldFolderOf, specOf, taskSpecOf, type View } from "../../../store/index.js";
+import { adoptDirectories, type Control, findUnhomedDirectories } from "../../control/index.js";
 import { rejections } from "../../orchestrator/index.js";
 import { type MoveFacts } from "../../volumes/mover/index.js";
 import { compareNatural } from "../names.js";
@@ -32,9 +32,10 @@ export async function planNode(
   volumes?: AskedNodes,
 ): Promise<DrainPlan> {
   const { view } = control;
-  const { id } = findNode(view, request.node);
-  // A task stays with a directory that only its node has, as it would with a home.
-  const tasks = request.spec.availability === NodeAvailability.DRAIN ? view.table("task").by("node", id) : [];
+  const { id, spec } = control.nodes.dryRun(request.node, request.spec).node;
+  const drained = spec?.availability === NodeAvailability.DRAIN ? [...view.table("task").by("node", id)] : [];
+  // Without the flag, a task stays with a directory that it holds, as it would with a home.
+  const tasks = drained.filter((task) => spec?.movesDirectories ?? heldFolderOf(view, task));
   const adopted = await findUnhomedDirectories(view, volumes, tasks);
   const { draft } = control.nodes.dryRun(request.node, request.spec);
   adoptDirectories(draft, adopted);

@@ -90,8 +90,11 @@ export function targetBlocker(group: Group, nodeId: string, facts: MoveFacts): s
     const own = copyOn(source, id);
     const theirs = copyOn(target, id);
     if (own === undefined || directories.some((row) => isWithin(id, row.id))) continue;
+    const isSynced = group.users.some(({ spec }) => syncsFilesTo(spec, id));
     // The target gets unmodified project files from the managers.
-    if (own.laid?.isUnchanged && group.users.some(({ spec }) => syncsFilesTo(spec, id))) continue;
+    if (own.laid?.isUnchanged && isSynced) continue;
+    // The node has created this parent only to hold the mounts, and the target will do the same.
+    if (own.laid && !isSynced && !isWritten && directories.some((row) => isWithin(row.id, id))) continue;
     const isCreated = foldersOf(group).every((each) => each.id !== id || each.folder !== undefined);
     if (theirs === undefined && !(isCreated && own.isEmpty)) return `it does not have the bind mount source ${id}`;
     if (theirs?.isEmpty && !own.isEmpty && isOwn && isWritten) return `its bind mount source ${id} is empty`;
