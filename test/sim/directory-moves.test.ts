@@ -2,7 +2,9 @@
 
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { SwarmError } from "../../src/base/index.js";
+import { AccessRole } from "../../src/gen/skep/v1/access.js";
 import { Copier } from "../../src/manager/volumes/transfer/index.js";
+import { commandLineOf } from "../cli/support/cluster.js";
 import { startWithDirectories } from "./directories.js";
 import { drainWithKill, uploads, victims } from "./directory-kills.js";
 
@@ -96,6 +98,19 @@ test("a move that would replace or split files stops no task", async () => {
   expect((await skep(`node update --move-directories ${home}`)).exit).toBe(1);
 });
 
+test("a deployer moves no directory, not even with a volume of its group", async () => {
+  const { cluster, other } = await start();
+  const { control } = cluster.leading ?? expect.unreachable();
+  const rights = { role: AccessRole.DEPLOYER, stacks: ["shop"], grants: ["bind=/srv/shop"] };
+  const request = { name: "ci", rights, validMs: 1e9, publicKey: "ci", serverNames: [] };
+  const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
+  const skep = commandLineOf(cluster, {
+    caller: { kind: "remote", address: "10.0.0.9", name: "ci", credentialId: credential.id },
+  });
+  for (const name of [uploads, "shop_rows"])
+    expect((await skep(`volume move ${name} ${other}`)).err).toContain("role admin");
+});
+
 test("a node of 0.7 gets no directory", async () => {
   const { cluster, skep, other, home, holdersOf } = await start();
   Object.assign(cluster.host(other), { level: 7 }).killDaemon();
@@ -117,6 +132,20 @@ test("an old copy that cannot be renamed is a problem", async () => {
   await skep(`volume move ${uploads} ${other}`);
   expect(problems()).toHaveLength(1);
   await cluster.eventually("a retry renames it", () => holdersOf(uploads).join() === other);
+});
+
+test("volume rm --set-aside lets a project start empty after down, and keeps the old files", async () => {
+  const { skep, compose, disk, home, seenBy } = await start();
+  disk(home).files.set(`${uploads}/photo`, 1);
+  const reset = async () => (await skep(`volume rm --set-aside ${uploads}`)).exit;
+  expect(await reset()).toBe(1);
+  await compose("/srv/shop", shop, "down");
+  expect([(await skep("volume rm --set-aside shop_rows")).exit, await reset()]).toEqual([1, 0]);
+  await compose("/srv/shop", { app: shop.web });
+  expect([seenBy("shop_app"), [...disk(home).files.keys()].join()]).toEqual([
+    ["/shop_app"],
+    expect.stringMatching(/skep-aside-\w+\/photo/),
+  ]);
 });
 
 describe("a power failure during a move", () => {

@@ -21,6 +21,8 @@ export interface VolumeMoves {
     readonly isSettingAside: boolean;
     readonly services: readonly Service[];
   };
+  /** Renames a directory that no service uses on its home. Resolves with the new path. */
+  setAside(path: string, signal: AbortSignal): Promise<string>;
   /** Undefined: this leader does not copy for that move. */
   progressOf(moveId: string): CopyProgress | undefined;
   /** Calls `work` once the volume's tasks have stopped. They start again when it ends, or when the leader changes. */

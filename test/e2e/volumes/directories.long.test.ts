@@ -87,6 +87,8 @@ onRealHosts("directories", () => {
       ]);
       console.log(`${gallery.acknowledged().length} writes\n${(await gallery.skep(["volume", "ls"])).stdout}`);
       await gallery.skep(["compose", "down"]);
+      await gallery.skep(["volume", "rm", "--set-aside", "./uploads"]);
+      expect(await sh(home, "ls /srv/gallery")).toMatch(/^(uploads\.skep-aside-\w+\n){2}$/);
     });
 
     test("nested mounts and project files keep their owners and contents through a move", { timeout }, async () => {

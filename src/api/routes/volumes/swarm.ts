@@ -29,6 +29,7 @@ import { atLeader, type Route } from "../../route.js";
 import { volumeFilter, volumeFilterKeys } from "../../volumes/filters.js";
 import { removeCopies, survey } from "../../volumes/nodes.js";
 import { copiesToPrune, copiesToRemove } from "../../volumes/removable.js";
+import { setHomeAside } from "../../volumes/set-aside.js";
 
 export const swarmVolumeRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/volumes", ["read", "volume", "view"], list),
@@ -81,8 +82,9 @@ async function remove(call: LeaderCall): Promise<ApiResponse> {
     if (hasRow) await control.volumeRecords.dropCopies([{ name, nodeId }]);
     else if (!force) throw notFound(nodeId === "" ? name : `${name} on ${node}`, warnings);
   }
-  const report = await removeCopies(call, copies);
-  return removal({ ...report, Warnings: [...(nodeId === "" ? warnings : []), ...report.Warnings] });
+  const { left, notes } = query.flag("setAside") ? await setHomeAside(call, copies) : { left: copies, notes: [] };
+  const report = await removeCopies(call, left);
+  return removal({ ...report, Warnings: [...(nodeId === "" ? warnings : []), ...notes, ...report.Warnings] });
 }
 
 /** The body's `Copies` limits the prune to the copies that a user has confirmed. */

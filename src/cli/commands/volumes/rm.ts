@@ -22,11 +22,12 @@ export const rm = verb({
       { short: "f" },
     ),
     node: nodeFlag("Only remove the copy on this node"),
+    "set-aside": toggle("Rename a bind mount's directory on its node, so that the next task starts with an empty one"),
   },
-  async run({ flags: { force, node }, args, client, io }) {
+  async run({ flags: { force, node, "set-aside": setAside }, args, client, io }) {
     await forEach(args, async (name) => {
       const request = client
-        .delete<VolumeRemoval>(`/skep/v1/volumes/${segment(dataIdOf(name))}`, { query: { force, node } })
+        .delete<VolumeRemoval>(`/skep/v1/volumes/${segment(dataIdOf(name))}`, { query: { force, node, setAside } })
         .catch(needsNewerManagers("volume rm"));
       const { Warnings, Errors } = await withSlowNotice(`the nodes to remove ${name}`, request, io);
       warn(Warnings, io);

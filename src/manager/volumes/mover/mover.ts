@@ -3,7 +3,14 @@
 import { isKind, type Metrics, messageOf, millis, newId, type Random, sleep, wallTime } from "../../../base/index.js";
 import { NodeState, type Task } from "../../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume, type VolumeMove } from "../../../gen/skep/v1/volume.js";
-import { type CopyProgress, hasLocalMounts, isBindFolder, isJob, type VolumeMoves } from "../../../model/index.js";
+import {
+  type CopyProgress,
+  copyName,
+  hasLocalMounts,
+  isBindFolder,
+  isJob,
+  type VolumeMoves,
+} from "../../../model/index.js";
 import { isGrouped, LeaderLoop, type RowChange, specOf, type Transaction, type View } from "../../../store/index.js";
 import { adoptDirectories, findUnhomedDirectories, type RequestHooks, Writes } from "../../control/index.js";
 import { evaluateArrival } from "./arrival.js";
@@ -11,9 +18,17 @@ import { dueMoves, isBeforeUpdate } from "./due.js";
 import { askForMoves, type MoveFacts } from "./facts.js";
 import { groupToMove, mustLeave } from "./group.js";
 import { Move, type MoveModules } from "./move.js";
-import { dropVoidCopies, dueOldCopy, hasPendingCopy, isVoid, recordNotSetAside, recordSetAside } from "./old-copies.js";
+import {
+  asideSuffix,
+  dropVoidCopies,
+  dueOldCopy,
+  hasPendingCopy,
+  isVoid,
+  recordNotSetAside,
+  recordSetAside,
+} from "./old-copies.js";
 import { Quiesces } from "./quiesces.js";
-import { cancelMove, homedVolume, requestMove } from "./requests.js";
+import { cancelMove, homedVolume, requestMove, requireUnusedDirectory } from "./requests.js";
 import { beginMove, beginReturn, dropMove, endArrival, failMove, plainMove, volumesOfMove } from "./rows.js";
 import { plannedMove } from "./target.js";
 
@@ -92,6 +107,14 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
     const users = all.filter(({ spec, task }) => task !== undefined && !isJob(spec));
     const isSettingAside = volumes.some((each) => dueOldCopy(store, each) && !this.#renameFailedAtMs.has(each.id));
     return { volume, volumes, isSettingAside, services: [...new Set(users.map(({ service }) => service))] };
+  }
+
+  async setAside(path: string, signal: AbortSignal): Promise<string> {
+    const { store, clock, random, copier } = this.modules;
+    const { home } = requireUnusedDirectory(store, path);
+    const suffix = asideSuffix(clock.now(), newId(random));
+    await copier.setAside(home, path, suffix, signal);
+    return copyName(path, "aside", suffix);
   }
 
   progressOf(moveId: string): CopyProgress | undefined {

@@ -12,8 +12,12 @@ const listedMax = 16;
 /** The row's list after a move has left, or may leave, a copy on this node. */
 export function withOldCopy({ oldCopies, move }: Volume, nodeId: string, at: WallTime | undefined): readonly OldCopy[] {
   if (oldCopies.some((each) => each.nodeId === nodeId && !each.isSetAside)) return oldCopies;
-  const time = new Date(millis(at)).toISOString().replace(/[-:]|\.\d+/g, "");
-  return [...oldCopies, { nodeId, suffix: `${time}${move?.id.slice(0, 4) ?? ""}`, isSetAside: false }];
+  return [...oldCopies, { nodeId, suffix: asideSuffix(millis(at), move?.id ?? ""), isSetAside: false }];
+}
+
+/** The ID keeps two copies of the same second apart. */
+export function asideSuffix(atMs: number, id: string): string {
+  return new Date(atMs).toISOString().replace(/[-:]|\.\d+/g, "") + id.slice(0, 4);
 }
 
 export function hasPendingCopy({ oldCopies }: Volume): boolean {

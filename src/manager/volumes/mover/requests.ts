@@ -2,9 +2,17 @@
 
 import { listSome, SwarmError, type WallTime } from "../../../base/index.js";
 import { MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
-import { dataName, isBindFolder, lastNameOf, nodeName, pathsOverlap, permissionDenied } from "../../../model/index.js";
-import { type Transaction, type View } from "../../../store/index.js";
-import { adoptDirectories, findNode } from "../../control/index.js";
+import {
+  dataName,
+  isBindFolder,
+  isWithin,
+  lastNameOf,
+  nodeName,
+  pathsOverlap,
+  permissionDenied,
+} from "../../../model/index.js";
+import { homesInTree, type Transaction, type View } from "../../../store/index.js";
+import { adoptDirectories, findNode, volumeUsers } from "../../control/index.js";
 import { directoriesOf } from "./directories.js";
 import { groupToMove } from "./group.js";
 import { beginMove, dropMove, plainMove } from "./rows.js";
@@ -63,6 +71,15 @@ export function homedVolume(view: View, name: string): Volume {
   if (isBindFolder(name))
     throw new SwarmError("NotFound", `directory ${name} has no home: ${directoryHint(view, name)}`);
   throw new SwarmError("NotFound", `volume ${name} has no home: only a volume that is a task's only copy has one`);
+}
+
+/** The directory's row, unless renaming it would take other data along. */
+export function requireUnusedDirectory(view: View, path: string): Volume {
+  const homed = homesInTree(view, path).flatMap(({ id }) => (id === path ? [] : id));
+  const inner = [...volumeUsers(view).keys(), ...homed].find((each) => isWithin(each, path));
+  if (inner === undefined) return homedVolume(view, path);
+  const text = `the directory ${path} contains ${inner}, which a service mounts or which has a home: remove that first`;
+  throw new SwarmError("FailedPrecondition", text);
 }
 
 /** A project keeps the path of the checkout that first deployed it. */
