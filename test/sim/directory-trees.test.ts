@@ -57,8 +57,8 @@ test("a reader of the parent waits while the home is down", async () => {
   expect(cluster.tasks("backup_app").map(({ nodeId }) => nodeId)).toEqual([""]);
 });
 
-test("a tree on two nodes is reported to a running reader, and refused to a new one", async () => {
-  const { compose, hostOf, problems } = await startWithDirectories();
+test("a tree on two nodes is reported to a running reader, and before a new one starts", async () => {
+  const { compose, problems } = await startWithDirectories();
   const player = { app: "volumes: ['/srv/media:/m:ro']" };
   await compose("/tv", { app: `volumes: [/srv/media/tv:/d], ${on("w1")}` });
   await compose("/player", player);
@@ -67,7 +67,9 @@ test("a tree on two nodes is reported to a running reader, and refused to a new 
   expect([music.exit, music.err]).toEqual([0, expect.stringMatching(/WARNING: player_app .*\/srv\/media\/music/)]);
   expect([problems(), (await compose("/player", player)).exit]).toEqual([["data-split"], 0]);
   await compose("/player", player, "down");
-  expect([(await compose("/player", player)).exit, hostOf("player_app")]).toEqual([1, ""]);
+  expect((await compose("/player", player, "--dry-run up")).err).toMatch(
+    /WARNING: player_app .*tv is on w1.*music is on w2/,
+  );
   for (const [name, keys] of Object.entries({ one: on("w2"), each: "deploy: {mode: global}" }))
     expect((await compose(`/${name}`, { app: `${player.app}, ${keys}` })).exit).toBe(0);
   expect((await compose("/exporter", { app: "volumes: ['/:/host:ro']" })).exit).toBe(0);

@@ -1,7 +1,7 @@
 // Relates the bind mounts of one directory tree. A row names one path, but a mount of its parent or its child needs the
 // same node to see the same files. Pure.
 
-import { getOrInsert, listSome } from "../../base/index.js";
+import { listSome } from "../../base/index.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
@@ -28,6 +28,7 @@ import { nodeNameById, specOf } from "../joins.js";
 import { nameKey } from "../schema.js";
 import type { View } from "../view.js";
 import type { DataUser } from "./homes.js";
+import { PathIndex } from "./path-index.js";
 
 /**
  * The slot's bind mounts that must see their whole tree. Tasks that are meant to run on several nodes each see their
@@ -43,14 +44,14 @@ export function treeMountsOf(view: View, { spec, data }: Pick<DataUser, "spec" |
 
 /** The directories with a home that overlap the path, including its own. */
 export function homesInTree(view: View, path: string): readonly Volume[] {
-  return [...view.table("volume").all()].filter(
-    (row) =>
-      isBindFolder(row.id) &&
-      pathsOverlap(row.id, path) &&
-      view.table("node").get(row.home) !== undefined &&
-      !isCopyLost(row) &&
-      !(row.copy?.isAbsent && !isAboutToExist(view, row)),
-  );
+  return directories
+    .overlapping(view, path)
+    .filter(
+      (row) =>
+        view.table("node").get(row.home) !== undefined &&
+        !isCopyLost(row) &&
+        !(row.copy?.isAbsent && !isAboutToExist(view, row)),
+    );
 }
 
 /** The homes above and below the slot's bind mounts, on the nodes that its constraints allow. */
@@ -73,13 +74,13 @@ export interface TreeNeighbour {
   readonly mount: LocalData;
 }
 
-/** Finds the placed tasks that write what this mount shows, or see what it writes. It reads every service. */
+/** Finds the placed tasks that write what this mount shows, or see what it writes. */
 export function treeNeighboursOf(view: View, serviceName: string, own: LocalData): readonly TreeNeighbour[] {
-  return [...view.table("service").all()].flatMap((other) => {
+  return services.overlapping(view, own.id).flatMap((other) => {
     const { id, name: service } = other;
     const spec = specOf(view, other);
     if (service === serviceName || !hasOneSlot(spec)) return [];
-    const data = getOrInsert(dataBySpec, spec, () => localDataOf(spec, id, 1));
+    const data = localDataOf(spec, id, 1);
     return treeMountsOf(view, { spec, data })
       .filter((mount) => (mount.isWritten || own.isWritten) && pathsOverlap(mount.id, own.id))
       .flatMap((mount) => placedTasksOf(view, id).map((task) => ({ task, service, spec, mount })));
@@ -90,7 +91,6 @@ export function treeNeighboursOf(view: View, serviceName: string, own: LocalData
 export interface TreePart {
   readonly path: string;
   readonly nodeId: string;
-  readonly hasHome: boolean;
 }
 
 /** The data that a mount should show, apart from what the slot names itself. */
@@ -102,8 +102,8 @@ export function treePartsOf(view: View, user: DataUser, own: LocalData): readonl
       task.localFolders.includes(id) && isWithin(id, own.id) && !view.table("volume").get(id),
   );
   return [
-    ...homes.map(({ id, home }) => ({ path: id, nodeId: home, hasHome: true })),
-    ...written.map(({ mount, task }) => ({ path: mount.id, nodeId: task.nodeId, hasHome: false })),
+    ...homes.map(({ id, home }) => ({ path: id, nodeId: home })),
+    ...written.map(({ mount, task }) => ({ path: mount.id, nodeId: task.nodeId })),
   ].filter(({ path }) => !user.data.some(({ id }) => id === path));
 }
 
@@ -118,7 +118,17 @@ export const splitTreeRemedies = [
   "add a constraint such as node.hostname==NAME, or use mode: global, to see only one node's files",
 ] as const;
 
-const dataBySpec = new WeakMap<ServiceSpec, readonly LocalData[]>();
+const directories = new PathIndex(
+  (view) => view.table("volume").all(),
+  (_, { id }) => [id].filter(isBindFolder),
+);
+const services = new PathIndex(
+  (view) => view.table("service").all(),
+  (view, service) =>
+    localDataOf(specOf(view, service), service.id, 1)
+      .map(({ id }) => id)
+      .filter(isBindFolder),
+);
 
 function placedTasksOf(view: View, serviceId: string): readonly Task[] {
   return [...view.table("task").by("service", serviceId)].filter((task) => isLive(task) && isOnNode(task));

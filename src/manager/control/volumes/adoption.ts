@@ -21,9 +21,9 @@ export async function findUnhomedDirectories(
 ): Promise<readonly Volume[]> {
   const rows = [...tasks].flatMap((task) => unhomedRowsOf(view, task));
   if (rows.length === 0 || volumes === undefined) return [];
-  const answers = await volumes.list({ names: [...new Set(rows.map(({ id }) => id))], withinMs: lookTimeoutMs });
+  const responses = await volumes.list({ names: [...new Set(rows.map(({ id }) => id))], withinMs: lookTimeoutMs });
   return rows.filter(({ id, home }) => {
-    const found = answers.flatMap(({ node, copies }) =>
+    const found = responses.flatMap(({ node, copies }) =>
       copies ? { isHome: node.id === home, copy: copies.find(({ name }) => name === id) } : [],
     );
     const own = found.find(({ isHome }) => isHome)?.copy;

@@ -29,9 +29,9 @@ export async function awaitRecentWrites(
   if (asked.length === 0 || volumes === undefined) return;
   const endMs = clock.monotonic() + waitMaxMs;
   const query = { names: asked.map(({ name }) => name), nodeIds: asked.map(({ nodeId }) => nodeId) };
-  const answers = await volumes.list({ ...query, searchesWrites: true, withinMs: waitMaxMs });
+  const responses = await volumes.list({ ...query, searchesWrites: true, withinMs: waitMaxMs });
   const written = new Set(
-    answers.flatMap(({ copies = [] }) => copies.flatMap(({ name, isWritten }) => (isWritten ? name : []))),
+    responses.flatMap(({ copies = [] }) => copies.flatMap(({ name, isWritten }) => (isWritten ? name : []))),
   );
   while (unwritten().some(({ name }) => written.has(name)) && clock.monotonic() < endMs)
     await sleep(clock, pollMs, signal);

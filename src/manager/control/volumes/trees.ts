@@ -26,7 +26,7 @@ import {
 } from "../../../store/index.js";
 import type { NodeFacts } from "./facts.js";
 
-/** A mount that a service already has is left to the problem `data-split`, so that it blocks no update or rollback. */
+/** A mount that a service already has is left to the problem `data-split`. */
 export function splitTrees(view: View, change: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
   if (change.cause === "rollback" || change.cause === "return") return [];
   return change.after.flatMap((spec) => {
@@ -83,12 +83,8 @@ function unseenParts(view: View, user: DataUser, mounts: readonly LocalData[]): 
       ? []
       : [{ service, text: `${lacks}: ${treePartsText(view, excluded)}, which its constraints exclude` }];
   const text = `${lacks}, because a task runs on one node: ${treePartsText(view, needed)}`;
-  // A directory without a home may be one that each host has.
-  return [
-    isSplit(needed.filter(({ hasHome }) => hasHome))
-      ? { service, text, remedies: splitTreeRemedies }
-      : { service, text },
-  ];
+  // Only a warning, because a monitor may mount the tree and never look at that data.
+  return [{ service, text: `${text}. Possible fix: ${splitTreeRemedies.join(", or ")}` }];
 }
 
 /** Finds the running services that mount a parent of a new writer's directory, on a node that the writer will not get. */
@@ -129,7 +125,7 @@ function apartFromGroup(
 }
 
 function homesOf(view: View, user: DataUser): readonly TreePart[] {
-  return homedVolumesOf(view, user).map(({ id, home }) => ({ path: id, nodeId: home, hasHome: true }));
+  return homedVolumesOf(view, user).map(({ id, home }) => ({ path: id, nodeId: home }));
 }
 
 const isSplit = (parts: readonly TreePart[]): boolean => new Set(parts.map(({ nodeId }) => nodeId)).size > 1;

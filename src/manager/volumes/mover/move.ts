@@ -166,12 +166,12 @@ export class Move {
     if (first === undefined || target === undefined) return;
     const group = groupToMove(store, first);
     const facts = await this.#retrying(async () => {
-      const answers = new Map(await askForMoves(volumes, [group], [target.id]));
+      const responses = new Map(await askForMoves(volumes, [group], [target.id]));
       // No later step checks what a directory would replace.
-      const silent = this.#names.some(isBindFolder) && [this.from, target.id].find((id) => !answers.get(id)?.copies);
+      const silent = this.#names.some(isBindFolder) && [this.from, target.id].find((id) => !responses.get(id)?.copies);
       if (silent)
         throw new SwarmError("Unavailable", `node ${nodeNameById(store, silent)} did not list its directories`);
-      return answers;
+      return responses;
     });
     // The staging copy already takes some of the space, so each pass checks that itself.
     const answer = facts.get(target.id);

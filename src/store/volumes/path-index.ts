@@ -1,0 +1,57 @@
+// Finds the rows of a table that have a path above, at or below a given one, without reading the table for each query.
+
+import { append, getOrInsert } from "../../base/index.js";
+import { withParents, withPlainSlashes } from "../../model/index.js";
+import type { View } from "../view.js";
+
+interface Built<Row> {
+  readonly version: number;
+  readonly at: Map<string, Row[]>;
+  readonly atOrBelow: Map<string, Row[]>;
+}
+
+export class PathIndex<Row extends object> {
+  readonly #rowsOf: (view: View) => Iterable<Row>;
+  readonly #pathsOf: (view: View, row: Row) => readonly string[];
+  /** Each path of a row, followed by its parents. Rows are immutable. */
+  readonly #chains = new WeakMap<Row, readonly (readonly string[])[]>();
+  readonly #built = new WeakMap<View, Built<Row>>();
+
+  constructor(rowsOf: (view: View) => Iterable<Row>, pathsOf: (view: View, row: Row) => readonly string[]) {
+    this.#rowsOf = rowsOf;
+    this.#pathsOf = pathsOf;
+  }
+
+  overlapping(view: View, path: string): readonly Row[] {
+    const own = chainOf(path);
+    // A transaction changes without getting a new version.
+    if ("put" in view)
+      return [...this.#rowsOf(view)].filter((row) => this.#chainsOf(view, row).some((chain) => overlap(chain, own)));
+    const { at, atOrBelow } = this.#indexOf(view);
+    return [...new Set(own.flatMap((each, depth) => (depth === 0 ? atOrBelow : at).get(each) ?? []))];
+  }
+
+  #indexOf(view: View): Built<Row> {
+    const known = this.#built.get(view);
+    if (known?.version === view.version) return known;
+    const built: Built<Row> = { version: view.version, at: new Map(), atOrBelow: new Map() };
+    for (const row of this.#rowsOf(view))
+      for (const chain of this.#chainsOf(view, row)) {
+        append(built.at, chain[0] ?? "", row);
+        for (const path of chain) append(built.atOrBelow, path, row);
+      }
+    this.#built.set(view, built);
+    return built;
+  }
+
+  #chainsOf(view: View, row: Row) {
+    return getOrInsert(this.#chains, row, () => this.#pathsOf(view, row).map(chainOf));
+  }
+}
+
+const chainOf = (path: string): readonly string[] => withParents(withPlainSlashes(path));
+
+function overlap(a: readonly string[], b: readonly string[]): boolean {
+  const depth = Math.min(a.length, b.length);
+  return a.at(-depth) === b.at(-depth);
+}

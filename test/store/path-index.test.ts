@@ -1,0 +1,27 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { pathsOverlap } from "../../src/model/index.js";
+import type { View } from "../../src/store/index.js";
+import { PathIndex } from "../../src/store/volumes/path-index.js";
+
+const paths = fc
+  .array(fc.constantFrom("/a", "/ab", "//b", "/c/"), { minLength: 1, maxLength: 3 })
+  .map((parts) => parts.join(""));
+
+test("the index finds the overlapping paths after each change, in the store and in a transaction", () => {
+  const property = fc.property(fc.array(paths), paths, (added, asked) => {
+    const rows: { path: string }[] = [];
+    const index = new PathIndex(
+      () => rows,
+      (_, { path }) => [path],
+    );
+    const store = { version: 0 };
+    const draft = { version: 0, put: undefined };
+    for (const path of added) {
+      store.version = rows.push({ path });
+      const expected = new Set(rows.filter((row) => pathsOverlap(row.path, asked)));
+      for (const view of [store, draft]) expect(new Set(index.overlapping(view as View, asked))).toEqual(expected);
+    }
+  });
+  fc.assert(property, { seed: 1 });
+});
