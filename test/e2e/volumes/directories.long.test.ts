@@ -57,7 +57,7 @@ onRealHosts("directories", () => {
     beforeAll(async () => {
       hosts = await startHosts(3, { images });
       await startSwarm(hosts);
-      await setHeartbeat(hosts.host(1), "10s");
+      await setHeartbeat(hosts.host(1), "4s");
       gallery = new Gallery(hosts);
       await gallery.up();
     }, timeout);
