@@ -101,7 +101,7 @@ test("a move that would replace or split files stops no task", async () => {
 test("a deployer moves no directory, not even with a volume of its group", async () => {
   const { cluster, other } = await start();
   const { control } = cluster.leading ?? expect.unreachable();
-  const rights = { role: AccessRole.DEPLOYER, stacks: ["shop"], grants: ["bind=/srv/shop"] };
+  const rights = { role: AccessRole.DEPLOYER, stacks: ["shop"], grants: [`bind=${uploads}`] };
   const request = { name: "ci", rights, validMs: 1e9, publicKey: "ci", serverNames: [] };
   const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
   const skep = commandLineOf(cluster, {

@@ -1,0 +1,19 @@
+// A directory's move survives a power failure before and after each of its steps. The hosts are simulated.
+
+import { expect, test } from "vitest";
+import { drainWithKill, victims } from "../../sim/directory-kills.js";
+
+// The final pass outlasts the short outage, and fails during the long one.
+test.each([30_000, 2_000].flatMap((downMs) => victims.map((victim) => ({ victim, downMs }))))(
+  "the $victim is down for $downMs ms",
+  { timeout: 600_000 },
+  async (kill) => {
+    const moments = (await drainWithKill()).filter((moment) => /directory|INSTALL/.test(moment));
+    console.log(`${moments.length} moments`);
+    expect(moments).toContain("after directory SET_ASIDE 1");
+    const failures: string[] = [];
+    for (const at of moments)
+      await drainWithKill({ ...kill, at }).catch((error: unknown) => failures.push(`${at}: ${error}`));
+    expect(failures).toEqual([]);
+  },
+);
