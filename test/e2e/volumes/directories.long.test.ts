@@ -15,8 +15,8 @@ const withVolumes = (name: string, paths: string) => ({ ...asRoot(busybox), name
 const images = [
   ...galleryImages,
   busybox,
-  withVolumes("blog:1", "/etc /site"),
-  withVolumes("blog:2", "/etc /site /site/media"),
+  withVolumes("blog:1", "/bin /site"),
+  withVolumes("blog:2", "/bin /site /site/media"),
 ];
 const idle = "command: sleep 9999, stop_signal: KILL, restart: always, pull_policy: never";
 let hosts: Hosts;
@@ -157,9 +157,9 @@ onRealHosts("directories", () => {
       await skep(deploy);
       expect(await skep("service run blog_app", "echo 1 > /site/lost")).toMatch(/WARNING: .* \/site/);
       await blog("blog:1", 2);
-      await skep("service exec blog_app", "mkdir /site/media; echo photo > /site/media/a; echo late > /etc/late");
-      expect(await skep(deploy)).toMatch(/WARNING: .* \/etc/);
-      expect(await skep("volume ls -q")).toContain("blog_app-anonymous-etc.skep-aside-");
+      await skep("service exec blog_app", "mkdir /site/media; echo photo > /site/media/a; echo late > /bin/late");
+      expect(await skep(deploy)).toMatch(/WARNING: .* \/bin/);
+      expect(await skep("volume ls -q")).toContain("blog_app-anonymous-bin.skep-aside-");
       await blog("blog:2", 3);
       expect(await skep(deploy, undefined, 1)).toContain("/site/media");
       expect(await skep("service exec blog_app cat /site/media/a")).toBe("photo\n");
