@@ -18,7 +18,10 @@ export const uploads = "/srv/shop/uploads";
 
 /** Checks the outcome, and resolves with the moments of the move, such as `after directory INSTALL 1`. */
 export async function drainWithKill(kill?: Kill): Promise<readonly string[]> {
-  const { cluster, compose, skep, hostOf, otherThan, holdersOf, disk } = await startWithDirectories();
+  // The tasks write while they stop, so the final pass always has something to copy.
+  const { cluster, compose, skep, hostOf, otherThan, holdersOf, disk } = await startWithDirectories({
+    engine: { stopMs: 300 },
+  });
   await compose("/srv/shop", { db: "volumes: [rows:/d]", web: "volumes: [./uploads:/u]" });
   const source = hostOf("shop_web");
   const target = otherThan(source);
