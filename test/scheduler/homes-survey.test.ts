@@ -1,5 +1,8 @@
 import { describe, expect, test } from "vitest";
+import { Image } from "../../src/gen/skep/v1/images.js";
+import { ContainerStatus } from "../../src/gen/skep/v1/objects.js";
 import { HomeCopyState } from "../../src/gen/skep/v1/volume.js";
+import { sentPlatform } from "../../src/model/index.js";
 import { down, folder, homesFixture, volume } from "./homes-fixture.js";
 
 async function started(options = {}) {
@@ -362,4 +365,19 @@ describe("a bind folder", () => {
       "db.1 was placed on n1 with a new directory /srv/db, but n3 already has that directory",
     ]);
   });
+});
+
+test.each([
+  ["the managers have", "conf", "n2"],
+  ["only the lost node had", undefined, expect.stringContaining("/srv/db.conf had content")],
+])("after a restore on another node, a task mounts a file that %s", async (_, files, outcome) => {
+  const w = await started({ mounts: [volume("data"), folder("/srv/db.conf", { files })] });
+  await w.write((tx) => tx.put("image", { ...Image.fromPartial({ id: "conf" }), platforms: [sentPlatform(false)] }));
+  await w.add(["db1", { state: "RUNNING", nodeId: "n1" }]);
+  await w.setState("db1", "RUNNING", "SHUTDOWN", { container: ContainerStatus.fromPartial({ containerId: "c" }) });
+  await w.node("n1", down);
+  await w.home("n2", { stale: ["n1"] });
+  await w.add("db2");
+  await w.clock.advance(20_000);
+  expect(w.where("db2")).toEqual(outcome);
 });

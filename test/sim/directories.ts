@@ -53,7 +53,7 @@ export async function startWithDirectories(options: SimClusterOptions = {}) {
     problems: () =>
       scan({ view: cluster.store, managers: new Map(), nowMs: cluster.clock.now() }).map(({ kind }) => kind),
     /** `services`: the keys of each service apart from its image. The project is named after its directory. */
-    async compose(directory: string, services: Readonly<Record<string, string>>, command = "up -d --wait") {
+    compose: async (directory: string, services: Readonly<Record<string, string>>, command = "up -d --wait") => {
       // The simulator's other checks take a service's first mount for a named volume.
       const lines = Object.entries(services).map(
         ([name, keys]) =>

@@ -40,7 +40,7 @@ export async function drainWithKill(kill?: Kill): Promise<readonly string[]> {
       isBack = true;
     });
   };
-  const { run } = TransferJobs.prototype;
+  const run = Reflect.get(TransferJobs.prototype, "run");
   const counts = new Map<string, number>();
   const spy = vi.spyOn(TransferJobs.prototype, "run").mockImplementation(async function (this: TransferJobs, ...args) {
     const [, { step, volume }] = args;

@@ -154,7 +154,7 @@ describe("a power failure during a move", () => {
   });
 
   test("the check finds a last pass that copies nothing", async () => {
-    const { copy } = Copier.prototype;
+    const copy = Reflect.get(Copier.prototype, "copy");
     vi.spyOn(Copier.prototype, "copy").mockImplementation(async function (this: Copier, order, onProgress, signal) {
       if (order.isFinal && order.volume === uploads) await this.install(order.to, { ...order, labels: {} }, signal);
       else await copy.call(this, order, onProgress, signal);
@@ -165,7 +165,7 @@ describe("a power failure during a move", () => {
   });
 
   test("the check finds an old copy that a node was down for", async () => {
-    const { setAside } = Copier.prototype;
+    const setAside = Reflect.get(Copier.prototype, "setAside");
     vi.spyOn(Copier.prototype, "setAside").mockImplementation(function (this: Copier, ...args) {
       return setAside.apply(this, args).catch(() => {});
     });

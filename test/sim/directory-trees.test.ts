@@ -68,6 +68,7 @@ test("a tree on two nodes is reported to a running reader, and before a new one 
   expect([problems(), (await compose("/player", player)).exit]).toEqual([["data-split"], 0]);
   await compose("/player", player, "down");
   expect((await compose("/player", player)).err).toMatch(/WARNING: player_app .*tv is on w1.*music is on w2/);
+  await compose("/player", player, "down");
   for (const [name, keys] of Object.entries({ one: on("w2"), each: "deploy: {mode: global}" }))
     expect((await compose(`/${name}`, { app: `${player.app}, ${keys}` })).exit).toBe(0);
   expect((await compose("/exporter", { app: "volumes: ['/:/host:ro']" })).exit).toBe(0);

@@ -90,8 +90,8 @@ export class Locator {
     const query = this.#buildQuery(data.id, task);
     const { location, next } = resolveHome(this.#modules.store, query);
     if (next !== undefined) this.#reopen(data.id, task.id);
-    else if (location.isFinal) this.#survey.conclude(data.id);
-    else this.#survey.prolong(data.id);
+    else if (location.isFinal) this.#survey.release(data.id);
+    else this.#survey.hold(data.id);
     // A reason is a write, and most answers take a few milliseconds.
     if (next !== undefined || (!location.isFinal && query.answers.waitedMs < reasonAfterMs)) return undefined;
     const expected = isBindFolder(data.id) ? undefined : query.answers.expectedOn;
@@ -202,7 +202,7 @@ export class Locator {
       return undefined;
     }
     this.#unresolved.delete(id);
-    this.#survey.conclude(id);
+    this.#survey.release(id);
     if (next === undefined) this.#modules.onUpdate(id);
     return next && query;
   }

@@ -42,6 +42,8 @@ interface Lookup {
   readonly sinceMs: number;
   untilMs: number;
   isConcluded: boolean;
+  /** A search for the data's home is still waiting for a node. */
+  isHeld?: boolean;
   expectedOn: string | undefined;
 }
 
@@ -88,10 +90,23 @@ export class Survey {
     this.#modules.onUpdate(id);
   }
 
+  /** Keeps a lookup open until `release`. If another decision ended it, it would expire and start its wait again. */
+  hold(id: string): void {
+    this.prolong(id);
+    const lookup = this.#lookups.get(id);
+    if (lookup) lookup.isHeld = true;
+  }
+
+  release(id: string): void {
+    const lookup = this.#lookups.get(id);
+    if (lookup) lookup.isHeld = false;
+    this.conclude(id);
+  }
+
   /** Ends a lookup. A decision has used the answers. */
   conclude(id: string): void {
     const lookup = this.#lookups.get(id);
-    if (lookup === undefined || lookup.isConcluded) return;
+    if (lookup === undefined || lookup.isConcluded || lookup.isHeld) return;
     lookup.isConcluded = true;
     lookup.untilMs = this.#modules.clock.monotonic() + cacheTtlMs;
   }

@@ -161,11 +161,9 @@ class UnnamedVolumes implements TaskStep {
   afterStart(): void {
     const { assignment, status } = this.#task;
     if (!isCompose(this.#task)) return;
+    const own = [status.container?.containerId, assignment.adoptedContainerId];
     for (const other of this.#modules.neighbours.ofService(assignment.serviceId))
-      if (
-        other.assignment.slot === assignment.slot &&
-        other.status.container?.containerId !== status.container?.containerId
-      )
+      if (other.assignment.slot === assignment.slot && !own.includes(other.status.container?.containerId))
         this.#setAside(other);
   }
 

@@ -13,7 +13,7 @@ test.each([30_000, 2_000].flatMap((downMs) => victims.map((victim) => ({ victim,
     expect(moments).toContain("after directory SET_ASIDE 1");
     const failures: string[] = [];
     for (const at of moments)
-      await drainWithKill({ ...kill, at }).catch((error: unknown) => failures.push(`${at}: ${error}`));
+      await drainWithKill({ ...kill, at }).catch((error: unknown) => failures.push(`${at}: ${String(error)}`));
     expect(failures).toEqual([]);
   },
 );
