@@ -106,7 +106,7 @@ class DirectoryDisk {
   below(path: string): (readonly [string, number])[] {
     return [...this.files]
       .flatMap(([file, count]) => (isAtOrBelow(file, path) ? [[file.slice(path.length), count] as const] : []))
-      .sort();
+      .sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
   #remove(path: string): void {
