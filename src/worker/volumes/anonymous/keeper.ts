@@ -120,10 +120,12 @@ export class AnonymousKeeper {
   /** The volume that has the files of this volume: itself, or its set-aside copy. Undefined: the node has no files. */
   async holderOf(name: string, signal: AbortSignal): Promise<EngineVolume | undefined> {
     const { engine } = this.#modules;
-    for (const each of [name, ...(await engine.volumes({ [label.source]: name }, signal))]) {
-      const [volume] = await engine.describeVolumes(signal, each);
-      const isOwn = volume && (each === name || isAnonymousCopy(each, volume.labels));
-      if (isOwn && (await this.hasFiles(volume.mountpoint, signal))) return volume;
+    const [own] = await engine.describeVolumes(signal, name);
+    if (own && (await this.hasFiles(own.mountpoint, signal))) return own;
+    // The copies are listed only now, because the files may just have been set aside.
+    for (const each of await engine.volumes({ [label.source]: name }, signal)) {
+      const [copy] = await engine.describeVolumes(signal, each);
+      if (copy && isAnonymousCopy(each, copy.labels) && (await this.hasFiles(copy.mountpoint, signal))) return copy;
     }
     return undefined;
   }
