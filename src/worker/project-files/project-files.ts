@@ -94,7 +94,7 @@ export class ProjectFiles {
     const isConfined =
       task.spec?.container?.capabilityDrop.some((name) => /^(CAP_)?(ALL|DAC_OVERRIDE)$/i.test(name)) ?? false;
     const claims = writer !== undefined && (!isSameOwner(writer, this.#root) || isConfined);
-    await this.#modules.syncedDirectories?.create(path, writer ?? this.#root, claims);
+    await this.#modules.syncedDirectories?.create(path, writer ?? this.#root, claims, writer && task.serviceName);
   }
 
   async #syncPath(path: string, own: string, { task, owner, onlyIf, signal }: TaskSync): Promise<readonly string[]> {

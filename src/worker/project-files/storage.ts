@@ -19,7 +19,7 @@ export interface SyncedDirectories {
   /** Resolves with the conflicts: paths that changed in the project, but keep a change made on the node. */
   sync(request: SyncRequest): Promise<readonly string[]>;
   /** Creates a directory unless the path exists. With `claims`, the owner also gets a directory that is unclaimed. */
-  create(path: string, owner: Owner, claims: boolean): Promise<void>;
+  create(path: string, owner: Owner, claims: boolean, writingService?: string): Promise<void>;
   /** Whether the node created the directory, and no task has needed to own it so far. */
   isUnclaimed?(path: string): Promise<boolean>;
 }

@@ -77,6 +77,18 @@ describe.runIf(process.platform === "linux")("nested mounts", () => {
     expect(await directories.describe(at("app"))).toBeUndefined();
   });
 
+  test("give root's directory to another service, but not to a new user of the same one", async () => {
+    const { at, directories } = newNode();
+    await directories.create(at("data"), db, false, "db");
+    for (const [service, { uid }] of [
+      ["db", db],
+      ["web", web],
+    ] as const) {
+      await directories.create(at("data"), web, true, service);
+      expect(fs.statSync(at("data")).uid).toBe(uid);
+    }
+  });
+
   test("never take a directory that the host had, or that a task has claimed", async () => {
     const { at, starts, directories } = newNode();
     writeTree(at("own"), { a: "1" });

@@ -19,6 +19,8 @@ interface CreatedRecord {
   readonly owner: Owner;
   /** `parent`: no task has mounted it. `unclaimed`: none of its tasks needs to own it. */
   readonly use: "parent" | "unclaimed" | "claimed";
+  /** The service that has it unclaimed as root. Its files are root's, so a new user of that service claims nothing. */
+  readonly writer?: string | undefined;
 }
 
 export class CreatedDirectories {
@@ -33,8 +35,8 @@ export class CreatedDirectories {
     return this.#inTurn(() => this.#create(dirname(path), hostRoot, "parent"));
   }
 
-  create(path: string, owner: Owner, claims: boolean): Promise<void> {
-    return this.#inTurn(() => this.#createOrClaim(path, owner, claims));
+  create(path: string, owner: Owner, claims: boolean, writer?: string): Promise<void> {
+    return this.#inTurn(() => this.#createOrClaim(path, owner, claims, writer));
   }
 
   /** Two mounts may need the same parent. */
@@ -42,11 +44,12 @@ export class CreatedDirectories {
     return this.#turns.run(0, work, new AbortController().signal);
   }
 
-  async #createOrClaim(path: string, owner: Owner, claims: boolean): Promise<void> {
+  async #createOrClaim(path: string, owner: Owner, claims: boolean, writer?: string): Promise<void> {
     const use = claims ? "claimed" : "unclaimed";
     const record = await this.unclaimedRecordOf(path);
-    if (record === undefined) return this.#create(path, owner, use);
-    if (!claims) return;
+    if (record === undefined) return this.#create(path, owner, use, writer);
+    if (!claims && writer && !record.writer) await this.#records.write(path, { ...record, use, writer });
+    if (!claims || (writer && writer === record.writer)) return;
     await using tree = new Tree(path, owner, () => createdMode);
     await tree.takeFrom(record.owner, sentRootName);
     await tree.flush();
@@ -78,13 +81,13 @@ export class CreatedDirectories {
     return this.#records.prune();
   }
 
-  async #create(path: string, owner: Owner, use: CreatedRecord["use"]): Promise<void> {
+  async #create(path: string, owner: Owner, use: CreatedRecord["use"], writer?: string): Promise<void> {
     if (await lstat(path).catch(ignoring("ENOENT"))) return;
     await this.#create(dirname(path), hostRoot, "parent");
     await using tree = new Tree(path, owner, () => createdMode);
     await tree.makeDirectory(sentRootName);
     await tree.flush();
-    await this.#records.write(path, { birth: await birthOf(path), owner, use });
+    await this.#records.write(path, { birth: await birthOf(path), owner, use, writer });
   }
 
   async #read(path: string): Promise<CreatedRecord | undefined> {

@@ -41,9 +41,9 @@ export class HostSyncedDirectories implements SyncedDirectories {
   }
 
   /** If this fails, the engine creates the directory or reports why it cannot. */
-  async create(path: string, owner: Owner, claims = true): Promise<void> {
+  async create(path: string, owner: Owner, claims = true, writer?: string): Promise<void> {
     try {
-      await this.#created.create(path, owner, claims);
+      await this.#created.create(path, owner, claims, writer);
     } catch (error) {
       this.#log.debug("creating a bind mount's directory failed", { path, error });
     }
