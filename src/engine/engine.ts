@@ -177,8 +177,10 @@ export interface Container {
   readonly lastCheck?: { readonly endMs: number; readonly intervalMs: number };
   /** Absent: the container can write no anonymous volume, or only a list has shown it. */
   readonly anonymous?: AnonymousMounts;
-  /** The keys under which the engine knows the container's networks. Only an inspection has these three fields. */
+  /** The keys under which the engine knows the container's networks. Only an inspection has this and the next fields. */
   readonly networks?: readonly string[];
+  /** The ID or name of its first network, as given at its creation. */
+  readonly networkMode?: string;
   /** The names of the mounted volumes. */
   readonly volumes?: readonly string[];
   /** The ID of the container whose namespaces it joins. */

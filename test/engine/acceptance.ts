@@ -137,7 +137,8 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
 
     acceptanceTest("inspecting a new container shows its configuration", async () => {
       const id = await create("made", aContainer(["sleep", "60"]));
-      expect(await inspected(id)).toEqual({
+      // Each engine has its own default network mode.
+      expect({ ...(await inspected(id)), networkMode: undefined }).toEqual({
         id,
         name: nameOf("made"),
         image: subject.image,

@@ -32,6 +32,7 @@ export function parseContainer(value: unknown): Container {
     ...lastCheck(object(json["State"])["Health"], config["Healthcheck"]),
     ...parseAnonymous(json),
     networks: Object.keys(object(network["Networks"])),
+    networkMode: text(object(json["HostConfig"])["NetworkMode"]),
     volumes: items(json["Mounts"]).flatMap((mount) => text(object(mount)["Name"]) || []),
     ownerId: namespaceOwnerOf(json["HostConfig"]),
   };

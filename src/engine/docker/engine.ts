@@ -56,6 +56,7 @@ import {
   listNetworks,
   removedNetworks,
   removeNetwork,
+  withNamedNetworkMode,
 } from "./network-calls.js";
 import { outageFromEvents } from "./outage.js";
 import { parseStats } from "./stats.js";
@@ -164,8 +165,9 @@ export class DockerEngine implements Engine {
   async create(name: string, config: CreateContainer, signal: AbortSignal): Promise<string> {
     const version = await this.#api.negotiateVersion(signal);
     rejectUnsupportedOptions(config, version);
+    const named = await withNamedNetworkMode(this.#api, config, signal);
     const joinPlan = planNetworkJoins(
-      { ...withCreatingBinds(config, version), Image: engineNameOf(config.Image) },
+      { ...withCreatingBinds(named, version), Image: engineNameOf(config.Image) },
       version,
     );
     const request = { what: `create ${name}`, signal, query: { name }, body: joinPlan.config, boundMs: bounds.workMs };

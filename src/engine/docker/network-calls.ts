@@ -3,7 +3,7 @@
 import { SwarmError, tryParseJson } from "../../base/index.js";
 import type { AttachedContainer } from "../attached.js";
 import { bounds } from "../bounds.js";
-import type { CreateNetwork, EndpointConfig, EngineNetwork } from "../engine.js";
+import { type CreateContainer, type CreateNetwork, type EndpointConfig, type EngineNetwork } from "../engine.js";
 import { type EngineApi, ignoreNotFound, labelFilter } from "./api.js";
 import { attachedCandidateIds, parseAttachedContainer } from "./attached.js";
 import { unreachable } from "./errors.js";
@@ -94,6 +94,28 @@ export async function connect(
   const body = { Container: containerId, EndpointConfig: endpoint };
   const what = `connect ${containerId} to network ${networkId}`;
   await api.send("POST", path`/networks/${networkId}/connect`, { what, signal, body, boundMs: bounds.workMs });
+}
+
+/**
+ * Refers to a Compose container's first network by its name. The engine looks that reference up at every start, and the
+ * network may get a new ID while the container is stopped.
+ */
+export async function withNamedNetworkMode(
+  api: EngineApi,
+  config: CreateContainer,
+  signal: AbortSignal,
+): Promise<CreateContainer> {
+  const { NetworkMode: id = "" } = config.HostConfig;
+  const { [id]: first, ...others } = config.NetworkingConfig?.EndpointsConfig ?? {};
+  if (!first || !("com.docker.compose.project" in config.Labels)) return config;
+  const request = { what: `inspect network ${id}`, signal, quick: true };
+  const response = await ignoreNotFound(api.send("GET", path`/networks/${id}`, request));
+  const name = parseNetwork(response && tryParseJson(response.body)).name || id;
+  return {
+    ...config,
+    HostConfig: { ...config.HostConfig, NetworkMode: name },
+    NetworkingConfig: { EndpointsConfig: { [name]: first, ...others } },
+  };
 }
 
 export async function disconnect(

@@ -24,7 +24,7 @@ export async function planAdoption(task: LocalTask, config: CreateContainer, mod
     hasVolumesOf(config, container) &&
     hasSameOwner(task, container, modules) &&
     deepEqual(holder?.assignment.assignedGeneric, task.assignment.assignedGeneric);
-  if (!isAdopted) return false;
+  if (!isAdopted || (config.NetworkingConfig && !(await hasFirstNetwork(container, task, modules)))) return false;
   task.note({ adoption: { containerId, creatorId: container.labels[taskLabel] ?? "", isPending: true } });
   await task.payloads?.moveTo(task.creatorId);
   await task.container.inspect(task.calls);
@@ -84,6 +84,13 @@ async function findAdoptable(task: LocalTask, { engine, neighbours }: StepModule
     return undefined;
   const holder = neighbours.find(taskIdOf(container));
   return holder && !holder.isRemoved ? { container, holder } : undefined;
+}
+
+/** Versions before 0.8 gave the engine the network's ID. Without that network, the container can never start again. */
+async function hasFirstNetwork({ networkMode }: Container, task: LocalTask, { engine }: StepModules): Promise<boolean> {
+  return (
+    !networkMode || (await engine.networks({}, task.calls)).some(({ id, name }) => [id, name].includes(networkMode))
+  );
 }
 
 /** Retained volumes and those of `volumes_from` can change while the spec stays the same. */
