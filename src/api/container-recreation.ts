@@ -32,8 +32,8 @@ export class Recreations {
     const { node, clock } = this.#modules;
     const label = (name: string): string => textAt(objectAt(body, "Labels"), name);
     const state = node.state();
-    if (!label(containerNameLabel) || state.local !== "active" || label("com.docker.swarm.node.id") !== state.nodeId)
-      return undefined;
+    const isCompose = objectAt(body, "Labels").field(containerNameLabel) !== undefined;
+    if (!isCompose || state.local !== "active" || label("com.docker.swarm.node.id") !== state.nodeId) return undefined;
     const service = label("com.docker.swarm.service.name");
     const slot = label(taskNameLabel).replace(/[^.]+$/, "");
     const ofSlot = async () =>

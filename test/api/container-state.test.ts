@@ -55,3 +55,42 @@ test("a name stops and starts only its own replica, with the caller's signal and
   expect([await post(`${id}/start`), await post(`${id}/stop`), tasks("web")]).toEqual([204, 204, []]);
   expect(stops).toEqual(["t=120", "INT", "t=undefined"]);
 });
+
+test("a copy of a Compose container is refused, or gets the service's next container", async () => {
+  const { cluster, ok } = await startProject("web: {image: a}");
+  await ok("up --wait");
+  const { host, nodeId, containerId } = cluster.running("shop_web")[0] ?? expect.unreachable();
+  const { engine } = cluster.host(host);
+  const node = new FakeNode();
+  Object.assign(node.current, { nodeId });
+  const api = apiOf(cluster, node, async ({ path }) => {
+    const rows = engine.containers.map(({ id, config, phase }) => ({
+      Id: id,
+      Labels: config.Labels,
+      State: phase.kind,
+      ImageID: "a",
+    }));
+    return answer(200, path.startsWith("/images/") ? { Id: path.split("/")[2] } : rows);
+  });
+  const { signal } = new AbortController();
+  const Labels = engine.containers[0]?.config.Labels;
+  const create = (Image: string) =>
+    cluster.do(
+      api.handle({
+        id: Image,
+        method: "POST",
+        path: "/containers/create",
+        query: "",
+        caller: { kind: "local" },
+        headers: { "content-type": "application/json" },
+        body: Buffer.from(JSON.stringify({ Image, Labels })),
+        closed: () => signal,
+      }),
+    );
+  expect(await create("a")).toMatchObject({ status: 409 });
+  await ok("stop");
+  await cluster.do(engine.remove(containerId, signal));
+  expect(await create("a")).toMatchObject({ status: 201 });
+  expect(await create("newer")).toMatchObject({ status: 400 });
+  expect(cluster.running("shop_web")).toHaveLength(1);
+});
