@@ -57,7 +57,7 @@ test("a detached run outlives its client and a stop of its service, and a kept o
   const [{ Spec }] = JSON.parse((await skep("service inspect shop_web")).out);
   const names = () =>
     jobs()
-      .map((job) => specOf(cluster.store, job).task?.container?.labels["skep.stack.container-name"])
+      .map((job) => specOf(cluster.store, job).task?.container?.labels["skep.stack.container-name"] ?? "")
       .sort();
   const create = (Name: string, Lifetime: string) =>
     post("services/shop_web/run-spec", { Cmd: ["sleep", "60"], Spec, Container: { Name, Lifetime } });
