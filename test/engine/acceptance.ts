@@ -136,9 +136,12 @@ export function engineAcceptance(name: string, open: () => Promise<Subject>): vo
     });
 
     acceptanceTest("inspecting a new container shows its configuration", async () => {
+      const beforeMs = Date.now();
       const id = await create("made", aContainer(["sleep", "60"]));
-      // Each engine has its own default network mode.
-      expect({ ...(await inspected(id)), networkMode: undefined }).toEqual({
+      // Only Docker reports the creation time, and each engine has its own default network mode.
+      const { createdMs, ...container } = await inspected(id);
+      if (createdMs !== undefined) expect(createdMs).toSatisfy((ms) => beforeMs <= ms && ms <= Date.now());
+      expect({ ...container, networkMode: undefined }).toEqual({
         id,
         name: nameOf("made"),
         image: subject.image,
