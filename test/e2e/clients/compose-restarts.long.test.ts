@@ -116,12 +116,16 @@ onRealHosts("the containers of a Compose project", () => {
     await expectKept();
   });
 
-  test("survive docker restart, and compose start undoes a worker's docker stop", async () => {
-    await sh(`docker restart ${db}; docker stop shop-db-1`, worker);
-    await soon(async () => expect(await sh("skep service ps --no-trunc shop_db")).toContain("docker start"));
-    await sh("skep compose start");
-    await expectKept();
-  });
+  test.each(["start", "up -d"])(
+    "survive docker restart, and compose %s undoes a worker's docker stop",
+    async (line) => {
+      await sh(`docker restart ${db}; docker stop shop-db-1`, worker);
+      await soon(async () => expect(await sh("skep service ps --no-trunc shop_db")).toContain("docker start"));
+      await sh(`skep compose ${line}`);
+      expect(await idsOf("service=db")).toEqual([db]);
+      await expectKept();
+    },
+  );
 
   test.each(["orderly", "power cut"] as const)("survive a reboot during which the node is down: %s", async (how) => {
     await worker.shutDown(how);
@@ -140,6 +144,11 @@ onRealHosts("the containers of a Compose project", () => {
     ]);
     await soon(async () => expect(await idsOf("project=shop", hosts.host(1))).toHaveLength(4));
     await soon(async () => expect(await inDb("hostname")).toBe(hostname));
+    // If the next test killed the task before the move has ended, the volume would return to h2.
+    await soon(async () => {
+      const { json } = await hosts.host(1).daemon.http.ok("GET", "/skep/v1/volumes/shop_data/move");
+      expect(json).not.toHaveProperty("Move");
+    });
   });
 
   // containrrr/watchtower#878

@@ -40,6 +40,11 @@ export async function sendService(
     await client.post(stackPath(present.Spec.Labels?.[stackLabel] ?? "", "start"), { body: { Services: [name] } });
     return present.ID;
   }
+  const keepsTasks = action === "keep" || !change.plan.Rollout;
+  if (present && change.hasStoppedContainers && change.goal === "running" && keepsTasks) {
+    io.stdout.write(`Starting service ${name}\n`);
+    await client.post(`/skep/v1/services/${present.ID}/signal`, { query: { action: "start" } });
+  }
   if (present && action === "keep") {
     const state = change.unchecked ? "is unchanged, and its image was not checked" : "is up to date";
     io.stdout.write(`Service ${name} ${state}\n`);

@@ -17,7 +17,7 @@ import { type DeployRequest, isCompose } from "../request.js";
 import { type Candidate, type Resources } from "./facts.js";
 import { type SiteTrial, siteTrial, withoutTrialSites } from "./site-trial.js";
 import { payloadKey, payloadKeysOf, portKey, withForceUpdate, withPayloadIds } from "./specs.js";
-import { hasFinished } from "./started.js";
+import { hasFinished, hasStoppedContainer } from "./started.js";
 
 export interface Draft extends Candidate {
   /** `replace` removes the service first, because an update cannot turn a service into a job or back. */
@@ -31,6 +31,8 @@ export interface Draft extends Candidate {
   readonly causes: readonly string[];
   /** Services that must give up a port before this service can have it. */
   readonly after: readonly string[];
+  /** The service has containers that `docker stop` has stopped. */
+  readonly hasStoppedContainers?: boolean;
 }
 
 /** A draft with the leader's plan for it. */
@@ -99,6 +101,7 @@ export function draftChange(candidate: Candidate, facts: DraftFacts): Draft {
     action: "update",
     request,
     alone: request,
+    hasStoppedContainers: isWhole && hasStoppedContainer(facts.convergences.get(present.ID)),
     causes: [...pending, ...restarts, ...(isWhole ? own : [])],
   };
 }

@@ -1,7 +1,7 @@
 // When a service counts as started, and when as finished. Pure.
 
 import { type Convergence, isJob, type Service } from "../../../docker/index.js";
-import { isExitError } from "../../../model/index.js";
+import { isExitError, manualStopError } from "../../../model/index.js";
 import { isDeployed } from "../../progress/status.js";
 import { keyOf, ownerKeyOf } from "./keys.js";
 
@@ -12,10 +12,16 @@ import { keyOf, ownerKeyOf } from "./keys.js";
 export function hasStarted(convergence: Convergence): boolean {
   const { State, Reason, Sites, Update, Tasks, Total, Error } = convergence;
   if (isDeployed(convergence)) return true;
+  if (hasStoppedContainer(convergence)) return false;
   if (Sites || Update?.Canary || Update?.State?.startsWith("rollback")) return false;
   if (State === "verifying" || (Total === 1 && isExitError(Error))) return true;
   const states = ["running", "complete", ...(Reason === "unhealthy" ? ["starting"] : [])];
   return Total > 0 && Tasks.length === Total && Tasks.every((task) => task.HasProcess || states.includes(task.State));
+}
+
+/** Whether a node keeps a container stopped after `docker stop`, although its service is not stopped. */
+export function hasStoppedContainer(convergence: Convergence | undefined): boolean {
+  return convergence?.Tasks.some(({ Message }) => Message === manualStopError) ?? false;
 }
 
 /** Whether Compose would find an exited container, which `up` and `start` run again. */
