@@ -62,6 +62,7 @@ const steps: readonly Step[] = [
   { ...noSlower, name: "exec", compose: "exec -T web true", swarm: "service exec -T shop_web true", runs: 3 },
   { ...oneOff, name: "run", compose: "run --rm -T worker true" },
   { ...oneOff, name: "run --no-deps", compose: "run --rm -T --no-deps worker true" },
+  { ...noSlower, name: "restart", compose: "restart worker", swarm: "service restart shop_worker", runs: 3 },
   { ...noSlower, name: "down", compose: "down --volumes", swarm: "stack rm --volumes shop" },
 ];
 

@@ -13,7 +13,7 @@ import type { ProgressView } from "../../progress/render.js";
 import { type ServiceLine, ServiceLines } from "../../progress/service-lines.js";
 import { printEarlyUrls, waitForSites } from "../../progress/sites.js";
 import { isDeployed, progressLine, statusText } from "../../progress/status.js";
-import { pollMs, retryDuringOutage } from "../../progress/wait.js";
+import { pollMs, retryDuringOutage, shortPollMs } from "../../progress/wait.js";
 import { printHints, warningPrinter } from "../../progress/warnings.js";
 import { humanDuration } from "../../words.js";
 import { type DeployedChange } from "../decide/operations.js";
@@ -130,7 +130,7 @@ export class Deployment<Change extends DeployedChange> {
         if (convergence) await this.#hints.observe(change.name, convergence, signal);
       // A service that is not awaited lacks only its first poll.
       if (!this.#allMembers.some(({ change, sent, convergence }) => !isAwaited(change) && sent && !convergence))
-        await io.sleep(pollMs, signal);
+        await io.sleep(this.#options.verb === "restart" ? shortPollMs(io.monotonic() - startMs) : pollMs, signal);
     }
   }
 
