@@ -111,6 +111,15 @@ test("up runs a finished service again in its container", async () => {
   expect([allTasks("seed").length, cluster.containers().length]).toEqual([2, 1]);
 });
 
+// docker/compose#1309 and #1814
+test("restart also starts a stopped container, and applies no edit of the file", async () => {
+  const { ok, state, ids, containers } = await start("web: {image: a, environment: [A=1]}");
+  const before = ids("web");
+  state.lines = ["web: {image: a, environment: [A=2]}"];
+  await ok("stop", "restart", "restart");
+  expect([ids("web"), containers("web")[0]?.config.Env]).toEqual([before, ["A=1"]]);
+});
+
 test("--timeout applies to one stop", async () => {
   const { cluster, ok } = await start("web: {image: a, stop_grace_period: 7s}");
   const graces: unknown[] = [];
