@@ -160,3 +160,7 @@ export interface DaemonModule {
     readonly values: readonly string[] | "files" | undefined;
   }[];
 }
+
+export function warn(warnings: readonly string[], { stderr }: Io): void {
+  for (const warning of warnings) stderr.write(`WARNING: ${warning}\n`);
+}

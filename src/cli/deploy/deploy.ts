@@ -3,8 +3,8 @@
 
 import type { CommandContext } from "../command.js";
 import { unlessSkipped } from "../commands/releases/auto.js";
-import { warn } from "../commands/volumes/words.js";
 import { CliError } from "../errors.js";
+import { warn } from "../io.js";
 import { type Applied, applyPlan, untilSurplusStops } from "./apply/apply.js";
 import { uncheckedImagesError } from "./decide/images.js";
 import { type Findings, type ProjectPlan, serviceOperations } from "./decide/operations.js";

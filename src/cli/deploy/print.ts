@@ -5,7 +5,7 @@ import { type Paint, paintFor } from "../colour.js";
 import type { CommandContext } from "../command.js";
 import { fetchVolumeRecords } from "../commands/node/plan.js";
 import { planLines } from "../commands/service/plan-text.js";
-import { warn } from "../commands/volumes/words.js";
+import { warn } from "../io.js";
 import { withoutLogins } from "../words.js";
 import { type Operation, type ProjectPlan, serviceOperations } from "./decide/operations.js";
 import type { PlannedBuild } from "./prepare/builds.js";

@@ -10,11 +10,10 @@ import { splitLines } from "../../board/lines.js";
 import { type CommandContext, noArguments, oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
-import type { Io } from "../../io.js";
+import { type Io, warn } from "../../io.js";
 import { fileFailure } from "../../text-file.js";
 import { confirm } from "../confirm.js";
 import { ByteProgress } from "../volumes/progress.js";
-import { warn } from "../volumes/words.js";
 import { readRecoveryKey, readTargetEnv } from "./keys.js";
 
 const yes = toggle("Do not prompt for confirmation", { short: "y" });

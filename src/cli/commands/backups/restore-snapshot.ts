@@ -4,10 +4,10 @@ import type { ArchiveOutcome, RestorePlan } from "../../../docker/index.js";
 import type { Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
-import type { Io } from "../../io.js";
+import { type Io, warn } from "../../io.js";
 import { confirm } from "../confirm.js";
 import { ConnectionLost } from "../volumes/archive-stream.js";
-import { previousDataText, warn } from "../volumes/words.js";
+import { previousDataText } from "../volumes/words.js";
 import { snapshotText } from "./snapshot-flags.js";
 import { askTarget, backupPath } from "./target-request.js";
 

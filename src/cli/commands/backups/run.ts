@@ -4,9 +4,10 @@ import { anyArguments, type CommandContext, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
+import { warn } from "../../io.js";
 import { dataIdOf } from "../volumes/data-id.js";
 import { ByteProgress } from "../volumes/progress.js";
-import { humanSize, warn } from "../volumes/words.js";
+import { humanSize } from "../volumes/words.js";
 import { pauseText, separatePauseText, skippedTestText, unconfirmedText } from "./words.js";
 
 const pollMs = 200;

@@ -6,13 +6,12 @@ import { oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { oneOf, text } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
-import type { Io } from "../../io.js";
+import { type Io, warn } from "../../io.js";
 import { fileErrorText } from "../../text-file.js";
 import { backupComparison } from "../backups/comparison.js";
 import { followArchive } from "./archive-stream.js";
 import { dataIdOf } from "./data-id.js";
 import { nodeFlag } from "./flags.js";
-import { warn } from "./words.js";
 
 export const backup = verb({
   name: "backup",

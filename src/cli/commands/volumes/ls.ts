@@ -7,10 +7,11 @@ import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
+import { warn } from "../../io.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { compareNatural } from "../../words.js";
 import { nodeFlag, withNode } from "./flags.js";
-import { copySizeText, lastWriteText, warn } from "./words.js";
+import { copySizeText, lastWriteText } from "./words.js";
 
 interface Line {
   readonly volume: SwarmVolume;

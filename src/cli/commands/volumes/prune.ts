@@ -5,12 +5,13 @@ import { noArguments, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
+import { warn } from "../../io.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { alignTable } from "../../table.js";
 import { compareNatural } from "../../words.js";
 import { confirm } from "../confirm.js";
 import { nodeFlag, withNode } from "./flags.js";
-import { copySizeText, humanSize, lastWriteText, warn } from "./words.js";
+import { copySizeText, humanSize, lastWriteText } from "./words.js";
 
 export const prune = verb({
   name: "prune",

@@ -5,7 +5,7 @@ import { type CommandContext, oneArgument, verb } from "../../command.js";
 import { CliError, isNotFound, needsNewerManagers } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
-import type { Io } from "../../io.js";
+import { type Io, warn } from "../../io.js";
 import { fileErrorText } from "../../text-file.js";
 import { Uploader } from "../../upload.js";
 import { confirm } from "../confirm.js";
@@ -14,7 +14,7 @@ import { ConnectionLost, followArchive } from "./archive-stream.js";
 import { dataIdOf } from "./data-id.js";
 import { nodeFlag } from "./flags.js";
 import { waitForRestoredTasks } from "./restored-tasks.js";
-import { previousDataText, warn } from "./words.js";
+import { previousDataText } from "./words.js";
 
 export const restore = verb({
   name: "restore",

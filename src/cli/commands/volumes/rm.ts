@@ -4,10 +4,10 @@ import { segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { CliError, forEach, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
+import { warn } from "../../io.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { dataIdOf } from "./data-id.js";
 import { nodeFlag } from "./flags.js";
-import { warn } from "./words.js";
 
 export const rm = verb({
   name: "rm",

@@ -1,7 +1,6 @@
 // The words that the `volume` commands share.
 import type { SwarmVolumeCopy } from "../../../docker/index.js";
 import { dataName, isBindFolder } from "../../../model/index.js";
-import type { Io } from "../../io.js";
 import { humanDuration, parseTimeMs } from "../../words.js";
 
 /** Decimal units with three digits, as in `docker system df`. */
@@ -18,10 +17,6 @@ export function copySizeText({ Usage }: SwarmVolumeCopy): string {
 
 export function lastWriteText({ Usage }: SwarmVolumeCopy, nowMs: number): string {
   return Usage?.LastWrite === undefined ? "" : `${humanDuration(nowMs - parseTimeMs(Usage.LastWrite))} ago`;
-}
-
-export function warn(warnings: readonly string[], { stderr }: Io): void {
-  for (const warning of warnings) stderr.write(`WARNING: ${warning}\n`);
 }
 
 /** Says where a restore has left the data that it replaced. */

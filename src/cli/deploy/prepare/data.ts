@@ -6,8 +6,8 @@ import { type DataPlan, mountsOf, type Service, type ServiceSpec, toJson } from 
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { stackPath } from "../../commands/releases/path.js";
-import { warn } from "../../commands/volumes/words.js";
 import { CliError, DaemonError, needsNewerManagers } from "../../errors.js";
+import { warn } from "../../io.js";
 import { ownerKeyOf } from "../decide/keys.js";
 import { type Selection } from "../decide/select.js";
 import { objectName } from "../read/members.js";

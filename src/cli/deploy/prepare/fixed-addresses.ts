@@ -4,7 +4,7 @@ import { type Identity, type Service, type ServiceSpec, withTemplate } from "../
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { hasLevel7 } from "../../commands/service/label-flags.js";
-import { warn } from "../../commands/volumes/words.js";
+import { warn } from "../../io.js";
 
 export async function withUsableAddresses<S extends Stack>(
   stack: S,

@@ -3,7 +3,7 @@
 import { withContainer } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { readRecord } from "../../commands/compose/record.js";
-import { warn } from "../../commands/volumes/words.js";
+import { warn } from "../../io.js";
 import type { Snapshot } from "../decide/facts.js";
 import type { ReadStack } from "../read/files.js";
 import { objectName } from "../read/members.js";
