@@ -27,11 +27,12 @@ export type Spares = (copy: NamedCopy) => boolean;
 export function sparedVolumes(view: View, stack: string, only: readonly string[] | undefined): Spares | undefined {
   const project = projectOf(view, stack);
   if (only === undefined && project.externalVolumes.length === 0) return undefined;
+  // A volume's record is deleted before its set-aside copies are looked up, and those have no labels.
+  const retained = new Set([...view.table("volume").all()].flatMap(({ id, keptAt }) => (keptAt ? id : [])));
   return ({ name, labels }) => {
     const volume = parseCopyName(name)?.volume ?? name;
     if (isExternalVolume(project, name) || isExternalVolume(project, volume)) return true;
-    const isAnonymous =
-      isAnonymousCopy(name, labels) || keptPathLabel in labels || view.table("volume").get(volume)?.keptAt;
+    const isAnonymous = isAnonymousCopy(name, labels) || keptPathLabel in labels || retained.has(volume);
     return !isAnonymous && only?.some((source) => namesVolume(source, volume)) === false;
   };
 }

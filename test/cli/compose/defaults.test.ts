@@ -127,6 +127,8 @@ test("down renews an anonymous volume that hides the image's files, once, and de
   expect(await filesAfter("up --wait --force-recreate")).toEqual(["v2,own", "own"]);
   const asides = (await skep("volume ls -q")).out.match(/.*skep-aside.*/g);
   expect(asides).toHaveLength(1);
+  await ok("down -v");
+  expect((await skep("volume ls -q")).out).toBe("");
 });
 
 test("the defaults survive down, and end with stack rm", async () => {
