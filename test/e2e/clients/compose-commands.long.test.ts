@@ -44,7 +44,8 @@ onRealHosts(...needs(["docker-compose-2", "docker-buildx"], "skep compose"), () 
     );
     expect(await sh(shop, "docker exec -t pg id -u; docker inspect -f {{.State.Status}} pg")).toBe("1000\r\nrunning\n");
     expect(await sh(shop, "docker exec $(compose ps -q db) id -u")).toBe("1000\n");
-    await expect(sh(shop, "docker pause pg")).rejects.toThrow("is on another node");
+    expect(await sh(shop, "docker pause pg; docker unpause pg")).toBe("pg\npg\n");
+    await expect(sh(shop, "docker diff pg")).rejects.toThrow("is on another node");
     const onWorker = shop.with({ SKEP_HOST: `unix://${hosts.host(2).daemon.socketPath}` });
     const lookups = "docker exec pg id -u; docker ps -f name=^pg$ --format {{.Names}}; docker inspect -f {{.Name}} pg";
     expect(await sh(onWorker, lookups)).toBe("1000\npg\n/pg\n");
