@@ -40,6 +40,7 @@ import {
   stateOf,
   statusAtMs,
   updatesReaders,
+  withAutoscaledReplicas,
 } from "../../model/index.js";
 import { dataZonesOf } from "../../scheduler/index.js";
 import {
@@ -52,7 +53,6 @@ import {
   revisionOf,
   rollbackBlocker,
   slotWithHome,
-  specOf,
   switchingVolumeOf,
   taskSpecOf,
   type View,
@@ -144,12 +144,11 @@ export interface ReconcileInputs {
 
 /** The context of one service, from a view of the store. */
 export function serviceContextOf(view: View, service: Service, inputs: ReconcileInputs): ServiceContext {
-  const context = contextWithSpec(view, service, specOf(view, service), inputs);
+  const context = revisionContext(view, service, (stored) => withAutoscaledReplicas(stored, service), inputs);
   const revision = stableRevisionOf(service);
   if (revision === undefined) return context;
-  const { spec } = revisionOf(view, service.id, revision);
-  const stable = withModeOf(context.spec, spec);
-  return { ...contextWithSpec(view, { ...service, revision }, stable, inputs), canary: context };
+  const stable = revisionContext(view, { ...service, revision }, (stored) => withModeOf(context.spec, stored), inputs);
+  return { ...stable, canary: context };
 }
 
 /** The last result for each spec of old tasks. The slot caches compare specs by identity. */
@@ -164,13 +163,20 @@ function withModeOf({ mode }: ServiceSpec, stable: ServiceSpec): ServiceSpec {
   return scaled;
 }
 
-function contextWithSpec(view: View, service: Service, spec: ServiceSpec, inputs: ReconcileInputs): ServiceContext {
+function revisionContext(
+  view: View,
+  service: Service,
+  scale: (stored: ServiceSpec) => ServiceSpec,
+  inputs: ReconcileInputs,
+): ServiceContext {
+  const stored = revisionOf(view, service.id, service.revision).spec;
+  const spec = scale(stored);
   const { nowMs, newId, waitLeftMs, ageMs = (_task, atMs) => Math.max(0, nowMs - atMs) } = inputs;
   const nodes = view.table("node");
   let constraints: readonly Constraint[] | undefined;
   // Each rule for a slot asks again. A context lasts for one step, which changes no node and no revision.
   const knownNodes = new Map<string, Node | undefined>();
-  const knownSpecs = new Map<string, ServiceSpec>();
+  const knownSpecs = new Map([[`${service.id}.${service.revision}`, stored]]);
   const group = groupFactsOf(view, service, spec);
   return {
     service,
