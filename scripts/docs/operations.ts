@@ -406,7 +406,7 @@ export interface Operations {
   /** Shows a volume and its copies on all nodes. */
   "GET /volumes/{id}": { answer: api.SwarmVolume };
   /** Removes copies of a volume. */
-  "DELETE /volumes/{id}": { query: OnNode & { force?: boolean }; answer: api.VolumeRemoval };
+  "DELETE /volumes/{id}": { query: OnNode & { force?: boolean; setAside?: boolean }; answer: api.VolumeRemoval };
   /** Removes unused copies of volumes. */
   "POST /volumes/prune": {
     query: Filtered & DryRun & { all?: boolean };
