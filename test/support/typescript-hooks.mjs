@@ -8,8 +8,9 @@ const src = new URL("../../src/", import.meta.url).href;
 const cache = fileURLToPath(new URL("../../.cache/compiled", import.meta.url));
 mkdirSync(cache, { recursive: true });
 
-/** TypeScript imports `a.ts` as `a.js`. */
+/** TypeScript imports `a.ts` as `a.js`. Synchronous hooks also see `require`, which loads only JavaScript. */
 export function resolve(specifier, context, next) {
+  if ([...context.conditions].includes("require")) return next(specifier, context);
   if (!specifier.startsWith(".") || !isTypeScript(context.parentURL)) return next(specifier, context);
   return { url: new URL(specifier.replace(/\.js$/, ".ts"), context.parentURL).href, shortCircuit: true };
 }
