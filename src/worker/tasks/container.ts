@@ -159,7 +159,7 @@ export class TaskContainer {
     }
   }
 
-  /** A container that has exited meanwhile is no error. */
+  /** Succeeds if the container has already exited. */
   async kill(signalName: string, signal: AbortSignal): Promise<void> {
     await this.#modules.engine.kill(this.#ref, signalName, signal).catch(async (error: unknown) => {
       await this.inspect(signal);

@@ -15,7 +15,7 @@ export const exitPollMs = 500;
 export class ExitWatcher {
   readonly #project: Outline;
   readonly #context: CommandContext;
-  /** The IDs of the tasks whose end is no news. */
+  /** The IDs of the tasks that are already known to have exited. */
   #ended = new Set<string>();
   /** By task ID, as of the last poll. */
   #running = new Map<string, Container>();

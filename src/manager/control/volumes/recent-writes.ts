@@ -9,7 +9,7 @@ import { nameKey, startedTasksOf, unnamedVolumesOf, type View } from "../../../s
 const waitMaxMs = 5_000;
 const pollMs = 20;
 
-/** Resolves once the statuses of the services' tasks show the writes until now. */
+/** Resolves once the statuses of the services' tasks include every write made before this call. */
 export async function awaitRecentWrites(
   view: View,
   specs: readonly ServiceSpec[],
