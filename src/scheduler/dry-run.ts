@@ -29,7 +29,7 @@ import { type Group, place, reserveOnNode } from "./decide/place.js";
 import { StackZones } from "./decide/zones.js";
 import { groupNeedsOf } from "./groups/needs.js";
 import { decidePlacement } from "./groups/placement.js";
-import { nothingFound } from "./homes/placement.js";
+import { nothingFound } from "./homes/decision.js";
 import type { Blocker, DataWait } from "./homes/waits.js";
 import { needsWithNetworks } from "./networks.js";
 

@@ -9,7 +9,7 @@ import type { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/filters.js";
 import { type Group, type Placement, place, placeBesideReplaced, reserveOnNode } from "./decide/place.js";
 import { decidePlacement } from "./groups/placement.js";
-import { type DataLocations } from "./homes/placement.js";
+import { type DataLocations } from "./homes/decision.js";
 import { waitDetailsOf } from "./homes/waits.js";
 import type { PendingGroup } from "./pending.js";
 import type { Refused } from "./preassigned.js";

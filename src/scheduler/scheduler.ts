@@ -14,8 +14,8 @@ import {
 import { Recheck } from "./affinity/recheck.js";
 import { ClusterState } from "./cluster.js";
 import { passesAll } from "./decide/filters.js";
+import type { DataLocations } from "./homes/decision.js";
 import { Locator } from "./homes/locator.js";
-import type { DataLocations } from "./homes/placement.js";
 import type { DataWarning } from "./homes/record.js";
 import { Verifier } from "./homes/verifier.js";
 import { Reasons, type ReasonUpdate } from "./reasons.js";

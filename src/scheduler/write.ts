@@ -9,8 +9,9 @@ import type { Needs } from "./decide/needs.js";
 import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
 import type { Placement } from "./decide/place.js";
 import { groupFieldsOf } from "./groups/recheck.js";
-import { type DecisionInputs, isDecisionCurrent } from "./homes/placement.js";
+import { type DecisionInputs } from "./homes/decision.js";
 import { type DataWarning, filledFoldersOn, recordHomes } from "./homes/record.js";
+import { isDecisionCurrent } from "./homes/signature.js";
 import { localFoldersOn } from "./homes/split.js";
 import type { WaitDetails } from "./homes/waits.js";
 

@@ -44,7 +44,8 @@ import type { GroupNeeds } from "../decide/needs.js";
 import { isOnlyPaused, type NodeInfo } from "../decide/node-info.js";
 import { type Group, mayExceedLimit } from "../decide/place.js";
 import { comparator } from "../decide/scorers.js";
-import { anyNode, type DataPlacement, decideDataPlacement, type PlacementContext } from "../homes/placement.js";
+import { anyNode, type DataPlacement, type PlacementContext } from "../homes/decision.js";
+import { decideDataPlacement } from "../homes/placement.js";
 import { blockerFor, type DataWait, dataWait } from "../homes/waits.js";
 import { expectedNodeOf, groupNeedsOf } from "./needs.js";
 

@@ -3,7 +3,7 @@
 import type { Task } from "../../gen/skep/v1/objects.js";
 import { groupKeyOf, isLive, isOnNode } from "../../model/index.js";
 import { groupMembersOf, groupNodeOf, nextGroupEpoch, type View } from "../../store/index.js";
-import type { DecisionInputs } from "../homes/placement.js";
+import { type DecisionInputs } from "../homes/decision.js";
 
 /** Returns the fields that tie the task to its group. Undefined: the decision is out of date. */
 export function groupFieldsOf(

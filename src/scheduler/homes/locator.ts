@@ -13,9 +13,9 @@ import {
   stateOf,
 } from "../../model/index.js";
 import { dataUserOf, type RowChange, specOf, type Transaction, type Writer } from "../../store/index.js";
+import type { DataLocation } from "./decision.js";
 import type { FolderAnswers } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
-import type { DataLocation } from "./placement.js";
 import { type DataWarning, putRow, recordStart } from "./record.js";
 import { type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
 import { rowsSplitBy } from "./split.js";

@@ -3,7 +3,7 @@
 
 import { NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
-import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
+import { type Volume } from "../../gen/skep/v1/volume.js";
 import {
   dataName,
   hasChosenPrefer,
@@ -19,7 +19,6 @@ import {
   placementConstraints,
   predecessorWait,
   type RequiredNode,
-  replacedIdOf,
   requiredNodeOf,
   satisfiesAll,
   targetNodeOf,
@@ -27,8 +26,6 @@ import {
 } from "../../model/index.js";
 import {
   type DataUser,
-  dataUserOf,
-  groupVolumesOf,
   isBoundToHome,
   nestedHomesOf,
   nodeNameById,
@@ -36,26 +33,30 @@ import {
   predecessorOf,
   switchingTreeOf,
   taskSpecOf,
-  type View,
   volumesToMove,
 } from "../../store/index.js";
-import type { Filter, FilterName } from "../decide/filters.js";
 import { isOnlyPaused, type NodeInfo } from "../decide/node-info.js";
-import type { NodeSet } from "../decide/node-set.js";
-import { type Group, mayExceedLimit } from "../decide/place.js";
 import { comparator } from "../decide/scorers.js";
-import { type FolderAnswers, type FolderNeed, folderNeedOf, writtenFolderOf } from "./folders.js";
+import {
+  anyNode,
+  type Choice,
+  type DataPlacement,
+  type DecisionInputs,
+  failedFilter,
+  type PlacementContext,
+  waiting,
+} from "./decision.js";
+import { DirectoryNeeds } from "./directory-needs.js";
 import { hasBeenOn, lastPlacedTask, successorNode } from "./history.js";
 import { rejoinedNodes } from "./rejoin.js";
-import { treeNeedOf, treeNodeIds, treesOf } from "./trees.js";
+import { isSwitching, signatureOf } from "./signature.js";
 import {
   type Blocker,
   blockerAt,
   blockerFor,
   checkingText,
-  type DataWait,
-  dataWait,
   homesText,
+  listedNodesMax,
   lostCopy,
   rejoinedHome,
   removedHome,
@@ -63,124 +64,27 @@ import {
 
 export function decideDataPlacement(user: DataUser, context: PlacementContext): DataPlacement {
   const decision = new Decision(user, context);
-  return { ...decision.choose(), watched: decision.watched, inputs: decision.inputs };
-}
-
-export interface PlacementContext {
-  readonly view: View;
-  readonly nodes: NodeSet;
-  readonly group: Group;
-  /** Absent: the task is only planned. */
-  readonly task?: Task | undefined;
-  /** The other members of its group, whose directories the node must have too. */
-  readonly companions?: readonly DataUser[];
-  readonly locations: DataLocations;
-  readonly nowMs: number;
-}
-
-/** What the nodes said about data that has no home. */
-export interface DataLocation {
-  /** The volume is on a network file system, or belongs to another driver. */
-  readonly isShared: boolean;
-  /** The nodes that have it, the best first. */
-  readonly holders: readonly string[];
-  /** The nodes that did not answer. */
-  readonly silent: readonly string[];
-  /** False: the silent nodes are asked again, and tasks wait. */
-  readonly isFinal: boolean;
-}
-
-/** What the nodes say. While they are being asked, the results are undefined or false. */
-export interface DataLocations {
-  of(data: LocalData): DataLocation | undefined;
-  /** `id`: the data that needs the folder. */
-  inFolder(path: string, id: string): FolderAnswers | undefined;
-  /** Whether the home has just confirmed the row. */
-  isCurrent(row: Volume): boolean;
-}
-
-export const nothingFound: DataLocations = {
-  of: () => ({ isShared: false, holders: [], silent: [], isFinal: true }),
-  inFolder: () => new Map(),
-  isCurrent: () => true,
-};
-
-type Choice =
-  | { readonly kind: "node"; readonly info: NodeInfo }
-  | { readonly kind: "anywhere" }
-  | { readonly kind: "wait"; readonly wait: DataWait };
-
-export type DataPlacement = Choice & {
-  /** The nodes, volumes and services whose change can change the decision. */
-  readonly watched: readonly string[];
-  readonly inputs: DecisionInputs;
-};
-
-/** Stands for all nodes in `watched`. */
-export const anyNode = "*";
-
-/** The facts that the write of a placement needs. */
-export interface DecisionInputs {
-  /** The rows that the decision read, as text. */
-  signature: string;
-  readonly locations: Map<string, DataLocation>;
-  /** What the nodes said about the folders that the engine would create, by path. */
-  readonly folders: Map<string, FolderAnswers>;
-  /** Why the task may leave its home. */
-  blocker?: Blocker;
-  /** A paused node that takes the task all the same. */
-  pausedHome?: string;
-  /** A home that takes the task despite a drain or a constraint, because the data has yet to move. */
-  keptHome?: string;
-  /** For a member of a group: the owner's task, and the group's node at the time of the decision. */
-  readonly group?: { readonly ownerTaskId: string | undefined; readonly nodeId: string | undefined };
-}
-
-/** Whether the homes are still those that the decision read. */
-export function isDecisionCurrent(view: View, task: Task, { signature }: DecisionInputs): boolean {
-  return signatureOf(view, dataUserOf(view, task)) === signature;
-}
-
-function signatureOf(view: View, user: DataUser): string {
-  const rows = user.data.map((data) => {
-    const row = view.table("volume").get(data.id);
-    return row
-      ? [
-          row.home,
-          row.home === "" && row.stale,
-          row.successor,
-          isSwitching(row),
-          row.isUnverified,
-          isCopyLost(row),
-          isBoundToHome(view, user, data, row),
-        ]
-      : data.isOnlyCopy;
-  });
-  const trees = treesOf(view, user).map((tree) => [treeNodeIds(tree).toSorted(), tree.homes.some(isSwitching)]);
-  const isLeaving = volumesToMove(view, user.spec, user).length > 0;
-  return JSON.stringify([user.policy, isLeaving, rows, trees]);
+  return {
+    ...decision.choose(),
+    watched: [...decision.watched, ...decision.directories.watched],
+    inputs: decision.inputs,
+  };
 }
 
 function hasFailedToStart(task: Task | undefined): boolean {
   return task !== undefined && hasFailed(task) && !task.status?.container?.exitCode;
 }
 
-function isSwitching({ move }: Volume): boolean {
-  return move?.phase === MovePhase.SWITCHING;
-}
-
-const hadContainer = ({ status }: Task): boolean => !!status?.container?.containerId;
 const anywhere: Choice = { kind: "anywhere" };
-const waiting = (...wait: Parameters<typeof dataWait>): Choice => ({ kind: "wait", wait: dataWait(...wait) });
 
 class Decision {
   readonly watched: string[];
   readonly inputs: DecisionInputs;
+  readonly directories: DirectoryNeeds;
   readonly #user: DataUser;
   readonly #context: PlacementContext;
   /** The slot's last task on a node. */
   readonly #last: Task | undefined;
-  readonly #folderNeeds: FolderNeed[] = [];
 
   constructor(user: DataUser, context: PlacementContext) {
     this.#user = user;
@@ -191,7 +95,12 @@ class Decision {
       slot: user.slot,
     });
     this.watched = [user.serviceId, ...user.data.map(({ id }) => id)];
-    this.inputs = { signature: signatureOf(context.view, user), locations: new Map(), folders: new Map() };
+    this.directories = new DirectoryNeeds(user, context);
+    this.inputs = {
+      signature: signatureOf(context.view, user),
+      locations: new Map(),
+      folders: this.directories.answers,
+    };
   }
 
   choose(): Choice {
@@ -208,12 +117,12 @@ class Decision {
     if (isGlobal(this.#user.spec)) return anywhere;
     // All are looked up before the task waits for the first, so that the nodes get one question.
     const [unknown] = named.flatMap(({ data, row }) =>
-      [this.#lookUp(data, row) ?? [], this.#lookInFolder(data, row) ?? []].flat(),
+      [this.#lookUp(data, row) ?? [], this.directories.lookInFolder(data, row) ?? []].flat(),
     );
     const [unknownToGroup] = (this.#context.companions ?? []).flatMap((user) =>
       user.data.flatMap((data) => {
         this.watched.push(data.id);
-        return this.#lookInFolder(data, view.table("volume").get(data.id), user) ?? [];
+        return this.directories.lookInFolder(data, view.table("volume").get(data.id), user) ?? [];
       }),
     );
     const asking = unknown ?? unknownToGroup;
@@ -223,14 +132,14 @@ class Decision {
     const forgotten = rows.filter(({ home }) => home === "");
     const choice =
       this.#refuseOtherHome(homed) ??
-      (homed.length === 0 ? this.#lookInTrees() : undefined) ??
+      (homed.length === 0 && !this.#required ? this.directories.lookInTrees() : undefined) ??
       this.#awaitHomes(homed) ??
       this.#chooseHome(homed, forgotten) ??
       this.#chooseRequiredNode() ??
       this.#chooseWithoutStaleCopy(forgotten) ??
       this.#choosePreferred() ??
       anywhere;
-    return this.#withFolders(choice, homed.length > 0 && this.inputs.blocker === undefined);
+    return this.directories.narrow(choice, homed.length > 0 && this.inputs.blocker === undefined);
   }
 
   /** Waits until the homes have answered. A home that lacks its data would start the task empty. */
@@ -241,65 +150,6 @@ class Decision {
     const lost = homed.find(isCopyLost);
     if (lost === undefined || hasChosenPrefer(this.#user.spec, view.cluster)) return undefined;
     return waiting("missing", lost.id, lostCopy(view, lost).text);
-  }
-
-  /** Notes what a folder without a home asks of a node. The result is a wait, or undefined. */
-  #lookInFolder(data: LocalData, row: Volume | undefined, user = this.#user): Choice | undefined {
-    const { view, locations, task } = this.#context;
-    // A folder that the engine never creates asks nothing of a node. The answers only show whether replicas split it.
-    const path = data.folder ?? writtenFolderOf(data);
-    if (path === undefined || row !== undefined || task === undefined) return undefined;
-    if (hasChosenPrefer(user.spec, view.cluster)) return undefined;
-    const answers = locations.inFolder(path, data.id);
-    if (answers === undefined) return waiting("asking", data.id, checkingText("the nodes", path));
-    if (path === data.id && user === this.#user) this.inputs.folders.set(path, answers);
-    const last = lastPlacedTask(view, { ...user, id: task.id }, hadContainer);
-    const need = data.folder && folderNeedOf(view, { user, data, path, answers, last });
-    if (need) this.#folderNeeds.push(need);
-    return undefined;
-  }
-
-  /** Notes what the rest of each mount's tree asks of a node. The directory's own needs come first. */
-  #lookInTrees(): Choice | undefined {
-    const { view, nodes, locations, task, companions = [] } = this.#context;
-    if (this.#required) return undefined;
-    const fits = (nodeId: string): boolean => {
-      const info = nodes.get(nodeId);
-      const isWithGroup = groupVolumesOf(view, this.#user).every(({ home }) => home === nodeId);
-      return info !== undefined && isWithGroup && this.#failedFilter(info, ["group"]) === undefined;
-    };
-    for (const user of [this.#user, ...companions]) {
-      for (const tree of treesOf(view, user)) {
-        const { id } = tree.mount;
-        this.watched.push(...tree.homes.map((row) => row.id));
-        const answers = locations.inFolder(id, id);
-        if (answers === undefined) return waiting("asking", id, checkingText("the nodes", id));
-        const last = lastPlacedTask(view, { ...user, id: task?.id ?? "" }, hadContainer);
-        const need = treeNeedOf(view, tree, { answers, last, fits });
-        const agrees = ({ node }: NodeInfo): boolean =>
-          !!need?.isMetBy(node) && (!isResponsive(node) || this.#folderNeeds.every((other) => other.isMetBy(node)));
-        if (need && [...nodes.all()].some(agrees)) this.#folderNeeds.push(need);
-      }
-    }
-    return undefined;
-  }
-
-  /** `isBound`: the choice is the home of other data. */
-  #withFolders(choice: Choice, isBound: boolean): Choice {
-    const { nodes, group, nowMs } = this.#context;
-    const unmetOn = ({ node }: NodeInfo) => this.#folderNeeds.find((need) => !need.isMetBy(node));
-    const [first] = this.#folderNeeds;
-    if (first === undefined || choice.kind === "wait" || (choice.kind === "node" && !unmetOn(choice.info)))
-      return choice;
-    const fitting = [...nodes.all()].filter((info) => this.#failedFilter(info) === undefined);
-    this.watched.push(anyNode);
-    if (choice.kind === "anywhere" && fitting.length > 0 && !fitting.some(unmetOn)) return choice;
-    const [best] = isBound ? [] : fitting.filter((info) => !unmetOn(info)).sort(comparator({ ...group, nodes, nowMs }));
-    if (best !== undefined) return { kind: "node", info: best };
-    // Without a fitting node the task waits like any other, and its filters give the reason.
-    if (fitting.length === 0 && choice.kind === "anywhere" && ![...nodes.all()].some(unmetOn)) return choice;
-    const need = (choice.kind === "node" ? unmetOn(choice.info) : fitting.map(unmetOn)[0]) ?? first;
-    return waiting("folder", need.path, need.text);
   }
 
   get #service() {
@@ -328,7 +178,7 @@ class Decision {
     if (info === undefined) return undefined;
     this.watched.push(info.id);
     const isPaused = isOnlyPaused(info.node);
-    const failed = this.#failedFilter(info, isPaused ? ["ready"] : []);
+    const failed = failedFilter(this.#context, info, isPaused ? ["ready"] : []);
     if (failed === undefined) {
       if (isPaused) this.inputs.pausedHome = info.id;
       return { kind: "node", info };
@@ -384,7 +234,9 @@ class Decision {
     }
     // The users of a volume stay together.
     const next = this.#context.nodes.get(successorNode(this.#context.view, first) ?? "");
-    return next !== undefined && this.#failedFilter(next) === undefined ? { kind: "node", info: next } : undefined;
+    return next !== undefined && failedFilter(this.#context, next) === undefined
+      ? { kind: "node", info: next }
+      : undefined;
   }
 
   /** Whether only Skep has named these volumes. Nobody has asked that the service waits for them. */
@@ -423,7 +275,7 @@ class Decision {
     if (isResident) this.inputs.pausedHome = info.id;
     const isKept = this.#staysUntilMoved(row, info);
     if (isKept) this.inputs.keptHome = info.id;
-    const failed = this.#failedFilter(info, isKept ? ["ready", "constraint"] : isResident ? ["ready"] : []);
+    const failed = failedFilter(this.#context, info, isKept ? ["ready", "constraint"] : isResident ? ["ready"] : []);
     return failed === undefined ? info : blockerAt(row, info, failed, group);
   }
 
@@ -463,7 +315,7 @@ class Decision {
     const staleOn = (info: NodeInfo): Volume | undefined => forgotten.find(({ stale }) => stale.includes(info.id));
     if (forgotten.every(({ stale }) => stale.length === 0)) return undefined;
     this.watched.push(anyNode);
-    const fitting = [...nodes.all()].filter((info) => this.#failedFilter(info) === undefined);
+    const fitting = [...nodes.all()].filter((info) => failedFilter(this.#context, info) === undefined);
     const order = comparator({ ...group, nodes, nowMs });
     const [best] = fitting.filter((info) => staleOn(info) === undefined).sort(order);
     if (best !== undefined) return { kind: "node", info: best };
@@ -484,7 +336,7 @@ class Decision {
     // A program's own crashes are no reason to leave its container behind.
     const isBound = containerNode !== undefined && !hasFailedToStart(this.#last);
     if (last !== undefined && (isBound || !penalties.has(last))) {
-      const failed = this.#failedFilter(last);
+      const failed = failedFilter(this.#context, last);
       if (failed === undefined) return { kind: "node", info: last };
       this.watched.push(last.id);
       if (failed.name !== "ready" && failed.name !== "constraint" && this.#isStoppingOn(last.id))
@@ -493,7 +345,7 @@ class Decision {
     const order = comparator({ ...group, nodes, nowMs });
     const [best] = [...new Set(holders.flat())]
       .flatMap((id) => nodes.get(id) ?? [])
-      .filter((info) => !penalties.has(info) && this.#failedFilter(info) === undefined)
+      .filter((info) => !penalties.has(info) && failedFilter(this.#context, info) === undefined)
       .sort(order);
     return best && { kind: "node", info: best };
   }
@@ -503,15 +355,4 @@ class Decision {
     if (this.#last === undefined || writtenDataOf(this.#user.spec).length > 0) return false;
     return taskSpecOf(this.#context.view, this.#last).task?.forceUpdate !== this.#user.spec.task?.forceUpdate;
   }
-
-  #failedFilter(info: NodeInfo, waived: readonly FilterName[] = []): Filter | undefined {
-    const { group, task } = this.#context;
-    return group.filters.find((filter) => {
-      if (filter.passes(info, group) || waived.includes(filter.name)) return false;
-      return filter.name !== "max replicas" || !mayExceedLimit(info, group, replacedIdOf(task));
-    });
-  }
 }
-
-/** A reason names at most this many nodes. */
-export const listedNodesMax = 5;

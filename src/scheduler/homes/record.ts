@@ -33,11 +33,11 @@ import {
   type Transaction,
   type View,
 } from "../../store/index.js";
+import { type DecisionInputs } from "./decision.js";
 import { adoptsFolder } from "./folders.js";
 import { lastPlacedTask, successorNode } from "./history.js";
-import { type DecisionInputs, listedNodesMax } from "./placement.js";
 import { rowsSplitBy, withSplitCopies } from "./split.js";
-import { homesText } from "./waits.js";
+import { homesText, listedNodesMax } from "./waits.js";
 
 /** A task starts without its data, or may do so. */
 export interface DataWarning {

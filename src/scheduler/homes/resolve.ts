@@ -19,9 +19,9 @@ import {
   stateOf,
 } from "../../model/index.js";
 import { boundVolumesOf, dataUserOf, nodeLevel, nodeNameById, type View } from "../../store/index.js";
+import type { DataLocation } from "./decision.js";
 import { adoptsFolder } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
-import type { DataLocation } from "./placement.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
 import { isNewerNamesake, rejoinedNodes } from "./rejoin.js";
 import { withSplitCopies } from "./split.js";

@@ -4,7 +4,7 @@ import type { Task } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { hasChosenPrefer, sharedDataOf } from "../../model/index.js";
 import { dataUserOf, taskSpecOf, type View } from "../../store/index.js";
-import type { DecisionInputs } from "./placement.js";
+import type { DecisionInputs } from "./decision.js";
 
 /** The rows that do not know yet that the task writes a copy away from their home. Each comes with that change. */
 export function rowsSplitBy(view: View, task: Task): readonly Volume[] {

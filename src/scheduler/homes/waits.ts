@@ -159,3 +159,6 @@ function legacyDataWait(reason: string): DataWait | undefined {
   )?.[1];
   return path === undefined ? undefined : { cause: "folder", volume: path, reason };
 }
+
+/** A reason names at most this many nodes. */
+export const listedNodesMax = 5;

@@ -1,0 +1,96 @@
+// The inputs and the result of a decision on where a task with local mounts goes.
+
+import { type Task } from "../../gen/skep/v1/objects.js";
+import { type Volume } from "../../gen/skep/v1/volume.js";
+import { type LocalData, replacedIdOf } from "../../model/index.js";
+import { type DataUser, type View } from "../../store/index.js";
+import type { Filter, FilterName } from "../decide/filters.js";
+import { type NodeInfo } from "../decide/node-info.js";
+import type { NodeSet } from "../decide/node-set.js";
+import { type Group, mayExceedLimit } from "../decide/place.js";
+import { type FolderAnswers } from "./folders.js";
+import { type Blocker, type DataWait, dataWait } from "./waits.js";
+
+export interface PlacementContext {
+  readonly view: View;
+  readonly nodes: NodeSet;
+  readonly group: Group;
+  /** Absent: the task is only planned. */
+  readonly task?: Task | undefined;
+  /** The other members of its group, whose directories the node must have too. */
+  readonly companions?: readonly DataUser[];
+  readonly locations: DataLocations;
+  readonly nowMs: number;
+}
+
+/** What the nodes said about data that has no home. */
+export interface DataLocation {
+  /** The volume is on a network file system, or belongs to another driver. */
+  readonly isShared: boolean;
+  /** The nodes that have it, the best first. */
+  readonly holders: readonly string[];
+  /** The nodes that did not answer. */
+  readonly silent: readonly string[];
+  /** False: the silent nodes are asked again, and tasks wait. */
+  readonly isFinal: boolean;
+}
+
+/** What the nodes say. While they are being asked, the results are undefined or false. */
+export interface DataLocations {
+  of(data: LocalData): DataLocation | undefined;
+  /** `id`: the data that needs the folder. */
+  inFolder(path: string, id: string): FolderAnswers | undefined;
+  /** Whether the home has just confirmed the row. */
+  isCurrent(row: Volume): boolean;
+}
+
+export const nothingFound: DataLocations = {
+  of: () => ({ isShared: false, holders: [], silent: [], isFinal: true }),
+  inFolder: () => new Map(),
+  isCurrent: () => true,
+};
+
+export type Choice =
+  | { readonly kind: "node"; readonly info: NodeInfo }
+  | { readonly kind: "anywhere" }
+  | { readonly kind: "wait"; readonly wait: DataWait };
+
+export type DataPlacement = Choice & {
+  /** The nodes, volumes and services whose change can change the decision. */
+  readonly watched: readonly string[];
+  readonly inputs: DecisionInputs;
+};
+
+/** Stands for all nodes in `watched`. */
+export const anyNode = "*";
+
+/** The facts that the write of a placement needs. */
+export interface DecisionInputs {
+  /** The rows that the decision read, as text. */
+  signature: string;
+  readonly locations: Map<string, DataLocation>;
+  /** What the nodes said about the folders that the engine would create, by path. */
+  readonly folders: Map<string, FolderAnswers>;
+  /** Why the task may leave its home. */
+  blocker?: Blocker;
+  /** A paused node that takes the task all the same. */
+  pausedHome?: string;
+  /** A home that takes the task despite a drain or a constraint, because the data has yet to move. */
+  keptHome?: string;
+  /** For a member of a group: the owner's task, and the group's node at the time of the decision. */
+  readonly group?: { readonly ownerTaskId: string | undefined; readonly nodeId: string | undefined };
+}
+
+export const waiting = (...wait: Parameters<typeof dataWait>): Choice => ({ kind: "wait", wait: dataWait(...wait) });
+
+/** The first filter that the node fails. */
+export function failedFilter(
+  { group, task }: PlacementContext,
+  info: NodeInfo,
+  waived: readonly FilterName[] = [],
+): Filter | undefined {
+  return group.filters.find((filter) => {
+    if (filter.passes(info, group) || waived.includes(filter.name)) return false;
+    return filter.name !== "max replicas" || !mayExceedLimit(info, group, replacedIdOf(task));
+  });
+}

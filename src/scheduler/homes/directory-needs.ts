@@ -1,0 +1,87 @@
+// Collects what a task's bind mounts without a home require of its node. Pure.
+
+import { type Task } from "../../gen/skep/v1/objects.js";
+import { type Volume } from "../../gen/skep/v1/volume.js";
+import { hasChosenPrefer, isResponsive, type LocalData } from "../../model/index.js";
+import { type DataUser, groupVolumesOf } from "../../store/index.js";
+import { type NodeInfo } from "../decide/node-info.js";
+import { comparator } from "../decide/scorers.js";
+import { anyNode, type Choice, failedFilter, type PlacementContext, waiting } from "./decision.js";
+import { type FolderAnswers, type FolderNeed, folderNeedOf, writtenFolderOf } from "./folders.js";
+import { lastPlacedTask } from "./history.js";
+import { treeNeedOf, treesOf } from "./trees.js";
+import { checkingText } from "./waits.js";
+
+export class DirectoryNeeds {
+  readonly watched: string[] = [];
+  /** What the nodes reported about the task's own directories, by path. */
+  readonly answers = new Map<string, FolderAnswers>();
+  readonly #user: DataUser;
+  readonly #context: PlacementContext;
+  readonly #needs: FolderNeed[] = [];
+
+  constructor(user: DataUser, context: PlacementContext) {
+    this.#user = user;
+    this.#context = context;
+  }
+
+  /** Notes what a folder without a home asks of a node. The result is a wait, or undefined. */
+  lookInFolder(data: LocalData, row: Volume | undefined, user = this.#user): Choice | undefined {
+    const { view, locations, task } = this.#context;
+    // A folder that the engine never creates asks nothing of a node. The answers only show whether replicas split it.
+    const path = data.folder ?? writtenFolderOf(data);
+    if (path === undefined || row !== undefined || task === undefined) return undefined;
+    if (hasChosenPrefer(user.spec, view.cluster)) return undefined;
+    const answers = locations.inFolder(path, data.id);
+    if (answers === undefined) return waiting("asking", data.id, checkingText("the nodes", path));
+    if (path === data.id && user === this.#user) this.answers.set(path, answers);
+    const last = lastPlacedTask(view, { ...user, id: task.id }, hadContainer);
+    const need = data.folder && folderNeedOf(view, { user, data, path, answers, last });
+    if (need) this.#needs.push(need);
+    return undefined;
+  }
+
+  /** Notes what the rest of each mount's tree asks of a node. The directory's own needs come first. */
+  lookInTrees(): Choice | undefined {
+    const { view, nodes, locations, task, companions = [] } = this.#context;
+    const fits = (nodeId: string): boolean => {
+      const info = nodes.get(nodeId);
+      const isWithGroup = groupVolumesOf(view, this.#user).every(({ home }) => home === nodeId);
+      return info !== undefined && isWithGroup && failedFilter(this.#context, info, ["group"]) === undefined;
+    };
+    for (const user of [this.#user, ...companions]) {
+      for (const tree of treesOf(view, user)) {
+        const { id } = tree.mount;
+        this.watched.push(...tree.homes.map((row) => row.id));
+        const answers = locations.inFolder(id, id);
+        if (answers === undefined) return waiting("asking", id, checkingText("the nodes", id));
+        const last = lastPlacedTask(view, { ...user, id: task?.id ?? "" }, hadContainer);
+        const need = treeNeedOf(view, tree, { answers, last, fits });
+        const agrees = ({ node }: NodeInfo): boolean =>
+          !!need?.isMetBy(node) && (!isResponsive(node) || this.#needs.every((other) => other.isMetBy(node)));
+        if (need && [...nodes.all()].some(agrees)) this.#needs.push(need);
+      }
+    }
+    return undefined;
+  }
+
+  /** Limits a choice to the nodes that meet all needs. `isBound`: the choice is the home of other data. */
+  narrow(choice: Choice, isBound: boolean): Choice {
+    const { nodes, group, nowMs } = this.#context;
+    const unmetOn = ({ node }: NodeInfo) => this.#needs.find((need) => !need.isMetBy(node));
+    const [first] = this.#needs;
+    if (first === undefined || choice.kind === "wait" || (choice.kind === "node" && !unmetOn(choice.info)))
+      return choice;
+    const fitting = [...nodes.all()].filter((info) => failedFilter(this.#context, info) === undefined);
+    this.watched.push(anyNode);
+    if (choice.kind === "anywhere" && fitting.length > 0 && !fitting.some(unmetOn)) return choice;
+    const [best] = isBound ? [] : fitting.filter((info) => !unmetOn(info)).sort(comparator({ ...group, nodes, nowMs }));
+    if (best !== undefined) return { kind: "node", info: best };
+    // Without a fitting node the task waits like any other, and its filters give the reason.
+    if (fitting.length === 0 && choice.kind === "anywhere" && ![...nodes.all()].some(unmetOn)) return choice;
+    const need = (choice.kind === "node" ? unmetOn(choice.info) : fitting.map(unmetOn)[0]) ?? first;
+    return waiting("folder", need.path, need.text);
+  }
+}
+
+const hadContainer = ({ status }: Task): boolean => !!status?.container?.containerId;

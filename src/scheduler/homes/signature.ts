@@ -1,0 +1,37 @@
+// Detects whether the homes have changed between a placement decision and its write. Pure.
+
+import { type Task } from "../../gen/skep/v1/objects.js";
+import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
+import { isCopyLost } from "../../model/index.js";
+import { type DataUser, dataUserOf, isBoundToHome, type View, volumesToMove } from "../../store/index.js";
+import { type DecisionInputs } from "./decision.js";
+import { treeNodeIds, treesOf } from "./trees.js";
+
+/** Whether the homes are still those that the decision read. */
+export function isDecisionCurrent(view: View, task: Task, { signature }: DecisionInputs): boolean {
+  return signatureOf(view, dataUserOf(view, task)) === signature;
+}
+
+export function signatureOf(view: View, user: DataUser): string {
+  const rows = user.data.map((data) => {
+    const row = view.table("volume").get(data.id);
+    return row
+      ? [
+          row.home,
+          row.home === "" && row.stale,
+          row.successor,
+          isSwitching(row),
+          row.isUnverified,
+          isCopyLost(row),
+          isBoundToHome(view, user, data, row),
+        ]
+      : data.isOnlyCopy;
+  });
+  const trees = treesOf(view, user).map((tree) => [treeNodeIds(tree).toSorted(), tree.homes.some(isSwitching)]);
+  const isLeaving = volumesToMove(view, user.spec, user).length > 0;
+  return JSON.stringify([user.policy, isLeaving, rows, trees]);
+}
+
+export function isSwitching({ move }: Volume): boolean {
+  return move?.phase === MovePhase.SWITCHING;
+}
