@@ -102,7 +102,11 @@ export interface VolumeCopy {
     | string
     | undefined;
   /** For `searches_writes`: a task has written to the volume, and its status will say so. */
-  readonly isWritten?: boolean | undefined;
+  readonly isWritten?:
+    | boolean
+    | undefined;
+  /** A number on the host's disk that grows while the node is a home. An earlier snapshot of the disk has a lower one. */
+  readonly diskStamp?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -162,7 +166,11 @@ export interface CopyUsage {
     | Timestamp
     | undefined;
   /** The path is one file that nobody has changed since its creation. A task cannot create a file that it mounts. */
-  readonly isAsCreated?: boolean | undefined;
+  readonly isAsCreated?:
+    | boolean
+    | undefined;
+  /** When a directory last gained or lost an entry, which is the only trace of a deletion. */
+  readonly lastDirectoryChange?: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -452,6 +460,7 @@ function createBaseVolumeCopy(): VolumeCopy {
     listing: undefined,
     submount: undefined,
     isWritten: undefined,
+    diskStamp: undefined,
   };
 }
 
@@ -510,6 +519,9 @@ export const VolumeCopy = {
     }
     if (message.isWritten !== undefined) {
       writer.uint32(6568).bool(message.isWritten);
+    }
+    if (message.diskStamp !== undefined) {
+      writer.uint32(7680).uint64(message.diskStamp);
     }
     writeUnknown(message, writer);
     return writer;
@@ -654,6 +666,13 @@ export const VolumeCopy = {
 
           message.isWritten = reader.bool();
           continue;
+        case 960:
+          if (tag !== 7680) {
+            break;
+          }
+
+          message.diskStamp = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -701,6 +720,7 @@ export const VolumeCopy = {
       : undefined;
     message.submount = object.submount ?? undefined;
     message.isWritten = object.isWritten ?? undefined;
+    message.diskStamp = object.diskStamp ?? undefined;
     return message;
   },
 };
@@ -994,6 +1014,7 @@ function createBaseCopyUsage(): CopyUsage {
     diskBytes: undefined,
     lastChange: undefined,
     isAsCreated: undefined,
+    lastDirectoryChange: undefined,
   };
 }
 
@@ -1022,6 +1043,9 @@ export const CopyUsage = {
     }
     if (message.isAsCreated !== undefined) {
       writer.uint32(5280).bool(message.isAsCreated);
+    }
+    if (message.lastDirectoryChange !== undefined) {
+      Timestamp.encode(message.lastDirectoryChange, writer.uint32(7682).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1090,6 +1114,13 @@ export const CopyUsage = {
 
           message.isAsCreated = reader.bool();
           continue;
+        case 960:
+          if (tag !== 7682) {
+            break;
+          }
+
+          message.lastDirectoryChange = Timestamp.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1117,6 +1148,9 @@ export const CopyUsage = {
       ? Timestamp.fromPartial(object.lastChange)
       : undefined;
     message.isAsCreated = object.isAsCreated ?? undefined;
+    message.lastDirectoryChange = (object.lastDirectoryChange !== undefined && object.lastDirectoryChange !== null)
+      ? Timestamp.fromPartial(object.lastDirectoryChange)
+      : undefined;
     return message;
   },
 };

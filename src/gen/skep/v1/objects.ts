@@ -856,6 +856,8 @@ export interface UnnamedVolume {
     | undefined;
   /** Whether the image declares the path with VOLUME. */
   readonly isDeclared: boolean;
+  /** Set by the leader: the service's revision that was already replacing the task when its first write was reported. */
+  readonly missedByRevision?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5951,6 +5953,7 @@ function createBaseUnnamedVolume(): UnnamedVolume {
     hasImageFiles: false,
     left: undefined,
     isDeclared: false,
+    missedByRevision: undefined,
   };
 }
 
@@ -5973,6 +5976,9 @@ export const UnnamedVolume = {
     }
     if (message.isDeclared !== false) {
       writer.uint32(48).bool(message.isDeclared);
+    }
+    if (message.missedByRevision !== undefined) {
+      writer.uint32(56).uint64(message.missedByRevision);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6027,6 +6033,13 @@ export const UnnamedVolume = {
 
           message.isDeclared = reader.bool();
           continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.missedByRevision = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6050,6 +6063,7 @@ export const UnnamedVolume = {
       ? VolumeNames.fromPartial(object.left)
       : undefined;
     message.isDeclared = object.isDeclared ?? false;
+    message.missedByRevision = object.missedByRevision ?? undefined;
     return message;
   },
 };

@@ -187,7 +187,11 @@ export interface StackRecord {
     | PreviewNodes
     | undefined;
   /** The user who last removed a service outside an automatic run. It holds a stack that has no service left. */
-  readonly removedBy?: string | undefined;
+  readonly removedBy?:
+    | string
+    | undefined;
+  /** Why the CLI held an automatic deploy, until a deploy succeeds. Only the CLI has the files and the Git history. */
+  readonly holdReason?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1272,6 +1276,7 @@ function createBaseStackRecord(): StackRecord {
     preview: undefined,
     previewNodes: undefined,
     removedBy: undefined,
+    holdReason: undefined,
   };
 }
 
@@ -1294,6 +1299,9 @@ export const StackRecord = {
     }
     if (message.removedBy !== undefined) {
       writer.uint32(6730).string(message.removedBy);
+    }
+    if (message.holdReason !== undefined) {
+      writer.uint32(7682).string(message.holdReason);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1348,6 +1356,13 @@ export const StackRecord = {
 
           message.removedBy = reader.string();
           continue;
+        case 960:
+          if (tag !== 7682) {
+            break;
+          }
+
+          message.holdReason = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1373,6 +1388,7 @@ export const StackRecord = {
       ? PreviewNodes.fromPartial(object.previewNodes)
       : undefined;
     message.removedBy = object.removedBy ?? undefined;
+    message.holdReason = object.holdReason ?? undefined;
     return message;
   },
 };

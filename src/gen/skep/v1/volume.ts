@@ -218,7 +218,11 @@ export interface HomeCopy {
   /** The mark that tells the volume from a later one of the same name. Empty: unknown. */
   readonly mark: string;
   /** OPTIONAL: the home has said that it has no such volume. */
-  readonly isAbsent?: boolean | undefined;
+  readonly isAbsent?:
+    | boolean
+    | undefined;
+  /** A `VolumeCopy.disk_stamp` that the home has reported. */
+  readonly diskStamp?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1270,7 +1274,7 @@ export const MovedSlot = {
 };
 
 function createBaseHomeCopy(): HomeCopy {
-  return { state: 0, mark: "", isAbsent: undefined };
+  return { state: 0, mark: "", isAbsent: undefined, diskStamp: undefined };
 }
 
 export const HomeCopy = {
@@ -1283,6 +1287,9 @@ export const HomeCopy = {
     }
     if (message.isAbsent !== undefined) {
       writer.uint32(24).bool(message.isAbsent);
+    }
+    if (message.diskStamp !== undefined) {
+      writer.uint32(32).uint64(message.diskStamp);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1316,6 +1323,13 @@ export const HomeCopy = {
 
           message.isAbsent = reader.bool();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.diskStamp = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1334,6 +1348,7 @@ export const HomeCopy = {
     message.state = object.state ?? 0;
     message.mark = object.mark ?? "";
     message.isAbsent = object.isAbsent ?? undefined;
+    message.diskStamp = object.diskStamp ?? undefined;
     return message;
   },
 };

@@ -190,7 +190,13 @@ const owners: Readonly<
   stack: {
     creates: ["control"],
     deletes: ["control"],
-    fields: { auto: ["control"], preview: ["control"], previewNodes: ["control", "scheduler"], removedBy: ["control"] },
+    fields: {
+      auto: ["control"],
+      preview: ["control"],
+      previewNodes: ["control", "scheduler"],
+      removedBy: ["control"],
+      holdReason: ["control"],
+    },
   },
   project: {
     creates: ["control"],
