@@ -109,7 +109,7 @@ export async function openHostModules(
     files: new RealFiles(syncedDirectories),
     syncedDirectories,
     sentCopies: new HostSentCopies(`${dataDir}/${folders.sentFiles}`, sentFiles),
-    marks: new HostVolumeMarks(`${dataDir}/removed-volumes`, systemRandom),
+    marks: new HostVolumeMarks(dataDir, systemRandom, systemClock),
     volumeFiles: new HostVolumeFiles(`${dataDir}/${folders.transfers}`, inMemory("skep-transfers-")),
     pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),
     endExecs,

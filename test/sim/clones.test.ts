@@ -4,6 +4,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { Claims } from "../../src/manager/dispatcher/claims.js";
 import { Liveness } from "../../src/manager/dispatcher/liveness.js";
 import { NodeRows } from "../../src/manager/dispatcher/node-rows.js";
+import { DiskStamps } from "../../src/scheduler/homes/disk-stamps.js";
 import type { SimHost } from "../../src/sim/cluster/host.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { addressOf } from "../../src/sim/cluster/network.js";
@@ -154,7 +155,37 @@ describe.each(["nothing", "an election", "node rm"])("a new node with w1's hostn
   test("is the home if the original had stopped", async () => expect(await homeAfterJoin(event, false)).toBe("w2"));
 });
 
+/** The original dies before a host with its name joins, whose disk is a snapshot from `ageMs` before that. */
+async function homeAfterLoss(event: string, ageMs: number): Promise<string | undefined> {
+  const cluster = await withDatabase("w1", event === "an election" ? 3 : 1);
+  const original = cluster.host("w1");
+  const snapshot = { folder: { ...original.disk?.folderOf("data") }, stamp: original.disk?.stamp };
+  await cluster.advance(ageMs);
+  original.powerOff();
+  if (event !== "no pause") await cluster.advance(20_000);
+  if (event === "an election") await events[event](cluster).then(() => cluster.advance(10_000));
+  if (event === "node rm") await cluster.do(cluster.user.removeNode(original.nodeId, true));
+  const clone = await cluster.do(cluster.join("w2", { engine: { hostname: "w1" } }));
+  clone.engine.namedVolumes.add("data", 0);
+  Object.assign(clone.disk?.folderOf("data") ?? expect.unreachable(), snapshot.folder);
+  Object.assign(clone.disk ?? {}, { stamp: snapshot.stamp });
+  await (ageMs > 0 ? cluster : cluster.clock).advance(25_000);
+  const { home, stale } = cluster.store.table("volume").get("data") ?? expect.unreachable();
+  expect(stale.includes(clone.nodeId)).toBe(home !== clone.nodeId);
+  return cluster.hosts.find(({ nodeId }) => nodeId === home)?.name;
+}
+
+describe.each(["no pause", "an election", "node rm"])("a host that joins after w1's death and %s", (event) => {
+  test("is not the home with an earlier disk", async () => expect(await homeAfterLoss(event, 140_000)).toBe("w1"));
+  test("is the home with the latest disk", async () => expect(await homeAfterLoss(event, 0)).toBe("w2"));
+});
+
 describe("the check finds", () => {
+  test("a leader that forgets the disk stamp of a lost home", async () => {
+    vi.spyOn(DiskStamps.prototype, "lost").mockReturnValue();
+    await expect(homeAfterLoss("no pause", 140_000)).rejects.toThrow("volume data lost its home");
+  });
+
   test("a leader that takes a former clone for the rejoined original", async () => {
     vi.spyOn(NodeRows.prototype, "noteBeat").mockResolvedValue();
     await expect(homeAfterJoin("nothing", true)).rejects.toThrow("volume data lost its home");

@@ -1,6 +1,7 @@
 // Finds the node that a lost home has become. A host that joins again gets a new id, and keeps its hostname. Pure.
 
 import { millis } from "../../base/index.js";
+import { type VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { isResponsive } from "../../model/index.js";
@@ -27,6 +28,11 @@ export function isNewerNamesake(view: View, row: Volume, node: Node): boolean {
     millis(node.meta?.createdAt) > millis((former ?? row).meta?.createdAt) &&
     !isOtherHost(row, node)
   );
+}
+
+/** Whether the copy's disk lacks a stamp that the home had written. */
+export function isFromEarlierDisk({ copy }: Volume, { diskStamp }: VolumeCopy): boolean {
+  return diskStamp !== undefined && diskStamp < (copy?.diskStamp ?? 0);
 }
 
 function isOtherHost({ home, stale }: Volume, { id, namesakes }: Node): boolean {

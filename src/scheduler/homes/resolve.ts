@@ -23,7 +23,7 @@ import type { DataLocation } from "./decision.js";
 import { adoptsFolder } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
-import { isNewerNamesake, rejoinedNodes } from "./rejoin.js";
+import { isFromEarlierDisk, isNewerNamesake, rejoinedNodes } from "./rejoin.js";
 import { withSplitCopies } from "./split.js";
 import { type Answers, surveyTickMs } from "./survey.js";
 import { homeName } from "./waits.js";
@@ -189,7 +189,9 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
   const isGone = evidence.copies.has(row.home) && evidence.copies.get(row.home) === undefined;
   const candidates =
     row.home === "" || isGone ? nodeCopies.filter(({ node }) => !row.stale.includes(node.id)) : nodeCopies;
-  const rejoined = nodeCopies.filter(({ node }) => isNewerNamesake(view, row, node));
+  const rejoined = nodeCopies.filter(
+    ({ node, copy }) => isNewerNamesake(view, row, node) && !isFromEarlierDisk(row, copy),
+  );
   const home = unasked.includes(row.home) ? lastWritten(rejoined) : lastWritten(candidates, row.home);
   const kept =
     mayStartEmpty(row) || row.copy === undefined ? { ...row, copy: { state: HomeCopyState.PRESENT, mark: "" } } : row;
@@ -214,13 +216,19 @@ function resolveForgotten(view: View, row: Volume, evidence: Evidence): HomeReso
 /** Finds the new home. A node that leaves and joins again gets a new id, and keeps its hostname and its volumes. */
 function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): RowUpdate | undefined {
   const rejoiners = rejoinedNodes(view, row);
-  const home = lastWritten(nodeCopies.filter(({ node }) => rejoiners.includes(node)));
-  if (home === undefined || row.move !== undefined) return undefined;
+  const copies = row.move ? [] : nodeCopies.filter(({ node }) => rejoiners.includes(node));
+  const clone = copies.find(({ copy }) => isFromEarlierDisk(row, copy))?.node;
+  if (clone !== undefined) {
+    const warning = `the ${nodeName(clone)} with the ID ${clone.id} was booted from an earlier snapshot of its disk, so its copy of ${dataName(row.id)} is stale`;
+    return { row: withStale(view, row, [clone.id]), warning };
+  }
+  const home = lastWritten(copies);
+  if (home === undefined) return undefined;
   const moved = withHome(view, row, home);
   const former = view.table("node").get(row.home)?.status;
   if (former === undefined || former.hasLeft || former.addr === home.status?.addr)
     return { row: { ...moved, stale: moved.stale.filter((id) => id !== row.home) } };
-  // Nothing tells a host with a new address from a clone of an older disk. So the former home may have later writes.
+  // The stamps miss a very recent snapshot, so the former home may have later writes.
   const at = nodeCopies.find(({ node }) => node === home)?.copy.usage?.lastWrite;
   const warning = `${dataName(row.id)} now has its home on the ${nodeName(home)} at ${home.status?.addr}, but the one at ${former.addr} never left the swarm. If the new host is a clone, the tasks lack the writes since its snapshot`;
   return { row: { ...moved, abandoned: [...moved.abandoned, { nodeId: row.home, at }] }, warning };

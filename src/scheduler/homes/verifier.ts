@@ -2,7 +2,7 @@
 // and once a minute. It also measures the older copies of data that is out of reach, or was given up.
 
 import { groupBy, type Timer, wallTime } from "../../base/index.js";
-import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
 import {
   deepEqual,
@@ -27,6 +27,7 @@ import {
   type Transaction,
   taskSpecOf,
 } from "../../store/index.js";
+import { DiskStamps } from "./disk-stamps.js";
 import type { LocatorModules } from "./locator.js";
 import { type DataWarning, putRow } from "./record.js";
 import { isOutOfReach, namedIn, verifiedCopy, withOlderCopy, withoutUnaskable } from "./verify.js";
@@ -76,6 +77,7 @@ export class Verifier {
   /** The homes on which a task has got a container, by the id of a row that still allows an empty start. */
   readonly #used = new Map<string, string>();
   readonly #retries = new Map<string, Timer>();
+  readonly #stamps = new DiskStamps();
   #mustReview = false;
   #auditedMs = 0;
   #timer: Timer | undefined;
@@ -86,7 +88,7 @@ export class Verifier {
   }
 
   get hasWork(): boolean {
-    return this.#mustReview || this.#due.size > 0 || this.#answered.length > 0;
+    return this.#mustReview || this.#due.size > 0 || this.#answered.length > 0 || this.#stamps.hasWork;
   }
 
   /** Whether a task may rely on the row now. Otherwise the home is asked, and `onUpdate` follows. */
@@ -133,6 +135,7 @@ export class Verifier {
   /** Writes a bounded number of answers, and sends the questions that are due. */
   async step(): Promise<void> {
     const { store, writer, clock, onUpdate, warn } = this.#modules;
+    if (this.#stamps.hasWork) return writer.update(this.#stamps.takeWrite());
     if (this.#mustReview) this.#review();
     this.#ask();
     const answered = this.#answered.splice(0, batchMax);
@@ -203,6 +206,7 @@ export class Verifier {
   #noteNode(id: string, node: Node | undefined, previous: Node | undefined): void {
     const stateText = (each: Node | undefined) => each && `${each.status?.state} ${isResponsive(each)}`;
     if (stateText(node) === stateText(previous)) return;
+    if (node === undefined || node.status?.state === NodeState.DOWN) this.#stamps.lost(id);
     for (const row of this.#modules.store.table("volume").all())
       if (row.home === id || row.stale.includes(id) || row.lostCopy) this.#due.add(row.id);
   }
@@ -258,6 +262,8 @@ export class Verifier {
     );
     slow.cancel();
     if (this.#isStopped) return;
+    const diskStamp = answer?.copies?.[0]?.diskStamp;
+    if (diskStamp !== undefined) this.#stamps.reported(nodeId, diskStamp);
     for (const each of questions) this.#answered.push({ ...each, answer });
     this.#modules.onUpdate("");
   }

@@ -49,7 +49,11 @@ export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isName
       : { state: HomeCopyState.MISSING, mark: known };
   }
   if (!isFree && isAnotherCopy(row, copy)) return { state: HomeCopyState.REPLACED, mark: known };
-  return { state: isNamed ? HomeCopyState.PRESENT : HomeCopyState.OPTIONAL, mark: copy.mark ?? (isFree ? "" : known) };
+  return {
+    state: isNamed ? HomeCopyState.PRESENT : HomeCopyState.OPTIONAL,
+    mark: copy.mark ?? (isFree ? "" : known),
+    ...(row.copy?.diskStamp !== undefined && { diskStamp: row.copy.diskStamp }),
+  };
 }
 
 /** Whether the home has another copy than the row knows. */
@@ -111,8 +115,10 @@ export function withOlderCopy(
   if (lost === undefined) return { row: dated };
   const settled = { ...dated, abandoned: dated.abandoned.filter((each) => each !== lost) };
   if (copy === undefined) return { row: settled };
-  // A program may give a new file an old modification time.
-  const changedMs = (writtenMs ?? 0) + Math.max(0, millis(usage?.lastChange) - millis(usage?.lastWrite));
+  // A program may give a new file an old modification time. A deletion matters only if a backup has undone it.
+  const times = [usage?.lastWrite, usage?.lastChange, millis(lost.at) > 0 ? usage?.lastDirectoryChange : undefined];
+  const skewMs = (writtenMs ?? 0) - millis(usage?.lastWrite);
+  const changedMs = Math.max(...times.map((time) => millis(time))) + skewMs;
   const isNewer = changedMs > millis(lost.at);
   if (isNewer || usage === undefined || usage.isPartial)
     return withNewerCopy(view, withStale(view, settled, [nodeId]), nodeId, isNewer && millis(lost.at) > 0);

@@ -113,6 +113,7 @@ class Walk {
   #files = 0;
   #newestMs = 0;
   #changedMs = 0;
+  #directoryMs = 0;
   #state: "walking" | "missing" | "whole" = "walking";
   #hasGaps = false;
   #isAsCreated = false;
@@ -129,6 +130,7 @@ class Walk {
       files: this.#files,
       lastWrite: this.#files > 0 ? wallTime(Math.floor(this.#newestMs)) : undefined,
       lastChange: this.#files > 0 ? wallTime(Math.floor(this.#changedMs)) : undefined,
+      ...(this.#directoryMs > 0 && { lastDirectoryChange: wallTime(Math.floor(this.#directoryMs)) }),
       isPartial: this.#hasGaps || this.#state === "walking",
       ...(this.#isAsCreated && { isAsCreated: true }),
     };
@@ -142,6 +144,8 @@ class Walk {
     }
     const folders = root.isDirectory() ? [Buffer.from(this.#root).toString(encoding)] : [];
     if (!root.isDirectory()) this.#count(root);
+    // A root that was only created, renamed or given an owner has lost nothing.
+    else if (root.mtimeMs > root.birthtimeMs) this.#directoryMs = root.mtimeMs;
     this.#isAsCreated = root.isFile() && (await isAsCreated(this.#root, root));
     for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
       try {
@@ -160,7 +164,10 @@ class Walk {
       const path = `${folder}/${name}`;
       const found = await lstat(Buffer.from(path, encoding)).catch(goneIsUndefined);
       if (found?.isDirectory() === false) this.#count(found);
-      else if (found?.dev === device) folders.push(path);
+      else if (found?.dev === device) {
+        folders.push(path);
+        this.#directoryMs = Math.max(this.#directoryMs, found.mtimeMs);
+      }
       if (++entries % entriesPerTurn === 0) yield;
     }
   }

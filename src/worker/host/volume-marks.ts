@@ -4,9 +4,10 @@
 import { lstat, open, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { makeFolders } from "../../base/host/index.js";
-import { newId, type Random } from "../../base/index.js";
+import { type Clock, newId, type Random } from "../../base/index.js";
 import type { EngineVolume } from "../../engine/index.js";
-import type { VolumeMarks } from "../volumes/marks.js";
+import type { DiskStamp, VolumeMarks } from "../volumes/marks.js";
+import { HostDiskStamp } from "./disk-stamp.js";
 
 /**
  * The leader reads a note within a minute.
@@ -16,12 +17,13 @@ const removalsMax = 1_000;
 const markPattern = /^[a-z0-9]{1,64}$/;
 
 export class HostVolumeMarks implements VolumeMarks {
+  readonly diskStamp: DiskStamp;
   readonly #removals: string;
   readonly #random: Random;
 
-  /** The folder `removals` is made when it is needed. */
-  constructor(removals: string, random: Random) {
-    this.#removals = removals;
+  constructor(dataDir: string, random: Random, clock: Clock) {
+    this.diskStamp = new HostDiskStamp(join(dataDir, "disk-stamp"), clock);
+    this.#removals = join(dataDir, "removed-volumes");
     this.#random = random;
   }
 

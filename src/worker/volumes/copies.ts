@@ -69,7 +69,11 @@ export async function listCopies(request: CopiesRequest, modules: Modules, signa
     // The notes are read after the list, because a note is written before its volume goes.
     const removedMarks: string[] = [];
     for (const mark of request.marks) if (await marks?.isRemoved(mark)) removedMarks.push(mark);
-    const copies = measure ? await withUsage(found, modules, signal) : found;
+    const diskStamp = request.names.length > 0 ? await marks?.diskStamp?.read() : undefined;
+    // A task may be waiting for this response, so it does not wait for the disk.
+    if (request.isHome) void marks?.diskStamp?.advance();
+    const stamped = found.map((copy) => ({ ...copy, diskStamp }));
+    const copies = measure ? await withUsage(stamped, modules, signal) : stamped;
     const room = request.asksRoom ? await roomFor(modules, signal) : { copyObstacle: "" };
     const answer = { number, copies, error: "", removedMarks, keepsData: marks !== undefined, ...room };
     if (CopiesAnswer.encode(answer).finish().length <= copiesAnswerBytesMax) return answer;

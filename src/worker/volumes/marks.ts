@@ -10,6 +10,14 @@ export interface VolumeMarks {
   /** The note outlives the daemon. */
   setRemoved(mark: string, isRemoved: boolean): Promise<void>;
   isRemoved(mark: string): Promise<boolean>;
+  readonly diskStamp?: DiskStamp | undefined;
+}
+
+/** Tells the host's disk from an earlier snapshot of it, which has the same marks. Neither method rejects. */
+export interface DiskStamp {
+  /** Returns only a value that is on the disk. */
+  read(): Promise<number | undefined>;
+  advance(): Promise<void>;
 }
 
 /** For an engine whose files are out of reach. Its volumes are only checked to exist. */

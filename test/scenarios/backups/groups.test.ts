@@ -1,7 +1,7 @@
 // Backups and restores of a group, and what users see when its home dies or returns.
 
 import { afterEach, expect, test, vi } from "vitest";
-import { SwarmError } from "../../../src/base/index.js";
+import { SwarmError, wallTime } from "../../../src/base/index.js";
 import { statusText } from "../../../src/cli/commands/system/status.js";
 import { withoutParts } from "../../../src/cli/problems.js";
 import type { SystemStatus } from "../../../src/docker/index.js";
@@ -123,6 +123,26 @@ test("a host that returns without newer writes is no problem", async () => {
   await w.bootHome();
   await w.cluster.advance(30_000);
   expect(w.kinds()).toEqual([]);
+});
+
+test.each([0, 1])("a returning host that has only deleted files, and has %i left, is reported", async (files) => {
+  const w = await startGroup();
+  w.setIdle(true);
+  await w.skep("backup run");
+  const lastDirectoryChange = wallTime(Math.floor(w.cluster.clock.now()) + 100);
+  const usage = {
+    bytes: files,
+    files,
+    lastWrite: files ? wallTime(1) : undefined,
+    isPartial: false,
+    lastDirectoryChange,
+  };
+  vi.spyOn(w.home.disk?.files ?? expect.unreachable(), "measure").mockResolvedValue(usage);
+  await w.loseHome();
+  await w.skep("backup restore --all -y");
+  await w.bootHome();
+  await w.cluster.advance(15_000);
+  expect(w.kinds()).toEqual(["volume-left-behind", "volume-left-behind"]);
 });
 
 test("a second restore does not dismiss a newer copy", async () => {

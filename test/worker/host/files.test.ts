@@ -1,7 +1,11 @@
 import { linkSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
+import { systemClock } from "../../../src/base/host/index.js";
+import { millis } from "../../../src/base/index.js";
+import { HostDiskStamp } from "../../../src/worker/host/disk-stamp.js";
 import { RealFiles } from "../../../src/worker/host/index.js";
 
 const files = new RealFiles();
@@ -30,9 +34,33 @@ test("adds up the files, and takes the newest time of a file, not of a folder", 
     diskBytes: expect.any(Number),
     files: 302,
     lastChange: expect.toSatisfy(({ seconds }) => seconds > 2_000),
+    lastDirectoryChange: expect.anything(),
     lastWrite: { seconds: 2_000, nanos: 0 },
     isPartial: false,
   });
+});
+
+test.each(["gone", "a/gone"])("dates the deletion of %s, but not the creation of an empty root", async (name) => {
+  const root = aFolder();
+  const changedMs = async () => millis((await files.measure(root, never))?.lastDirectoryChange);
+  expect(await changedMs()).toBe(0);
+  mkdirSync(join(root, "a"));
+  write(join(root, name), 1, 1_000);
+  for (const each of [".", "a"]) utimesSync(join(root, each), 1_000, 1_000);
+  expect(await changedMs()).toBe(1_000_000);
+  // The kernel's clock for files ticks at least every 10 ms.
+  await setTimeout(20);
+  rmSync(join(root, name));
+  expect(await changedMs()).toBeGreaterThan(1_000_000);
+});
+
+test("a disk stamp survives a restart, and grows although the clock was set back", async () => {
+  const path = join(aFolder(), "stamp");
+  const stampAt = async (nowMs: number) => {
+    await new HostDiskStamp(path, { ...systemClock, monotonic: () => 0, now: () => nowMs }).advance();
+    return new HostDiskStamp(path, systemClock).read();
+  };
+  expect([await stampAt(5_000), await stampAt(1_000), await stampAt(9_000)]).toEqual([5_000, 5_001, 9_000]);
 });
 
 test("does not follow a link out of the folder", async () => {

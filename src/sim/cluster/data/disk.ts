@@ -48,6 +48,7 @@ export interface DiskEvents {
 export class VolumeDisk {
   /** While set, no container writes. */
   isIdle = false;
+  stamp: number | undefined;
   readonly #host: string;
   readonly #engine: EmbeddedEngine;
   readonly #clock: Clock;
@@ -109,6 +110,12 @@ export class VolumeDisk {
     setRemoved: async (mark, isRemoved) =>
       void (isRemoved ? this.#removedMarks.add(mark) : this.#removedMarks.delete(mark)),
     isRemoved: async (mark) => this.#removedMarks.has(mark),
+    diskStamp: {
+      read: async () => this.stamp,
+      advance: async () => {
+        this.stamp = Math.max((this.stamp ?? 0) + 1, Math.floor(this.#clock.now()));
+      },
+    },
   };
 
   /** Simulated services bind no folders. */

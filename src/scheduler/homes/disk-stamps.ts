@@ -1,0 +1,39 @@
+// Remembers the latest disk stamp of each home, so that a clone from an earlier snapshot cannot take its place. A stamp
+// changes every minute, so the rows get it only when the home is lost, and once an hour in case the leader is lost too.
+
+import { mayWrite, type Transaction } from "../../store/index.js";
+
+/** Stamps count milliseconds. */
+const storeIntervalMs = 3_600_000;
+
+export class DiskStamps {
+  readonly #stamps = new Map<string, { readonly latest: number; readonly storeAt: number }>();
+  readonly #due = new Map<string, number>();
+
+  get hasWork(): boolean {
+    return this.#due.size > 0;
+  }
+
+  reported(nodeId: string, latest: number): void {
+    const storeAt = this.#stamps.get(nodeId)?.storeAt ?? latest + storeIntervalMs;
+    if (latest >= storeAt) this.#due.set(nodeId, latest);
+    this.#stamps.set(nodeId, { latest, storeAt: latest >= storeAt ? latest + storeIntervalMs : storeAt });
+  }
+
+  lost(nodeId: string): void {
+    const known = this.#stamps.get(nodeId);
+    if (known) this.#due.set(nodeId, known.latest);
+    this.#stamps.delete(nodeId);
+  }
+
+  /** Returns the transaction that stores one node's due stamp. */
+  takeWrite(): (tx: Transaction) => void {
+    const [[nodeId, diskStamp] = ["", undefined]] = this.#due;
+    this.#due.delete(nodeId);
+    return (tx) => {
+      if (!mayWrite(tx, "volume.copy.diskStamp")) return;
+      for (const row of [...tx.table("volume").by("home", nodeId)])
+        if (row.copy) tx.put("volume", { ...row, copy: { ...row.copy, diskStamp } });
+    };
+  }
+}
