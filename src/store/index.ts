@@ -126,6 +126,7 @@ export {
 } from "./volumes/homes.js";
 export { recordUnnamedVolumes, rowsForChange, startedTasksOf, unnamedVolumesOf } from "./volumes/keeping.js";
 export { type KeptVolume, keptVolumesOf, withKeptVolumes } from "./volumes/kept.js";
+export { lateWriteWarnings, withLateWrites } from "./volumes/late-writes.js";
 export { groupVolumesOf, switchingTreeOf, switchingVolumeOf, volumesToMove } from "./volumes/moves.js";
 export * from "./volumes/trees.js";
 export * from "./volumes/write-conflicts.js";

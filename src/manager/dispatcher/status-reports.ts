@@ -2,7 +2,13 @@
 
 import { type Clock, type Counter, type Metrics, wallTime } from "../../base/index.js";
 import { StatusReport } from "../../gen/skep/v1/dispatcher.js";
-import { recordUnnamedVolumes, rowsWithAnonymousPaths, type Transaction, type Writer } from "../../store/index.js";
+import {
+  recordUnnamedVolumes,
+  rowsWithAnonymousPaths,
+  type Transaction,
+  type Writer,
+  withLateWrites,
+} from "../../store/index.js";
 import { acceptStatus } from "./accept-status.js";
 
 /** Statuses in one transaction; one report alone may hold more. */
@@ -84,7 +90,8 @@ export class StatusReports {
     for (const { from, report } of batch) {
       for (const { taskId, status } of report.tasks) {
         if (status === undefined) continue;
-        const answer = acceptStatus(tx.table("task").get(taskId), from.nodeId, status, now);
+        const stored = tx.table("task").get(taskId);
+        const answer = acceptStatus(stored, from.nodeId, withLateWrites(tx, stored, status), now);
         if (answer.kind === "accepted") tx.setStatus(taskId, answer.status);
         if (answer.kind === "accepted" || answer.why === "same") rememberAnonymousPaths(tx, taskId);
         const task = answer.kind === "accepted" && status.container?.unnamed && tx.table("task").get(taskId);

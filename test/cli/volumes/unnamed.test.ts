@@ -170,7 +170,7 @@ test("a deploy warns of a write in the last moment, and the promised copy is lis
   const { deploy, write, skep } = await startBlog();
   await deploy({ image: "filled:1" });
   await write("upload", { waitMs: 0 });
-  expect((await deploy({ image: "filled:1" })).out).toMatch(/WARNING: blog_app .* \/www/);
+  expect((await deploy({ image: "filled:1" })).out.match(/WARNING: blog_app .* \/www/g)).toHaveLength(1);
   expect((await skep("volume ls -q")).out).toContain("blog_app-anonymous-www.skep-aside-");
 });
 
@@ -183,4 +183,25 @@ test.each([
   await write(file);
   expect((await deploy({ image: "nested:1" })).exit).toBe(exit);
   expect(containersOf("blog_app").flatMap((each) => each.files())).toEqual([`/www/${file}`]);
+});
+
+test.each([
+  ["filled:1", "stop-first", 1, ["index"]],
+  ["filled:1", "start-first", 1, ["index"]],
+  ["blog:1", "stop-first", 0, ["dump"]],
+])("a task of %s that first writes when a %s update stops it gets %i warnings", async (image, order, count, files) => {
+  const { cluster, deploy, containersOf, seen, skep } = await startBlog();
+  await deploy({ image, order });
+  const [old] = containersOf("blog_app");
+  const { engine } = cluster.host(cluster.running("blog_app")[0]?.host ?? "");
+  const stop = engine.stop.bind(engine);
+  engine.stop = (...args) => {
+    engine.stop = stop;
+    old?.write("/www/dump");
+    return stop(...args);
+  };
+  const warnings = async () => (await deploy({ image, order })).out.match(/WARNING: blog_app .* \/www/g)?.length ?? 0;
+  expect([await warnings(), seen()]).toEqual([count, files]);
+  expect((await skep("volume ls -q")).out.includes("skep-aside")).toBe(count > 0);
+  expect(await warnings()).toBe(0);
 });

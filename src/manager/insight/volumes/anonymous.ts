@@ -3,7 +3,13 @@
 import type { Convergence } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { anonymousText, hasOneSlot, isJob, type Note, nestedWarning } from "../../../model/index.js";
-import { addressConflictWarnings, anonymousVolumesOf, specOf, type View } from "../../../store/index.js";
+import {
+  addressConflictWarnings,
+  anonymousVolumesOf,
+  lateWriteWarnings,
+  specOf,
+  type View,
+} from "../../../store/index.js";
 import { activityOfService } from "../activity.js";
 import { convergenceOf } from "../convergence.js";
 import { diskWaitWarnings } from "../disk-waits.js";
@@ -24,6 +30,7 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
     ...unconfirmedWarnings(view, service),
     ...portConflictWarnings(view, service),
     ...keptFileWarnings(view, service),
+    ...lateWriteWarnings(view, service),
     ...addressConflictWarnings(view, service.id, specOf(view, service)),
     ...[blockedPortsWarning(view, specOf(view, service)) ?? []].flat(),
     ...[idleHttpLabelText(specOf(view, service)) ?? []].flat(),
