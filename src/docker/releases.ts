@@ -111,6 +111,8 @@ export interface DeployEndRequest {
   readonly Result?: "converged" | "failed";
   /** The deploy ends with an error that says nothing about a release, such as a failed build. */
   readonly Aborted?: boolean;
+  /** Why the client has held this automatic deploy. The stack shows it until a deploy succeeds. */
+  readonly Held?: string;
   /** By path: the `Files` that the deployed services already had. Their directories get them. */
   readonly KeptFiles?: Readonly<Record<string, string>>;
 }

@@ -146,6 +146,7 @@ async function unlock(call: LeaderCall): Promise<ApiResponse> {
   const end = {
     result: decodeResult(body),
     isAborted: body.flag("Aborted"),
+    holdReason: decodeText(body, "Held"),
     files: new Map(Object.entries(body.textMap("KeptFiles"))),
   };
   await call.control.releases.unlock(call.request.id, nameOf(call), tokenOf(call), end);

@@ -47,6 +47,7 @@ export async function asRelease(file: ReadStack, request: DeployRequest, phases:
     const plan = await lock
       .freeOnSignal(() => phases.plan())
       .catch(async (error: unknown) => {
+        lock.noteFailure(error);
         if (isRefusal(error, request)) await lock.release("failed");
         throw error;
       });
@@ -64,6 +65,9 @@ export async function asRelease(file: ReadStack, request: DeployRequest, phases:
     const isWhole = operationsOf(plan, "leave service").every(({ after }) => after === undefined);
     await lock.release(applied.hasConverged && isWhole ? "converged" : undefined, keptFilesOf(plan, request));
     return { plan, applied };
+  } catch (error) {
+    lock.noteFailure(error);
+    throw error;
   } finally {
     // Every successful deploy has freed the stack by now.
     await lock.abort();

@@ -188,8 +188,11 @@ test.each(repairs.map((each) => [each.line, each] as const))(
       const unchanged = state();
       expect(await push({ TAG: "3" })).toMatchObject({ exit: 1, err: expect.stringContaining(`is held: ${held}`) });
       expect(state()).toEqual(unchanged);
+      const isShown = async () => (await skep("stack history shop", { isMerged: true })).out.includes(held);
+      if (!held.endsWith("removed it")) expect(await isShown()).toBe(true);
       if (after === canary) await push({ API: "3" });
       await run(manualDeploy);
+      expect(await isShown()).toBe(false);
     }
     for (const TAG of ["4", "5"].slice(0, kept === scale ? 2 : 1))
       succeeded(await push({ TAG }, after === canary ? "-d " : ""));

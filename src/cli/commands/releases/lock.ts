@@ -6,12 +6,13 @@ import type {
   StackLockRequest,
   StackLockResponse,
 } from "../../../docker/index.js";
-import { lockLeaseMs } from "../../../model/index.js";
+import { lockLeaseMs, releaseTextMax } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, hasCode, ignoreCliError } from "../../errors.js";
 import type { Io } from "../../io.js";
 import { Skipped } from "./auto.js";
+import { HeldError } from "./manual.js";
 import { stackPath } from "./path.js";
 import { daemonPrefix, whenUnlocked } from "./when-unlocked.js";
 
@@ -28,6 +29,7 @@ export class StackLock {
   readonly #lost = new AbortController();
   readonly #released = new AbortController();
   readonly #renewing: Promise<void>;
+  #holdReason: string | undefined;
 
   private constructor(stack: string, answer: StackLockResponse, { client, io }: CommandContext) {
     this.client = client.withWriteQuery({ lock: answer.Token });
@@ -79,10 +81,16 @@ export class StackLock {
     return this.#unlock({ Aborted: true });
   }
 
-  async #unlock(body: DeployEndRequest): Promise<void> {
+  /** If the error is a hold that only this client could find, the leader learns of it when the stack is freed. */
+  noteFailure(error: unknown): void {
+    if (error instanceof HeldError) this.#holdReason = error.reason.slice(0, releaseTextMax);
+  }
+
+  async #unlock(end: DeployEndRequest): Promise<void> {
     if (this.#released.signal.aborted) return;
     this.#released.abort();
     await this.#renewing;
+    const body: DeployEndRequest = { ...end, ...(this.#holdReason && { Held: this.#holdReason }) };
     await this.client.post(stackPath(this.#stack, "unlock"), { body }).catch(ignoreCliError);
   }
 

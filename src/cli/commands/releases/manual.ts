@@ -19,7 +19,7 @@ export async function requireManualCommit(
   const isContained = await containsCommit(directory, Commit, io);
   const deployed = escapeControls(`${Author} deployed commit ${Commit.slice(0, 7)}`);
   if (isContained === false)
-    throw heldError(
+    throw new HeldError(
       stack,
       `${deployed}, which this branch does not contain`,
       "Merge that commit. If it was squashed or rebased, or is not needed, deploy once without --auto",
@@ -36,7 +36,7 @@ export function checkRotations(stack: string, payloads: readonly PayloadChange[]
   return payloads.flatMap(({ action, kind, name, rotatedBy }) => {
     if (action !== "rotate" || !rotatedBy) return [];
     const reason = `${escapeControls(rotatedBy)} changed the ${kind} ${name}`;
-    if (isAuto) throw heldError(stack, reason, "Give the CI the same content, or deploy once without --auto");
+    if (isAuto) throw new HeldError(stack, reason, "Give the CI the same content, or deploy once without --auto");
     return `${reason} manually, and this deploy overwrites it.`;
   });
 }
@@ -54,6 +54,11 @@ export function manualScaleOf({ name, spec, present }: Candidate, isAuto: boolea
   return { isKept, warning: `${name} was scaled manually to ${plural(replicas, "replica")}. This deploy ${result}.` };
 }
 
-function heldError(stack: string, reason: string, fix: string): CliError {
-  return new CliError(`Stack ${stack} is held: ${reason}. Nothing was changed.\n${fix}.`);
+export class HeldError extends CliError {
+  readonly reason: string;
+
+  constructor(stack: string, reason: string, fix: string) {
+    super(`Stack ${stack} is held: ${reason}. Nothing was changed.\n${fix}.`);
+    this.reason = reason;
+  }
 }

@@ -41,6 +41,11 @@ export function setRemovedBy(tx: Transaction, stack: string | undefined, removed
   if (row && row.removedBy !== removedBy) tx.put("stack", { ...row, removedBy });
 }
 
+export function setHoldReason(tx: Transaction, stack: string, holdReason: string | undefined): void {
+  const row = automaticStack(tx, stack);
+  if (row && row.holdReason !== holdReason) tx.put("stack", { ...row, holdReason });
+}
+
 export function isAutomaticRun(view: View, stack: string | undefined): boolean {
   return view.table("stackLock").get(stack ?? "")?.origin?.auto !== undefined;
 }

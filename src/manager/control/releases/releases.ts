@@ -18,7 +18,7 @@ import type { NodeFacts } from "../volumes/facts.js";
 import type { PartModules } from "../write.js";
 import { heldText, needsRelease, otherManualCommit } from "./hold.js";
 import { type Denial, heldError, holderText, type LockRequest, requireUnlocked, takeLock } from "./lock.js";
-import { setRemovedBy } from "./manual.js";
+import { setHoldReason, setRemovedBy } from "./manual.js";
 import { planRollback, type RollbackOptions, type RollbackPlan } from "./plan.js";
 import { abortLock, endLock, markRefusal, openRelease, recordWrite, settleFiles } from "./record.js";
 import { Stack } from "./stack.js";
@@ -37,6 +37,7 @@ interface RollbackRequest extends RollbackOptions {
 interface DeployEnd {
   readonly result: "converged" | "failed" | undefined;
   readonly isAborted: boolean;
+  readonly holdReason?: string;
   /** The versions of the synced directories of the services that the deploy has left unchanged, by path. */
   readonly files?: ReadonlyMap<string, string>;
 }
@@ -108,7 +109,7 @@ export class Releases {
     requestId: string,
     stack: string,
     token: string,
-    { result, isAborted, files }: DeployEnd,
+    { result, isAborted, holdReason, files }: DeployEnd,
   ): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
       const lock = heldLock(tx, stack, token);
@@ -117,6 +118,7 @@ export class Releases {
       const hasFailed = isAborted || result === "failed";
       if (!hasFailed) recordSuccess(tx, lock, files, this.#modules.clock.now());
       else if (!lock.isRun) recordUnsent(tx, stack, deploy, this.#modules.clock.now());
+      if (holdReason || !(hasFailed || lock.isRun)) setHoldReason(tx, stack, holdReason || undefined);
       extendPreview(tx, stack, this.#modules.clock.now());
       if (hasFailed) dropUnusedPreview(tx, stack, this.#modules.clock.now());
       return "";

@@ -8,8 +8,9 @@ import { Stack } from "./stack.js";
 export function stackStateOf(view: View, name: string): { readonly preview?: Preview; readonly hold?: string } {
   const preview = previewOf(view, name);
   if (preview) return { preview };
-  const hold = view.table("stack").get(name) && shownHoldOf(new Stack(view, name));
-  return hold ? { hold: hold.reason } : {};
+  const row = view.table("stack").get(name);
+  const hold = row && (shownHoldOf(new Stack(view, name))?.reason ?? row.holdReason);
+  return hold ? { hold } : {};
 }
 
 /** Only the stacks that have a state. Most rows may be those of removed stacks, which are not read. */
