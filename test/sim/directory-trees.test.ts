@@ -83,3 +83,19 @@ test("a project starts on the node that has a later member's directory", async (
     expect([hostOf("shop_db"), hostOf("shop_web")]).toEqual([host, host]);
   }
 });
+
+test("an update that adds a directory of another node is refused until the service's volume has moved", async () => {
+  const { cluster, compose, skep, disk, hostOf, otherThan } = await startWithDirectories();
+  const db = "volumes: [rows:/d]";
+  await compose("/shop", { db });
+  const before = cluster.running("shop_db");
+  const other = otherThan(hostOf("shop_db"));
+  disk(other).files.set("/photos/old", 1);
+  const both = { db: "volumes: [rows:/d, /photos:/p]" };
+  const refusal = await compose("/shop", both);
+  expect([refusal.exit, cluster.running("shop_db")]).toEqual([1, before]);
+  const [, move = ""] = /'skep (volume move .*?)'/.exec(refusal.err) ?? [];
+  expect(await skep(move)).toMatchObject({ exit: 0 });
+  expect(await compose("/shop", both)).toMatchObject({ exit: 0 });
+  expect(hostOf("shop_db")).toBe(other);
+});

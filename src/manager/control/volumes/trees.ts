@@ -1,5 +1,6 @@
 // Finds new bind mounts that cannot see all files of their directory tree, and the node that a new service needs. Pure.
 
+import { shellQuote } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   type ChangeFinding,
@@ -8,6 +9,7 @@ import {
   groupKeyOf,
   isWithin,
   type LocalData,
+  replicasOf,
 } from "../../../model/index.js";
 import {
   allowsNode,
@@ -43,6 +45,7 @@ export function splitTrees(view: View, change: DataChange, facts: NodeFacts): re
       ...unseenParts(view, user, mounts),
       ...mounts.flatMap((mount) => unseenWrites(view, user, mount, groupNodeId)),
       ...apartFromGroup(view, user, groupNodeId, facts),
+      ...mounts.flatMap((mount) => apartFromHome(view, user, mount, before !== undefined, facts)),
     ];
   });
 }
@@ -122,6 +125,31 @@ function apartFromGroup(
   if (!groupNodeId || !own || own === groupNodeId) return [];
   const text = `${user.serviceName} has its data on ${nodeNameById(view, own)}, and will run apart from its group, which has data on ${nodeNameById(view, groupNodeId)}. 'skep volume move' brings them together`;
   return [{ service: user.serviceName, text }];
+}
+
+/** Finds a directory that only another node than the service's home has. An update would stop its task for good. */
+function apartFromHome(
+  view: View,
+  user: DataUser,
+  { id, isOnlyCopy }: LocalData,
+  isUpdate: boolean,
+  facts: NodeFacts,
+): readonly ChangeFinding[] {
+  const [home] = homesOf(view, user);
+  if (!home || !isOnlyCopy || user.policy === "prefer" || view.table("volume").get(id)) return [];
+  const nodeId = facts.onlyNodeWith(id);
+  if (!nodeId || nodeId === home.nodeId || ![nodeId, home.nodeId].every((each) => allowsNode(view, user.spec, each)))
+    return [];
+  const service = user.serviceName;
+  const text = `${service} could not start, because a task runs on one node: ${treePartsText(view, [home, { path: id, nodeId }])}`;
+  const remedies = [
+    `'skep volume move ${shellQuote(home.path)} ${nodeNameById(view, nodeId)}'`,
+    `copy ${id} to ${nodeNameById(view, home.nodeId)}`,
+  ];
+  const stopsTask = isUpdate && replicasOf(user.spec) !== 0;
+  return [
+    stopsTask ? { service, text, remedies } : { service, text: `${text}. Possible fix: ${remedies.join(", or ")}` },
+  ];
 }
 
 function homesOf(view: View, user: DataUser): readonly TreePart[] {
