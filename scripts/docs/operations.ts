@@ -112,9 +112,16 @@ export interface Operations {
     body: Bytes;
     answer: string;
   };
-  /** Restores a swarm from the latest state backup in a backup target. The node must not be in a swarm. */
+  /** Restores a swarm from the latest state backup in a backup target. The node must be in no swarm, or a worker without a manager. */
   "POST /restore-from-target": {
-    query: SnapshotChoice & { listenAddr?: string; advertiseAddr?: string; dataPathAddr?: string; drill?: boolean };
+    query: SnapshotChoice & {
+      listenAddr?: string;
+      advertiseAddr?: string;
+      dataPathAddr?: string;
+      drill?: boolean;
+      /** Marks the original swarm as replaced, as a restore on one of its workers always does. */
+      replace?: boolean;
+    };
     headers: UnlockKey;
     body: { Target: string; Env?: Record<string, string>; RecoveryKey: string };
     answer: api.RestoredSwarm;

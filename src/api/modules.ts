@@ -35,6 +35,7 @@ import {
   type AccessLogQuery,
   type ArchiveEvent,
   type BackupSnapshot,
+  type BackupTarget,
   type Execs,
   type ImageIntake,
   type ImagePresence,
@@ -224,6 +225,7 @@ export interface LeaderParts {
   readonly archives: VolumeArchives;
   readonly recovery: BackupRestores;
   readonly keptBackups: KeptBackups;
+  readonly claimCheck: { replaceOriginal(source: BackupTarget): Promise<void> };
   readonly backups: ScheduledBackups;
   /** Undefined: this manager stores no images. */
   readonly imageIntake: ImageIntake | undefined;

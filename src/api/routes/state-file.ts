@@ -1,9 +1,10 @@
 // /skep/v1/backup and /skep/v1/restore: writes a swarm's state to a file, and makes a swarm from one. Docker has no
 // such calls.
 
-import { childController, SwarmError } from "../../base/index.js";
+import { childController, messageOf, SwarmError } from "../../base/index.js";
 import { encodeSnapshot, type RestoredSwarm } from "../../docker/index.js";
 import {
+  type BackupTarget,
   checkedRecoveryKey,
   chooseSnapshot,
   managerRepository,
@@ -48,11 +49,15 @@ async function restore(call: Call): Promise<ApiResponse> {
   return jsonText(JSON.stringify(await node.restore(restoreOptions(call), upload)));
 }
 
-/** Writes nothing to the target. */
+/** Writes to the target only to mark the original swarm as replaced. */
 async function restoreFromTarget(call: Call): Promise<ApiResponse> {
   const { node, restic } = call.shared.modules;
   requireRestorable(call);
   const options = restoreOptions(call);
+  if (options.isDrill && call.query.flag("replace"))
+    throw invalid("a drill cannot replace the original swarm: use either --drill or --replace");
+  // Any other host may be rehearsing, but a worker takes its real tasks away from the original.
+  const replaces = call.query.flag("replace") || node.state().local === "active";
   const choice = decodeSnapshotChoice(call.query);
   const body = readBody(call.request, "restore");
   const target = parseBackupTarget(body.text("Target"), body.textMap("Env"));
@@ -73,12 +78,31 @@ async function restoreFromTarget(call: Call): Promise<ApiResponse> {
     const state = restic.readStream(repository, snapshot.id, reading.signal);
     const NodeID = await node.restore({ ...options, lastSnapshot }, state);
     const UnmetConstraints = node.leading()?.recovery?.unmetConstraints(NodeID) ?? [];
+    const replacement = replaces && (await replaceOriginal(call, target));
     return jsonText(
-      JSON.stringify({ NodeID, Snapshot: encodeSnapshot(snapshot), UnmetConstraints } satisfies RestoredSwarm),
+      JSON.stringify({
+        NodeID,
+        Snapshot: encodeSnapshot(snapshot),
+        UnmetConstraints,
+        ...replacement,
+      } satisfies RestoredSwarm),
     );
   } finally {
     reading.abort();
   }
+}
+
+/** The swarm is restored by now, so a failure is part of the response. */
+async function replaceOriginal(
+  { shared }: Call,
+  target: BackupTarget,
+): Promise<Pick<RestoredSwarm, "Replaced" | "ReplaceError">> {
+  const claimCheck = shared.modules.node.leading()?.claimCheck;
+  if (claimCheck === undefined) return { ReplaceError: "this node is not the leader yet" };
+  return claimCheck.replaceOriginal(target).then(
+    () => ({ Replaced: true }),
+    (error: unknown) => ({ ReplaceError: messageOf(error) }),
+  );
 }
 
 /** A worker that has lost its managers may restore its own swarm. A drill would take over its real tasks. */

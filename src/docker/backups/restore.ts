@@ -62,6 +62,10 @@ export interface RestoredSwarm {
   readonly NodeID: string;
   readonly Snapshot: SnapshotInfo;
   readonly UnmetConstraints: readonly UnmetConstraint[];
+  /** The target marks the original swarm as replaced, so its manager starts no task that writes data. */
+  readonly Replaced?: true;
+  /** Why that mark could not be written. */
+  readonly ReplaceError?: string;
 }
 
 /** What services ask of a node, and the restored manager lacks. */

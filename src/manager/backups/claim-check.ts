@@ -1,13 +1,16 @@
 // Finds out whether a restored swarm has replaced this one (B6). An only manager elects itself, so after a boot only
 // the backup target can tell it that its data is stale.
 
-import { exponentialMs, sleep, untilAborted } from "../../base/index.js";
+import { exponentialMs, sleep, untilAborted, within } from "../../base/index.js";
+import { type BackupTarget } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import type { BackupModules } from "./modules.js";
 import { Displaced, Target } from "./target.js";
 
 /** @limit Backups: time that an only manager waits for the backup target before it starts tasks with data */
 export const claimWaitMs = 10_000;
+/** @limit Backups: timeout for a restored swarm to mark the original as replaced */
+const replaceMs = 60_000;
 const retry = { firstMs: 1_000, maxMs: 600_000 };
 
 /** Reads the target's claims at the start of a leadership, until the target responds. */
@@ -29,6 +32,16 @@ export class ClaimCheck {
       await sleep(this.#modules.clock, exponentialMs(retry, failures), signal);
     this.#waitEndMs = Number.NEGATIVE_INFINITY;
     await untilAborted(signal);
+  }
+
+  /** Leaves the claim by which the original of this restored swarm finds that it was replaced. */
+  async replaceOriginal(source: BackupTarget): Promise<void> {
+    const settings = this.#modules.store.cluster?.backups;
+    if (!settings?.isSuspended) return;
+    // The credentials in the backup may have expired.
+    const env = source.url === settings.target ? { ...source.env } : settings.env;
+    const target = new Target({ ...settings, env }, this.#modules);
+    await within(this.#modules.clock, replaceMs, (signal) => target.supersedeClaim(signal));
   }
 
   /** False: the target did not respond. The next backup reports why. */

@@ -1,6 +1,6 @@
 // The repositories of one target, as the leader uses them with the recovery key.
 
-import { isKind, SwarmError, singleChunk } from "../../base/index.js";
+import { isKind, newId, SwarmError, singleChunk } from "../../base/index.js";
 import type { BackupSettings } from "../../gen/skep/v1/objects.js";
 import type { Repository } from "../../gen/skep/v1/transfer.js";
 import {
@@ -75,11 +75,23 @@ export class Target {
   }
 
   /** Resolves with the snapshot's id. */
-  async claim(generation: number, signal: AbortSignal): Promise<string> {
+  async claim(generation: number, signal: AbortSignal, number = generation): Promise<string> {
     const bytes = singleChunk(Buffer.from(`${this.settings.claim}\n`));
     const labels = { [swarmLabel]: this.#swarmId };
-    const facts = { ...this.factsOf("claim", { generation, number: generation }), labels };
+    const facts = { ...this.factsOf("claim", { generation, number }), labels };
     return (await this.restic.saveStream(this.claims, bytes, facts, { signal })).id;
+  }
+
+  /**
+   * In a restored swarm, adds a claim right after that of the original. It keeps that claim's generation, so it
+   * displaces no swarm that has run `backup init` since.
+   */
+  async supersedeClaim(signal: AbortSignal): Promise<void> {
+    const original = (await this.#listClaims(signal)).findLast(({ writer }) => writer === this.settings.claim);
+    if (original === undefined)
+      throw new SwarmError("NotFound", "the backup target has no claim of the original swarm");
+    const successor = new Target({ ...this.settings, claim: newId(this.#modules.random) }, this.#modules);
+    await successor.claim(original.generation, signal, original.number + 1);
   }
 
   /** Throws unless the target's newest claim is this swarm's (B3). */

@@ -20,7 +20,12 @@ const keys = "export AWS_ACCESS_KEY_ID=id\r\nAWS_SECRET_ACCESS_KEY='hidden'";
 
 async function restore(
   flags: string,
-  options: Partial<FakeIoOptions> & { readonly isLocked?: boolean; readonly isOld?: boolean } = {},
+  options: Partial<FakeIoOptions> & {
+    readonly isLocked?: boolean;
+    readonly isOld?: boolean;
+    readonly isWorker?: boolean;
+    readonly isReadOnly?: boolean;
+  } = {},
 ) {
   const { signal } = new AbortController();
   const restic = new MemoryRestic();
@@ -40,8 +45,17 @@ async function restore(
   });
   let state = "";
   const node = Object.assign(new FakeNode(), {
-    state: () => ({ ...new FakeNode().state(), local: "inactive" }),
-    parts: { recovery: { unmetConstraints: (id: string) => unmetConstraints(store, id) } as BackupRestores },
+    state: () => ({ ...new FakeNode().state(), local: options.isWorker ? "active" : "inactive", manager: "no" }),
+    isStranded: () => true,
+    parts: {
+      recovery: { unmetConstraints: (id: string) => unmetConstraints(store, id) } as BackupRestores,
+      claimCheck: {
+        async replaceOriginal() {
+          if (options.isReadOnly) throw new SwarmError("PermissionDenied", "access denied");
+          state += ", replacing";
+        },
+      },
+    },
     restore: async (given: RestoreOptions, backup: AsyncIterable<Uint8Array>) => {
       if (options.isLocked && given.unlockKey !== unlockKey)
         throw new SwarmError("FailedPrecondition", "it needs its unlock key", { code: "needs-unlock-key" });
@@ -138,4 +152,16 @@ test("a drill warns of the real secrets first, and a user at a terminal can say 
     restore(`${target} --drill --recovery-key-file recovery.key`, { stdin, hasKeyboard: true });
   expect(await answer("n")).toMatchObject({ exit: 1, state: "", err: expect.stringContaining("real secrets") });
   expect(await answer("y")).toMatchObject({ exit: 0, state: "day 2 as a drill" });
+});
+
+test.each([
+  [" --replace", {}, 0, "day 2, replacing"],
+  ["", { isWorker: true }, 0, "day 2, replacing"],
+  [" --replace", { isReadOnly: true }, 1, "day 2"],
+  ["", { isWorker: true, isReadOnly: true }, 0, "day 2"],
+  [" --replace --drill", {}, 1, ""],
+])("a restore%s with %j exits with %i, and leaves the state '%s'", async (flags, options, exit, state) => {
+  const result = await restore(target + flags, { stdin: key, ...options });
+  expect(result).toMatchObject({ exit, state });
+  expect(result.err.includes("access denied")).toBe("isReadOnly" in options);
 });

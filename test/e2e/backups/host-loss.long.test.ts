@@ -124,8 +124,6 @@ onRealHosts(...needs([...galleryPrograms, "restic", "rclone"], "a project that l
     await old.shutDown("power cut");
     await restoreSwarmOn(worker);
     await restoreAll(saved);
-    await skep(`backup init ${target} --yes`);
-    await skep("backup run -q");
 
     await gallery.boot(old);
     await until("the old manager holds both tasks", async () => {
@@ -134,6 +132,8 @@ onRealHosts(...needs([...galleryPrograms, "restic", "rclone"], "a project that l
     });
     console.log((await old.skep(["system", "status"])).stdout);
     expect([await objectsWith("backups-suspended", old), await containersOn(old)]).toEqual([["swarm"], []]);
+    await skep(`backup init ${target} --yes`);
+    await skep("backup run -q");
     await old.skep(["swarm", "leave", "--force"]);
     await join(old, worker, "worker");
     await expectNewerCopiesOn(old);

@@ -15,7 +15,7 @@ import { snapshotFlags, snapshotQuery } from "../backups/snapshot-flags.js";
 import { readKey } from "../swarm/unlock.js";
 import { confirmDrill, drillNotice, requireDrills } from "./drill.js";
 import { readKeyFile, readOrMakeKeyFile } from "./key-file.js";
-import { isBackupTarget, nextStepsText, prepareRestoreFromTarget } from "./restore-from-target.js";
+import { checkReplaced, isBackupTarget, nextStepsText, prepareRestoreFromTarget } from "./restore-from-target.js";
 
 const keyHeader = "Skep-Unlock-Key";
 
@@ -70,13 +70,16 @@ async function* whole(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arra
   }
 }
 
-const targetFlagNames = ["at", "env-file", "recovery-key-file", "snapshot"] as const;
+const targetFlagNames = ["at", "env-file", "recovery-key-file", "replace", "snapshot"] as const;
 
 const restoreFlags = {
   ...snapshotFlags,
   drill: toggle(
     "Restore as a disaster recovery drill: services run with their real secrets, but scheduled jobs, " +
       "webhooks, certificate requests and backups are disabled",
+  ),
+  replace: toggle(
+    "Mark the original swarm as replaced in the TARGET, so that its manager starts no task with data if it boots again",
   ),
   "env-file": text("File of environment variables with the credentials for the backup target", { offers: "files" }),
   "recovery-key-file": text("To restore from a TARGET: file with the recovery key from 'skep backup init'", {
@@ -102,7 +105,7 @@ export const restore = verb({
     {
       about: "Recover from the scheduled backups after losing every host",
       command:
-        "skep system restore --env-file keys.env --recovery-key-file recovery.key s3:https://s3.example.com/acme",
+        "skep system restore --replace --env-file keys.env --recovery-key-file recovery.key s3:https://s3.example.com/acme",
     },
   ],
   args: oneArgument,
@@ -130,7 +133,7 @@ export const restore = verb({
         target: file,
         envFile,
         recoveryKeyFile,
-        query: { ...query, ...snapshotQuery(flags, io.now()) },
+        query: { ...query, replace: flags.replace ? "true" : undefined, ...snapshotQuery(flags, io.now()) },
       };
       // `backup init` reads the recovery key from --key-file.
       const isRecoveryKey = keyFile !== undefined && (await holdsRecoveryKey(keyFile, io));
@@ -139,7 +142,8 @@ export const restore = verb({
       const restored = await withUnlockKey(send, isRecoveryKey ? undefined : keyFile, io);
       io.stdout.write(nextStepsText(restored, options, io.now()));
       io.stderr.write(drillNotice(isDrill));
-      return warnOfCredentials({ client, io });
+      await warnOfCredentials({ client, io });
+      return checkReplaced(restored, flags.replace === true, io);
     }
     const given = targetFlagNames.find((name) => flags[name] !== undefined);
     if (given) throw new CliError(`--${given} only applies when restoring from a backup target, but ${file} is a file`);

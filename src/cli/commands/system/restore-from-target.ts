@@ -5,7 +5,7 @@ import type { RestoredSwarm, UnmetConstraint } from "../../../docker/index.js";
 import type { Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, hasCode } from "../../errors.js";
-import type { Io } from "../../io.js";
+import { type Io, warn } from "../../io.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { readRecoveryKey, readTargetEnv } from "../backups/keys.js";
 import { snapshotText } from "../backups/snapshot-flags.js";
@@ -56,7 +56,7 @@ export async function prepareRestoreFromTarget(
 }
 
 export function nextStepsText(
-  { NodeID, Snapshot, UnmetConstraints }: RestoredSwarm,
+  { NodeID, Snapshot, UnmetConstraints, Replaced }: RestoredSwarm,
   target: TargetOptions,
   nowMs: number,
 ): string {
@@ -69,8 +69,10 @@ export function nextStepsText(
     "Run 'skep backup restore --all'. Until then, tasks wait for their data.",
     target.isDrill
       ? "Check your services and their data."
-      : `Resume the backups with '${init.join(" ")}', unless this is a drill.\n` +
-        "   Until then, this swarm writes nothing to the target.\n" +
+      : `Resume the backups with '${init.join(" ")}'${Replaced ? "" : ", unless this is a drill"}.\n` +
+        (Replaced
+          ? ""
+          : "   Until then, this swarm writes nothing to the target, and the old manager serves its stale data if it boots.\n") +
         "   The command asks for confirmation before it takes over the target from the lost swarm: " +
         "answer y, or add --yes.",
     "Remove the lost nodes with 'skep node rm ID', if 'skep node ls' lists any.",
@@ -83,6 +85,16 @@ export function nextStepsText(
     ...steps.map((step, at) => `${at + 1}. ${step}`),
     "",
   ].join("\n");
+}
+
+/** Reports a mark that is missing. An older daemon ignores `--replace`. */
+export function checkReplaced({ Replaced, ReplaceError }: RestoredSwarm, isRequired: boolean, io: Io): void {
+  if (Replaced || !(isRequired || ReplaceError)) return;
+  const text =
+    `the swarm was restored, but the original is not marked as replaced: ${ReplaceError ?? "that needs a newer Skep on this node"}. ` +
+    "Keep its manager powered off until 'skep backup init' has succeeded";
+  if (isRequired) throw new CliError(text);
+  warn([text], io);
 }
 
 function needText({ Constraint, Services, FormerNodes }: UnmetConstraint): string {
