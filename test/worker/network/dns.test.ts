@@ -180,6 +180,8 @@ describe("a name that several services have", () => {
     [["www"], ["other"], true],
     [["same"], ["same"], true],
     [["one", "One"], ["other"], false],
+    [["db.1.old", "4b411e0496c9"], ["db.1.new", "4b411e0496c9"], false],
+    [["cafe"], ["cafe"], true],
   ])("or containers is shadowed by the engine: %j and %j", (first, second, expected) => {
     const containers = [endpoint("10.0.1.5", "t1", { names: first }), endpoint("10.0.1.6", "t2", { names: second })];
     expect(hasShadowedName(network("net", [service("api", "", ["www"]), ...containers]))).toBe(expected);

@@ -14,6 +14,7 @@ import { type DnsOffer, resolvConfOf, resolvConfTarget, withSearchDomain } from 
 const retryMs = 1_000;
 /** Changes that come within this time are handled together. */
 const gatherMs = 20;
+const shortId = /^[0-9a-f]{12}$/;
 
 /** Writes a task's file and returns its path. It removes the files of tasks that are no longer `assigned`. */
 export type WriteResolvConf = (taskId: string, text: string, assigned: () => ReadonlySet<string>) => Promise<string>;
@@ -123,14 +124,17 @@ export class Shadowing {
   }
 }
 
-/** Whether a container shares one of its names with a service or with another container. */
+/**
+ * Whether a container shares one of its names with a service or with another container. Tasks that share a container ID
+ * are the same replica before and after a restart.
+ */
 export function hasShadowedName(network: NetworkRows): boolean {
   const ofServices = [...network.services()].flatMap(({ name, aliases }) => [name, ...aliases]);
   const taken = new Set(ofServices.map((name) => name.toLowerCase()));
   for (const { names } of network.endpoints()) {
     const own = names.map((name) => name.toLowerCase());
     if (own.some((name) => taken.has(name))) return true;
-    for (const name of own) taken.add(name);
+    for (const name of own) if (!shortId.test(name)) taken.add(name);
   }
   return false;
 }
