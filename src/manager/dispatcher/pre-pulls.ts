@@ -3,7 +3,7 @@
 import type { PrePull } from "../../gen/skep/v1/dispatcher.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { isUpdating, isWanted, loginAuthFor, needsPrePull, pullPolicyOf } from "../../model/index.js";
+import { isUpdating, isWanted, loginAuthFor, needsPrePull, pullPolicyOf, sharesContainer } from "../../model/index.js";
 import { specOf, successorToPullFor, taskSpecOf, type View } from "../../store/index.js";
 
 /**
@@ -28,7 +28,8 @@ export function prePullsFor(view: View, nodeId: string): readonly PrePull[] {
     const service = view.table("service").get(task.serviceId);
     if (service === undefined || revisionToPull(service) === undefined || !isWanted(task)) continue;
     const spec = specOf(view, service);
-    if (pulls.has(service.id) || !needsPrePull(node, taskSpecOf(view, task), spec)) continue;
+    const own = taskSpecOf(view, task);
+    if (pulls.has(service.id) || !needsPrePull(node, own, spec) || sharesContainer(service, own, spec)) continue;
     pulls.set(service.id, prePullOf(view, service.id, spec));
   }
   return [...awaited, ...pulls.values()];

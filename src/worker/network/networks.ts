@@ -253,7 +253,7 @@ export class Networks {
 
   /** Resolves when the kernel has the ports of these containers. A kernel that fails is the node's fault, not theirs. */
   async published(signal: AbortSignal): Promise<void> {
-    await this.#reconciler.progress.waitFor("attempted", signal).catch(() => signal.throwIfAborted());
+    await this.#reconciler.attempted(signal).catch(() => signal.throwIfAborted());
   }
 
   /** Starts a round. Another program has taken or released a published port. */
@@ -293,7 +293,7 @@ export class Networks {
     if (missing !== "") {
       throw new SwarmError("FailedPrecondition", `this node cannot join overlay networks: ${missing}`);
     }
-    await this.#reconciler.progress.waitFor("attempted", signal);
+    await this.#reconciler.attempted(signal);
     // The balancer relays for a task that has other networks beside ingress (see balancer/wanted.ts).
     const others = addresses.filter(({ networkId }) => !this.rows.get(networkId)?.head.ingress);
     const joined = others.length > 0 ? others : addresses;

@@ -60,7 +60,9 @@ export class Reconciler {
   readonly #fastPath: FastPath | undefined;
   readonly #wake = new Wake();
   readonly #failureLog: ProblemLog;
-  /** Whether a manager waits for the next round. */
+  /** Ends the wait for more changes. */
+  #gathering = new Wake();
+  /** Whether a manager or a task waits for the next round. */
   #isUrgent = false;
   /** Whether a leader has sent all networks. Only then are unknown bridges and entries removed. */
   #isConfirmed = false;
@@ -88,8 +90,19 @@ export class Reconciler {
   /** The wanted state changed. An urgent round does not wait for more changes. */
   schedule(isUrgent = false): void {
     this.progress.nextGeneration();
-    this.#isUrgent ||= isUrgent;
+    if (isUrgent) this.#hurry();
     this.#wake.notify();
+  }
+
+  /** Resolves when a round has tried all changes so far. That round does not wait for more changes. */
+  attempted(signal: AbortSignal): Promise<void> {
+    if (this.progress.reached("attempted") < this.progress.generation) this.#hurry();
+    return this.progress.waitFor("attempted", signal);
+  }
+
+  #hurry(): void {
+    this.#isUrgent = true;
+    this.#gathering.notify();
   }
 
   /** Starts a sweep, because another program may have changed something. */
@@ -176,7 +189,8 @@ export class Reconciler {
       failures = (await this.#tryRound(signal)) ? 0 : failures + 1;
       const waitMs = failures === 0 ? this.#untilSweepMs : backoffMs(retry, failures, random);
       await this.#wake.waitAtMost(clock, waitMs, signal);
-      if (!this.#isUrgent) await sleep(clock, gatherMs, signal);
+      this.#gathering = new Wake();
+      if (!this.#isUrgent) await this.#gathering.waitAtMost(clock, gatherMs, signal);
     }
   }
 
