@@ -1,5 +1,5 @@
 // Everyday commands on a project of six services, beside Docker Compose. Each side has one host, and they take turns.
-//   npm run bench -- compose [--rounds 5] [--only commands,trips] [--beside COMMIT]
+//   npm run bench -- compose [--rounds 5] [--only commands,trips] [--steps restart,ps] [--beside COMMIT]
 // A commit without `skep compose` runs the equivalent commands for stacks and services.
 // Exits 1 when an aim is missed. Meant for a quiet machine.
 
@@ -19,6 +19,7 @@ const { values: flags } = parseArgs({
   options: {
     rounds: { type: "string", default: "5" },
     only: { type: "string", default: "commands,trips" },
+    steps: { type: "string" },
     ...besideOption,
   },
 });
@@ -62,7 +63,7 @@ const steps: readonly Step[] = [
   { ...noSlower, name: "exec", compose: "exec -T web true", swarm: "service exec -T shop_web true", runs: 3 },
   { ...oneOff, name: "run", compose: "run --rm -T worker true" },
   { ...oneOff, name: "run --no-deps", compose: "run --rm -T --no-deps worker true" },
-  { ...noSlower, name: "restart", compose: "restart worker", swarm: "service restart shop_worker", runs: 3 },
+  { ...noSlower, name: "restart", compose: "restart worker", swarm: "service restart shop_worker", runs: 5 },
   { ...noSlower, name: "down", compose: "down --volumes", swarm: "stack rm --volumes shop" },
 ];
 
@@ -129,7 +130,8 @@ async function timeSteps(side: Side): Promise<void> {
   const project = projectOf(side, "shop");
   // The host's shell takes the time, so that entering its namespaces does not count.
   const timed = ["bash", "-c", 'unset NODE_EXTRA_CA_CERTS; LC_NUMERIC=C TIMEFORMAT=%3R; time "$@"', "bash"];
-  for (const step of steps) {
+  const chosen = flags.steps && ["first deploy", ...flags.steps.split(","), "down"];
+  for (const step of steps.filter(({ name }) => !chosen || chosen.includes(name))) {
     if (step.file) project.write({ "compose.yaml": step.file });
     const times: number[] = [];
     while (times.length < (step.runs ?? 1)) {

@@ -1,16 +1,17 @@
 // Compares Docker's own swarm mode and Skep on the same hosts, in alternating rounds. The results are ratios.
 //   npm run bench -- swarm [--rounds 4] [--managers 1] [--workers 4] [--sides docker,skep] [--replicas 1,10,50,100]
-//     [--only create,scale,job,loss,lists] [--json FILE]
+//     [--only create,scale,job,loss,lists] [--json FILE] [--beside COMMIT]
 // Each round also starts and removes the same containers with plain engine calls, which is the floor.
 // Exits 1 when a bar is missed. Meant for a quiet machine: both sides suffer from noise, but not at the same moment.
 
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { type Hosts, realHosts, startHosts } from "../test/e2e/support/index.js";
+import { besideOption, tablesBeside, versionsOf } from "./support/beside.js";
 import { BenchCluster } from "./support/cluster.js";
 import { PlainContainers } from "./support/plain-containers.js";
 import { type Bars, type Measured, missed, note, table } from "./support/report.js";
-import { docker, type Side, skep } from "./support/side.js";
+import { docker, type Side, skep, skepOf } from "./support/side.js";
 
 const { values: flags } = parseArgs({
   options: {
@@ -21,6 +22,7 @@ const { values: flags } = parseArgs({
     replicas: { type: "string", default: "1,10,50,100" },
     only: { type: "string" },
     json: { type: "string" },
+    ...besideOption,
   },
 });
 const managers = Number(flags.managers);
@@ -28,7 +30,7 @@ const managers = Number(flags.managers);
 const sizes = flags.replicas.split(",").flatMap((size) => (size === "1" ? [1, 1, 1] : [Number(size)]));
 const sides = flags.sides
   .split(",")
-  .map((name) => [docker, skep].find((side) => side.name === name) ?? fail(`no side ${name}`));
+  .flatMap((name) => ({ docker, skep: versionsOf(flags.beside).map(skepOf) })[name] ?? fail(`no side ${name}`));
 
 const LIST_CLIENTS = 8;
 const LIST_MS = 3_000;
@@ -45,6 +47,8 @@ const floorBars: Bars = Object.fromEntries(
 );
 /** Skep compared with Docker. */
 const bars: Bars = {
+  "create 50": { atMost: 1 },
+  "scale 5 to 25": { atMost: 1 },
   "job of 7 by 2": { atMost: 0.8 },
   "worker loss": { atMost: 0.25 },
   "lists/s": { atLeast: 1 },
@@ -92,10 +96,12 @@ for (let round = 1; round <= Number(flags.rounds); round += 1) {
   for (const side of round % 2 === 0 ? sides : sides.toReversed()) await measure(side, hosts, round);
   await measureFloor(hosts, teller("floor", round));
 }
-const names = sides.map(({ name }) => name);
+const names = flags.sides.split(",");
 console.log(`\n${managers} managers, ${flags.workers} workers, ${flags.rounds} rounds\n`);
 const withFloor = new Map([...measured].filter(([, values]) => values.has("floor")));
-console.log(`${table(measured, names, bars)}\n\n${table(withFloor, ["floor", skep.name], floorBars)}`);
+console.log(
+  `${tablesBeside(measured, names, bars, flags.beside)}\n\n${table(withFloor, ["floor", skep.name], floorBars)}`,
+);
 if (flags.json !== undefined) {
   writeFileSync(
     flags.json,
