@@ -6,7 +6,7 @@ import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import type { SimHost } from "../../src/sim/cluster/host.js";
 import { slotKeyOf } from "../../src/store/index.js";
 import { startProjectOn } from "../cli/compose/support.js";
-import { type Plant, planted } from "./plants.js";
+import { type Plant, planted, startsEarly } from "./plants.js";
 
 type Project = Awaited<ReturnType<typeof startProjectOn>>;
 
@@ -49,9 +49,15 @@ test("finds a leader that forgets the container", async () => {
   await expect(killAtEachStep("restart", plant)).rejects.toThrow("keeps its container");
 });
 
+test("finds a leader that starts the next container beside the old one", async () => {
+  await expect(killAtEachStep("new spec", startsEarly)).rejects.toThrow("one task per slot");
+});
+
 /** Repeats the operation with a later kill each time, and returns the number of its steps. */
 async function killAtEachStep(name: Operation, plant?: Plant): Promise<number> {
-  const project = await startProjectOn({ hosts: 1, areManagersHosts: false, ...(plant && { plant }) }, fileOf({}));
+  // Two containers can overlap only if a stop takes longer than a start.
+  const options = { hosts: 1, areManagersHosts: false, engine: { stopMs: 400 } };
+  const project = await startProjectOn({ ...options, ...(plant && { plant }) }, fileOf({}));
   const { cluster } = project;
   const host = cluster.hosts[0] as SimHost;
   await up(project);
